@@ -1,4 +1,4 @@
-"""Where the command begins: imports so little that it can still say why nothing else could be imported."""
+"""The command's entry point. It has few imports, so that it can report why other imports fail."""
 
 from __future__ import annotations
 
@@ -10,15 +10,14 @@ import sys
 
 def main() -> None:
     """Run the command line."""
-    # Where JupyterLab is installed, jsonschema, which nbformat imports, would build 38 grammars here for addresses that
-    # no notebook has: 1.4 s of a core; and import a library for durations. It does without where these modules cannot
-    # be imported.
-    for needless in ("rfc3987_syntax", "rfc3986_validator", "isoduration"):
-        sys.modules.setdefault(needless, None)  # type: ignore[arg-type]
-    # Or it looks for some in everything that is installed, here and in each kernel.
+    # With JupyterLab installed, jsonschema (imported by nbformat) builds 38 URI grammars that no notebook needs, which
+    # takes 1.4 s of CPU time, and imports a duration parser. It skips both if these modules cannot be imported.
+    for unused in ("rfc3987_syntax", "rfc3986_validator", "isoduration"):
+        sys.modules.setdefault(unused, None)  # type: ignore[arg-type]
+    # Otherwise pydantic searches all installed packages for plugins, here and in each kernel.
     os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "1")
-    # What imports create stays, yet Python looks through it for garbage again and again, and once more at the end: a
-    # fifth of a start.
+    # Objects created by imports are never freed, yet the garbage collector scans them repeatedly and again at exit.
+    # That costs a fifth of the startup time.
     gc.set_threshold(50_000)
     atexit.register(gc.freeze)
     try:
@@ -29,12 +28,12 @@ def main() -> None:
         found = shadows()
         if not found:
             raise
-        said = f"{type(error).__name__}: {error}"
+        message = f"{type(error).__name__}: {error}"
         sys.stderr.write(
             "WorldError: a local file shadows a Python standard library module\n"
             f"  where:    {', '.join(found)}\n"
             "  expected: the standard library module of that name\n"
-            f"  actual:   {said}\n"
+            f"  actual:   {message}\n"
             "  next:     rename the file, or remove its directory from PYTHONPATH: env -u PYTHONPATH swarmbook ...\n"
         )
         raise SystemExit(3) from None

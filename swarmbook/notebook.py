@@ -1,7 +1,7 @@
-"""What the notebooks' bootstrap cell calls.
+"""The functions that a notebook's bootstrap cell calls.
 
-A run imports this module in a kernel before its notebook's turn has come, so nothing here may read parameters or hold
-a lock at import.
+A run imports this module into a kernel before the notebook starts, so importing it must not read parameters or take a
+lock.
 """
 
 from __future__ import annotations
@@ -38,9 +38,9 @@ if TYPE_CHECKING:
 
 __all__ = ["open_book", "warm"]
 
-#: What a notebook gives to type.
-_BOX = re.compile(r"^```sh\n(.*?)^```", re.DOTALL | re.MULTILINE)
-#: The record of this notebook, where a person runs it: one at most.
+#: A block of shell commands in a Markdown cell.
+_SHELL_BLOCK = re.compile(r"^```sh\n(.*?)^```", re.DOTALL | re.MULTILINE)
+#: The record of an interactive notebook. The list has at most one entry.
 _records: list[InteractiveRecord] = []
 
 
@@ -59,7 +59,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         namespace: In a notebook, ``globals()``.
 
     Raises:
-        ParameterError: Everything that is wrong with the parameters, in one message.
+            ParameterError: The parameters are invalid. One message lists all mistakes.
         UsageError: The notebook was not found, or contains a mistake.
     """
     if namespace is None or isinstance(phase, Params):
@@ -74,37 +74,37 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         injected.turn_to(phase if phase in PHASES else injected.phase)
         return injected
     with border():
-        if isinstance(earlier := namespace.get("book"), Book):  # the cell was run again, with other parameters perhaps
+        if isinstance(earlier := namespace.get("book"), Book):  # the cell was run again, possibly with other parameters
             earlier.close()
-        by_hand, headless = _by_hand(namespace), RunFolder.of_this_process() is not None
+        interactive, headless = _is_interactive(namespace), RunFolder.of_this_process() is not None
         path = None if headless else _running_file(namespace)
         own = _own_notebook(phase, path, injected if headless else None)
-        file = _file_of(namespace) if by_hand else None
+        file = _parameter_file(namespace) if interactive else None
         saved = load_params(file, notebook=own.path if own else None) if file else None
         if own is None:
             params, changed = params_from_namespace(phase, namespace, saved), changed_in(phase, namespace)
         else:
-            params, changed = _own_params(own, namespace, saved, injected if headless else None, by_hand)
+            params, changed = _own_params(own, namespace, saved, injected if headless else None, interactive)
         use_file(os.path.relpath(file, home()) if file and saved and saved.cluster == params.cluster else "")
         path = own.path if own else path or home() / "notebooks" / PHASES[phase].file
         if file:
-            _require_named(file, params, changed, namespace)
-            _say(path, file, params, changed)
+            _require_matching_cluster(file, params, changed, namespace)
+            _show_parameters(path, file, params, changed)
         book = Book(phase if own is None or phase in PHASES else own.reference, params, file=file)
         book.notebook, book.checks_only = own, bool(headless and injected and injected["checks_only"])
-        book.interactive = by_hand
+        book.interactive = interactive
         _add_import_path(own)
-        if somebody_watches():  # a run does without what it takes to draw a board
+        if somebody_watches():  # a headless run avoids the imports of the status board
             from swarmbook.diagnosis import board
 
             board.watch(params, book.cluster)
         if not headless:
-            _record(path, book, params, by_hand)
+            _start_record(path, book, params, interactive)
     return book
 
 
 def _running_file(namespace: Mapping[str, Any]) -> Path | None:
-    """Find the file that this kernel is executing, from what Jupyter, an editor or papermill's command line names."""
+    """Find the notebook file that this kernel executes, as named by Jupyter, an editor or papermill's arguments."""
     named = namespace.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME")
     names = [named, Path(named).name] if named else [namespace.get("PAPERMILL_INPUT_PATH")]
     if not any(names):
@@ -130,7 +130,7 @@ def _own_params(
     namespace: MutableMapping[str, Any],
     saved: Params | None,
     injected: Mapping[str, Any] | None,
-    by_hand: bool,
+    interactive: bool,
 ) -> tuple[Params, dict[str, Any]]:
     """Return the parameters of a user's notebook, and those that differ from its parameter file.
 
@@ -142,7 +142,7 @@ def _own_params(
         values = injected["parameters"] | values
     elif saved is not None:
         values |= saved.model_dump() | changed
-    elif not by_hand:  # papermill -f injects every value of the file
+    elif not interactive:  # papermill -f injects every value of the file
         values |= {name: namespace[name] for name in Params.model_fields if name in namespace}
     params = params_from_record(values, f"the parameters of {own.path.name}", [own.reference])
     namespace.update({name: getattr(params, name) for name in own.parameters})
@@ -155,7 +155,7 @@ def _add_import_path(own: OwnNotebook | None) -> None:
         sys.path.append(str(own.path.parent))
 
 
-def _by_hand(namespace: Mapping[str, Any]) -> bool:
+def _is_interactive(namespace: Mapping[str, Any]) -> bool:
     """Tell whether a notebook server or an editor started this kernel.
 
     The distinction matters because a run and papermill supply all parameters themselves.
@@ -164,17 +164,15 @@ def _by_hand(namespace: Mapping[str, Any]) -> bool:
     return named and RunFolder.of_this_process() is None
 
 
-def _file_of(namespace: Mapping[str, Any]) -> Path | None:
+def _parameter_file(namespace: Mapping[str, Any]) -> Path | None:
     default = str(Params.model_fields["cluster"].default)
     return followed(home(), str(namespace.get("cluster", default)), default)
 
 
-def _require_named(file: Path, params: Params, changed: Mapping[str, Any], namespace: Mapping[str, Any]) -> None:
-    """Refuse a word that stands in a cell of another cluster: what destroys or costs is meant for one by name.
-
-    Raises:
-        UsageError: The cell confirms, and names another cluster than the file.
-    """
+def _require_matching_cluster(
+    file: Path, params: Params, changed: Mapping[str, Any], namespace: Mapping[str, Any]
+) -> None:
+    """Refuse a confirmation in a cell that names a different cluster than the parameter file."""
     if "confirm" in changed and namespace.get("cluster") != params.cluster:
         raise UsageError(
             f"the parameters cell confirms {changed['confirm']} for cluster {namespace.get('cluster')}, "
@@ -185,7 +183,7 @@ def _require_named(file: Path, params: Params, changed: Mapping[str, Any], names
         )
 
 
-def _say(notebook: Path, file: Path, params: Params, changed: Mapping[str, Any]) -> None:
+def _show_parameters(notebook: Path, file: Path, params: Params, changed: Mapping[str, Any]) -> None:
     """Display the name of the parameter file and the values that the notebook overrides.
 
     Also display the notebook's commands, adapted to this cluster.
@@ -195,10 +193,10 @@ def _say(notebook: Path, file: Path, params: Params, changed: Mapping[str, Any])
     if changed:
         line += f"; changed in this notebook: {', '.join(f'{name} = {value!r}' for name, value in changed.items())}"
     parts, plain = [tag("div", line)], [line]
-    if boxes := _commands(notebook, params, shown):
+    if blocks := _commands(notebook, params, shown):
         title = f"The commands on this page, for the cluster {params.cluster}"
-        parts.append(tag("details", tag("summary", title), *(tag("pre", box) for box in boxes)))
-        plain += [f"{title}:", *boxes]
+        parts.append(tag("details", tag("summary", title), *(tag("pre", block) for block in blocks)))
+        plain += [f"{title}:", *blocks]
     display({"text/html": tag("div", *parts, style="opacity: 0.75"), "text/plain": "\n".join(plain)}, raw=True)
 
 
@@ -211,14 +209,14 @@ def _commands(notebook: Path, params: Params, file: str) -> list[str]:
         return []
     try:
         cells = json.loads(read_settled(notebook))["cells"]
-    except (OSError, ValueError, LookupError):  # a notebook does not stop for want of these
+    except (OSError, ValueError, LookupError):  # the commands are optional, so do not fail
         return []
     text = "\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")
-    written, ours = (_BOX.findall(each) for each in (text, for_cluster(text, params.model_dump(), file)))
-    return [here.rstrip() for there, here in zip(written, ours) if here != there]
+    originals, adapted = (_SHELL_BLOCK.findall(each) for each in (text, for_cluster(text, params.model_dump(), file)))
+    return [new.rstrip() for old, new in zip(originals, adapted) if new != old]
 
 
-def _record(path: Path, book: Book, params: Params, by_hand: bool) -> None:
+def _start_record(path: Path, book: Book, params: Params, interactive: bool) -> None:
     """Record the cells that run from now on as a run of this notebook, after sealing the previous record."""
     from IPython import get_ipython
 
@@ -235,15 +233,15 @@ def _record(path: Path, book: Book, params: Params, by_hand: bool) -> None:
         if book.notebook
         else Chapter(path, values, book.phase, PHASES[book.phase].name)
     )
-    _records.append(InteractiveRecord(chapter, book.cluster, book.transcript, by_hand=by_hand))
+    _records.append(InteractiveRecord(chapter, book.cluster, book.transcript, by_hand=interactive))
     _records[-1].listen(shell)
 
 
 def warm(*numbers: str) -> None:
-    """Import what notebooks need: a kernel that is forked from this process has it then.
+    """Import the modules that notebooks need, so that kernels forked from this process start faster.
 
     Args:
-        numbers: Of the notebooks; all by default.
+        numbers: The notebook numbers; all by default.
     """
     import docker  # noqa: F401
     import fabric  # noqa: F401

@@ -8,42 +8,42 @@ from collections.abc import Callable, Iterator
 
 __all__ = ["doing", "now"]
 
-#: Where, and what; in the order in which they began. One per token, so that the same thing may be done twice at once.
-_open: dict[object, tuple[str, str]] = {}
-_guard = threading.Lock()
+#: The place and description of each activity, in start order. Unique keys allow identical concurrent activities.
+_activities: dict[object, tuple[str, str]] = {}
+_lock = threading.Lock()
 
 
 @contextlib.contextmanager
 def doing(where: str, what: str) -> Iterator[Callable[[str], None]]:
-    """Tell what is being done, as long as it is.
+    """Report an activity while the context is open.
 
     Args:
-        where: Node, or ``here``; empty where it is no single place.
-        what: A command, or what is waited for. It is masked and cut by who shows it.
+        where: A node, ``here`` for this computer, or an empty string.
+        what: A command, or the condition that is awaited. It is masked and truncated when it is displayed.
 
     Yields:
-        To be called with other words for ``what``, when there is more to tell.
+        A function that replaces the description.
     """
     token = object()
 
-    def say(words: str) -> None:
-        with _guard:
-            _open[token] = (where, words)
+    def update(description: str) -> None:
+        with _lock:
+            _activities[token] = (where, description)
 
-    say(what)
+    update(what)
     try:
-        yield say
+        yield update
     finally:
-        with _guard:
-            del _open[token]
+        with _lock:
+            del _activities[token]
 
 
 def now() -> list[tuple[str, str]]:
-    """List what is being done, and where; work that several do at once is listed once, with all their names."""
-    with _guard:
-        all_of_it = [entry for entry in _open.values() if entry[1]]
+    """List the current activities as places and description. Identical activities are merged into one entry."""
+    with _lock:
+        entries = [entry for entry in _activities.values() if entry[1]]
     where: dict[str, list[str]] = {}
-    for place, what in all_of_it:
+    for place, what in entries:
         names = where.setdefault(what, [])
         if place and place not in names:
             names.append(place)

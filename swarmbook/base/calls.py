@@ -1,6 +1,6 @@
 """Log the target and duration of every call to a host, for profiling.
 
-The transcript will not do for that: it leaves out polls, logins and most of what engines are asked.
+The transcript is not enough for profiling, because it omits polls, logins and most Docker API requests.
 """
 
 from __future__ import annotations
@@ -14,30 +14,23 @@ from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 
-#: Variable of the environment: the file to which all processes of a run add their calls. Without it, nothing is noted.
+#: The environment variable that names the file to which all processes of a run append. If unset, nothing is logged.
 FILE = "SWARMBOOK_CALLS"
 
 
 class Kind(str, Enum):
-    """What a call is."""
+    """The kind of a call."""
 
     LOGIN = "login"
     SSH = "ssh"
     DOCKER = "docker"
-    #: The pause before the poll that ended a wait: the wait could have ended so much earlier at best.
+    #: The pause before a wait's final poll. It is an upper bound on the time that polling lost.
     LAST_PAUSE = "last pause"
 
 
 @dataclass(frozen=True)
 class Call:
-    """One call.
-
-    Args:
-        kind: What it was.
-        host: Who was called; empty for a pause.
-        began: Seconds since 1970.
-        seconds: Until the answer came.
-    """
+    """One call: its kind, its host (empty for a pause), its start as Unix time, and its duration."""
 
     kind: Kind
     host: str
@@ -46,27 +39,16 @@ class Call:
 
 
 def note(kind: Kind, host: str, seconds: float) -> None:
-    """Note a call that has just ended.
-
-    Args:
-        kind: What it was.
-        host: Who was called.
-        seconds: How long it took.
-    """
+    """Log a call that has just ended."""
     if file := os.environ.get(FILE):
-        # One short write to the file's end, so threads and processes need no lock. No run fails for want of a profile.
+        # One short append needs no lock between threads or processes. A logging error must not fail the run.
         with contextlib.suppress(OSError), Path(file).open("a", encoding="utf-8") as stream:
             stream.write(json.dumps([kind.value, host, time.time() - seconds, seconds]) + "\n")
 
 
 @contextlib.contextmanager
 def calling(kind: Kind, host: str) -> Iterator[None]:
-    """Note a call that lasts as long as this does, also one that fails.
-
-    Args:
-        kind: What it is.
-        host: Who is called.
-    """
+    """Log the duration of the context as a call, even if it raises an error."""
     began = time.monotonic()
     try:
         yield
@@ -75,9 +57,5 @@ def calling(kind: Kind, host: str) -> Iterator[None]:
 
 
 def read_calls(text: str) -> list[Call]:
-    """Read what was noted, in the order in which the calls ended.
-
-    Args:
-        text: The file's content.
-    """
+    """Parse the contents of a call log. The calls are in the order in which they ended."""
     return [Call(Kind(kind), *rest) for kind, *rest in map(json.loads, text.splitlines())]

@@ -19,13 +19,13 @@ class CatalogEntry:
     """One known failure.
 
     Args:
-        name: What ``swarmbook explain`` calls it; also its heading's anchor in ``docs/troubleshooting.md``.
-        title: One line.
-        codes: The codes of the errors it explains; foreign words are given the first of them.
-        foreign: Regular expressions for the words of engines and servers, never for ours.
-        means: What it usually means.
-        fix: How to fix it, in markdown.
-        test: The test that makes it happen for real.
+            name: Its name for ``swarmbook explain``, and the anchor of its heading in ``docs/troubleshooting.md``.
+            title: A one-line title.
+            codes: The error codes that it explains. A message that matches ``foreign`` gets the first code.
+            foreign: Regular expressions for messages from engines and servers, never for swarmbook's own messages.
+            means: The usual cause.
+            fix: The fix, in Markdown.
+            test: The test that reproduces the failure.
     """
 
     name: str
@@ -39,7 +39,7 @@ class CatalogEntry:
 
 @functools.cache
 def known() -> tuple[CatalogEntry, ...]:
-    """List every known failure, in the order in which a run would meet them; the file is read at the first call."""
+    """List all known failures, in the order in which a run could encounter them."""
     import yaml
 
     return tuple(_entries(yaml.safe_load(_FILE.read_text(encoding="utf-8"))))
@@ -55,28 +55,20 @@ def _entries(data: dict[str, dict[str, Any]]) -> Iterator[CatalogEntry]:
 
 
 def find(code: Code, seen: str | None = None) -> CatalogEntry | None:
-    """Find the known failure that explains an error.
-
-    Args:
-        code: The error's.
-        seen: What a host or a server reported: it decides where no known failure has that code.
-    """
-    for wanted in (code, recognise(seen or "")):
+    """Find the entry for an error code. If the code has none, match ``seen``, a message from a host or server."""
+    for candidate in (code, recognise(seen or "")):
         for failure in known():
-            if wanted in failure.codes:
+            if candidate in failure.codes:
                 return failure
     return None
 
 
 def recognise(foreign: str) -> Code | None:
-    """Turn the words of an engine or a server into a code.
+    """Return the error code for a message from an engine or a server.
 
     Example:
         >>> recognise("write /layer.tar: no space left on device")
         <Code.DISK_FULL: 'disk-full'>
-
-    Args:
-        foreign: What it reported; never a sentence of ours.
     """
     if not foreign:
         return None

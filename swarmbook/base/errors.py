@@ -3,27 +3,27 @@
 ::
 
     SwarmbookError                 exit 3
-    ├── CheckFailed                exit 1   a verification row is not as wanted
-    ├── UsageError                 exit 2   what was asked for is wrong
+    ├── CheckFailed                exit 1   a check failed
+    ├── UsageError                 exit 2   the request is invalid
     │   ├── ParameterError                  a parameter file or a parameter
     │   ├── ConfirmationMissing             a destructive step was not confirmed
     │   └── OutOfOrder                      a notebook ran before the one it depends on
-    ├── WorldError                 exit 3   the world is not as expected
+    ├── WorldError                 exit 3   the environment is not as expected
     │   ├── EngineUnavailable               no Docker Engine, or one that does not start
-    │   ├── HostUnreachable                 SSH or the engine's API does not answer
-    │   │   └── LoginRefused                it answers, and refuses our login
-    │   ├── HostKeyMismatch                 the host shows another key than before
+    │   ├── HostUnreachable                 SSH or the engine's API does not respond
+    │   │   └── LoginRefused                the host refuses the login
+    │   ├── HostKeyMismatch                 the host key differs from the pinned key
     │   ├── CommandFailed                   a command on a host exited non-zero
-    │   ├── ForeignData                     a disk, a folder or a name that is not ours
-    │   ├── ProviderError                   the provider of machines refuses, or does not answer
-    │   ├── OrderUncertain                  a request was sent there; whether it was done is unknown
+    │   ├── ForeignData                     a disk, folder or name belongs to someone else
+    │   ├── ProviderError                   the provider refuses a request or does not respond
+    │   ├── OrderUncertain                  the outcome of a provider request is unknown
     │   ├── LockHeld                        another run works on this cluster
     │   ├── PlanMismatch                    the cluster changed after the plan was made
-    │   └── WaitTimeout                     a bounded wait ran out
+    │   └── WaitTimeout                     a wait timed out
     └── Interrupted                exit 130 SIGINT or SIGTERM
 
-Messages say what, where, seen against wanted, and the next command. Nothing reads them back: programs, known failures
-(:mod:`swarmbook.base.catalog`) and tests go by an error's :class:`~swarmbook.base.codes.Code`.
+A message states the problem, its location, the expected and actual values, and the next command. Messages are never
+parsed: programs, tests and the catalogue (:mod:`swarmbook.base.catalog`) use :class:`~swarmbook.base.codes.Code`.
 """
 
 from __future__ import annotations
@@ -60,20 +60,20 @@ __all__ = [
 ]
 
 
-#: An error as data, in the outputs of the cell that it ended.
+#: The MIME type of the error's data in the output of the failed cell.
 ERROR_MIME = "application/vnd.swarmbook.error+json"
 
 
 class SwarmbookError(Exception):
-    """Base of all errors of this library.
+    """Base class of all swarmbook errors.
 
     Args:
-        what: One sentence: what is wrong.
-        where: Host, file or object it is about.
-        wanted: What was expected.
-        seen: What was found instead.
-        next: The command to type, or the fix, in one line.
-        code: What programs know it by; by default that of its class.
+        what: The problem, in one sentence.
+        where: The affected host, file or object.
+        wanted: The expected value.
+        seen: The actual value.
+        next: The next command or the fix, in one line.
+        code: The stable error code; by default the class's code.
 
     Example:
         >>> raise WorldError("the disk of n1 is full", where="n1", code=Code.DISK_FULL)
@@ -95,14 +95,14 @@ class SwarmbookError(Exception):
         code: Code | None = None,
     ) -> None:
         super().__init__(what)
-        # Much of it is what a host, an engine or a service has said.
+        # The text often comes from a host, an engine or a service, so sanitize it.
         self.what = plain(what)
         self.where, self.wanted, self.seen, self.next = (text and plain(text) for text in (where, wanted, seen, next))
         if code is not None:
             self.code = Code(code)
 
     def __str__(self) -> str:
-        from swarmbook.base.catalog import find  # here, since most processes never show an error
+        from swarmbook.base.catalog import find  # imported late, because most processes never format an error
 
         failure = find(self.code, self.seen)
         fields = {
@@ -122,11 +122,11 @@ class SwarmbookError(Exception):
                 lines.extend(f"            {line}" for line in rest)
         return plain("\n".join(lines))
 
-    def __reduce__(self) -> tuple[Any, ...]:  # whole when it crosses a process border
+    def __reduce__(self) -> tuple[Any, ...]:  # keep all fields when pickled
         return (_rebuild, (type(self), self.what, self.where, self.wanted, self.seen, self.next, self.code))
 
     def _render_traceback_(self) -> list[str]:
-        """Give IPython the message in place of a traceback, and the run its code: a cell's error holds words only."""
+        """Give IPython the message instead of a traceback, and output the code, which a cell's error cannot hold."""
         import os
         import traceback
 
@@ -158,14 +158,14 @@ def _rebuild(
 
 
 class CheckFailed(SwarmbookError):
-    """A verification table holds a row that is not as wanted."""
+    """A check failed."""
 
     exit_code = 1
     code = Code.CHECK_FAILED
 
 
 class UsageError(SwarmbookError, ValueError):
-    """What was asked for is wrong; nothing was touched."""
+    """The request is invalid. Nothing was changed."""
 
     exit_code = 2
     code = Code.USAGE
@@ -178,7 +178,7 @@ class ParameterError(UsageError):
 
 
 class ConfirmationMissing(UsageError):
-    """A step that destroys or spends was not confirmed."""
+    """A change that destroys data or costs money was not confirmed."""
 
     code = Code.NOT_CONFIRMED
 
@@ -190,31 +190,31 @@ class OutOfOrder(UsageError):
 
 
 class WorldError(SwarmbookError, RuntimeError):
-    """The world is not as expected."""
+    """A host, a service or this computer is not in the expected state."""
 
     code = Code.UNEXPECTED
 
 
 class EngineUnavailable(WorldError):
-    """No Docker Engine is within reach, or it does not start."""
+    """A Docker Engine is unreachable or does not start."""
 
     code = Code.ENGINE_UNAVAILABLE
 
 
 class HostUnreachable(WorldError):
-    """A host does not answer, or refuses our login."""
+    """A host does not respond, or refuses the login."""
 
     code = Code.HOST_UNREACHABLE
 
 
 class LoginRefused(HostUnreachable):
-    """A host answers over SSH, and refuses our login."""
+    """A host responds over SSH, but refuses the login."""
 
     code = Code.LOGIN_REFUSED
 
 
 class HostKeyMismatch(WorldError):
-    """A host shows another key than the one pinned at first contact."""
+    """A host's key differs from the pinned key."""
 
     code = Code.HOST_KEY_CHANGED
 
@@ -226,19 +226,19 @@ class CommandFailed(WorldError):
 
 
 class ForeignData(WorldError):
-    """Something that would be overwritten is not ours."""
+    """A change would overwrite something that swarmbook did not create."""
 
     code = Code.FOREIGN_DATA
 
 
 class ProviderError(WorldError):
-    """The provider of machines refuses, or does not answer."""
+    """The machine provider refused a request or did not respond."""
 
     code = Code.PROVIDER_FAILED
 
 
 class OrderUncertain(WorldError):
-    """A request that must not be repeated was sent, and its answer was lost."""
+    """A request that must not be repeated was sent, but its response was lost."""
 
     code = Code.ORDER_UNCERTAIN
 
@@ -250,13 +250,13 @@ class LockHeld(WorldError):
 
 
 class PlanMismatch(WorldError):
-    """A step would do something other than the plan."""
+    """A step's changes differ from the plan."""
 
     code = Code.PLAN_MISMATCH
 
 
 class WaitTimeout(WorldError, TimeoutError):
-    """A bounded wait ran out; carries the last thing seen."""
+    """A wait timed out. ``seen`` holds the last observed state."""
 
     code = Code.WAIT_TIMEOUT
 
@@ -269,13 +269,13 @@ class Interrupted(SwarmbookError):
 
 
 def exit_code_for(name: str) -> int:
-    """Return the exit code of an error known by class name only, as a notebook's output carries it.
+    """Return the exit code for an error's class name, as stored in a notebook's output.
 
     Args:
         name: A class name, such as ``CheckFailed``.
 
     Returns:
-        The exit code of that class; 3 for any name that is not in the tree.
+        The exit code of that class, or 3 for an unknown name.
     """
     found = globals().get(name)
     if isinstance(found, type) and issubclass(found, SwarmbookError):

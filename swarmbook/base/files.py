@@ -11,38 +11,26 @@ from pathlib import Path
 from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import wait_for
 
-#: An editor has saved a notebook within so many seconds.
-_SAVED_S = 2.0
+#: Seconds to wait for an editor to finish saving a notebook.
+_SAVE_TIMEOUT_S = 2.0
 
 
 def runtime_folder() -> Path:
-    """Return the folder for what lives no longer than this user's session; it may not be there yet."""
+    """Return the folder for files that last only for the user's session. It may not exist yet."""
     return Path(os.environ.get("XDG_RUNTIME_DIR") or f"{tempfile.gettempdir()}/swarmbook-{os.getuid()}")
 
 
 def is_private(folder: Path) -> bool:
-    """Tell whether a folder is this user's, and no one else may write to it.
-
-    Args:
-        folder: It is there.
-    """
-    about = folder.stat()
-    return about.st_uid == os.getuid() and not about.st_mode & 0o022
+    """Tell whether an existing folder belongs to this user and is not writable by anyone else."""
+    stat = folder.stat()
+    return stat.st_uid == os.getuid() and not stat.st_mode & 0o022
 
 
 def read_settled(path: Path) -> str:
     """Read a JSON file that an editor may be saving.
 
-    Jupyter truncates a notebook before writing it, so a concurrent read can find it incomplete.
-
-    Args:
-        path: The file.
-
-    Returns:
-        Its text; after 2 s, also one that is no JSON.
-
-    Raises:
-        OSError: It cannot be read.
+    Jupyter truncates a notebook before writing it, so a concurrent read can find it incomplete. After 2 s, the text is
+    returned even if it is not valid JSON.
     """
 
     def read() -> tuple[bool, str]:
@@ -54,60 +42,57 @@ def read_settled(path: Path) -> str:
         return True, text
 
     try:
-        return wait_for(f"{path.name} is saved", read, timeout_s=_SAVED_S)
+        return wait_for(f"{path.name} is saved", read, timeout_s=_SAVE_TIMEOUT_S)
     except WaitTimeout:
         return path.read_text("utf-8")
 
 
 def write_atomic(path: Path, content: str | bytes, mode: int = 0o644) -> None:
-    """Write a file aside and rename it into place.
+    """Write a temporary file and rename it to ``path``, creating any missing folders.
 
-    Args:
-        path: Where it goes; missing folders are made.
-        content: Text (written as UTF-8) or bytes.
-        mode: Permissions, set before there is any content.
+    Text is encoded as UTF-8. The mode is set before any content is written.
     """
     data = content.encode() if isinstance(content, str) else content
-    _make(path.parent)
-    handle, aside = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
+    _make_folder(path.parent)
+    handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
     try:
         os.fchmod(handle, mode)
         with os.fdopen(handle, "wb") as stream:
             stream.write(data)
             stream.flush()
             os.fsync(stream.fileno())
-        os.replace(aside, path)
+        os.replace(temporary, path)
     except BaseException:
-        Path(aside).unlink(missing_ok=True)
+        Path(temporary).unlink(missing_ok=True)
         raise
-    _sync(path.parent)
+    _sync_folder(path.parent)
 
 
-def _make(folder: Path, mode: int = 0o777) -> None:
-    """Make a folder, and those above it that are missing; each is written into the one above."""
+def _make_folder(folder: Path, mode: int = 0o777) -> None:
+    """Create a folder and its missing parents, and sync each new directory entry."""
     if folder.is_dir():
         return
-    _make(folder.parent)
+    _make_folder(folder.parent)
     folder.mkdir(exist_ok=True, mode=mode)
-    _sync(folder.parent)
+    _sync_folder(folder.parent)
 
 
-def _sync(folder: Path) -> None:
-    """Write a folder's names to the disk: without that, a power cut may leave the file's old content, or no file."""
+def _sync_folder(folder: Path) -> None:
+    """Sync a folder's entries. Otherwise a power cut may leave a file's old content, or no file."""
     try:
         handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    except PermissionError:  # a folder that we may write to and not read
+    except PermissionError:  # the folder is writable but not readable
         return
     try:
         os.fsync(handle)
     except OSError as error:
-        if error.errno != errno.EINVAL:  # a file system that cannot do that for folders
+        if error.errno != errno.EINVAL:  # some file systems cannot sync a folder
             raise
     finally:
         os.close(handle)
 
 
 def write_private(path: Path, content: str | bytes) -> None:
-    """Write a file that only its owner may read; its folder likewise."""
-    _make(path.parent, mode=0o700)
+    """Write a file that only its owner can read. A missing folder is created with mode 0700."""
+    _make_folder(path.parent, mode=0o700)
     write_atomic(path, content, mode=0o600)

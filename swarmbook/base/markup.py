@@ -7,18 +7,18 @@ from collections.abc import Iterable
 
 from swarmbook.base.sanitize import plain
 
-#: Elements that are closed where they are opened, if nothing is in them.
-_EMPTY = frozenset(("br", "circle", "hr", "img", "line", "meta", "path", "rect"))
+#: Elements that are written as self-closing tags when they are empty.
+_SELF_CLOSING = frozenset(("br", "circle", "hr", "img", "line", "meta", "path", "rect"))
 
 
 class Markup(str):
-    """Text that is HTML or SVG already; any other text is escaped when it is put into a page."""
+    """A string that is already HTML or SVG, and so is not escaped again."""
 
     __slots__ = ()
 
 
 def escape(value: object) -> Markup:
-    """Return a value as markup: markup as it is, everything else as plain text.
+    """Escape a value, unless it is already :class:`Markup`.
 
     Example:
         >>> escape("<b>")
@@ -30,37 +30,32 @@ def escape(value: object) -> Markup:
 
 
 def joined(parts: Iterable[object], between: object = "") -> Markup:
-    """Return parts one after the other, each escaped unless it is markup.
-
-    Args:
-        parts: What is joined.
-        between: What stands between two of them.
-    """
+    """Join parts with a separator, escaping everything that is not :class:`Markup`."""
     return Markup(escape(between).join(escape(part) for part in parts))
 
 
 def tag(name: str, *parts: object, **attributes: object) -> Markup:
-    """Return an element.
+    """Build an element.
 
     Args:
-        name: Of the element.
-        parts: What is in it, each escaped unless it is markup.
-        attributes: ``_`` stands for ``-``, and one at the end is dropped (``class_``). None and False leave an
-            attribute out, True names it alone.
+        name: The tag name.
+        parts: The contents. Each part is escaped unless it is :class:`Markup`.
+        attributes: In a name, ``_`` becomes ``-`` and a trailing ``_`` is dropped (``class_``). None and False omit the
+            attribute, and True writes it without a value.
 
     Example:
         >>> tag("td", "a < b", class_="num", data_c="seconds")
         '<td class="num" data-c="seconds">a &lt; b</td>'
     """
-    inside = "".join(
-        f" {_name(key)}" if value is True else f' {_name(key)}="{escape(value)}"'
+    rendered = "".join(
+        f" {_attribute_name(key)}" if value is True else f' {_attribute_name(key)}="{escape(value)}"'
         for key, value in attributes.items()
         if value is not None and value is not False
     )
-    if name in _EMPTY and not parts:
-        return Markup(f"<{name}{inside}/>")
-    return Markup(f"<{name}{inside}>{joined(parts)}</{name}>")
+    if name in _SELF_CLOSING and not parts:
+        return Markup(f"<{name}{rendered}/>")
+    return Markup(f"<{name}{rendered}>{joined(parts)}</{name}>")
 
 
-def _name(key: str) -> str:
+def _attribute_name(key: str) -> str:
     return key.removesuffix("_").replace("_", "-")

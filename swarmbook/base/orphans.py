@@ -1,8 +1,7 @@
-"""End a kernel when its runner ends.
+"""Stop a kernel when its runner exits.
 
-ipykernel looks for that too, but a kernel whose runner dies in the moment before it begins to look is taken for one
-that never had a runner, and waits for the process 1 to become its parent: where orphans go to another process, as in a
-user's session, for ever.
+ipykernel also watches its parent, but has a race. If the runner dies before the watch starts, the kernel waits for
+process 1 to become its parent. That never happens where orphans go to another process, as in a systemd user session.
 """
 
 from __future__ import annotations
@@ -11,18 +10,18 @@ import os
 import threading
 import time
 
-_LOOK_S = 1.0
+_POLL_S = 1.0
 
 
 def end_with_runner() -> None:
-    """End this process once the one that started it is gone; called in a kernel before all else."""
+    """Exit this process when its parent exits. A kernel calls this before anything else."""
     runner = int(os.environ["JPY_PARENT_PID"])
 
-    def look() -> None:
+    def watch_parent() -> None:
         while os.getppid() == runner:
-            time.sleep(_LOOK_S)
+            time.sleep(_POLL_S)
         os._exit(1)
 
     if os.getppid() != runner:
         os._exit(1)
-    threading.Thread(target=look, name="end-with-runner", daemon=True).start()
+    threading.Thread(target=watch_parent, name="end-with-runner", daemon=True).start()

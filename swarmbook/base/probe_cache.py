@@ -12,46 +12,42 @@ import time
 from pathlib import Path
 from typing import Any
 
-#: Variable of the environment: a private folder that the kernels have in common. Where there is none, nothing is kept.
+#: The environment variable that names the kernels' shared private folder. If unset, nothing is cached.
 FOLDER = "SWARMBOOK_LATELY"
-#: Seconds for which an answer holds.
-_HOLDS_S = 10.0
+#: Seconds for which a result is valid.
+_TTL_S = 10.0
 _CHANGED = "changed"
 
 
-def shared() -> bool:
-    """Tell whether this process shares answers with others."""
+def enabled() -> bool:
+    """Tell whether the cache is enabled for this process."""
     return _folder() is not None
 
 
-def known(question: str) -> Any:
-    """Return the answer to a question that was kept a moment ago; None where there is none, or it holds no more."""
-    if (folder := _folder()) is None or (kept := _read(folder / _name(question))) is None:
+def get(key: str) -> Any:
+    """Return the cached result for a key, or None if it is missing or no longer valid."""
+    if (folder := _folder()) is None or (entry := _read(folder / _file_name(key))) is None:
         return None
     changed = _read(folder / _CHANGED) or {"asked": 0.0}
-    return kept["answer"] if kept["asked"] > max(changed["asked"], time.monotonic() - _HOLDS_S) else None
+    return entry["answer"] if entry["asked"] > max(changed["asked"], time.monotonic() - _TTL_S) else None
 
 
-def keep(question: str, asked: float, answer: Any) -> None:
-    """Keep an answer.
+def put(key: str, asked: float, answer: Any) -> None:
+    """Cache a JSON-serializable result.
 
-    Args:
-        question: All of it.
-        asked: When it was asked, before the answer came: seconds on the monotonic clock, which all processes of a
-            computer share.
-        answer: Plain data.
+    ``asked`` is the time at which the probe started, on the monotonic clock, which all local processes share.
     """
     if (folder := _folder()) is not None:
-        with contextlib.suppress(OSError):  # a full disk, say: the next one asks again
-            _write(folder / _name(question), {"asked": asked, "answer": answer})
+        with contextlib.suppress(OSError):  # for example a full disk; the next caller probes again
+            _write(folder / _file_name(key), {"asked": asked, "answer": answer})
 
 
 def forget() -> None:
-    """Let no answer hold any more that was asked for until now: something was changed."""
+    """Invalidate the results of all probes that started before now. Call this after a change."""
     if (folder := _folder()) is not None:
         try:
             _write(folder / _CHANGED, {"asked": time.monotonic()})
-        except OSError:  # removing works on a full disk, too; from here on nothing is kept
+        except OSError:  # removal works on a full disk too, and disables the cache
             shutil.rmtree(folder, ignore_errors=True)
 
 
@@ -60,8 +56,8 @@ def _folder() -> Path | None:
     return Path(folder) if folder else None
 
 
-def _name(question: str) -> str:
-    return hashlib.sha256(question.encode()).hexdigest()
+def _file_name(key: str) -> str:
+    return hashlib.sha256(key.encode()).hexdigest()
 
 
 def _read(file: Path) -> dict[str, Any] | None:
@@ -72,6 +68,6 @@ def _read(file: Path) -> dict[str, Any] | None:
 
 
 def _write(file: Path, data: dict[str, Any]) -> None:
-    aside = file.with_name(f"{file.name}-{os.getpid()}-{threading.get_ident()}")
-    aside.write_text(json.dumps(data), encoding="utf-8")
-    aside.replace(file)
+    temporary = file.with_name(f"{file.name}-{os.getpid()}-{threading.get_ident()}")
+    temporary.write_text(json.dumps(data), encoding="utf-8")
+    temporary.replace(file)

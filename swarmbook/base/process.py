@@ -14,22 +14,21 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 
-#: What a run on seven nodes needs is below half of it.
-_LEAST, _GOOD = 256, 4096
+#: The minimum and the preferred limit on open files. A run on seven nodes needs less than half of the minimum.
+_MIN_OPEN_FILES, _PREFERRED_OPEN_FILES = 256, 4096
 
 
 @contextlib.contextmanager
 def handled(handler: Callable[[int, FrameType | None], Any] = signal.default_int_handler) -> Iterator[None]:
-    """Have SIGINT, SIGTERM and SIGHUP handled as long as the context runs; outside the main thread, change nothing.
+    """Install a handler for SIGINT, SIGTERM and SIGHUP within the context. Outside the main thread, do nothing.
 
-    Args:
-        handler: What each of them calls; by default, it raises KeyboardInterrupt, as Ctrl-C does.
+    The default handler raises KeyboardInterrupt, as Ctrl-C does.
     """
     before = {}
     if threading.current_thread() is threading.main_thread():
         for signum in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            # nohup means: outlive the terminal. An ignored SIGINT only means "started with &",
-            # and a person who sends one nevertheless wants the process to stop.
+            # Respect an ignored SIGHUP (nohup). An ignored SIGINT only means that the process was started with "&", so
+            # an explicit SIGINT should still stop it.
             if signum != signal.SIGHUP or signal.getsignal(signum) is not signal.SIG_IGN:
                 before[signum] = signal.signal(signum, handler)
     try:
@@ -40,20 +39,20 @@ def handled(handler: Callable[[int, FrameType | None], Any] = signal.default_int
 
 
 def allow_open_files() -> None:
-    """Let this process, and what it starts, open as many files as a run needs, if the system allows so many.
+    """Raise the soft limit on open files for this process and its children.
 
     Raises:
-        WorldError: It does not.
+        WorldError: The hard limit is too low for a run.
     """
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    good = _GOOD if hard == resource.RLIM_INFINITY else min(_GOOD, hard)
-    if soft != resource.RLIM_INFINITY and soft < good:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (good, hard))
-    if good < _LEAST:
+    limit = _PREFERRED_OPEN_FILES if hard == resource.RLIM_INFINITY else min(_PREFERRED_OPEN_FILES, hard)
+    if soft != resource.RLIM_INFINITY and soft < limit:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
+    if limit < _MIN_OPEN_FILES:
         raise WorldError(
             "the open file limit is too low for a run",
             where="ulimit -Hn",
-            wanted=f"at least {_LEAST}",
+            wanted=f"at least {_MIN_OPEN_FILES}",
             seen=str(hard),
             next="open a new shell, or raise the limit in /etc/security/limits.conf or with LimitNOFILE= in the systemd unit",
             code=Code.TOO_MANY_FILES,
@@ -62,20 +61,17 @@ def allow_open_files() -> None:
 
 @contextlib.contextmanager
 def absent(*names: str) -> Iterator[None]:
-    """Let modules be missing for the imports within; afterwards they can be imported again.
+    """Block the import of modules within the context. Modules that are already imported are not affected.
 
     Example:
         >>> with absent("turtle"):
         ...     import turtle
         Traceback (most recent call last):
         ModuleNotFoundError: import of turtle halted; None in sys.modules
-
-    Args:
-        names: Of modules; one that was imported before stays.
     """
     missing = [name for name in names if name not in sys.modules]
     for name in missing:
-        sys.modules[name] = None  # type: ignore[assignment]  # to Python: there is none
+        sys.modules[name] = None  # type: ignore[assignment]  # None makes the import fail
     try:
         yield
     finally:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-#: Characters that a secret has at least.
+#: The minimum length of a secret.
 SHORTEST = 8
-_FEWEST_DIFFERENT = 5
-#: What lists of leaked passwords begin with, without digits and signs around them.
+_MIN_DISTINCT_CHARACTERS = 5
+#: The most common words in lists of leaked passwords, without surrounding digits and symbols.
 _COMMON = frozenset(
     [
         "password",
@@ -85,12 +85,12 @@ _COMMON = frozenset(
         "replication",
     ]
 )
-_ROWS = ("abcdefghijklmnopqrstuvwxyz", "01234567890", "qwertyuiopasdfghjklzxcvbnm", "qwertzuiopasdfghjklyxcvbnm")
+_SEQUENCES = ("abcdefghijklmnopqrstuvwxyz", "01234567890", "qwertyuiopasdfghjklzxcvbnm", "qwertzuiopasdfghjklyxcvbnm")
 _LEET = str.maketrans("013457@$!", "oleastasi")
 
 
 def unfit(value: str, words: Iterable[str] = ()) -> str:
-    """Return why a value may not be a secret; empty if it may. The reason does not repeat it.
+    """Return the reason why a value is unacceptable as a secret, or an empty string. The reason never quotes it.
 
     Example:
         >>> unfit("galera")
@@ -101,25 +101,25 @@ def unfit(value: str, words: Iterable[str] = ()) -> str:
         ''
 
     Args:
-        value: The value.
-        words: Names of the book and of the cluster; a part of one would be hidden wherever that name is shown, and be
-            read off there.
+            value: The candidate secret.
+            words: Names that appear in the output. A secret that is part of a name could be inferred from where the
+                name is masked.
     """
     if any(ord(character) < 32 or ord(character) == 127 for character in value):
         return "it contains a line break or another control character"
     if len(value) < SHORTEST:
         return f"it has {len(value)} characters"
-    if len(set(value)) < _FEWEST_DIFFERENT:
+    if len(set(value)) < _MIN_DISTINCT_CHARACTERS:
         return "it has too few different characters"
     lower = value.casefold()
-    if any(lower in row or lower in row[::-1] for row in _ROWS):
+    if any(lower in row or lower in row[::-1] for row in _SEQUENCES):
         return "it is a keyboard, alphabet or number sequence"
     core = re.sub(r"^[\W\d_]+|[\W\d_]+$", "", lower)
     if {core, core.translate(_LEET), re.sub(r"[\W\d_]+$", "", lower.translate(_LEET))} & _COMMON:
         return "it is based on a common word"
     if not core:
         digits = re.sub(r"\D", "", lower)
-        if len(set(digits)) < _FEWEST_DIFFERENT or len(digits) <= SHORTEST:
+        if len(set(digits)) < _MIN_DISTINCT_CHARACTERS or len(digits) <= SHORTEST:
             return "it has no letters and too few digits"
     if any(lower in word.casefold() for word in words):
         return "it is part of a name that appears in swarmbook's output"

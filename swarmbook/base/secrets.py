@@ -1,12 +1,12 @@
 """Resolve secret references, store the values, and mask them in output.
 
-A parameter says where a secret comes from, never what it is:
+A parameter holds a reference to a secret, never the secret itself:
 
-``generate``   made once and kept in the cluster's folder, mode 0600
+``generate``   generated once and stored in the cluster's folder, with mode 0600
 ``env:NAME``   an environment variable of the process that runs the book
 ``file:PATH``  the first line of a file
 
-It is UTF-8, whatever the locale, and everything up to the line's end, from there to the login.
+A secret is read as UTF-8 in every locale, and used unchanged up to the end of the line.
 """
 
 from __future__ import annotations
@@ -35,21 +35,21 @@ __all__ = [
     "register_references", "resolve", "structure", "token", "watch",
 ]  # fmt: skip
 
-#: What a reference looks like, as a regular expression of pydantic's; its paths are those of
+#: The pattern of a reference, in pydantic's regular expression syntax. It accepts the same paths as
 #: :mod:`swarmbook.params.kinds`.
 REFERENCE = r"^(generate|env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)$"
 _reference = re.compile(r"(env|file):(.+)")
 _known: set[str] = set()
 _structure: set[str] = set()
-_finder, _found_by = Finder(), set[str]()
+_finder, _in_finder = Finder(), set[str]()
 _watched: dict[Path, dict[str, tuple[int, int]]] = {}
 _seen: dict[Path, int] = {}
-_guard = threading.RLock()
-_FRESH_NS = 100_000_000  # a folder that changed this recently may change again without its time showing it
+_lock = threading.RLock()
+_FRESH_NS = 100_000_000  # a folder that changed this recently may change again within the same mtime
 
 
 class Secret:
-    """A secret value that does not show itself: ``str``, ``repr`` and f-strings give the mask."""
+    """A secret value. ``str``, ``repr`` and f-strings show a mask instead of the value."""
 
     __slots__ = ("_value", "name")
 
@@ -59,7 +59,7 @@ class Secret:
         register(value)
 
     def reveal(self) -> str:
-        """Return the value itself, for the one place that has to send it."""
+        """Return the value. Call this only where the value must be sent."""
         return self._value
 
     def __repr__(self) -> str:
@@ -78,24 +78,22 @@ class Secret:
 
 
 def register(value: str) -> None:
-    """Mask this value from now on in whatever passes through :func:`mask`, in every form it may take.
+    """Register a secret, so that :func:`mask` hides it in all of its encoded forms.
 
-    Args:
-        value: A secret. Of private keys in PEM, every piece is registered too.
+    For a PEM private key, fragments of the key are masked too.
     """
-    for form in (value, value.strip()):  # programs that drop blanks show it without
+    for form in (value, value.strip()):  # some programs strip whitespace
         if len(form) >= 6:  # shorter ones would blank out ordinary words
-            with _guard:
+            with _lock:
                 _known.add(form)
 
 
 def register_references(values: object, cwd: Path | None = None) -> None:
-    """Register what ``env:NAME`` and ``file:PATH`` lead to, wherever they stand in parameters.
+    """Register the values of all ``env:NAME`` and ``file:PATH`` references in nested parameters.
 
     Args:
-        values: Parameters, nested as they like. References that lead nowhere are skipped: the step that needs one
-            reports it.
-        cwd: Where relative paths may begin, beside the working directory.
+        values: The parameters. Unresolvable references are skipped; the step that needs one reports it.
+        cwd: A second base for relative paths, in addition to the working directory.
     """
     if isinstance(values, Mapping):
         values = list(values.values())
@@ -111,19 +109,15 @@ def register_references(values: object, cwd: Path | None = None) -> None:
 
 
 def watch(cluster: Path) -> None:
-    """Register all secrets and private keys of a cluster's folder, now and whenever another one appears there.
-
-    Args:
-        cluster: The folder; it need not exist yet.
-    """
-    with _guard:
+    """Register all current and future secrets and private keys in a cluster's folder, which need not exist yet."""
+    with _lock:
         for folder in (cluster, cluster / "secrets", cluster / "pki"):
             _watched.setdefault(folder, {})
         _refresh()
 
 
 def _refresh() -> None:
-    """Read what is new in the watched folders; a stat each when nothing is."""
+    """Register new files in the watched folders. An unchanged folder costs one ``stat`` call."""
     folders = list(_watched)
     for folder in folders:
         files = _watched[folder]
@@ -132,77 +126,66 @@ def _refresh() -> None:
             if _seen.get(folder) == changed:
                 continue
             for entry in os.scandir(folder):
-                if folder.name == "pki" and entry.is_dir():  # an authority's folder for each purpose
+                if folder.name == "pki" and entry.is_dir():  # each purpose has its own CA folder
                     if (below := Path(entry.path)) not in _watched:
                         _watched[below] = {}
                         folders.append(below)
                     continue
-                wanted = folder.name == "secrets" or entry.name == "id_ed25519" or entry.name.endswith(".key")
-                if not wanted or entry.name.startswith(".") or not entry.is_file():
+                is_secret = folder.name == "secrets" or entry.name == "id_ed25519" or entry.name.endswith(".key")
+                if not is_secret or entry.name.startswith(".") or not entry.is_file():
                     continue
                 state = entry.stat()
                 if files.get(entry.path) != (state.st_mtime_ns, state.st_size):
                     files[entry.path] = state.st_mtime_ns, state.st_size
-                    with contextlib.suppress(ValueError):  # what is no text is no secret of ours, and hides no other
+                    with contextlib.suppress(ValueError):  # a binary file is not a secret, and must not stop the scan
                         register(Path(entry.path).read_text(encoding="utf-8").strip())
-        except OSError:  # not there yet, or going away
+        except OSError:  # the folder does not exist yet, or is being removed
             continue
         if time.time_ns() - changed > _FRESH_NS:
             _seen[folder] = changed
 
 
-def _ready() -> Finder | None:
-    """Return the finder, with all that is known now; None when masking is turned off."""
-    if os.environ.get("SWARMBOOK_MASK") == "off":  # for the test that shows that its search would find a leak
+def _current_finder() -> Finder | None:
+    """Return the finder, updated with all registered secrets; None if masking is turned off."""
+    if os.environ.get("SWARMBOOK_MASK") == "off":  # lets a test prove that its search would detect a leak
         return None
     global _finder
     _refresh()
-    if not _found_by <= _known:  # only tests take a secret back
+    if not _in_finder <= _known:  # only tests unregister secrets
         _finder = Finder()
-        _found_by.clear()
-    for value in _known - _found_by:
+        _in_finder.clear()
+    for value in _known - _in_finder:
         pieces = pem_pieces(value)
         for piece in pieces:
             _finder.add(forms(piece) if len(piece) > 16 else {piece})
         if not pieces:
             _finder.add(forms(value))
-        _found_by.add(value)
+        _in_finder.add(value)
     return _finder
 
 
 def structure(words: Iterable[str]) -> None:
-    """Say what is never masked, since it is no text of others': names of files, chapters, nodes and keys.
+    """Register names that are never masked, such as those of files, notebooks, nodes and keys.
 
-    A secret may not be one of these (:func:`resolve`); of an earlier version it may be, and then a record stays true.
-
-    Args:
-        words: Names, each without a blank.
+    :func:`resolve` refuses a secret that equals such a name. Earlier versions allowed it, and masking the name would
+    corrupt the record. The names must not contain whitespace.
     """
-    with _guard:
+    with _lock:
         _structure.update(words)
 
 
 def mask(text: str) -> str:
-    """Replace every known secret in a text, but for names of our own that merely contain or equal one.
-
-    Args:
-        text: Anything that is about to be shown, logged or saved.
-    """
-    with _guard:
-        finder = _ready()
+    """Mask every known secret in a text, except within a name that :func:`structure` registered."""
+    with _lock:
+        finder = _current_finder()
         return finder.mask(text, _structure) if finder else text
 
 
 def mask_data(data: Any, *, keys: bool = True) -> Any:
-    """Mask everything in nested data; other types than text, lists and mappings stay as they are.
-
-    Args:
-        data: The data.
-        keys: Also in keys; off where they are ours, and so no text of others'.
-    """
-    with _guard:
-        finder = _ready()
-        # One look over all of it, since most data holds no secret, and a notebook is masked each time it is saved.
+    """Mask all strings in nested lists and mappings. Pass ``keys=False`` if the keys are trusted."""
+    with _lock:
+        finder = _current_finder()
+        # Scan everything once first: most data has no secrets, and a notebook is masked at every save.
         if finder is not None and not finder.finds("\n".join(_texts(data, keys))):
             finder = None
         return _masked(data, finder, keys)
@@ -222,7 +205,7 @@ def _texts(data: Any, keys: bool) -> Iterator[str]:
 
 
 def _masked(data: Any, finder: Finder | None, keys: bool) -> Any:
-    """Return a copy of nested data, masked where there is a finder."""
+    """Return a copy of nested data, masked unless ``finder`` is None."""
     if isinstance(data, str):
         return finder.mask(data, _structure) if finder else data
     if isinstance(data, Mapping):
@@ -236,80 +219,76 @@ def _masked(data: Any, finder: Finder | None, keys: bool) -> Any:
 
 
 class StreamMask:
-    """Masks a text that comes in pieces: what could be the beginning of a secret is held back until more is known."""
+    """Masks a stream of text. A chunk's end is buffered while it could be the start of a secret."""
 
     def __init__(self) -> None:
-        self._held = ""
+        self._buffer = ""
 
     def feed(self, piece: str) -> str:
-        """Take another piece, and return what may be shown now.
-
-        Args:
-            piece: The next piece of the text.
-        """
-        with _guard:
-            finder = _ready()
-            text = self._held + piece
+        """Add the next chunk, and return the masked text that is safe to show."""
+        with _lock:
+            finder = _current_finder()
+            text = self._buffer + piece
             if finder is None:
-                self._held = ""
+                self._buffer = ""
                 return text
-            shown, self._held = finder.cut(text, finder.open_end(text), _structure)
+            shown, self._buffer = finder.cut(text, finder.open_end(text), _structure)
             return shown
 
     def flush(self) -> str:
-        """Return what was held back, masked: nothing more will come."""
-        held, self._held = self._held, ""
+        """Return the masked buffer at the end of the stream."""
+        held, self._buffer = self._buffer, ""
         return mask(held)
 
 
 def password() -> str:
-    """Make a new password of 32 letters and digits: no character that a shell, SQL or a URL would have to quote."""
+    """Generate a password of 32 letters and digits, which needs no quoting in a shell, SQL or a URL."""
     alphabet = string.ascii_letters + string.digits
     return "".join(_random.choice(alphabet) for _ in range(32))
 
 
 def gossip_key() -> str:
-    """Make a new key for Consul's gossip: 32 random bytes in base64, as ``consul keygen`` gives."""
+    """Generate a Consul gossip key: 32 random bytes in base64, like ``consul keygen``."""
     return base64.b64encode(_random.token_bytes(32)).decode()
 
 
 def token() -> str:
-    """Make a new Consul token: a UUID."""
+    """Generate a Consul token, which is a UUID."""
     return str(uuid.UUID(bytes=_random.token_bytes(16), version=4))
 
 
 def resolve(name: str, reference: str, folder: Path, make: Callable[[], str] = password) -> Secret:
-    """Return the secret behind a reference.
+    """Resolve a reference to a secret.
 
     Args:
-        name: What it is called in the cluster's folder and in messages.
+        name: The secret's name in the cluster's folder and in messages.
         reference: ``generate``, ``env:NAME`` or ``file:PATH``.
-        folder: The cluster's folder of secrets.
-        make: Makes a new value for ``generate``.
+        folder: The cluster's secrets folder.
+        make: Generates a new value for ``generate``.
 
     Raises:
-        UsageError: The reference leads nowhere.
+        UsageError: The reference cannot be resolved, or its value is too weak.
     """
     kind, _, rest = reference.partition(":")
     if kind in ("env", "file"):
         where = f"environment variable {rest}" if kind == "env" else rest
         try:
             value = _read(kind, rest)
-        except (OSError, ValueError) as error:  # what does not decode may still be a secret: it is not repeated
-            seen = getattr(error, "strerror", None) or (
+        except (OSError, ValueError) as error:  # do not quote undecodable bytes, which may be the secret
+            problem = getattr(error, "strerror", None) or (
                 "not UTF-8" if isinstance(error, UnicodeDecodeError) else str(error)
             )
             raise UsageError(
                 f"the secret {name} was not found",
                 where=where,
-                seen=seen,
+                seen=problem,
                 next=f"export {rest}=... and run again"
                 if kind == "env"
                 else "write the secret on the first line of the file, set mode 0600, and run again",
                 code=Code.SECRET_NOT_THERE,
             ) from None
-        form = _FORMS.get(make)
-        if reason := unfit(value, _structure) or (form(value) if form is not None else ""):
+        check_format = _FORMAT_CHECKS.get(make)
+        if reason := unfit(value, _structure) or (check_format(value) if check_format is not None else ""):
             raise UsageError(
                 f"the secret {name} is too weak or has the wrong format; nothing was changed",
                 where=where,
@@ -329,14 +308,14 @@ def resolve(name: str, reference: str, folder: Path, make: Callable[[], str] = p
 
 
 def _read(kind: str, rest: str) -> str:
-    """Read what a reference leads to: UTF-8, blanks at its ends included, as a client types it.
+    """Read the value of a reference as UTF-8, keeping leading and trailing spaces.
 
     Raises:
         OSError: The file cannot be read.
-        ValueError: Nothing is there, or it is not UTF-8.
+        ValueError: The value is empty, or is not UTF-8.
     """
     if kind == "env":
-        # The bytes as they are: a locale would make other characters of them than the client that logs in with them.
+        # Read raw bytes: decoding by locale could give different characters than the database client sends.
         value = os.environb.get(os.fsencode(rest), b"").decode()
         if not value:
             raise ValueError("not set, or empty")
@@ -347,19 +326,19 @@ def _read(kind: str, rest: str) -> str:
     return line
 
 
-def _no_gossip_key(value: str) -> str:
+def _gossip_key_problem(value: str) -> str:
     with contextlib.suppress(ValueError):
         if len(base64.b64decode(value, validate=True)) in (16, 24, 32):
             return ""
     return "it is not a Consul gossip key (16, 24 or 32 bytes in base64, as printed by `consul keygen`)"
 
 
-def _no_token(value: str) -> str:
+def _token_problem(value: str) -> str:
     with contextlib.suppress(ValueError):
         if str(uuid.UUID(value)) == value.lower():
             return ""
     return "it is not a Consul token (a UUID, as printed by `uuidgen`)"
 
 
-#: What a secret has to look like, by what would make it.
-_FORMS: dict[Callable[[], str], Callable[[str], str]] = {gossip_key: _no_gossip_key, token: _no_token}
+#: The format check for each kind of secret, by its generator.
+_FORMAT_CHECKS: dict[Callable[[], str], Callable[[str], str]] = {gossip_key: _gossip_key_problem, token: _token_problem}

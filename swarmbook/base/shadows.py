@@ -7,22 +7,22 @@ import sys
 
 
 def shadows() -> list[str]:
-    """List the files on Python's path that hide a module of its own, whether or not it has been imported yet."""
-    own = os.path.realpath(os.path.dirname(os.__file__))
+    """List the files on ``sys.path`` that shadow a standard library module, whether or not it has been imported."""
+    stdlib = os.path.realpath(os.path.dirname(os.__file__))
     found = []
     for entry in sys.path:
         folder = os.path.realpath(entry or os.curdir)
-        if folder == own:
-            break  # what comes later hides nothing
+        if folder == stdlib:
+            break  # later entries cannot shadow the standard library
         try:
             names = sorted(os.listdir(folder))
-        except OSError:  # no folder, such as the archive with the standard library
+        except OSError:  # not a folder, for example the standard library's zip file
             continue
         for name in names:
-            module, _, ending = name.partition(".")
-            whole = os.path.join(folder, name)
+            module, _, suffix = name.partition(".")
+            path = os.path.join(folder, name)
             if module not in sys.stdlib_module_names:
                 continue
-            if ending == "py" or (not ending and os.path.isfile(os.path.join(whole, "__init__.py"))):
-                found.append(whole)
+            if suffix == "py" or (not suffix and os.path.isfile(os.path.join(path, "__init__.py"))):
+                found.append(path)
     return found

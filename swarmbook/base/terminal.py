@@ -9,12 +9,9 @@ from swarmbook.base.sanitize import plain
 
 
 def say(text: str, *, err: bool = False, nl: bool = True) -> None:
-    """Print a text: all that a command prints goes through here, since much of it is what hosts and records say.
+    """Print sanitized text. All command output goes through here, because much of it comes from hosts and records.
 
-    Args:
-        text: Of any origin; nothing in it moves the cursor or sets a title.
-        err: To standard error.
-        nl: With a newline at its end.
+    ``err`` prints to standard error, and ``nl`` appends a newline.
     """
     context = click.get_current_context(silent=True)
     is_json = not err and context is not None and context.params.get("as_json")

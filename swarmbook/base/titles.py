@@ -39,10 +39,6 @@ def title_of(section: Section, id: str) -> str:
     Example:
         >>> title_of("check", "galera-writer leads to"), title_of("check", "cluster size")
         ('target of galera-writer', 'cluster size')
-
-    Args:
-        section: The kind of ID.
-        id: The ID, as it appears in JSON output.
     """
     if id in titles()[section]:
         return titles()[section][id]

@@ -1,9 +1,8 @@
 """Convert exceptions from libraries and the system to a ``SwarmbookError``.
 
-An adapter puts :func:`border` around what it asks of its library, and says what it was about. What comes from no
-adapter (a file of this computer, above all) becomes ours where a step ends, where several hosts are asked at once, and
-in the command line: no one meets a library's words without ours around them. What is left is a fault of swarmbook's
-own.
+An adapter wraps its library calls in :func:`border`, and supplies the context. Other exceptions, mostly from local
+files, are converted at the end of a step, in parallel calls to hosts, and in the command line. A user therefore never
+sees a library's message without context. Any remaining exception is a bug in swarmbook.
 """
 
 from __future__ import annotations
@@ -21,21 +20,21 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, HostUnreachable, ProviderError, SwarmbookError, WorldError
 from swarmbook.base.secrets import mask
 
-_MOST_WORDS = 1500
-_NO_ROOM = (errno.ENOSPC, errno.EDQUOT)
-_NO_MORE = (errno.EMFILE, errno.ENFILE)
+_MAX_MESSAGE_LENGTH = 1500
+_DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
+_TOO_MANY_FILES = (errno.EMFILE, errno.ENFILE)
 
 
 @dataclass(frozen=True)
 class Kind:
-    """Libraries whose errors mean much the same.
+    """A group of libraries whose exceptions are converted in the same way.
 
     Args:
-        packages: Where their classes, or the code that raises, are from.
-        error: Ours.
-        code: Its code.
-        what: Its sentence.
-        next: What to do.
+        packages: The packages that define or raise the exceptions.
+        error: The class to convert them to.
+        code: The error code.
+        what: The default message.
+        next: The default next step.
     """
 
     packages: frozenset[str]
@@ -49,7 +48,7 @@ def _kind(packages: str, error: type[SwarmbookError], code: Code, what: str, nex
     return Kind(frozenset(packages.split()), error, code, what, next)
 
 
-#: The first that knows an error's class, or else the code that raised it, names it.
+#: An exception is matched by the package of its class, or else by the package of the code that raised it.
 KINDS = (
     _kind("docker", EngineUnavailable, Code.ENGINE_UNAVAILABLE, "a request to a Docker Engine failed", "docker info"),
     _kind(
@@ -92,7 +91,7 @@ KINDS = (
 
 
 def _packages(error: BaseException) -> Iterator[str]:
-    """Yield the top packages an error is from: those of its class, then that of the code which raised it."""
+    """Yield the top-level packages of an exception's classes, and then that of the code that raised it."""
     for cls in type(error).__mro__:
         if cls.__module__ != "builtins":
             yield cls.__module__.partition(".")[0]
@@ -102,69 +101,74 @@ def _packages(error: BaseException) -> Iterator[str]:
 
 
 def _frames(error: BaseException) -> list[tuple[FrameType, int]]:
-    # Bounded: the trace of an error that two threads have raised at once can lead back into itself.
+    # Limit the walk: the traceback of an exception that two threads raised at once can contain a cycle.
     return list(itertools.islice(traceback.walk_tb(error.__traceback__), 2000))
 
 
 def _kind_of(error: BaseException) -> Kind | None:
-    if isinstance(error, OSError) and error.errno in (*_NO_ROOM, *_NO_MORE):
-        return None  # whatever it hit, this computer is what it is about
+    if isinstance(error, OSError) and error.errno in (*_DISK_FULL, *_TOO_MANY_FILES):
+        return None  # a local resource problem, whichever library reported it
     for package in _packages(error):
         for kind in KINDS:
             if package in kind.packages:
-                # A file that is not there is no file in the wrong form.
+                # A missing file is not a format error.
                 plain_file = kind.code is Code.NOT_UNDERSTOOD and type(error).__module__ == "builtins"
                 return None if plain_file and isinstance(error, OSError) else kind
     return None
 
 
 def foreign(error: BaseException) -> bool:
-    """Tell whether an error is of a library, of a codec or of the system: not ours, and no fault in our own code."""
+    """Tell whether an exception comes from a library, a codec or the system, rather than from swarmbook or its bugs."""
     if isinstance(error, SwarmbookError) or not isinstance(error, Exception):
         return False
     return isinstance(error, (OSError, EOFError, UnicodeError)) or _kind_of(error) is not None
 
 
 def words(error: BaseException) -> str:
-    """Return what an error says, without a secret and without what it quotes of the text that it could not read."""
+    """Describe an exception, without secrets and without quoting any input that failed to parse."""
     name = type(error).__name__
-    if isinstance(error, UnicodeError):  # what does not fit may be a secret
+    if isinstance(error, UnicodeError):  # the undecodable text may be a secret
         reason, at = getattr(error, "reason", "") or name, getattr(error, "start", None)
         return f"{reason} at position {at}, {getattr(error, 'encoding', 'codec')}" if at is not None else str(reason)
     if (mark := getattr(error, "problem_mark", None)) is not None:
         return f"line {mark.line + 1}: {name}"
     if type(error).__module__.partition(".")[0] in ("pydantic", "pydantic_core"):
         return f"{name}: {getattr(error, 'title', '')}"
-    if isinstance(error, OSError) and error.errno in _NO_ROOM:
-        return errno.errorcode[error.errno]  # not the sentence by which a node's full disk is known
+    if isinstance(error, OSError) and error.errno in _DISK_FULL:
+        return errno.errorcode[error.errno]  # the usual message would be matched as a node's full disk
     if isinstance(error, OSError) and error.strerror:
-        return mask(str(error.strerror))[:_MOST_WORDS]
+        return mask(str(error.strerror))[:_MAX_MESSAGE_LENGTH]
     text = str(error).strip()
-    # An exit code, or a bare `Channel closed.`, says little without its class.
-    return mask(f"{name}: {text}" if text else name)[:_MOST_WORDS]
+    # An exit code or a bare `Channel closed.` is unclear without the class name.
+    return mask(f"{name}: {text}" if text else name)[:_MAX_MESSAGE_LENGTH]
 
 
 def ours(error: Exception, what: str = "", *, where: str = "", wanted: str = "", next: str = "") -> SwarmbookError:
-    """Make an error of ours of any other.
+    """Convert any exception to a ``SwarmbookError``.
 
     Args:
-        error: What was raised; one of ours is returned as it is.
-        what: The sentence; by default one that fits its kind.
-        where: Host, file or object it is about; by default the file that it names.
-        wanted: What was expected.
-        next: What to do; by default what fits its kind.
+        error: The exception. A ``SwarmbookError`` is returned unchanged.
+        what: The message; the default depends on the kind of exception.
+        where: The affected host, file or object; by default the file that the exception names.
+        wanted: The expected value.
+        next: The next step; the default depends on the kind of exception.
     """
     if isinstance(error, SwarmbookError):
         return error
     kind = _kind_of(error)
     if kind is not None:
-        cls, code, general, then = kind.error, kind.code, kind.what, kind.next
+        cls, code, default_what, default_next = kind.error, kind.code, kind.what, kind.next
     elif isinstance(error, OSError):
-        cls, (code, general, then) = WorldError, _of_this_computer(error)
+        cls, (code, default_what, default_next) = WorldError, _describe_os_error(error)
     elif isinstance(error, UnicodeError):
-        cls, code, general, then = WorldError, Code.NOT_TEXT, "the text is not valid UTF-8", "save it as UTF-8"
+        cls, code, default_what, default_next = (
+            WorldError,
+            Code.NOT_TEXT,
+            "the text is not valid UTF-8",
+            "save it as UTF-8",
+        )
     elif isinstance(error, EOFError):
-        cls, code, general, then = (
+        cls, code, default_what, default_next = (
             WorldError,
             Code.CONNECTION_BROKE,
             "a file or connection ended unexpectedly",
@@ -174,20 +178,20 @@ def ours(error: Exception, what: str = "", *, where: str = "", wanted: str = "",
         return own_fault(error)
     file = error.filename if isinstance(error, OSError) else None
     return cls(
-        what or general,
+        what or default_what,
         where=where or (str(file) if file is not None else _raised_in(error)),
         wanted=wanted or None,
         seen=words(error) + (f": {file}" if where and file is not None else ""),
-        next=next or then,
+        next=next or default_next,
         code=code,
     )
 
 
-def _of_this_computer(error: OSError) -> tuple[Code, str, str]:
+def _describe_os_error(error: OSError) -> tuple[Code, str, str]:
     place = f"'{error.filename}'" if isinstance(error.filename, (str, Path)) else "."
-    if error.errno in _NO_ROOM:
+    if error.errno in _DISK_FULL:
         return Code.NO_ROOM_HERE, "a file cannot be written: the local disk is full or over quota", f"df -h {place}"
-    if error.errno in _NO_MORE:
+    if error.errno in _TOO_MANY_FILES:
         return Code.TOO_MANY_FILES, "this process has too many open files", "ulimit -n 4096, and run it again"
     if error.errno in (errno.ENOMEM, errno.EAGAIN):
         return Code.NO_ROOM_HERE, "this computer has too little memory, or too many processes", "free -m; ulimit -u"
@@ -199,7 +203,7 @@ def _of_this_computer(error: OSError) -> tuple[Code, str, str]:
 
 
 def _raised_in(error: BaseException) -> str:
-    """Name our own line that had asked: the last frame of this package."""
+    """Return the module and line of the last swarmbook frame in the traceback."""
     own = [
         (frame, line)
         for frame, line in _frames(error)
@@ -212,7 +216,7 @@ def _raised_in(error: BaseException) -> str:
 
 
 def own_fault(error: Exception) -> SwarmbookError:
-    """Make an error of a fault in swarmbook itself, or of another file in place of a module it needs."""
+    """Build the error for a bug in swarmbook, or for a local file that shadows a standard library module."""
     from swarmbook.base.shadows import shadows
 
     if shadowing := shadows():
@@ -237,16 +241,7 @@ def own_fault(error: Exception) -> SwarmbookError:
 def border(what: str = "", *, where: str = "", wanted: str = "", next: str = "") -> Iterator[None]:
     """Wrap exceptions from libraries, codecs and the operating system in a `SwarmbookError`.
 
-    Exceptions caused by bugs in swarmbook propagate unchanged.
-
-    Args:
-        what: The sentence, as of an error; by default one that fits what was raised.
-        where: Host, file or object it is about.
-        wanted: What was expected.
-        next: What to do.
-
-    Raises:
-        SwarmbookError: Something foreign was raised.
+    Exceptions caused by bugs in swarmbook propagate unchanged. The arguments are those of :func:`ours`.
     """
     try:
         yield

@@ -13,8 +13,9 @@ from swarmbook.base.errors import WaitTimeout
 
 __all__ = ["scaled", "wait_for"]
 
-#: Longest pause, in seconds, while a wait is young, and how long it is: after that, pauses grow with the time waited.
-_SHORT_S, _YOUNG_S = 0.2, 20.0
+#: The longest pause during the initial period of a wait, and that period's length. Later pauses grow with the time
+#: waited.
+_INITIAL_MAX_PAUSE_S, _INITIAL_PERIOD_S = 0.2, 20.0
 
 T = TypeVar("T")
 
@@ -46,7 +47,7 @@ def wait_for(
     clock: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
 ) -> T:
-    """Poll until a probe is satisfied.
+    """Poll until a condition holds.
 
     Example:
         >>> states = iter(["Joiner", "Joined", "Synced"])
@@ -54,52 +55,52 @@ def wait_for(
         'Synced'
 
     Args:
-        what: What is waited for, for the message.
-        probe: Returns whether it is there, and what was seen.
-        timeout_s: Seconds after which to give up.
-        where: Host or object.
-        next: The command to type when it does not come.
-        code: What its not coming is; by default just that.
-        first_s: First pause, seconds; each pause is half as long again as the one before, up to 0.2 s in the first 20
-            s.
-        slowest_s: Longest pause, seconds. After the first 20 s, a slower probe is followed by a rest as long as it
-            took.
-        rest_s: Longest such rest, seconds; 0 for a probe that spares its hosts by itself.
-        works: The probe does the work itself once it can, so the progress line shows no wait while the probe runs.
+            what: The condition, for the progress line and the error message.
+            probe: Returns whether the condition holds, and the observed state.
+            timeout_s: The timeout, in seconds.
+            where: The affected host or object.
+            next: The command to suggest after a timeout.
+            code: The error code for a timeout; ``wait-timeout`` by default.
+            first_s: The first pause, in seconds. Each pause is 50% longer than the last, up to 0.2 s in the first 20 s.
+            slowest_s: The longest pause, in seconds. After the first 20 s, a slower probe is followed by a rest as long
+                as the probe took.
+            rest_s: The longest such rest, in seconds. Use 0 for a probe that limits its own load.
+            works: The probe also does the work once it can, so the progress line shows no wait while it runs.
 
-    Returns:
-        What the satisfied probe saw.
+        Returns:
+            The state that the successful probe observed.
 
-    Raises:
-        WaitTimeout: It did not come in time; carries the last thing seen.
+        Raises:
+            WaitTimeout: The condition did not hold in time. The error includes the last observed state.
     """
     started = clock()
-    pause, rested = first_s, 0.0
-    with doing("", f"waiting for: {what}") as say:
+    pause, slept = first_s, 0.0
+    with doing("", f"waiting for: {what}") as report:
         while True:
-            asked = clock()
+            probe_started = clock()
             if works:
-                say("")
-            done, seen = probe()
+                report("")
+            done, state = probe()
             if done:
-                if rested:
-                    note(Kind.LAST_PAUSE, "", rested)
-                return seen
+                if slept:
+                    note(Kind.LAST_PAUSE, "", slept)
+                return state
             now = clock()
             left = timeout_s - (now - started)
             if left <= 0:
                 raise WaitTimeout(
                     f"timed out after {timeout_s:g} s waiting for: {what}",
                     where=where,
-                    seen=str(seen),
+                    seen=str(state),
                     next=next,
                     code=code,
                 )
-            if isinstance(seen, str) and seen:
-                say(f"waiting for: {what} (now {seen})")
-            # A host that stays slow is busy: asking then takes half of the time at most, so that it is not we who keep
-            # it busy.
-            rest = min(now - asked, rest_s) if now - started > _YOUNG_S else 0.0
-            rested = min(max(pause, rest), left)
-            sleep(rested)
-            pause = min(pause * 1.5, max(first_s, _SHORT_S) * max((now - started) / _YOUNG_S, 1), slowest_s)
+            if isinstance(state, str) and state:
+                report(f"waiting for: {what} (now {state})")
+            # A host that stays slow is busy. Probe it at most half of the time, to avoid adding to its load.
+            rest = min(now - probe_started, rest_s) if now - started > _INITIAL_PERIOD_S else 0.0
+            slept = min(max(pause, rest), left)
+            sleep(slept)
+            pause = min(
+                pause * 1.5, max(first_s, _INITIAL_MAX_PAUSE_S) * max((now - started) / _INITIAL_PERIOD_S, 1), slowest_s
+            )

@@ -12,7 +12,7 @@ from swarmbook.model.plan import FILE, Plan, read_plan
 from swarmbook.model.rundir import RunFolder
 from swarmbook.render.changes import sentence
 
-_DONE = {
+_PAST_PARTICIPLES = {
     Word.ORDER: "ordered",
     Word.DESTROY: "removed",
     Word.CANCEL: "removed",
@@ -23,28 +23,28 @@ _DONE = {
 
 
 def held_plan() -> Plan | None:
-    """Return the plan that this run is held to, if it is held to one."""
+    """Return the plan that limits this run, if there is one."""
     folder = RunFolder.of_this_process()
     return read_plan(folder.path / FILE) if folder is not None and (folder.path / FILE).exists() else None
 
 
 def confirm(book: Book, changes: Iterable[Change]) -> None:
-    """Refuse what costs or destroys without its typed word.
+    """Refuse changes that cost money or destroy data unless they are confirmed.
 
     Raises:
-        ConfirmationMissing: The word is neither in the parameter ``confirm`` nor typed into the notebook's box.
+        ConfirmationMissing: The word is not in the parameter ``confirm``, and was not typed into the notebook's prompt.
     """
     words: dict[Word, list[Change]] = {}
     for change in changes:
         if change.word is not None:
             words.setdefault(change.word, []).append(change)
-    for word, wanting in words.items():
-        wanted, things = typed(word, wanting), [f"{change.host}: {sentence(change)}" for change in wanting]
-        if book.params.confirm == wanted or book.grants(wanted, things):
+    for word, guarded in words.items():
+        confirmation, items = typed(word, guarded), [f"{change.host}: {sentence(change)}" for change in guarded]
+        if book.params.confirm == confirmation or book.grants(confirmation, items):
             continue
         raise ConfirmationMissing(
-            f"not confirmed: {many(len(things), 'item')} would be {_DONE[word]}",
-            wanted=f"confirm = {wanted!r}",
-            seen=f"confirm = {book.params.confirm!r}\n" + "\n".join(things),
-            next=f"set confirm to {wanted!r} in the parameters cell, or run the command in a terminal and type the word at the prompt",
+            f"not confirmed: {many(len(items), 'item')} would be {_PAST_PARTICIPLES[word]}",
+            wanted=f"confirm = {confirmation!r}",
+            seen=f"confirm = {book.params.confirm!r}\n" + "\n".join(items),
+            next=f"set confirm to {confirmation!r} in the parameters cell, or run the command in a terminal and type the word at the prompt",
         )

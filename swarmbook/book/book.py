@@ -39,13 +39,13 @@ __all__ = ["Book"]
 
 
 class Book:
-    """One phase of a book, open: what its steps work on.
+    """The parameters, cluster and connections that the steps of one notebook work on.
 
     Args:
-        phase: Number of the notebook.
+        phase: The notebook's number.
         params: All parameters.
         cluster: The cluster; by default the one that the parameters name.
-        file: The parameter file that a notebook follows, where a person runs it.
+        file: The parameter file of an interactive notebook.
     """
 
     def __init__(self, phase: str, params: Params, *, cluster: Cluster | None = None, file: Path | None = None) -> None:
@@ -54,7 +54,7 @@ class Book:
         self.turn_to(phase)
         self.cluster = cluster or Cluster(params.cluster)
         self.transcript = Transcript()
-        #: When it was opened, on the monotonic clock.
+        #: The time at which the book was opened, on the monotonic clock.
         self.opened = time.monotonic()
         keep_names(params.names())
         self.cluster.register_secrets()
@@ -69,20 +69,20 @@ class Book:
         self._engines: dict[str, Engine] = {}
         self._tunnels: dict[tuple[str, int], Endpoint] = {}
         self._open_tunnels = contextlib.ExitStack()
-        self._tunnelling = threading.Lock()
-        self._certifying = threading.Lock()
+        self._tunnel_lock = threading.Lock()
+        self._ca_lock = threading.Lock()
         self._granted: set[tuple[str, tuple[str, ...]]] = set()
-        #: Seconds since 1970, member, state: what a step has seen while it waited.
+        #: The member states that a step observed while waiting: Unix time, member and state.
         self.samples: list[tuple[float, str, str]] = []
 
     def turn_to(self, phase: str) -> None:
-        """Go to another phase with the same connections."""
+        """Switch to another phase, keeping the connections open."""
         self.phase = phase
         self.params: Params = self._all.view(phase)
 
     @property
     def leaving(self) -> list[str]:
-        """Nodes of the inventory that the parameters name no longer, those that are left out aside."""
+        """The inventory's nodes that the parameters no longer list. Nodes in ``without`` do not count."""
         return self.cluster.leaving([*self._all.nodes, *self._all.without])
 
     def over(self, names: Iterable[str]) -> Book:
@@ -91,7 +91,8 @@ class Book:
         The new book records to the same transcript.
 
         Args:
-            names: The nodes, managers first; the others are left out, and no worker takes a manager's place.
+                names: The nodes, managers first. All other nodes are excluded, and no worker is promoted to replace a
+                    manager.
         """
         nodes = list(names)
         without = [*self._all.without, *self.cluster.leaving([*nodes, *self._all.without])]
@@ -116,7 +117,7 @@ class Book:
         return self.cluster.require_nodes(self._all.nodes, self.phase, self._all.without)
 
     def ready(self, names: Iterable[str] | None = None) -> list[str]:
-        """Return those of these nodes that can be asked; of all nodes by default."""
+        """Return the given nodes, or all nodes by default. During planning, nodes that are not ready are omitted."""
         return list(self.params.nodes if names is None else names)
 
     def node(self, name: str) -> Node:
@@ -125,7 +126,7 @@ class Book:
 
     @property
     def fleet(self) -> Fleet:
-        """SSH to every node that can be asked."""
+        """The SSH connections to all ready nodes."""
         if self._fleet is None:
             self._fleet = Fleet(
                 self.cluster,
@@ -138,30 +139,30 @@ class Book:
 
     @property
     def asked(self) -> list[Host]:
-        """The hosts that can be asked, if any of them was; else none."""
+        """The hosts of :attr:`fleet` if it has been used, otherwise an empty list."""
         return list(self._fleet) if self._fleet is not None else []
 
     def authority(self, purpose: Purpose) -> CertificateAuthority:
-        """Return the cluster's authority for a purpose.
+        """Return the cluster's CA for a purpose.
 
-        A cluster that was made with one authority for everything goes on trusting that one until all have the new one;
-        but for the engines: they are reached through SSH, so theirs changes at once.
+        A cluster that was created with a single CA keeps trusting it until all nodes have the new CA. The engines' CA
+        is replaced at once, because the engines can be reconfigured over SSH.
         """
         folder = self.cluster.pki_folder
         before = None if purpose is Purpose.ENGINE else folder
-        with self._certifying:  # steps ask all nodes at once
+        with self._ca_lock:  # steps call this from one thread per node
             return CertificateAuthority(
                 folder / purpose.value, f"swarmbook {self.cluster.name} {purpose.value} CA", before
             )
 
     def leaf(self, purpose: Purpose, name: str, names: list[str], use: KeyUsage) -> Leaf:
-        """Return a certificate for a purpose; the parameters say how long it lives, and when it is renewed."""
+        """Return a certificate for a purpose, with the lifetime and renewal period from the parameters."""
         params = self.params
         life, renew = timedelta(days=params.certificate_days), timedelta(days=params.certificate_renew_days)
         return self.authority(purpose).leaf(name, names, use, life=life, renew=renew)
 
     def engine(self, name: str) -> Engine:
-        """Return the Docker SDK's client for a node's engine, over mutual TLS; it is kept open."""
+        """Return a Docker client for a node's engine, connected over mutual TLS. The client is cached."""
         if name not in self._engines:
             if not CertificateAuthority.there(self.cluster.pki_folder / Purpose.ENGINE.value):
                 raise EngineUnavailable(
@@ -179,16 +180,16 @@ class Book:
         return self._engines[name]
 
     def reach(self, name: str, port: int) -> Endpoint:
-        """Return where a port of a node is reached from here; where it is not reached otherwise, through SSH.
+        """Return the endpoint at which this computer reaches a port of a node.
 
-        The tunnel stays open.
+        If the port needs an SSH tunnel, the tunnel is opened and stays open until the book is closed.
         """
         node = self.node(name)
         if not node.tunnelled(port):
             return node.reach(port)
         host = self.fleet[name]
-        host.connection()  # at once for all, before it is their turn
-        with self._tunnelling:
+        host.connection()  # log in outside the lock, so that logins run in parallel
+        with self._tunnel_lock:
             if (name, port) not in self._tunnels:
                 self._tunnels[name, port] = Endpoint(
                     "127.0.0.1", self._open_tunnels.enter_context(host.forward("127.0.0.1", port))
@@ -196,31 +197,31 @@ class Book:
             return self._tunnels[name, port]
 
     def engines(self, names: Iterable[str] | None = None) -> dict[str, Engine]:
-        """Return the clients for several nodes' engines; of all nodes by default, as far as they can be asked."""
+        """Return the Docker clients of several nodes; by default of all ready nodes."""
         return fan_out(self.engine, {name: name for name in self.ready(names)}, HOSTS_AT_ONCE)
 
     def grants(self, word: str, things: list[str]) -> bool:
-        """Tell whether the word was typed into a box for exactly these things.
+        """Tell whether the word was typed into the notebook's prompt for exactly these items.
 
-        If not, show the box in a notebook that is being watched.
+        If it was not, show the prompt in an interactive notebook. Each confirmation can be used once.
 
         Args:
-            word: ORDER, DESTROY or CANCEL.
-            things: All that it stands for. What was granted is granted once.
+            word: The confirmation, such as ORDER, DESTROY or CANCEL.
+            things: The items that the confirmation covers.
         """
-        asked = (word, tuple(things))
-        if asked in self._granted:
-            self._granted.remove(asked)
+        request = (word, tuple(things))
+        if request in self._granted:
+            self._granted.remove(request)
             return True
         if somebody_watches():
-            display(confirm_box(word, things, lambda: self._granted.add(asked)))
+            display(confirm_box(word, things, lambda: self._granted.add(request)))
         return False
 
     def keep_files(self, files: Mapping[str, str]) -> None:
-        """Put files into the run's folder, if a run has opened this book.
+        """Store files in the run's folder. Outside a run, do nothing.
 
         Args:
-            files: Contents by name.
+            files: The contents, by file name.
         """
         if (folder := RunFolder.of_this_process()) is not None:
             for name, content in files.items():
@@ -231,7 +232,7 @@ class Book:
         return self._asking or (self.checks_only and not self._looking)
 
     @contextlib.contextmanager
-    def _while(self, flag: str) -> Iterator[None]:
+    def _with_flag(self, flag: str) -> Iterator[None]:
         before = getattr(self, flag)
         setattr(self, flag, True)
         try:
@@ -240,12 +241,12 @@ class Book:
             setattr(self, flag, before)
 
     def asking(self) -> contextlib.AbstractContextManager[None]:
-        """Let hosts answer probes, and refuse everything else, while a step observes."""
-        return self._while("_asking")
+        """Allow only probes on the hosts while a step observes."""
+        return self._with_flag("_asking")
 
     def looking(self) -> contextlib.AbstractContextManager[None]:
         """Allow commands while a step that only checks is running."""
-        return self._while("_looking")
+        return self._with_flag("_looking")
 
     def run(
         self,
@@ -280,7 +281,7 @@ class Book:
             )
         data = input.reveal() if isinstance(input, Secret) else input
         flow = Flow(sent=None if data is None else [data.encode() if isinstance(data, str) else data])
-        with self._while("_trusted"):  # like a probe, a command in observe is trusted to be read-only
+        with self._with_flag("_trusted"):  # like a probe, a command in observe is trusted to be read-only
             outputs = self.fleet.each(lambda host: host.run(cast("Script", command), check=check, flow=flow), names)
         rows = [
             (name, out.exit, mask(out.stdout.rstrip("\n")), mask(out.stderr.rstrip("\n")))

@@ -10,43 +10,28 @@ from swarmbook.render.drawing import as_image
 
 
 def show_picture(svg: str, words: str) -> None:
-    """Show a picture above a step's table, as an output of its own.
-
-    Args:
-        svg: The picture.
-        words: What is shown where there are no pictures.
-    """
+    """Show an SVG picture as a separate output above a step's table. ``words`` is the plain-text fallback."""
     display({"text/html": as_image(mask(svg)), "text/plain": mask(words)}, raw=True)
 
 
-def display(what: Any, **how: bool) -> None:
-    """Show an object, as IPython's ``display`` does.
-
-    Args:
-        what: Anything that knows how to show itself.
-        how: Passed on.
-    """
+def display(value: Any, **options: bool) -> None:
+    """Show an object with IPython's ``display``. Outside IPython, do nothing."""
     with contextlib.suppress(ImportError):
         from IPython import get_ipython
         from IPython.display import display as show
 
         if get_ipython() is not None:
-            show(what, **how)
+            show(value, **options)
 
 
 class LivePicture:
-    """A picture in the notebook's cell that changes; outside of a notebook it shows nothing."""
+    """A picture in a notebook cell that is updated in place. Outside a notebook, nothing is shown."""
 
     def __init__(self) -> None:
         self._handle: Any = None
 
     def show(self, svg: str, words: str) -> None:
-        """Show this in place of what was shown before.
-
-        Args:
-            svg: The picture.
-            words: What is shown where there are no pictures.
-        """
+        """Replace the picture. ``words`` is the plain-text fallback."""
         with contextlib.suppress(ImportError):
             from IPython import get_ipython
             from IPython.display import display as show

@@ -1,7 +1,7 @@
 """Plan steps in order without applying them.
 
-Only this module knows that a book is only planned. A :class:`PlannedBook` answers for nodes that are still to be made;
-a step sees an open book as always, and is asked what it assumes of them and what its changes mean for later steps.
+Steps do not know that they are only being planned. A :class:`PlannedBook` provides placeholders for nodes that do not
+exist yet. Each step states what it assumes about those nodes, and how its changes affect later steps.
 """
 
 from __future__ import annotations
@@ -24,15 +24,14 @@ from swarmbook.state.cluster import Cluster
 
 @dataclass
 class Forecast:
-    """What the steps so far would do, and what that means for those to come.
+    """The steps planned so far, and their effects on later steps.
 
     Args:
-        absent: Nodes that an earlier step has to make, or make ready: nothing can be asked there yet, and they are
-            taken to come up empty.
-        unknown: Why nothing can be said of the steps to come; empty while something can.
+        absent: Nodes that an earlier step must create or prepare. They are not probed, and are assumed to start empty.
+        unknown: The reason why later steps cannot be planned; empty if they can.
         managers: Nodes that will be swarm managers.
-        restored: The node on which data of a snapshot will be in place, and that snapshot; nothing where none will.
-        steps: What the steps so far would do.
+        restored: The node to which a snapshot will be restored, and that snapshot; None if there is no restore.
+        steps: The steps planned so far.
     """
 
     absent: set[str] = field(default_factory=set)
@@ -43,18 +42,13 @@ class Forecast:
 
 
 class PlannedBook(Book):
-    """A book whose nodes may be still to come.
-
-    Args:
-        phase: Number of the first notebook.
-        params: All parameters.
-        cluster: The cluster.
-    """
+    """A book for planning, whose nodes may not exist yet."""
 
     def __init__(self, phase: str, params: Params, cluster: Cluster) -> None:
         super().__init__(phase, params, cluster=cluster)
         self.ahead = Forecast()
-        #: While a user's notebook is planned: a step is being planned; an earlier cell got no real result.
+        #: Used while a user's notebook is planned. `observing`: a step is being planned. `incomplete`: an earlier cell
+        #: received a placeholder result.
         self.observing = self.incomplete = False
 
     def plans(self, step: Step[Any, Any] | None) -> StepResult:
@@ -69,38 +63,41 @@ class PlannedBook(Book):
 
     @property
     def nodes(self) -> list[Node]:
-        """The nodes of the parameters, from the inventory; and those that are still to be made."""
+        """The nodes in the parameters: inventory entries, and placeholders for nodes that do not exist yet."""
         if self._shrinks:
             return super().nodes
-        have = {node.name: node for node in self.cluster.nodes}
+        existing = {node.name: node for node in self.cluster.nodes}
         self.cluster.refuse_removal([*self._all.nodes, *self._all.without])
-        if any(name not in have for name in self.ready()):
+        if any(name not in existing for name in self.ready()):
             self.cluster.require_nodes(self._all.nodes, self.phase, self._all.without)
-        return [have.get(name) or _to_come(name, at) for at, name in enumerate(self.params.nodes, 1)]
+        return [
+            existing.get(name) or _placeholder_node(name, position)
+            for position, name in enumerate(self.params.nodes, 1)
+        ]
 
     def ready(self, names: Iterable[str] | None = None) -> list[str]:
-        """Return those of these nodes that can be asked now."""
+        """Return the given nodes that can be probed now."""
         return [name for name in super().ready(names) if name not in self.ahead.absent]
 
     @property
     def fleet(self) -> Fleet:
-        """SSH to every node that can be asked now."""
+        """The SSH connections to the nodes that can be probed now."""
         fleet = super().fleet
         fleet.leave_out(self.ahead.absent)
         return fleet
 
 
-def _to_come(name: str, at: int) -> Node:
-    """Build what stands for a machine that is not there; its address is one of those kept for examples (RFC 5737)."""
-    address = f"192.0.2.{at}"
+def _placeholder_node(name: str, position: int) -> Node:
+    """Build a placeholder for a machine that does not exist yet, with a documentation address (RFC 5737)."""
+    address = f"192.0.2.{position}"
     return Node(name, "", address, address, Endpoint(address, 22), "", disk="the second disk")
 
 
 def foresee(book: PlannedBook, step: Step[Any, Any]) -> None:
-    """Ask a step what it would do, and note it.
+    """Plan a step, and add it to the book's forecast.
 
     Raises:
-        SwarmbookError: What the run itself would stop at.
+        SwarmbookError: An error that would also stop the run.
     """
     ahead = book.ahead
     if ahead.unknown:
@@ -114,12 +111,12 @@ def foresee(book: PlannedBook, step: Step[Any, Any]) -> None:
             with book.asking():
                 found, observed = step.observe(book), True
         except OutOfOrder:
-            # Where an earlier step makes what this one stands on, nothing can be asked yet.
+            # This is expected if an earlier planned step creates this step's prerequisites.
             if book.notebook or not step.asks_nodes or not any(earlier.changes for earlier in ahead.steps):
                 raise
     if step.asks_nodes:
         assumed = tuple(name for name in book.params.nodes if not observed or name in ahead.absent)
-    seen = step.assume(ahead, book.params, found)
-    changes = changes_of(step, step.want(book, seen), seen)
-    step.forecast(ahead, seen, changes)
+    state = step.assume(ahead, book.params, found)
+    changes = changes_of(step, step.want(book, state), state)
+    step.forecast(ahead, state, changes)
     ahead.steps.append(PlannedStep(book.phase, step.name, tuple(changes), assumed))

@@ -23,24 +23,22 @@ _MARGIN_S = 30
 
 
 def _folder(cluster: Cluster) -> str:
-    """Tell a cluster's folder from every copy of it, here or elsewhere."""
-    at = cluster.folder.stat()
-    return hashlib.sha256(f"{uuid.getnode()} {socket.gethostname()} {at.st_dev}:{at.st_ino}".encode()).hexdigest()[:16]
+    """Return an ID that distinguishes the cluster's folder from any copy of it, on any computer."""
+    stat = cluster.folder.stat()
+    return hashlib.sha256(f"{uuid.getnode()} {socket.gethostname()} {stat.st_dev}:{stat.st_ino}".encode()).hexdigest()[
+        :16
+    ]
 
 
 @contextlib.contextmanager
 def leased(book: Book, what: str) -> Iterator[None]:
-    """Hold all nodes that a step has looked at while it changes something on them.
+    """Lock the nodes that a step has probed while it changes them.
 
-    A run of this same folder that was cut off from a node may still hold it there: it has ended, for the folder's own
-    lock is ours. It is waited for until the node has noticed.
-
-    Args:
-        book: The open book.
-        what: What is going on, for the message that another run gets.
+    A node may still be locked by an earlier run from this folder that lost its connection. That run has ended, because
+    this run holds the folder's lock, so wait until the node's lock expires. ``what`` describes the work to other runs.
 
     Raises:
-        LockHeld: Another run changes something on one of them; names it, and since when.
+        LockHeld: Another run holds a node's lock. The error names the run and its start time.
     """
     since = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
     holder = f"{getpass.getuser()}@{socket.gethostname()}: {what}, since {since}"
@@ -48,14 +46,14 @@ def leased(book: Book, what: str) -> Iterator[None]:
     folder = _folder(book.cluster)
     held: dict[str, Lease] = {}
 
-    def take(host: Host) -> Lease:
-        def ask() -> tuple[bool, str]:
+    def acquire(host: Host) -> Lease:
+        def try_lock() -> tuple[bool, str]:
             held[host.name] = lease = Lease(host, book.cluster.name, holder, folder)
             return not lease.lost, lease.holder or ""
 
         wait_for(
             f"{host.name} to release the lock of an earlier run",
-            ask,
+            try_lock,
             timeout_s=SILENCE_S + _MARGIN_S,
             where=host.name,
             next="run it again",
@@ -64,7 +62,7 @@ def leased(book: Book, what: str) -> Iterator[None]:
         return held[host.name]
 
     try:
-        leases = fan_out(take, hosts, HOSTS_AT_ONCE)
+        leases = fan_out(acquire, hosts, HOSTS_AT_ONCE)
         busy = {name: lease.holder for name, lease in leases.items() if lease.holder is not None}
         if busy:
             raise LockHeld(

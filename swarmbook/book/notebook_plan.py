@@ -21,10 +21,6 @@ from swarmbook.ssh.hosts import ChangeRefused
 def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -> None:
     """Add a notebook's steps to a plan. A cell that cannot be planned becomes a step whose changes are unknown.
 
-    Args:
-        notebook: The notebook.
-        params: The parameters.
-        earlier: The book that has planned the earlier notebooks.
 
     Raises:
         SwarmbookError: The run would stop at this error.

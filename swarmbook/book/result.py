@@ -25,7 +25,7 @@ __all__ = ["Displayed", "StepResult"]
 
 @dataclass(frozen=True)
 class StepResult:
-    """What a step did and found; shows itself in a notebook and on a terminal."""
+    """The changes, checks and commands of a step. It renders itself in a notebook and on a terminal."""
 
     changes: tuple[Change, ...]
     table: Table
@@ -40,7 +40,7 @@ class StepResult:
 
     @property
     def failed(self) -> list[Check]:
-        """Checks that are not as wanted."""
+        """The failed checks."""
         return self.table.failed if isinstance(self.table, CheckTable) else []
 
     @property
@@ -54,7 +54,7 @@ class StepResult:
         return pandas.DataFrame(rows, columns=["host", "check", "expected", "actual", "ok"]).astype({"ok": bool})
 
     def summary(self) -> str:
-        """Sum up in one line what was changed."""
+        """Summarize the changes in one line."""
         if self.stopped:
             return "Stopped by the error below. Completed changes are kept, and the next run does not repeat them."
         if not self.changes:
@@ -71,7 +71,7 @@ class StepResult:
         )
 
     def output(self) -> StepOutput:
-        """Return the step as data: what the run and its record read from the cell."""
+        """Return the result as structured data, which the run and its record read from the cell's output."""
         checks, plain = ([], self.table) if not isinstance(self.table, CheckTable) else (self.table.checks, None)
         return StepOutput(
             self.summary(),

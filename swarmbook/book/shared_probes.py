@@ -15,42 +15,35 @@ T = TypeVar("T")
 
 
 def ask_lately(book: Book, host: Host, probe: Probe[T], *, quiet: bool = False) -> T:
-    """Ask a node, unless it has answered this very question a moment ago, and no step has changed anything since.
+    """Run a probe, or reuse its recent result if no step has changed anything since.
 
-    That holds in the notebooks of a run that build: in between, nothing else touches the nodes. A person who runs a
-    cell again wants to see what has become of them, so there each question is asked. Not for what is waited for: it may
-    have come by now.
-
-    Args:
-        book: The open book.
-        host: The node.
-        probe: The question.
-        quiet: Leave it out of the transcript.
+    Results are reused only in the build notebooks of a run, because nothing else changes the nodes in between. An
+    interactive cell always probes again. Do not use this for polling. ``quiet`` omits the probe from the transcript.
 
     Raises:
-        Refused: The answer is not what it should be.
-        CommandFailed: It ran out of time, or said too much.
+        Refused: The output is invalid.
+        CommandFailed: The probe timed out, or its output was too long.
     """
-    if not probe_cache.shared() or phase_of(book.phase).kind is not Kind.BUILD:
+    if not probe_cache.enabled() or phase_of(book.phase).kind is not Kind.BUILD:
         return host.ask(probe, quiet=quiet)
-    question = f"{host.name}\0{probe.command}"
-    if (facts := probe_cache.known(question)) is not None:
+    cache_key = f"{host.name}\0{probe.command}"
+    if (facts := probe_cache.get(cache_key)) is not None:
         if not quiet:
-            typed = f"{probe.command}\n# Not run again: a recent result was reused."
-            book.transcript.record(host.name, typed, 0, 0.0)
+            command = f"{probe.command}\n# Not run again: a recent result was reused."
+            book.transcript.record(host.name, command, 0, 0.0)
         with understood(host.name):
             return probe.read(facts)
-    asked, said = time.monotonic(), list[Facts]()
-    answer = host.ask(_noted(probe, said), quiet=quiet)
-    probe_cache.keep(question, asked, said[0])
+    started, outputs = time.monotonic(), list[Facts]()
+    answer = host.ask(_noted(probe, outputs), quiet=quiet)
+    probe_cache.put(cache_key, started, outputs[0])
     return answer
 
 
-def _noted(probe: Probe[T], said: list[Facts]) -> Probe[T]:
-    """Return the same question; the facts of its answer are noted, as the node gives them."""
+def _noted(probe: Probe[T], outputs: list[Facts]) -> Probe[T]:
+    """Return the same probe, modified to append its raw output to ``outputs``."""
 
     def read(facts: Facts) -> T:
-        said.append(facts)
+        outputs.append(facts)
         return probe.read(facts)
 
     return Probe(probe.script, read)

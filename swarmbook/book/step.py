@@ -1,8 +1,9 @@
 """The step: observe, plan, apply and verify.
 
-A step has five verbs, and each may do what its name says. ``observe`` reads hosts, ``want`` reads the cluster's folder
-and the parameters, ``plan`` and ``verify`` are pure, ``apply`` changes, and again after a kill at any moment. Two more
-serve a plan-only run: what the step assumes of nodes that are not there yet, and what its changes mean for later steps.
+A step has five main methods. ``observe`` reads the hosts. ``want`` reads the cluster's folder and the parameters.
+``plan`` and ``verify`` are pure. ``apply`` makes the changes, and can be repeated after an interruption at any point.
+Two more methods serve planning: ``assume`` describes nodes that do not exist yet, and ``forecast`` records the effects
+on later steps.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ Wanted = TypeVar("Wanted")
 
 
 class Step(ABC, Generic[Seen, Wanted]):
-    """What brings the world to what is wanted; an object of it is what a notebook's cell calls.
+    """Base class for an idempotent step. A notebook cell calls an instance of a subclass.
 
     ::
 
@@ -55,10 +56,10 @@ class Step(ABC, Generic[Seen, Wanted]):
             name = "overlay network"
             ...
 
-        create = Create()      # the cell says: overlay.create(book)
+            create = Create()      # in the cell: overlay.create(book)
     """
 
-    #: Its name within its phase: plans, records and messages know it by this.
+    #: The step's name within its phase. It identifies the step in plans, records and messages.
     name: ClassVar[str]
 
     def __init_subclass__(cls) -> None:
@@ -68,89 +69,90 @@ class Step(ABC, Generic[Seen, Wanted]):
 
     @abstractmethod
     def observe(self, book: Book) -> Seen:
-        """Return how things are. Reads only.
+        """Return the current state, without changing anything.
 
         Raises:
-            OutOfOrder: What it stands on is not there: an earlier notebook was not run.
+            OutOfOrder: A prerequisite is missing, because an earlier notebook has not run.
         """
 
     def want(self, book: Book, seen: Seen) -> Wanted:
-        """Return how things should be, by the parameters and the cluster's folder.
+        """Return the desired state, based on the parameters and the cluster's folder.
 
-        Keys and secrets that are missing are generated aside, and kept only when something is applied.
-        By default, the desired state is the parameters.
+        Missing keys and secrets are generated in a staging area, and are kept only if a change is applied. By default,
+        the desired state is the parameters.
         """
         return cast("Wanted", book.params)
 
     @abstractmethod
     def plan(self, wanted: Wanted, seen: Seen) -> list[Change]:
-        """List what has to be changed, in order. Pure."""
+        """List the changes that lead to the desired state, in order. Must have no side effects."""
 
     @abstractmethod
     def apply(self, book: Book, wanted: Wanted, seen: Seen, changes: list[Change]) -> Seen | None:
-        """Do just these changes. Killed at any moment and run again, it goes on from there.
+        """Apply exactly these changes. After an interruption at any point, a new run must be able to continue.
 
         Returns:
-            How things are now, where the last of it was to look; nothing where that is still to be observed.
+            The new state if this method has just observed it, or None to have :meth:`observe` called again.
         """
 
     @abstractmethod
     def verify(self, wanted: Wanted, seen: Seen) -> list[Check]:
-        """List what is as wanted, and what is not. Pure."""
+        """Compare the current state with the desired state. Must have no side effects."""
 
     def assume(self, ahead: Forecast, params: Params, seen: Seen | None) -> Seen:
-        """Add to what was seen, in a plan-only run, how nodes come up that are not there yet.
+        """Complete the observed state with assumptions about nodes that do not exist yet. Used only for planning.
 
         Args:
-            ahead: What the steps before would do.
+            ahead: The effects of the earlier steps.
             params: The parameters.
-            seen: What was observed; None where nothing could be asked. A step that asks no node never gets None.
+            seen: The observed state; None if nothing could be probed. It is never None if :attr:`asks_nodes` is false.
         """
         return cast("Seen", seen)
 
     def forecast(self, ahead: Forecast, seen: Seen, changes: list[Change]) -> None:
-        """Note, in a plan-only run, what the changes mean for the steps to come."""
+        """Record in ``ahead`` how these changes affect later steps. Used only for planning."""
 
     def advance(self, book: Book) -> bool:
-        """Go on to the next stage, once all is as wanted; most steps have one only.
+        """Advance to the next stage after all checks have passed. Most steps have only one stage.
 
         Returns:
-            Whether there is one, and so whether to begin again.
+            Whether there is another stage. If so, the step runs again.
         """
         return False
 
     def files(self, book: Book, wanted: Wanted) -> Mapping[str, str]:
-        """Return the files that the run's folder keeps, by name, whether or not anything was changed."""
+        """Return the files to store in the run's folder, by name. They are stored even if nothing changed."""
         return {}
 
     def materials(self, book: Book, wanted: Wanted, seen: Seen) -> list[Material]:
-        """Return what is deployed now, for the record of a run. Reads only."""
+        """List the deployed software for the run's record, without changing anything."""
         return []
 
-    #: Whether :meth:`observe` asks nodes; one that does not can look before there are any.
+    #: Whether :meth:`observe` probes the nodes. If it does not, the step can be planned before any node exists.
     asks_nodes: ClassVar[bool] = True
     #: Whether :meth:`observe` reads the database's contents, which a plan cannot know if a restore comes first.
     reads_data: ClassVar[bool] = False
 
     def hosts(self, book: Book) -> int:
-        """Count the hosts that the step is about."""
+        """Return the number of hosts that the step works on."""
         return len(book.params.nodes)
 
     def __call__(self, book: Book) -> StepResult:
-        """Observe, plan, apply what differs under the cluster's lock, observe again, verify.
+        """Observe, plan, apply the changes under the cluster's lock, observe again, and verify.
 
-        A step that finds nothing to change reads once. One that goes by stages (:meth:`advance`) does so for each.
+        A step without changes observes only once. A step with several stages (:meth:`advance`) repeats the cycle for
+        each stage.
 
         Raises:
-            ConfirmationMissing: A change costs or destroys, and its word was not given.
-            PlanMismatch: The run is held to a plan, and this is not it.
-            CheckFailed: Something is not as wanted in the end.
+            ConfirmationMissing: A change costs money or destroys data, and was not confirmed.
+            PlanMismatch: The changes differ from the plan that limits the run.
+            CheckFailed: A check failed after the changes were applied.
         """
         if (planned := book.plans(self)) is not None:
             return planned
-        course = _Course(book)
+        execution = _Execution(book)
         if book.checks_only:
-            with course, book.asking(), book.cluster.untouched():
+            with execution, book.asking(), book.cluster.untouched():
                 seen = self.observe(book)
                 wanted = self.want(book, seen)
                 pending = [
@@ -159,31 +161,31 @@ class Step(ABC, Generic[Seen, Wanted]):
                 table = CheckTable(
                     [*pending, *_checks_of(self, wanted, seen)], f"swarmbook run PARAMS --only {typed(book.phase)}"
                 )
-            return course.result((), table, self.hosts(book), looked=True)
-        with course:
-            done, wanted, seen = self._once(book, held_plan())
+            return execution.result((), table, self.hosts(book), looked=True)
+        with execution:
+            done, wanted, seen = self._run_stage(book, held_plan())
             checks = _checks_of(self, wanted, seen)
             while all(check.ok for check in checks) and self.advance(book):
                 forget()
-                # What a later stage does, the plan of the first one stands for.
-                changes, wanted, seen = self._once(book)
+                # The plan of the first stage also covers the later stages.
+                changes, wanted, seen = self._run_stage(book)
                 done += changes
                 checks = _checks_of(self, wanted, seen)
             book.keep_files(self.files(book, wanted))
             if book.transcript.recorded and all(check.ok for check in checks):
                 with book.asking():
                     book.transcript.deployed(self.materials(book, wanted, seen))
-        return course.result(done, CheckTable(checks), self.hosts(book))
+        return execution.result(done, CheckTable(checks), self.hosts(book))
 
-    def _alone(self, book: Book, what: str) -> contextlib.AbstractContextManager[None]:
-        """Hold the nodes; where machines are made or taken away, there is nothing yet, or soon, to hold them by."""
+    def _lock_nodes(self, book: Book, what: str) -> contextlib.AbstractContextManager[None]:
+        """Lock the nodes, unless this phase creates or removes the machines that would hold the locks."""
         phase = phase_of(book.phase)
         return contextlib.nullcontext() if phase.orders or "01" in phase.takes_away else leased(book, what)
 
-    def _once(self, book: Book, held: Plan | None = None) -> tuple[list[Change], Wanted, Seen]:
+    def _run_stage(self, book: Book, held: Plan | None = None) -> tuple[list[Change], Wanted, Seen]:
         with book.asking():
             seen = self.observe(book)
-        with book.cluster.staged() as keep:
+        with book.cluster.staged() as commit_staged:
             wanted = self.want(book, seen)
             changes = changes_of(self, wanted, seen)
             if held is not None:
@@ -191,30 +193,33 @@ class Step(ABC, Generic[Seen, Wanted]):
             if changes:
                 confirm(book, changes)
                 book.transcript.planned(self.name, [(change, sentence(change)) for change in changes])
-                with book.cluster.lock(what := f"{book.phase}: {title_of('plan', self.name)}"), self._alone(book, what):
-                    keep()
+                with (
+                    book.cluster.lock(what := f"{book.phase}: {title_of('plan', self.name)}"),
+                    self._lock_nodes(book, what),
+                ):
+                    commit_staged()
                     try:
-                        now = self.apply(book, wanted, seen, changes)
+                        new_state = self.apply(book, wanted, seen, changes)
                     finally:
                         forget()
         if changes:
-            if now is None:
+            if new_state is None:
                 with book.asking():
-                    now = self.observe(book)
-            seen = now
+                    new_state = self.observe(book)
+            seen = new_state
             wanted = self.want(book, seen)
         return changes, wanted, seen
 
 
 @dataclass(frozen=True)
 class Look:
-    """A step that changes nothing that stays; made by :func:`look`.
+    """A step that makes no lasting changes. Create it with :func:`look`.
 
     Args:
-        work: Gives a table, or checks.
-        hosts: How many hosts it looks at.
-        traces: What it writes and takes away again to see whether that works; empty for what only reads.
-        sentence: What it did, where that is neither.
+        work: Returns a table or a list of checks.
+        hosts: Returns the number of hosts that the step inspects.
+        traces: The test data that the step writes and removes again; empty for a read-only step.
+        sentence: A custom summary of what the step did.
     """
 
     work: Callable[[Book], Table | list[Check]]
@@ -223,42 +228,42 @@ class Look:
     sentence: str = ""
 
     def __call__(self, book: Book) -> StepResult:
-        """Look, and show what was found.
+        """Run the step, and return its findings.
 
         Raises:
-            CheckFailed: Something is not as wanted.
+            CheckFailed: A check failed.
         """
         if (planned := book.plans(None)) is not None:
             return planned
-        course = _Course(book)
-        with course, book.looking():
+        execution = _Execution(book)
+        with execution, book.looking():
             found: Any = self.work(book)
         if hasattr(found, "itertuples"):  # a DataFrame
             found = Table([str(column) for column in found.columns], found.itertuples(index=False))
         table = found if isinstance(found, Table) else CheckTable(_list_of(Check, found, self.work.__name__))
-        return course.result((), table, self.hosts(book), looked=True, traces=self.traces, said=self.sentence)
+        return execution.result((), table, self.hosts(book), looked=True, traces=self.traces, said=self.sentence)
 
 
 def look(
     *, hosts: Callable[[Book], int] | int | None = None, traces: str = "", sentence: str = ""
 ) -> Callable[[Callable[[Book], Table | list[Check]]], Look]:
-    """Make a function a step that only looks.
+    """Turn a function that returns a table or checks into a step that makes no lasting changes.
 
     Args:
-        hosts: How many hosts it looks at; all nodes by default.
-        traces: What it writes and takes away again.
-        sentence: What it did, where it neither only looks nor takes away all that it writes.
+        hosts: The number of hosts that the step inspects; all nodes by default.
+        traces: The test data that the step writes and removes again.
+        sentence: A custom summary, for a step that leaves some test data behind.
     """
 
     def count(book: Book) -> int:
         return len(book.params.nodes) if hosts is None else hosts if isinstance(hosts, int) else hosts(book)
 
-    def made(work: Callable[[Book], Table | list[Check]]) -> Look:
+    def decorate(work: Callable[[Book], Table | list[Check]]) -> Look:
         step = Look(work, count, traces, sentence)
         object.__setattr__(step, "__doc__", work.__doc__)
         return step
 
-    return made
+    return decorate
 
 
 def changes_of(step: Step[Seen, Wanted], wanted: Wanted, seen: Seen) -> list[Change]:
@@ -283,26 +288,26 @@ def _list_of(kind: type[T], found: object, source: str) -> list[T]:
     return items
 
 
-class _Course:
-    """One step on its way: what runs meanwhile belongs to its result, or to the error that ends it."""
+class _Execution:
+    """One execution of a step. It attributes the commands that run meanwhile to the step's result or error."""
 
     def __init__(self, book: Book) -> None:
         self._book = book
         self._position = book.transcript.position()
         self._started = time.monotonic()
-        self._at_work = AtWork()
+        self._progress = AtWork()
 
-    def __enter__(self) -> _Course:
-        self._at_work.__enter__()
+    def __enter__(self) -> _Execution:
+        self._progress.__enter__()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: object) -> None:
-        self._at_work.__exit__(kind, error, None)
+        self._progress.__exit__(kind, error, None)
         raw = error if error is not None and foreign(error) else None
         if isinstance(raw, Exception):
             error = ours(raw)
         if isinstance(error, SwarmbookError) and not isinstance(error, CheckFailed):
-            # What ran before the error is shown now: the error ends the cell.
+            # The error ends the cell, so show the commands that ran before it now.
             commands = self._book.transcript.since(self._position)
             if commands:
                 table = Table(["step"], [["stopped: " + error.what]])
@@ -325,8 +330,7 @@ class _Course:
         if isinstance(shown, CheckTable):
             book.transcript.checked(shown.checks)
         commands = book.transcript.since(self._position)
-        # A step that only looks gets no timeline: its output stays the same every time, so that two runs can be
-        # compared.
+        # A read-only step gets no timeline, so that the output of two runs can be compared.
         work = [] if looked else book.transcript.work_since(self._position, self._started)
         seconds = time.monotonic() - self._started
         picture = timeline(with_here([(0.0, seconds)], work), "Timeline of this step") if work else ""
@@ -340,7 +344,7 @@ class _Course:
                     f"fix the cause, then: swarmbook run PARAMS --only {typed(book.phase)}" if book.phase else ""
                 )
             notebook = phase.file.removesuffix(".ipynb")
-            # What only checks finds the same again, however often it runs.
+            # Repeating a notebook that only checks would give the same result.
             shown.raise_for_failures(
                 f"swarmbook run PARAMS, which fixes what it can; {notebook} only checks"
                 if phase.verifies

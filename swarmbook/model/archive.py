@@ -76,7 +76,7 @@ class Segment:
         return f"{self.cluster}/{self.database}"
 
 
-def tags_of(piece: Segment) -> list[str]:
+def tags_of(segment: Segment) -> list[str]:
     """Return the tags that describe a segment.
 
     Example:
@@ -84,43 +84,40 @@ def tags_of(piece: Segment) -> list[str]:
         ['history=u', 'source=7-7', 'numbers=1-9']
     """
     values = {
-        "cluster": piece.cluster,
-        "database": piece.database,
-        "member": piece.member,
-        "history": piece.history,
-        "source": piece.source,
-        "numbers": f"{piece.span[0]}-{piece.span[1]}" if piece.span else "",
-        "until": f"{piece.until.timestamp():.0f}" if piece.until else "",
-        "bytes": piece.size,
-        "position": piece.position,
-        "since": f"{piece.since.timestamp():.0f}" if piece.since else "",
+        "cluster": segment.cluster,
+        "database": segment.database,
+        "member": segment.member,
+        "history": segment.history,
+        "source": segment.source,
+        "numbers": f"{segment.span[0]}-{segment.span[1]}" if segment.span else "",
+        "until": f"{segment.until.timestamp():.0f}" if segment.until else "",
+        "bytes": segment.size,
+        "position": segment.position,
+        "since": f"{segment.since.timestamp():.0f}" if segment.since else "",
         # restic splits tags at commas.
-        "followed": piece.followed.replace(",", ";"),
-        "merged": int(piece.merged),
-        "scheduled": int(piece.scheduled),
+        "followed": segment.followed.replace(",", ";"),
+        "merged": int(segment.merged),
+        "scheduled": int(segment.scheduled),
     }
     return [MARK, *(f"{key}={value}" for key, value in values.items() if value)]
 
 
 def read_pieces(rows: Any) -> list[Segment]:
-    """Read the segments from restic's list of snapshots, oldest first.
-
-    Args:
-        rows: The output of ``restic snapshots --json``.
+    """Parse the segments from the output of ``restic snapshots --json``, oldest first.
 
     Raises:
         ValueError: The list or a tag is malformed.
     """
-    found = [_piece(*row) for row in tagged(rows, MARK)]
-    return sorted(found, key=lambda one: (one.time, one.id))
+    found = [_parse_segment(*row) for row in tagged(rows, MARK)]
+    return sorted(found, key=lambda segment: (segment.time, segment.id))
 
 
-def _piece(name: str, time: datetime, tags: Mapping[str, str]) -> Segment:
+def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segment:
     source = tags.get("source", "")
     if source and not _SOURCE.fullmatch(source):
         raise ValueError(f"invalid domain and server: {source[:80]!r}")
     # Version 0.1.0 wrote 1-5+9-9 where the numbers 6 to 8 logged nothing.
-    spans = [_span(each) for each in tags.get("numbers", "").split("+") if each]
+    spans = [_parse_span(each) for each in tags.get("numbers", "").split("+") if each]
     until, since = (
         datetime.fromtimestamp(int(tags[key]), timezone.utc) if key in tags else None for key in ("until", "since")
     )
@@ -143,7 +140,7 @@ def _piece(name: str, time: datetime, tags: Mapping[str, str]) -> Segment:
     )
 
 
-def _span(text: str) -> Span:
+def _parse_span(text: str) -> Span:
     found = _SPAN.fullmatch(text)
     if not found or int(found[1]) > int(found[2]):
         raise ValueError(f"invalid range of numbers: {text[:80]!r}")
@@ -151,15 +148,9 @@ def _span(text: str) -> Span:
 
 
 def lacking(pieces: Iterable[Segment], after: int, through: int) -> list[Span]:
-    """List the ranges of numbers that no segment covers.
-
-    Args:
-        pieces: The segments.
-        after: The number before the first number of interest.
-        through: The last number of interest.
-    """
+    """List the ranges of numbers from ``after + 1`` to ``through`` that no segment covers."""
     found, at = [], after
-    for first, last in [*sorted(piece.span for piece in pieces if piece.span), (through + 1, through + 1)]:
+    for first, last in [*sorted(segment.span for segment in pieces if segment.span), (through + 1, through + 1)]:
         if at < min(first - 1, through):
             found.append((at + 1, min(first - 1, through)))
         at = max(at, last)
@@ -172,8 +163,8 @@ def superseded(pieces: Sequence[Segment]) -> list[Segment]:
     Args:
         pieces: The segments of one owner, oldest first.
     """
-    merged = [piece for piece in pieces if piece.merged]
-    times = [piece.time for piece in merged]
+    merged = [segment for segment in pieces if segment.merged]
+    times = [segment.time for segment in merged]
 
     def repeats(whole: Segment, part: Segment) -> bool:
         if not (whole.since and whole.until and part.since and part.until) or whole.history != part.history:
@@ -181,8 +172,8 @@ def superseded(pieces: Sequence[Segment]) -> list[Segment]:
         logs = part.span is None or not lacking([whole], part.span[0] - 1, part.span[1])
         return logs and whole.since <= part.since and part.until <= whole.until
 
-    following = ((piece, bisect.bisect(times, piece.time)) for piece in pieces)
-    return [piece for piece, at in following if at < len(merged) and repeats(merged[at], piece)]
+    following = ((segment, bisect.bisect(times, segment.time)) for segment in pieces)
+    return [segment for segment, at in following if at < len(merged) and repeats(merged[at], segment)]
 
 
 def read_index(text: bytes, seconds: Span = (0, 1 << 33)) -> Index:
@@ -235,10 +226,6 @@ def number_of(snapshot: Snapshot, source: str) -> int | None:
     Example:
         >>> number_of(Snapshot("", datetime(2030, 1, 1), gtid="0-1-3,7-7-812"), "7-7")
         812
-
-    Args:
-        snapshot: The backup.
-        source: Domain and server of the archive.
     """
     domain = source.partition("-")[0]
     parts: Sequence[str] = snapshot.gtid.split(",")

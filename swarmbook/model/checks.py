@@ -19,21 +19,21 @@ if TYPE_CHECKING:
 
 __all__ = ["Check", "CheckTable", "Table", "alike", "equal"]
 
-#: Of a failed check; its own background, since a notebook's page may be light or dark.
+#: The style of a failed check. It sets a background, because the notebook's theme may be light or dark.
 FAILED_STYLE = "text-align: left; color: #ffffff; background-color: #b3261e; font-weight: bold"
 
 
 @dataclass(frozen=True)
 class Check:
-    """One thing that was looked at.
+    """A comparison of an expected value with an actual value.
 
     Args:
-        host: Where; ``cluster`` for what belongs to no single host.
-        name: What was looked at.
-        wanted: As text.
-        seen: As text.
-        ok: Whether it is as wanted.
-        code: What it means when it is not.
+        host: A node's name, or ``cluster`` for a cluster-wide check.
+        name: The property that was checked.
+        wanted: The expected value, as text.
+        seen: The actual value, as text.
+        ok: Whether the check passed.
+        code: The error code if the check fails.
     """
 
     host: str
@@ -44,7 +44,7 @@ class Check:
     code: Code = Code.CHECK_FAILED
 
     def __post_init__(self) -> None:
-        # A user's check may hold numbers, also those of NumPy.
+        # A user's check may hold numbers, including NumPy types.
         for name, convert in (("wanted", str), ("seen", str), ("ok", bool)):
             object.__setattr__(self, name, convert(getattr(self, name)))
 
@@ -53,19 +53,19 @@ class Check:
         return title_of("check", self.name), title_of("value", self.wanted), title_of("value", self.seen)
 
     def to_json(self) -> dict[str, Any]:
-        """Return the check as plain data; the code only where it says more than that the check failed."""
+        """Return the check as plain data. The default code is omitted."""
         data = asdict(self)
         code = data.pop("code")
         return data if code is Code.CHECK_FAILED else {**data, "code": code.value}
 
 
 def equal(host: str, name: str, wanted: object, seen: object) -> Check:
-    """Build a check that is fine when both read the same."""
+    """Build a check that passes if both values have the same string form."""
     return Check(host, name, str(wanted), str(seen), str(wanted) == str(seen))
 
 
-#: How many hosts that differ in a value have a row each; what more of them have is one row that lists the values.
-_ROWS_OF_A_CHECK = 3
+#: If more hosts than this pass a check with distinct values, their values are listed in one row.
+_MAX_ROWS_PER_CHECK = 3
 
 
 def alike(checks: Iterable[Check]) -> list[tuple[str, Check]]:
@@ -73,48 +73,50 @@ def alike(checks: Iterable[Check]) -> list[tuple[str, Check]]:
 
     Failed checks come first, and checks with the same name stay together.
 
-    Where each of many hosts has a value of its own, as an address, one row lists them all.
-
-    Args:
-        checks: As they came.
+    If many hosts each have their own value, such as an address, one row lists all values.
 
     Returns:
-        The hosts' names, and one of their checks, or one that stands for them.
+        For each row, the hosts' names and a check that represents them.
     """
     groups: dict[tuple[bool, str, str, str], list[Check]] = {}
     found = list(checks)
-    names = {name: at for at, name in enumerate(dict.fromkeys(check.name for check in found))}
+    names = {name: position for position, name in enumerate(dict.fromkeys(check.name for check in found))}
     for check in sorted(found, key=lambda check: (check.ok, names[check.name])):
         groups.setdefault((check.ok, check.name, check.wanted, check.seen), []).append(check)
-    alone: dict[str, list[Check]] = {}
-    for own in groups.values():
-        if own[0].ok and len(own) == 1:
-            alone.setdefault(own[0].name, []).append(own[0])
-    many_values = {name: own for name, own in alone.items() if len(own) > _ROWS_OF_A_CHECK}
+    singles: dict[str, list[Check]] = {}
+    for group in groups.values():
+        if group[0].ok and len(group) == 1:
+            singles.setdefault(group[0].name, []).append(group[0])
+    many_values = {name: group for name, group in singles.items() if len(group) > _MAX_ROWS_PER_CHECK}
     rows = []
-    for own in groups.values():
-        if len(own) == 1 and own[0].ok and own[0].name in many_values:
-            if own[0] is not many_values[own[0].name][0]:
+    for group in groups.values():
+        if len(group) == 1 and group[0].ok and group[0].name in many_values:
+            if group[0] is not many_values[group[0].name][0]:
                 continue
-            own = many_values[own[0].name]
-        rows.append((named(check.host for check in own), own[0] if len(own) == 1 or _same(own) else _listed(own)))
+            group = many_values[group[0].name]
+        rows.append(
+            (
+                named(check.host for check in group),
+                group[0] if len(group) == 1 or _all_equal(group) else _merge_values(group),
+            )
+        )
     return rows
 
 
-def _same(own: Sequence[Check]) -> bool:
-    return len({(check.wanted, check.seen) for check in own}) == 1
+def _all_equal(group: Sequence[Check]) -> bool:
+    return len({(check.wanted, check.seen) for check in group}) == 1
 
 
-def _listed(own: Sequence[Check]) -> Check:
-    """Return one check for many that are fine, each with a value of its own."""
-    wanted = own[0].wanted if len({check.wanted for check in own}) == 1 else "varies by host"
-    ordered = sorted(own, key=lambda check: by_number(check.host))
+def _merge_values(group: Sequence[Check]) -> Check:
+    """Merge passed checks with different values into one check that lists the values."""
+    wanted = group[0].wanted if len({check.wanted for check in group}) == 1 else "varies by host"
+    ordered = sorted(group, key=lambda check: by_number(check.host))
     values = (c.seen if c.seen == c.host else f"{c.host}: {title_of('value', c.seen)}" for c in ordered)
-    return replace(own[0], wanted=wanted, seen=", ".join(values))
+    return replace(group[0], wanted=wanted, seen=", ".join(values))
 
 
 class Table:
-    """Rows of text that show themselves: HTML for people, text for terminals, dicts for programs."""
+    """Rows of text that can be rendered as HTML, as terminal text, or as dictionaries."""
 
     def __init__(self, columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
         self.columns = list(columns)
@@ -135,10 +137,10 @@ class Table:
         return [dict(zip(self.columns, row)) for row in self.rows]
 
     def to_text(self, width: int = 0) -> str:
-        """Render the rows in columns; where these do not fit, each row below its first cell, a line for each other one.
+        """Render the rows in columns. If they do not fit, render each row as a block with one line per cell.
 
         Args:
-            width: Characters that fit into a line; 0: as many as there are.
+            width: The maximum line length; 0 for no limit.
         """
         lines = [self.columns, *self.rows]
         widths = [max(len(line[i]) for line in lines) for i in range(len(self.columns))]
@@ -154,7 +156,7 @@ class Table:
 
     def to_html(self) -> Markup:
         """Render the rows as an HTML table."""
-        return _html(self.columns, [(cells, _WORDS) for cells in self.rows])
+        return _html(self.columns, [(cells, _LEFT_ALIGNED) for cells in self.rows])
 
     def __repr__(self) -> str:
         return self.to_text()
@@ -163,19 +165,19 @@ class Table:
         return self.to_html()
 
 
-#: Words; JupyterLab sets tables as if they held numbers.
-_WORDS = "text-align: left"
+#: JupyterLab right-aligns table cells by default, which suits only numbers.
+_LEFT_ALIGNED = "text-align: left"
 
 
 def _html(columns: Sequence[str], rows: Iterable[tuple[Sequence[str], str]]) -> Markup:
-    """Render rows, each with the style of its first cell; a cell names its column, for pages too narrow for a table."""
-    head = tag("tr", *(tag("th", column, style=_WORDS) for column in columns))
+    """Render rows, each with the style of its first cell. Cells carry their column's name for narrow layouts."""
+    head = tag("tr", *(tag("th", column, style=_LEFT_ALIGNED) for column in columns))
     lines = (
         tag(
             "tr",
             *(
-                tag("td", cell, style=_WORDS if at else first, data_c=column)
-                for at, (cell, column) in enumerate(zip(cells, columns))
+                tag("td", cell, style=_LEFT_ALIGNED if position else first, data_c=column)
+                for position, (cell, column) in enumerate(zip(cells, columns))
             ),
         )
         for cells, first in rows
@@ -184,11 +186,11 @@ def _html(columns: Sequence[str], rows: Iterable[tuple[Sequence[str], str]]) -> 
 
 
 class CheckTable(Table):
-    """Checks of one step, sorted as they came; ``raise_for_failures`` ends the step when one is not as wanted.
+    """The checks of one step, in their original order.
 
     Args:
         checks: The checks.
-        next: The command to type if a check fails, where the step knows a better command than its phase does.
+        next: The command to suggest if a check fails. It overrides the phase's default.
     """
 
     def __init__(self, checks: Iterable[Check], next: str = "") -> None:
@@ -202,17 +204,17 @@ class CheckTable(Table):
         return Table(["host", "check", "expected", "actual", "result"], rows).to_text(width)
 
     def to_html(self) -> Markup:
-        """Render them with the verdict first, where a narrow page shows it, and what several hosts share in one row."""
+        """Render the checks, merging identical ones. The result comes first, so that it is visible on narrow pages."""
         rows = []
         for hosts, check in alike(self.checks):
             words = [mask(plain(text)) for text in (hosts, *check.displayed())]
             verdict = "✔ ok" if check.ok else "✘ FAILED"
-            rows.append(([verdict, *words], _WORDS if check.ok else FAILED_STYLE))
+            rows.append(([verdict, *words], _LEFT_ALIGNED if check.ok else FAILED_STYLE))
         return _html(["result", "hosts", "check", "expected", "actual"], rows)
 
     @property
     def failed(self) -> list[Check]:
-        """The checks that are not as wanted."""
+        """The failed checks."""
         return [check for check in self.checks if not check.ok]
 
     def to_json(self) -> list[dict[str, Any]]:
@@ -222,13 +224,13 @@ class CheckTable(Table):
         ]
 
     def raise_for_failures(self, next: str) -> None:
-        """Raise when a check failed.
+        """Raise an error if any check failed.
 
         Args:
-            next: The command to type.
+            next: The command to suggest.
 
         Raises:
-            CheckFailed: Names every failed check; its code is the first one that says more than that.
+            CheckFailed: The error lists the failed checks, and has the first specific code among them.
         """
         if self.failed:
             seen = "\n".join("{}: {}: expected {}, actual {}".format(c.host, *c.displayed()) for c in self.failed[:20])

@@ -19,7 +19,7 @@ _DIGEST = re.compile(r"sha256:([0-9a-f]{64})")
 
 
 class Kind(str, Enum):
-    """What sort of thing a material is; the word is the type of its package URL."""
+    """The kind of a material. The value is the type in its package URL."""
 
     IMAGE = "docker"
     DEB = "deb"
@@ -32,15 +32,15 @@ class Kind(str, Enum):
 
 @dataclass(frozen=True)
 class Material:
-    """One thing on one host.
+    """One image, package or server on one host.
 
     Args:
-        host: The node it was found on.
-        kind: What sort it is.
-        name: An image's name without its tag, a package's, a server's.
-        version: An image's tag; as a package manager or the server itself says it.
-        digest: SHA-256 in hex, without its prefix, of what is known by its content: an image's id.
-        origin: Whose package it is: the system's id.
+        host: The node.
+        kind: The kind of material.
+        name: Its name. For an image, the tag is not included.
+        version: An image's tag, or the version that the package manager or the server reports.
+        digest: An image's ID, as a hexadecimal SHA-256 without the prefix.
+        origin: The ID of the distribution that a package belongs to.
 
     Example:
         >>> Material("sw1", Kind.SERVER, "consul", "1.20.6").uri
@@ -56,39 +56,31 @@ class Material:
 
     @property
     def uri(self) -> str:
-        """The package URL by which other tools know it."""
+        """The package URL (purl)."""
         version = f"@{quote(self.version, safe='')}" if self.version else ""
         name = quote(f"{self.origin}/{self.name}" if self.origin else self.name, safe="/")
         return f"pkg:{self.kind}/{name}{version}"
 
     def to_json(self) -> dict[str, str]:
-        """Return it for the ledger."""
+        """Serialize the material for the ledger."""
         return {**asdict(self), "kind": self.kind.value}
 
     @classmethod
     def from_json(cls, data: Mapping[str, Any]) -> Material:
-        """Read it from the ledger.
+        """Parse a material from the ledger.
 
         Raises:
-            KeyError, ValueError: It is none.
+            KeyError, ValueError: The data is invalid.
         """
         words = (str(data.get(key) or "") for key in ("name", "version", "digest", "origin"))
         return cls(str(data["host"]), Kind(data["kind"]), *words)
 
 
 def found(host: str, kind: Kind, name: str, version: str, *, id: str = "", origin: str = "") -> Material:
-    """Make a material of what a host said.
-
-    Args:
-        host: The node.
-        kind: What sort it is.
-        name: Its name.
-        version: Its version.
-        id: An image's id, ``sha256:...``.
-        origin: Whose package it is.
+    """Validate the values that a host reported, and build a :class:`Material`. ``id`` has the form ``sha256:...``.
 
     Raises:
-        WorldError: What the host said is no name, version or id.
+        WorldError: The name, version or ID is invalid.
     """
     digest = _DIGEST.fullmatch(id)
     if not all(_WORD.fullmatch(word) for word in (name, version, origin or "x")) or bool(id) != bool(digest):

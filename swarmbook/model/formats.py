@@ -10,13 +10,13 @@ from swarmbook.base.errors import SwarmbookError, UsageError
 
 @dataclass(frozen=True)
 class Format:
-    """A format of ours, by the number that its files carry.
+    """A versioned file format.
 
     Args:
-        what: What a file of it is, such as ``the run``.
-        newest: The number that this swarmbook writes.
-        oldest: The oldest number that it still reads.
-        next: What to do about one that it does not read.
+        what: The file's description in messages, such as ``the run``.
+        newest: The version that this swarmbook writes.
+        oldest: The oldest version that it reads.
+        next: The advice for an unsupported version.
 
     Example:
         >>> Format("the run", 1).refusal(2)
@@ -29,11 +29,7 @@ class Format:
     next: str = "install the version of swarmbook that wrote it, or a later one (see docs/compatibility.md)"
 
     def refusal(self, found: object) -> str:
-        """Say in one line why a file cannot be read; empty if it can.
-
-        Args:
-            found: The number in the file; None for a file that carries none, which is then taken for the oldest.
-        """
+        """Return the reason why a format version is unsupported, or an empty string. None means the oldest version."""
         number = self.oldest if found is None else found
         if not isinstance(number, int) or isinstance(number, bool):
             return f"{self.what} has an invalid format number: {found!r:.40}"
@@ -46,23 +42,13 @@ class Format:
     def require(
         self, found: object, where: str, error: type[SwarmbookError] = UsageError, code: Code | None = None
     ) -> None:
-        """Refuse what cannot be read.
-
-        Args:
-            found: The number in the file.
-            where: The file.
-            error: What is raised.
-            code: The error's code.
-
-        Raises:
-            SwarmbookError: As ``error`` says: it is of a format that this swarmbook does not read.
-        """
+        """Raise ``error`` if the format version ``found`` in the file ``where`` is unsupported."""
         if refusal := self.refusal(found):
-            wanted = str(self.newest) if self.oldest == self.newest else f"{self.oldest} to {self.newest}"
+            supported = str(self.newest) if self.oldest == self.newest else f"{self.oldest} to {self.newest}"
             raise error(
                 refusal.partition(":")[0],
                 where=where,
-                wanted=f"format {wanted}",
+                wanted=f"format {supported}",
                 seen=f"format {found}",
                 next=self.next,
                 code=code,

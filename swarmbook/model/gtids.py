@@ -8,15 +8,11 @@ _GTID = re.compile(r"([0-9]{1,10})-[0-9]{1,10}-([0-9]{1,19})")
 
 
 def number_in(gtids: str, domain: int) -> int:
-    """Return the highest number of a domain in a list of GTIDs; 0 where it has none.
+    """Return the highest sequence number of a domain in a comma-separated GTID list, or 0 if there is none.
 
     Example:
         >>> number_in("7-7-12,9-9-1", 7), number_in("7-7-12", 8)
         (12, 0)
-
-    Args:
-        gtids: The list, with commas.
-        domain: The domain.
     """
     return max((int(count) for each, count in _GTID.findall(gtids) if int(each) == domain), default=0)
 
@@ -31,8 +27,8 @@ def followed_in(gtids: str, source: str) -> str:
         '9-9-4'
 
     Args:
-        gtids: A list of GTIDs, with commas.
-        source: Domain and server of the cluster's own transactions.
+            gtids: A comma-separated GTID list.
+            source: The domain and server ID of the cluster's own transactions.
     """
     domain, _, server = source.partition("-")
     found = sorted(_GTID.finditer(gtids), key=lambda each: int(each[2]))

@@ -8,19 +8,19 @@ from typing import TypeVar
 Self = TypeVar("Self", bound="_Word")
 
 
-class _Named(str, Enum):
-    """A word from a list, which stands for itself in a sentence."""
+class _StrEnum(str, Enum):
+    """A string enum that formats as its value."""
 
     def __str__(self) -> str:
         return str(self.value)
 
 
-class _Word(_Named):
-    """A word that a host reports; one that is not in the list is ``UNKNOWN``."""
+class _Word(_StrEnum):
+    """A state that a host reports. An unrecognized value becomes ``UNKNOWN``."""
 
     @classmethod
     def read(cls: type[Self], text: str) -> Self:
-        """Take a host's word.
+        """Parse a state that a host reported.
 
         Example:
             >>> EngineState.read("active")
@@ -33,7 +33,7 @@ class _Word(_Named):
 
 
 class MachineState(_Word):
-    """How its provider says that a machine is."""
+    """A machine's state, as its provider reports it."""
 
     RUNNING = "running"
     KEYLESS = "running without our key"
@@ -53,7 +53,7 @@ class MachineState(_Word):
 
 
 class EngineState(_Word):
-    """What systemd says of ``docker.service``."""
+    """The systemd state of ``docker.service``."""
 
     ACTIVE = "active"
     ACTIVATING = "activating"
@@ -64,22 +64,22 @@ class EngineState(_Word):
     UNKNOWN = "unknown"
 
 
-class EngineBefore(_Named):
-    """What a node's engine was before the book came; the record on the node says it in these words."""
+class EngineBefore(_StrEnum):
+    """An engine's state before swarmbook configured it. The values are stored in a record on the node."""
 
     ABSENT = "absent"
-    STOPPED = "stopped"  # and nothing in it
-    HELD = "held"  # stopped, with containers, volumes or images in it
+    STOPPED = "stopped"  # and empty
+    HELD = "held"  # stopped, but with containers, volumes or images
     RUNNING = "running"
 
     @property
     def ours(self) -> bool:
-        """Whether all that is in the engine is the book's."""
+        """Whether the engine was absent or empty, so that its contents are swarmbook's."""
         return self in (EngineBefore.ABSENT, EngineBefore.STOPPED)
 
 
 class SwarmState(_Word):
-    """What an engine says of its part in a swarm; ``NONE`` where no engine answers."""
+    """An engine's swarm state; ``NONE`` if the engine does not respond."""
 
     ACTIVE = "active"
     PENDING = "pending"
@@ -90,15 +90,15 @@ class SwarmState(_Word):
     UNKNOWN = "unknown"
 
 
-class Role(_Named):
-    """What a node is to its swarm."""
+class Role(_StrEnum):
+    """A node's role in its swarm."""
 
     MANAGER = "manager"
     WORKER = "worker"
 
 
 class ContainerState(_Word):
-    """What an engine says of a container; ``NONE`` where there is none."""
+    """A container's state; ``NONE`` if the container does not exist."""
 
     RUNNING = "running"
     CREATED = "created"
@@ -111,15 +111,15 @@ class ContainerState(_Word):
     UNKNOWN = "unknown"
 
 
-class Agent(_Named):
-    """What a node's Consul agent is."""
+class Agent(_StrEnum):
+    """The role of a node's Consul agent."""
 
     SERVER = "server"
     CLIENT = "client"
 
 
 class GaleraState(_Word):
-    """What a member says of itself (``wsrep_local_state_comment``), or what can be seen while it says nothing."""
+    """A member's ``wsrep_local_state_comment``, or an inferred state if the member does not respond."""
 
     SYNCED = "Synced"
     DONOR = "Donor"
@@ -139,13 +139,13 @@ class GaleraState(_Word):
         Galera uses both long forms (``Joining: receiving State Transfer``) and short forms (``Joiner``).
         """
         word = text.strip().lower()
-        heads = {"synced": cls.SYNCED, "donor": cls.DONOR, "joined": cls.JOINED, "join": cls.JOINING}
-        heads |= {"initialized": cls.INITIALIZED, "inconsistent": cls.INCONSISTENT}
-        return next((state for head, state in heads.items() if word.startswith(head)), cls.UNKNOWN)
+        prefixes = {"synced": cls.SYNCED, "donor": cls.DONOR, "joined": cls.JOINED, "join": cls.JOINING}
+        prefixes |= {"initialized": cls.INITIALIZED, "inconsistent": cls.INCONSISTENT}
+        return next((state for prefix, state in prefixes.items() if word.startswith(prefix)), cls.UNKNOWN)
 
 
 class Component(_Word):
-    """Whether a member is in the part of the cluster that serves (``wsrep_cluster_status``)."""
+    """Whether a member is in the primary component (``wsrep_cluster_status``)."""
 
     PRIMARY = "Primary"
     NON_PRIMARY = "non-Primary"

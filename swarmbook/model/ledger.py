@@ -1,11 +1,11 @@
 """A run's ledger: one line per event, each with the hash of the previous line.
 
-The runner and every kernel append to it, each with several threads. A line is handed to the kernel before
-:meth:`Ledger.append` returns, so a process that is killed loses at most the line it was writing; the disk is synced at
-every event but commands, checks and steps, and for those at most once a second (a crash of the computer may take that
-one).
+The runner and every kernel append to the ledger, each from several threads. A line is written to the operating system
+before :meth:`Ledger.append` returns, so a killed process loses at most the line that it was writing. The file is synced
+after every event, except that frequent events, such as commands, checks and steps, are synced at most once a second. A
+crash of the computer can lose those.
 
-A line that was left unfinished stays as it is: the next append begins a new line, which tells of it and holds its hash.
+A torn (unfinished) line is left in place. The next append starts a new line that reports it and holds its hash.
 """
 
 from __future__ import annotations
@@ -29,24 +29,23 @@ from swarmbook.model.formats import Format
 from swarmbook.model.rundir import RunFolder
 
 FILE = "ledger.jsonl"
-#: Format of ledger and manifest.
-#: Of 2 on, a run names the run before it, and what was deployed.
+#: The format of the ledger and the manifest. Since format 2, a run records the previous run and the deployed software.
 RUN_FORMAT = Format("the run", 2)
 FORMAT = RUN_FORMAT.newest
-#: What the first line has in place of the hash of the line before.
+#: The first line's placeholder for the hash of the previous line.
 START = "0" * 64
 EVENTS = frozenset(
     ("run", "plan", "approval", "chapter", "step", "command", "check", "material", "failure", "interruption", "end")
 )
 TORN = "torn line"
 
-_OFTEN = frozenset(("command", "check", "step", "material"))
+_FREQUENT_EVENTS = frozenset(("command", "check", "step", "material"))
 _SYNC_S = 1.0
-_TEXT = 4000  # characters of one text; what is longer keeps its beginning and its end
+_MAX_TEXT_LENGTH = 4000  # longer strings keep only their beginning and end
 
 
 def canonical(data: Mapping[str, Any]) -> bytes:
-    """Encode an event in the one way in which a line is written."""
+    """Encode an event in the canonical form of a ledger line."""
     return json.dumps(data, sort_keys=True, separators=(",", ":"), default=str).encode()
 
 
@@ -55,11 +54,11 @@ def _hash(raw: bytes) -> str:
 
 
 def _clean(value: Any) -> Any:
-    """Mask first, cut then: half a secret would not be known as one."""
+    """Mask and truncate strings. Masking comes first, because a truncated secret would not be recognized."""
     if isinstance(value, str):
         text = mask(value)
-        if len(text) > _TEXT:
-            text = f"{text[: _TEXT * 3 // 4]}\n... {len(text) - _TEXT} characters left out ...\n{text[-_TEXT // 4 :]}"
+        if len(text) > _MAX_TEXT_LENGTH:
+            text = f"{text[: _MAX_TEXT_LENGTH * 3 // 4]}\n... {len(text) - _MAX_TEXT_LENGTH} characters left out ...\n{text[-_MAX_TEXT_LENGTH // 4 :]}"
         return text
     if isinstance(value, Mapping):
         return {str(key): _clean(item) for key, item in value.items()}
@@ -73,8 +72,8 @@ class Ledger:
 
     def __init__(self, folder: Path) -> None:
         self.path = folder / FILE
-        self._guard = threading.Lock()
-        self._known = (-1, 0, START)  # size of the file, and what comes next at that size
+        self._lock = threading.Lock()
+        self._cached_end = (-1, 0, START)  # the file's size, and the next sequence number and hash at that size
         self._synced = 0.0
 
     @classmethod
@@ -85,24 +84,24 @@ class Ledger:
 
     @property
     def head(self) -> str:
-        """Hash of the line that this object wrote last; START while it has written none."""
-        return self._known[2]
+        """The hash of the last line that this object wrote, or START if it has written none."""
+        return self._cached_end[2]
 
     def append(self, event: str, **fields: Any) -> None:
         """Add one event; everything in it is masked."""
         self.extend([(event, fields)])
 
     def extend(self, events: Iterable[tuple[str, Mapping[str, Any]]]) -> None:
-        """Add several events, with no other writer's between them.
+        """Add several events, without any other writer's events in between.
 
         Raises:
-            WorldError: It could not be written.
+            WorldError: The ledger could not be written.
         """
         cleaned = [(event, _clean(fields)) for event, fields in events]
         if not cleaned:
             return
         try:
-            with self._guard:
+            with self._lock:
                 self._write(cleaned)
         except OSError as error:
             raise WorldError(
@@ -117,7 +116,9 @@ class Ledger:
         try:
             fcntl.flock(file, fcntl.LOCK_EX)
             size = os.fstat(file).st_size
-            number, before, torn = (*self._known[1:], False) if size == self._known[0] else _end_of(file, size)
+            number, previous_hash, torn = (
+                (*self._cached_end[1:], False) if size == self._cached_end[0] else _end_of(file, size)
+            )
             if torn:
                 events = [
                     ("failure", {"what": TORN, "detail": "a process was stopped while it wrote this line"}),
@@ -126,16 +127,16 @@ class Ledger:
             data = bytearray(b"\n" if torn and os.pread(file, 1, size - 1) != b"\n" else b"")
             for event, fields in events:
                 now = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-                line = canonical({**fields, "seq": number, "time": now, "event": event, "prev": before})
+                line = canonical({**fields, "seq": number, "time": now, "event": event, "prev": previous_hash})
                 data += line + b"\n"
-                number, before = number + 1, _hash(line)
-            self._known = (-1, 0, START)
+                number, previous_hash = number + 1, _hash(line)
+            self._cached_end = (-1, 0, START)
             view = memoryview(bytes(data))
             while view:
                 view = view[os.write(file, view) :]
-            self._known = (size + len(data), number, before)
+            self._cached_end = (size + len(data), number, previous_hash)
             fcntl.flock(file, fcntl.LOCK_UN)
-            if time.monotonic() - self._synced > _SYNC_S or not all(event in _OFTEN for event, _ in events):
+            if time.monotonic() - self._synced > _SYNC_S or not all(event in _FREQUENT_EVENTS for event, _ in events):
                 os.fdatasync(file)
                 self._synced = time.monotonic()
         finally:
@@ -143,15 +144,15 @@ class Ledger:
 
 
 def _end_of(file: int, size: int) -> tuple[int, str, bool]:
-    """Find number and hash for the next line, and whether what stands at the end is torn; read from the end."""
+    """Read the file's end, and return the next sequence number, the previous hash, and whether the end is torn."""
     block = 1 << 13
     while True:
-        at = max(0, size - block)
-        data = os.pread(file, size - at, at)
+        offset = max(0, size - block)
+        data = os.pread(file, size - offset, offset)
         lines = data.split(b"\n")
-        last = len(lines) - 2  # behind the last newline there is nothing, or a torn line
-        while last >= (1 if at else 0):  # the first one may be cut by the block
-            number = _number(lines[last])
+        last = len(lines) - 2  # the text after the last newline is empty or a torn line
+        while last >= (1 if offset else 0):  # the block may start in the middle of a line
+            number = _sequence_number(lines[last])
             if number is not None:
                 rest = b"\n".join(lines[last + 1 :])
                 return (
@@ -160,12 +161,12 @@ def _end_of(file: int, size: int) -> tuple[int, str, bool]:
                     else (number + 1, _hash(lines[last]), False)
                 )
             last -= 1
-        if at == 0:
+        if offset == 0:
             return (0, _hash(data.removesuffix(b"\n")), True) if data else (0, START, False)
         block *= 8
 
 
-def _number(line: bytes) -> int | None:
+def _sequence_number(line: bytes) -> int | None:
     try:
         number = json.loads(line)["seq"]
     except (ValueError, KeyError, TypeError, RecursionError):
@@ -177,18 +178,18 @@ def _number(line: bytes) -> int | None:
 
 
 class BrokenChain(ValueError):
-    """A line of the ledger does not fit to the ones before it."""
+    """A ledger line is inconsistent with the preceding lines."""
 
 
 @dataclass(frozen=True)
 class Chain:
-    """A ledger that holds together.
+    """A ledger whose hash chain has been verified.
 
     Args:
-        events: All of them, in order.
-        lines: How many lines the file has.
-        head: Hash of the last line.
-        torn: Numbers of the lines that were left unfinished.
+        events: The events, in order.
+        lines: The number of lines in the file.
+        head: The hash of the last line.
+        torn: The numbers of the unfinished lines.
     """
 
     events: tuple[dict[str, Any], ...]
@@ -203,13 +204,13 @@ class Chain:
 
     @property
     def end(self) -> dict[str, Any] | None:
-        """The last event, if the run came to one."""
+        """The ``end`` event, or None if the run did not finish."""
         return self.events[-1] if self.events and self.events[-1]["event"] == "end" else None
 
     def up_to(self, head: str) -> Chain | None:
-        """Return the part that ends with a head that was noted earlier; None if this ledger never had that head.
+        """Return the part of the chain that ends with an earlier head, or None if the chain never had that head.
 
-        Anyone who can write to the file can go on with a chain: what stands behind the head is not vouched for by it.
+        Anyone who can write to the file can extend the chain, so a head proves nothing about the lines after it.
         """
         if head == self.head:
             return self
@@ -220,7 +221,7 @@ class Chain:
 
 
 def read_chain(data: bytes) -> Chain:
-    """Read a ledger, each line held against the one before.
+    """Parse a ledger, and verify its hash chain.
 
     Example:
         >>> chain = read_chain(Path("tests/unit/kept/run-format-1/ledger.jsonl").read_bytes())
@@ -228,7 +229,7 @@ def read_chain(data: bytes) -> Chain:
         'run'
 
     Raises:
-        BrokenChain: Names the first line that does not fit.
+            BrokenChain: The error names the first inconsistent line.
     """
     lines = data.split(b"\n")
     unfinished = lines.pop()
@@ -236,28 +237,28 @@ def read_chain(data: bytes) -> Chain:
         lines.append(unfinished)
     events: list[dict[str, Any]] = []
     torn: list[int] = []
-    before, index = START, 0
+    previous_hash, index = START, 0
     reported = b'"what":"torn line"' in data
     while index < len(lines):
         skipped = _torn_lines(lines, index, len(events)) if reported else 0
         if not skipped:
             try:
-                events.append(_event(lines[index], index + 1, len(events), before))
+                events.append(_parse_event(lines[index], index + 1, len(events), previous_hash))
             except BrokenChain:
                 if not (unfinished and index == len(lines) - 1):
                     raise
-                skipped = 1  # the very last thing that was written
+                skipped = 1  # the final write was interrupted
         raw = b"\n".join(lines[index : index + max(1, skipped)])
         torn += range(index + 1, index + 1 + skipped)
-        before, index = _hash(raw), index + max(1, skipped)
-    return Chain(tuple(events), len(lines), before, tuple(torn))
+        previous_hash, index = _hash(raw), index + max(1, skipped)
+    return Chain(tuple(events), len(lines), previous_hash, tuple(torn))
 
 
 def read_run(folder: Path) -> Chain:
-    """Read the ledger of a run's folder, for any code that builds on what it says.
+    """Read and verify the ledger in a run's folder.
 
     Raises:
-        UsageError: It is no run's folder, or its ledger does not hold together, or a newer swarmbook wrote it.
+        UsageError: The folder is not a run, its hash chain is broken, or a newer swarmbook wrote it.
     """
     path = folder / FILE
     try:
@@ -282,7 +283,7 @@ def read_run(folder: Path) -> Chain:
         raise UsageError(
             "the ledger does not identify its run", where=str(path), next=f"swarmbook audit {typed(folder)}"
         )
-    if not _is_sealed_one(folder, chain):
+    if not _matches_manifest(folder, chain):
         raise UsageError(
             "the ledger was truncated or modified after the run was sealed",
             where=str(path),
@@ -292,9 +293,9 @@ def read_run(folder: Path) -> Chain:
 
 
 def format_of(data: bytes) -> object:
-    """Return the format that a ledger's first line names, before anything else is read; None if it names none.
+    """Return the format version in a ledger's first line, or None if there is none.
 
-    What another format calls an event need not be known here, and what is wrong with the line the chain says.
+    This validates nothing else: a newer format may have unknown events, and :func:`read_chain` reports damaged lines.
     """
     try:
         run = json.loads(data.partition(b"\n")[0])
@@ -303,8 +304,8 @@ def format_of(data: bytes) -> object:
         return None
 
 
-def _is_sealed_one(folder: Path, chain: Chain) -> bool:
-    """Tell whether the manifest, if the run came to one, names the end of this very ledger."""
+def _matches_manifest(folder: Path, chain: Chain) -> bool:
+    """Tell whether the manifest, if there is one, names this ledger's head."""
     try:
         sealed = json.loads((folder / "manifest.json").read_bytes())
         return bool(sealed["ledger"]["head"] == chain.head)
@@ -315,14 +316,12 @@ def _is_sealed_one(folder: Path, chain: Chain) -> bool:
 
 
 def _torn_lines(lines: list[bytes], index: int, number: int) -> int:
-    """Count the lines from here on that a later line calls torn."""
-    for behind in reversed(
-        range(index + 1, min(index + 9, len(lines)))
-    ):  # the event that reports it may itself be torn
-        if b'"what":"torn line"' in lines[behind]:
-            raw = b"\n".join(lines[index:behind])
+    """Count the lines from ``index`` on that a later event reports as torn."""
+    for later in reversed(range(index + 1, min(index + 9, len(lines)))):  # the reporting event may itself be torn
+        if b'"what":"torn line"' in lines[later]:
+            raw = b"\n".join(lines[index:later])
             try:
-                event = json.loads(lines[behind])
+                event = json.loads(lines[later])
             except ValueError:
                 continue
             if isinstance(event, dict) and (
@@ -336,28 +335,28 @@ def _torn_lines(lines: list[bytes], index: int, number: int) -> int:
                 number,
                 _hash(raw),
             ):
-                return behind - index
+                return later - index
     return 0
 
 
-def _event(raw: bytes, line: int, number: int, before: str) -> dict[str, Any]:
+def _parse_event(raw: bytes, line: int, number: int, previous_hash: str) -> dict[str, Any]:
     try:
         event = json.loads(raw)
-        whole = (
+        valid = (
             isinstance(event, dict)
             and canonical(event) == raw
             and event["event"] in EVENTS
             and isinstance(event["time"], str)
         )
     except (ValueError, KeyError, TypeError, RecursionError):
-        whole = False
-    if not whole:
+        valid = False
+    if not valid:
         raise BrokenChain(f"line {line} was changed: it is not in the format that swarmbook writes")
     if event.get("seq") != number:
         raise BrokenChain(
             f"line {line} is out of order, or earlier lines are missing: found event {event.get('seq')}, expected event {number}"
         )
-    if event.get("prev") != before:
+    if event.get("prev") != previous_hash:
         raise BrokenChain(
             f"line {max(1, line - 1)} was changed: its hash does not match the hash recorded in line {line}"
         )

@@ -1,6 +1,6 @@
 """Built-in names that are never masked in records and output.
 
-They are structure, and no text of others': no mask takes one for a secret, and no secret may be one.
+These names come from swarmbook itself, so they cannot leak a secret. A secret must not equal any of them.
 """
 
 from __future__ import annotations
@@ -26,15 +26,11 @@ _FILES = (
 
 
 def keep_names(more: Iterable[str] = ()) -> None:
-    """Say what of ours is never masked.
-
-    Args:
-        more: Names of the cluster: its own, its nodes', those in its database.
-    """
-    structure({*_ours(), *filter(None, more)})
+    """Exempt the built-in names from masking, and also ``more``: the names of the cluster, nodes and databases."""
+    structure({*_built_in_names(), *filter(None, more)})
 
 
-def _ours() -> Iterator[str]:
+def _built_in_names() -> Iterator[str]:
     yield from _FILES
     yield from EVENTS
     yield from ROTATIONS

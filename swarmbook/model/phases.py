@@ -14,37 +14,36 @@ from types import MappingProxyType
 class Kind(Enum):
     """What a phase is for."""
 
-    START = "start"  # says what would be built; touches nothing
+    START = "start"  # shows what would be built, and changes nothing
     BUILD = "build"  # `swarmbook run` runs these, in order
-    CARE = "care"  # looks after what stands; runs when it is asked for
-    TAKE_AWAY = "take-away"  # destroys, and asks first
+    CARE = "care"  # maintains an existing cluster, and runs only on request
+    TAKE_AWAY = "take-away"  # destroys, after a confirmation
     OWN = "own"  # a user's notebook
 
 
 @dataclass(frozen=True)
 class Phase:
-    """One notebook and what belongs to it.
+    """One notebook and its properties.
 
     Args:
-        number: Two digits; the order of the book.
-        name: The notebook is ``NUMBER_NAME.ipynb``.
-        kind: What it is for.
-        steps: What its cells call, in order, as ``module:function`` below ``swarmbook.phases``; a cell says
+        number: Two digits, which determine the order.
+        name: The notebook's file is ``NUMBER_NAME.ipynb``.
+        kind: Its purpose.
+        steps: The steps in order, as ``module:function`` below ``swarmbook.phases``. A cell calls
             ``module.function(book)``.
-        log_sources: Which sections of the nodes' logs matter when it fails, the likeliest first (see
-            ``diagnosis/logs.sh``).
-        orders: It makes machines, which may cost money.
+        log_sources: The log sections to search after a failure, most likely first (see ``diagnosis/logs.sh``).
+        orders: It creates machines, which may cost money.
         wipes: It may wipe disks that the parameters name.
-        builds: What stands after it that did not stand before, as the report draws it.
-        serves: After it a database serves, so that a run which ends here says how to reach it.
-        verifies: It only checks what stands; ``swarmbook verify`` runs these.
-        measures: What it finds out is what it is for, so a run that ends here prints it.
-        takes_away: Numbers of the phases whose work it removes.
-        cancels: It may remove machines, which is confirmed by a word.
-        replaces: It may put other data in the place of a database's, which is confirmed by a word.
-        loses: It may give up transactions, which is confirmed by a word and their number.
-        promotes: It may make a standby the cluster that takes the writes, which is confirmed by a word.
-        shrinks: It meets nodes that the parameters name no longer, and takes them out.
+        builds: The component that it adds to the report's diagram.
+        serves: The database is available afterwards, so a run that ends here prints how to connect.
+        verifies: It only checks the cluster. ``swarmbook verify`` runs these phases.
+        measures: Its findings are its purpose, so a run that ends here prints them.
+        takes_away: The numbers of the phases whose work it removes.
+        cancels: It may remove machines, after a confirmation.
+        replaces: It may replace a database's data, after a confirmation.
+        loses: It may discard transactions, after a confirmation that includes their number.
+        promotes: It may promote a standby to accept writes, after a confirmation.
+        shrinks: It removes nodes that the parameters no longer list.
     """
 
     number: str
@@ -83,7 +82,7 @@ _MACHINE = ("node", "disk", "kernel", "system")
 _CONSUL = ("node", "consul", "swarm", "engine", "disk", "kernel")
 _GALERA = ("node", "galera", "swarm", "disk", "kernel", "engine")
 
-#: By number, in the order of the book.
+#: The phases by number, in order.
 PHASES: Mapping[str, Phase] = MappingProxyType({
     phase.number: phase
     for phase in (
@@ -159,7 +158,7 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
 })  # fmt: skip
 
 
-#: What phase 29 replaces, and which chapters bring it to the nodes; none where 29 does so itself.
+#: The credentials that phase 29 rotates, each with the phases that deploy it. Phase 29 itself deploys the rest.
 ROTATIONS: Mapping[str, tuple[str, ...]] = MappingProxyType({
     "engine": ("03",),
     "consul": ("04",),
@@ -176,16 +175,12 @@ ROTATIONS: Mapping[str, tuple[str, ...]] = MappingProxyType({
 
 
 def rotation_chapters(names: Iterable[str]) -> list[str]:
-    """List the numbers of the phases that replace things, and bring them to the nodes.
-
-    Args:
-        names: Of :data:`ROTATIONS`.
-    """
+    """List the phases that rotate and deploy the named :data:`ROTATIONS`."""
     return ["29", *sorted({number for name in names for number in ROTATIONS[name]})]
 
 
 def numbers_of(*kinds: Kind) -> list[str]:
-    """List the numbers of the phases of some kinds, in the order of the book."""
+    """List the numbers of the phases of the given kinds, in order."""
     return [phase.number for phase in PHASES.values() if phase.kind in kinds]
 
 

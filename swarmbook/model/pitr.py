@@ -169,7 +169,7 @@ class Coverage:
     @cached_property
     def end(self) -> int:
         """The highest number that the cluster is known to have reached."""
-        return max([self.number, *(max(piece.position, *piece.span or (0, 0)) for piece in self.pieces)])
+        return max([self.number, *(max(segment.position, *segment.span or (0, 0)) for segment in self.pieces)])
 
     @cached_property
     def gap(self) -> Span | None:
@@ -189,8 +189,8 @@ class Coverage:
     @property
     def latest(self) -> str:
         """The latest target that can be restored."""
-        own = [piece for piece in self.pieces if not self.lacks_replicated(piece.followed)]
-        ends = [(piece.until, piece.position) for piece in own if piece.until and piece.position <= self.last]
+        own = [segment for segment in self.pieces if not self.lacks_replicated(segment.followed)]
+        ends = [(segment.until, segment.position) for segment in own if segment.until and segment.position <= self.last]
         until, number = max([(self.base.ended, self.number), *ends], key=lambda each: (each[1], each[0]))
         return self._target(until, self.last if len(own) == len(self.pieces) else number)
 
@@ -205,14 +205,16 @@ class Coverage:
         """Choose the fewest segments that lead to a number."""
         if number > self.last:
             return self.refused()
-        waiting = sorted(((piece.span, piece) for piece in self.pieces if piece.span), key=lambda each: -each[0][0])
+        waiting = sorted(
+            ((segment.span, segment) for segment in self.pieces if segment.span), key=lambda each: -each[0][0]
+        )
         parts, at = [], self.number
         while at < number:
-            able = []
+            usable = []
             while waiting and waiting[-1][0][0] <= at + 1:
-                able.append(waiting.pop())
-            (_, last), piece = max(able, key=lambda each: (each[0][1], each[1].time))
-            parts.append(Part(piece, at, min(last, number)))
+                usable.append(waiting.pop())
+            (_, last), segment = max(usable, key=lambda each: (each[0][1], each[1].time))
+            parts.append(Part(segment, at, min(last, number)))
             at = last
         return RestorePlan(self.base, self.source, tuple(parts))
 
@@ -224,22 +226,19 @@ class Coverage:
 
 
 def reaches_of(snapshots: Sequence[Snapshot], pieces: Sequence[Segment], owner: str) -> list[Coverage]:
-    """Return the reach of each complete backup that has a GTID, oldest first.
+    """Return the coverage of each complete backup that has a GTID, oldest first.
 
-    Args:
-        snapshots: The repository's backups, oldest first.
-        pieces: The repository's segments, oldest first.
-        owner: See :attr:`Snapshot.owner`.
+    ``snapshots`` and ``pieces`` must be sorted oldest first. For ``owner``, see :attr:`Snapshot.owner`.
     """
-    found, held = [], [piece for piece in pieces if piece.owner == owner]
+    found, owned = [], [segment for segment in pieces if segment.owner == owner]
     for base in snapshots:
-        own = [piece for piece in held if piece.history == base.history]
+        own = [segment for segment in owned if segment.history == base.history]
         source = base.source or (own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2])
         number = number_of(base, source) if source else None
         if base.complete and base.owner == owner and base.history and number is not None:
             # An older segment can hold higher numbers only if version 0.1.0 gave those transactions up and reused the
             # numbers.
-            later = tuple(piece for piece in own if piece.source == source and piece.time >= base.time)
+            later = tuple(segment for segment in own if segment.source == source and segment.time >= base.time)
             found.append(Coverage(base, number, source, later))
     return found
 
@@ -260,62 +259,64 @@ def way_to(
         owner: See :attr:`Snapshot.owner`.
         index_of: Reads the index of a segment.
     """
-    reaches = reaches_of(snapshots, pieces, owner)
+    coverages = reaches_of(snapshots, pieces, owner)
     if moment.at is None:
-        return _to_number(moment, reaches)
-    at, held = moment.at, [piece for piece in pieces if piece.owner == owner]
-    covering = [piece for piece in held if piece.since and piece.until and piece.since <= at <= piece.until]
+        return _to_number(moment, coverages)
+    at, owned = moment.at, [segment for segment in pieces if segment.owner == owner]
+    covering = [
+        segment for segment in owned if segment.since and segment.until and segment.since <= at <= segment.until
+    ]
     if covering:
-        return _to_indexed_time(at, reaches, covering, index_of)
+        return _to_indexed_time(at, coverages, covering, index_of)
     before = [base for base in snapshots if base.complete and base.owner == owner and base.ended <= at]
-    reach = next((each for each in reaches if before and each.base is before[-1]), None)
-    if reach is None:
-        return Refusal(Obstacle.NO_GTID if before else Obstacle.NO_BACKUP, reaches[0].earliest if reaches else "")
-    ends = [piece.position for piece in reach.pieces if piece.until and piece.until >= at]
+    coverage = next((each for each in coverages if before and each.base is before[-1]), None)
+    if coverage is None:
+        return Refusal(Obstacle.NO_GTID if before else Obstacle.NO_BACKUP, coverages[0].earliest if coverages else "")
+    ends = [segment.position for segment in coverage.pieces if segment.until and segment.until >= at]
     if not ends:
-        return reach.refused()
-    if any(piece.since and piece.since <= at and piece.history == reach.base.history for piece in held):
+        return coverage.refused()
+    if any(segment.since and segment.since <= at and segment.history == coverage.base.history for segment in owned):
         return Refusal(
             Obstacle.UNRECORDED,
-            replace(reach, pieces=tuple(p for p in reach.pieces if p.until and p.until < at)).latest,
+            replace(coverage, pieces=tuple(p for p in coverage.pieces if p.until and p.until < at)).latest,
         )  # fmt: skip
-    way = reach.to(min(ends))
-    return replace(way, before=at) if isinstance(way, RestorePlan) else way
+    plan = coverage.to(min(ends))
+    return replace(plan, before=at) if isinstance(plan, RestorePlan) else plan
 
 
 def _to_indexed_time(
-    at: datetime, reaches: Sequence[Coverage], covering: Sequence[Segment], index_of: Callable[[Segment], bytes]
+    at: datetime, coverages: Sequence[Coverage], covering: Sequence[Segment], index_of: Callable[[Segment], bytes]
 ) -> RestorePlan | Refusal:
     second, history = int(at.timestamp()), covering[-1].history
-    covering = [piece for piece in covering if piece.history == history]
+    covering = [segment for segment in covering if segment.history == history]
     index = read_index(b"".join(map(index_of, covering)))
     number = number_at(index, second)
     if number is None:
         earlier = max((last for _, last in index.values() if last < second), default=None)
         return Refusal(Obstacle.UNRECORDED, shown(datetime.fromtimestamp(earlier, timezone.utc)) if earlier else "")
-    own = [reach for reach in reaches if reach.base.history == history]
-    able = [reach for reach in own if reach.number <= number and reach.base.ended <= at]
-    # A backup that ended later is usable if it holds no later commit, which its number does not show on a standby.
-    able = able or [reach for reach in own if reach.number <= number and not reach.base.followed][:1]
-    if not able:
+    own = [coverage for coverage in coverages if coverage.base.history == history]
+    usable = [coverage for coverage in own if coverage.number <= number and coverage.base.ended <= at]
+    # A backup that ended later is usable if it has no later commit. On a standby, its number cannot prove that.
+    usable = usable or [coverage for coverage in own if coverage.number <= number and not coverage.base.followed][:1]
+    if not usable:
         return Refusal(Obstacle.NO_BACKUP, own[0].earliest if own else "")
-    if all(able[-1].lacks_replicated(piece.followed) for piece in covering):
-        return Refusal(Obstacle.STANDBY, able[-1].latest)
-    return able[-1].to(number)
+    if all(usable[-1].lacks_replicated(segment.followed) for segment in covering):
+        return Refusal(Obstacle.STANDBY, usable[-1].latest)
+    return usable[-1].to(number)
 
 
-def _to_number(moment: RecoveryTarget, reaches: Sequence[Coverage]) -> RestorePlan | Refusal:
-    own = [each for each in reaches if each.source == moment.source and each.base.history.startswith(moment.history)]
+def _to_number(moment: RecoveryTarget, coverages: Sequence[Coverage]) -> RestorePlan | Refusal:
+    own = [each for each in coverages if each.source == moment.source and each.base.history.startswith(moment.history)]
     if not own:
-        return Refusal(Obstacle.UNKNOWN, reaches[-1].latest if reaches else "")
-    able = [reach for reach in own if reach.number <= moment.number]
-    if not able:
+        return Refusal(Obstacle.UNKNOWN, coverages[-1].latest if coverages else "")
+    usable = [coverage for coverage in own if coverage.number <= moment.number]
+    if not usable:
         return Refusal(Obstacle.NO_BACKUP, own[0].earliest)
-    way = able[-1].to(moment.number)
-    others = [each for each in able if each.base.history != able[-1].base.history and moment.number <= each.last]
-    if isinstance(way, Refusal) and others:
+    plan = usable[-1].to(moment.number)
+    others = [each for each in usable if each.base.history != usable[-1].base.history and moment.number <= each.last]
+    if isinstance(plan, Refusal) and others:
         return Refusal(Obstacle.AMBIGUOUS, str(replace(moment, history=others[-1].base.history[:8])))
-    return way
+    return plan
 
 
 def expired(
@@ -330,24 +331,28 @@ def expired(
         policy: The parameter ``backup_keep``.
         start: The start of the period that ``archive_days`` covers.
     """
-    own = [one for one in snapshots if one.complete and one.owner == owner]
-    reaches = [each for each in reaches_of(own, pieces, owner) if any(piece.time >= start for piece in each.pieces)]
+    own = [item for item in snapshots if item.complete and item.owner == owner]
+    coverages = [
+        each for each in reaches_of(own, pieces, owner) if any(segment.time >= start for segment in each.pieces)
+    ]
     needed: list[Coverage] = []
-    for reach in reaches:
-        last = needed[-1] if needed and needed[-1].base.history == reach.base.history else None
-        if last and reach.base.ended <= start:
-            needed[-1] = reach
+    for coverage in coverages:
+        last = needed[-1] if needed and needed[-1].base.history == coverage.base.history else None
+        if last and coverage.base.ended <= start:
+            needed[-1] = coverage
         # One backup a day is kept, so that the oldest needed backup, and with it the archive's start, moves forward.
         elif (
             not last
-            or last.last < reach.number
-            or last.lacks_replicated(reach.base.followed)
-            or reach.base.time - last.base.time >= timedelta(days=1)
+            or last.last < coverage.number
+            or last.lacks_replicated(coverage.base.followed)
+            or coverage.base.time - last.base.time >= timedelta(days=1)
         ):
-            needed.append(reach)
-    kept = {*kept_by(policy, own), *(reach.base for reach in needed)}
-    oldest = min([start, *(reach.base.time for reach in needed)])
-    return [one for one in own if one not in kept], [one for one in pieces if one.owner == owner and one.time < oldest]
+            needed.append(coverage)
+    kept = {*kept_by(policy, own), *(coverage.base for coverage in needed)}
+    oldest = min([start, *(coverage.base.time for coverage in needed)])
+    return [item for item in own if item not in kept], [
+        item for item in pieces if item.owner == owner and item.time < oldest
+    ]
 
 
 def expired_by_age(
@@ -364,10 +369,10 @@ def expired_by_age(
         backups_from: Backups from before this time expire.
         logs_from: Segments from before this time expire.
     """
-    latest = max((one.time for one in snapshots if one.complete), default=None)
+    latest = max((item.time for item in snapshots if item.complete), default=None)
     if latest is None:
         return [], []
     return (
-        [one for one in snapshots if one.time < min(backups_from, latest)],
-        [one for one in pieces if one.time < min(logs_from, latest)],
+        [item for item in snapshots if item.time < min(backups_from, latest)],
+        [item for item in pieces if item.time < min(logs_from, latest)],
     )

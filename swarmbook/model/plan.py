@@ -1,8 +1,8 @@
 """A plan lists what each step would change on each host. Its digest identifies it for approval.
 
-A plan has one spelling, so that the hash of its file is its digest (``sha256sum plan.json``), and the same world and
-parameters give the same digest again. What it says of nodes that are not there yet is *assumed*: that they come up
-empty. What cannot be said before something runs again is *unknown*, and allows nothing.
+A plan has one canonical encoding, so its digest is the hash of its file (``sha256sum plan.json``), and the same cluster
+state and parameters give the same digest. Nodes that do not exist yet are *assumed* to start empty. A step that cannot
+be planned until a service runs again is *unknown*, and is allowed no changes.
 """
 
 from __future__ import annotations
@@ -20,26 +20,25 @@ from swarmbook.base.files import write_atomic
 from swarmbook.model.change import WAITS, Action, Change, Word
 from swarmbook.model.formats import Format
 
-#: Name of a plan in a run's folder.
+#: The name of the plan file in a run's folder.
 FILE = "plan.json"
-#: Format of a plan's file. A run is held to a plan to the letter, so one of another format is refused, an older one
-#: too.
+#: The plan file's format version. A run follows its plan exactly, so both older and newer formats are refused.
 FORMAT = 2
 _FORMAT = Format("the plan", FORMAT, oldest=FORMAT, next="swarmbook plan PARAMS --out FILE")
-#: How a digest is written.
+#: The prefix of a digest.
 DIGEST = "sha256:"
 
 
 @dataclass(frozen=True)
 class Cost:
-    """What one machine would be and cost, an hour, or where it is billed so, a month.
+    """The specification and price of one machine.
 
     Args:
         name: Its name.
-        what: What it would be.
-        hourly: For an hour.
-        new: Whether it is not there yet.
-        monthly: For a month.
+        what: Its specification.
+        hourly: The price per hour.
+        new: Whether it has yet to be ordered.
+        monthly: The price per month, if it is billed monthly.
         priced: Whether its price is known.
     """
 
@@ -53,15 +52,14 @@ class Cost:
 
 @dataclass(frozen=True)
 class PlannedStep:
-    """What one step would do.
+    """The planned changes of one step.
 
     Args:
-        phase: Number of its notebook.
+        phase: The number of its notebook.
         step: Its name within the phase.
-        changes: In order; empty for nothing to change.
-        assumed: Nodes that are not there yet, or that an earlier step has to make ready: they are taken to come up
-            empty.
-        unknown: Why nothing can be said yet; empty where something can.
+        changes: The changes, in order.
+        assumed: Nodes that an earlier step must create or prepare. They are assumed to start empty.
+        unknown: The reason why the step cannot be planned yet; empty if it can.
     """
 
     phase: str
@@ -72,36 +70,31 @@ class PlannedStep:
 
     @property
     def loose(self) -> set[str]:
-        """Where the changes are only assumed; what belongs to no single host depends on every one."""
+        """The hosts whose changes rest on assumptions. If there are any, cluster-wide changes do too."""
         return {*self.assumed, "cluster"} if self.assumed else set()
 
     def differs(self, changes: Iterable[Change]) -> Mismatch:
         """Compare the changes that are about to be made with the planned ones.
 
-        On what was observed they have to be just the planned ones. On what was assumed they may be fewer, and done
-        to other things (an address, a version), but nothing that was not planned. Waiting needs no plan: it touches
-        nothing, and whether it is needed is a matter of moments.
+        On observed hosts, the changes must match exactly. On assumed hosts, they may be fewer or have other arguments,
+        such as an address or a version, but every action must have been planned. Waits are ignored, because they change
+        nothing and depend on timing.
         """
         loose = self.loose
-        foreseen = [change for change in self.changes if change.action not in WAITS]
-        kinds = {(change.host, change.action, change.word) for change in foreseen}
-        made = [change for change in changes if change.action not in WAITS]
-        planned = Counter(change for change in foreseen if change.host not in loose)
-        wanted = Counter(change for change in made if change.host not in loose)
-        extra = [c for c in made if c.host in loose and (c.host, c.action, c.word) not in kinds]
+        expected = [change for change in self.changes if change.action not in WAITS]
+        kinds = {(change.host, change.action, change.word) for change in expected}
+        changes_now = [change for change in changes if change.action not in WAITS]
+        planned = Counter(change for change in expected if change.host not in loose)
+        actual = Counter(change for change in changes_now if change.host not in loose)
+        extra = [c for c in changes_now if c.host in loose and (c.host, c.action, c.word) not in kinds]
         # Every step that needs a missing image plans to send it, but only the first of them has to.
-        missing = tuple(c for c in (planned - wanted).elements() if c.action is not Action.IMAGES)
-        return Mismatch((*extra, *(wanted - planned).elements()), missing)
+        missing = tuple(c for c in (planned - actual).elements() if c.action is not Action.IMAGES)
+        return Mismatch((*extra, *(actual - planned).elements()), missing)
 
 
 @dataclass(frozen=True)
 class Mismatch:
-    """How what a step would do differs from its plan.
-
-    Args:
-        extra: Changes that were not planned.
-        missing: Changes that were planned, and are no longer needed.
-    """
+    """The differences between a step's changes and its plan."""
 
     extra: tuple[Change, ...] = ()
     missing: tuple[Change, ...] = ()
@@ -115,10 +108,10 @@ class Approval:
     """A record of who confirmed a costly or destructive change.
 
     Args:
-        word: The word it stands for.
-        by: Who, as user@host.
+        word: The confirmation word.
+        by: The approver, as user@host.
         how: ``typed``, ``--yes`` or ``--approve DIGEST``.
-        what: What it stands for, a line each.
+        what: The approved changes, one line each.
     """
 
     word: Word
@@ -129,16 +122,16 @@ class Approval:
 
 @dataclass(frozen=True)
 class Plan:
-    """What a run would do.
+    """The changes that a run would make.
 
     Args:
-        cluster: Name of the cluster.
-        parameters: All of them, resolved; secrets are references.
-        notebooks: Hash of each notebook's source, by number, in order.
-        steps: What each step would do; steps that only look are left out.
-        costs: What the machines cost; empty where no notebook of the plan is about machines.
-        swarmbook: Version that made it.
-        partial: It speaks of the steps that it names, and leaves the others free.
+        cluster: The cluster's name.
+        parameters: All resolved parameters. Secrets are stored as references.
+        notebooks: The hash of each notebook's source, by number.
+        steps: The planned steps. Read-only steps are omitted.
+        costs: The machines' prices; empty if no planned notebook provisions machines.
+        swarmbook: The version that created the plan.
+        partial: Whether the plan limits only the steps that it lists.
     """
 
     cluster: str
@@ -163,7 +156,7 @@ class Plan:
         return sorted(self.notebooks, key=lambda number: (number not in ("21", "23", "27", "29", "90"), number))
 
     def words(self) -> dict[Word, list[Change]]:
-        """Return what has to be approved: by the word, the changes that it stands for."""
+        """Return the changes that need approval, by confirmation word."""
         found: dict[Word, list[Change]] = {}
         for _, change in self.changes:
             if change.word is not None:
@@ -171,7 +164,7 @@ class Plan:
         return found
 
     def canonical(self) -> bytes:
-        """Encode the plan in its one spelling."""
+        """Encode the plan in its canonical form."""
         steps = [
             {
                 "phase": s.phase, "step": s.step, "assumed": list(s.assumed), "unknown": s.unknown,
@@ -192,26 +185,26 @@ class Plan:
 
     @property
     def digest(self) -> str:
-        """What is approved."""
+        """The SHA-256 digest that identifies the plan for approval."""
         return DIGEST + hashlib.sha256(self.canonical()).hexdigest()
 
     def approved_by(self, digest: str) -> bool:
-        """Tell whether a typed digest is this plan's; its first 16 characters are enough."""
+        """Tell whether a digest matches this plan. The first 16 characters are enough."""
         typed = digest.strip().removeprefix(DIGEST).lower()
         return len(typed) >= 16 and self.digest.removeprefix(DIGEST).startswith(typed)
 
     def approved_part(self) -> Plan:
-        """Return the plan of the steps that a person has to approve: what was shown is what is done."""
+        """Return a partial plan with only the steps that need approval, so that they do no more than was shown."""
         return replace(self, steps=tuple(s for s in self.steps if any(c.word for c in s.changes)), partial=True)
 
     def save(self, path: str | Path) -> None:
-        """Write it."""
+        """Write the plan to a file."""
         write_atomic(Path(path), self.canonical())
 
     def mismatch(self, phase: str, step: str, changes: Sequence[Change]) -> Mismatch:
-        """Compare changes with those of this plan; with a partial one, only in what they are more than it.
+        """Compare a step's changes with the plan. A partial plan reports only changes that exceed it.
 
-        Whether a change is part of an approved one is set inclusion on the things it touches.
+        An approved change covers any change whose ``things`` are a subset of its own.
         """
         planned = self.step(phase, step)
         if planned is None:
@@ -221,17 +214,17 @@ class Plan:
         found = planned.differs(changes)
         if not self.partial:
             return found
-        # What was approved is the most that may be done. Less has to be possible: what a destroy that was killed had
-        # asked to stop is still there when the next one is approved, and gone when it begins.
+        # An approval is an upper bound. For example, a container that an interrupted destroy had started to stop may
+        # exist when the next destroy is approved, and be gone when it runs.
         return Mismatch(tuple(c for c in found.extra if not any(c.is_part_of(p) for p in planned.changes)))
 
     def step(self, phase: str, name: str) -> PlannedStep | None:
-        """Return what the plan says of a step, if anything."""
+        """Return the plan's entry for a step, or None."""
         return next((s for s in self.steps if (s.phase, s.step) == (phase, name)), None)
 
 
 def change_to_json(change: Change) -> dict[str, object]:
-    """Return a change as a plan's file and a run's ledger hold it."""
+    """Serialize a change for a plan file or a ledger."""
     return {
         "host": change.host,
         "action": change.action.value,
@@ -244,7 +237,7 @@ def change_from_json(data: Mapping[str, Any]) -> Change:
     """Read a change from a plan's file or a run's ledger.
 
     Raises:
-        KeyError, TypeError, ValueError: It is none, or has an action that this swarmbook does not know.
+            KeyError, TypeError, ValueError: The data is invalid, or its action is unknown to this version.
     """
     word = Word(data["word"]) if data.get("word") else None
     return Change(str(data["host"]), Action(data["action"]), tuple(data["things"]), word)
@@ -254,7 +247,7 @@ def read_plan(path: Path) -> Plan:
     """Read a plan from its file.
 
     Raises:
-        UsageError: It is no plan, was changed by hand, or is of another format.
+            UsageError: The file is not a plan, was edited, or has another format version.
     """
     try:
         raw = path.read_bytes()

@@ -18,12 +18,12 @@ __all__ = ["Approved", "Failure", "HeldPlan", "Link", "Record"]
 
 @dataclass(frozen=True)
 class HeldPlan:
-    """The plan that a run was held to.
+    """The plan that limited a run.
 
     Args:
-        digest: Of its file.
-        changes: How many changes it names.
-        partial: It holds only the steps that needed an approval.
+        digest: The digest of the plan file.
+        changes: The number of planned changes.
+        partial: Whether it covers only the steps that needed an approval.
     """
 
     digest: str
@@ -33,14 +33,14 @@ class HeldPlan:
 
 @dataclass(frozen=True)
 class Approved:
-    """One approval, as the ledger has it.
+    """One approval in the ledger.
 
     Args:
-        time: When, as the ledger writes it.
-        word: The word that was typed or given.
-        by: Who.
+        time: The ledger's timestamp.
+        word: The confirmation word.
+        by: The approver.
         how: ``typed``, ``--yes``, ``--approve DIGEST`` or ``signature``.
-        what: What it stands for, a line each.
+        what: The approved changes, one line each.
     """
 
     time: str
@@ -55,11 +55,11 @@ class Failure:
     """An error that ended a notebook.
 
     Args:
-        number: Of the notebook; empty if the record does not say.
-        what: Name of the error.
-        detail: Its message.
-        code: Its code, where it is one of ours.
-        lines: What matters of the logs collected then.
+            number: The notebook's number; empty if it is not recorded.
+            what: The error's class name.
+            detail: Its message.
+            code: Its code, if it is a swarmbook error.
+            lines: The relevant lines of the collected logs.
     """
 
     number: str
@@ -69,7 +69,7 @@ class Failure:
     lines: tuple[str, ...] = ()
 
     def text(self) -> str:
-        """Return it for a person."""
+        """Format the failure for display."""
         return "\n".join((f"{self.what}: {self.detail}" if self.detail else self.what, *self.lines))
 
 
@@ -78,9 +78,9 @@ class Link:
     """The run that a run resumes.
 
     Args:
-        run: Its id.
-        status: How it ended.
-        head: Hash of its ledger's last line then.
+            run: Its ID.
+            status: Its final status.
+            head: The hash of its ledger's last line when it was resumed.
     """
 
     run: str
@@ -94,29 +94,29 @@ class Record:
 
     Args:
         folder: Its folder.
-        run: Its id; empty if no ledger says it.
-        cluster: Its cluster; empty for a run of none.
-        status: How it ended; ``running`` if no end is recorded.
-        exit_code: Of the run; None if no end is recorded.
-        began: Seconds since 1970; 0 if unknown.
-        seconds: How long it took.
-        chapters: Its notebooks with their steps, also those that it did not reach.
-        commands: Every command, in the order in which they began; those of a step stand in the step as well.
-        parameters: As they were resolved; secrets are references.
-        plan: What it was held to.
-        approvals: Who approved what.
-        failures: What ended its notebooks.
-        parent: The run that it resumes.
-        note: What no reader may overlook.
-        facts: Who ran it, from where, with which command.
-        versions: Of swarmbook, Python and packages.
-        notebooks: Hash of each notebook's source.
-        host_keys: Of the nodes, as they were last.
-        addresses: Of the nodes: where the others reach them. Older runs do not say.
-        materials: What was found deployed, last of each.
-        head: Hash of the ledger's last line.
-        broken: Where the ledger does not hold together; empty if it does.
-        reason: The ticket or sentence that the operator gave.
+            run: Its ID; empty if there is no ledger.
+            cluster: Its cluster; empty if the run had none.
+            status: Its final status; ``running`` if no end is recorded.
+            exit_code: Its exit code; None if no end is recorded.
+            began: Its start as Unix time; 0 if unknown.
+            seconds: Its duration.
+            chapters: Its notebooks with their steps, including notebooks that did not run.
+            commands: All commands, in start order. Each step also lists its own commands.
+            parameters: The resolved parameters. Secrets are stored as references.
+            plan: The plan that limited the run.
+            approvals: The approvals.
+            failures: The errors that ended its notebooks.
+            parent: The run that it resumes.
+            note: A prominent warning, for example that the run was a rehearsal.
+            facts: The user, computer and command that started it.
+            versions: The versions of swarmbook, Python and the packages.
+            notebooks: The hash of each notebook's source.
+            host_keys: The last recorded host key of each node.
+            addresses: The private address of each node. Older runs do not record them.
+            materials: The deployed software, as last recorded.
+            head: The hash of the ledger's last line.
+            broken: A description of the break in the hash chain; empty if the chain is intact.
+            reason: The operator's ticket number or comment.
         paths: The path of each notebook that has no number, by its name.
         checks_only: The steps of the user's notebooks were not allowed to apply changes.
     """
@@ -166,21 +166,21 @@ class Record:
 
     @property
     def reached(self) -> tuple[ChapterRecord, ...]:
-        """The notebooks that the run got as far as."""
+        """The notebooks that were started."""
         return tuple(chapter for chapter in self.chapters if chapter.reached)
 
     @property
     def changes(self) -> int:
-        """How many changes it made."""
+        """The number of changes."""
         return sum(step.changes for step in self.steps)
 
     @property
     def failed(self) -> int:
-        """How many checks failed, also of a step that did not live to count them."""
+        """The number of failed checks, including those of a step that was interrupted before counting them."""
         return sum(max(step.failed, sum(not check.ok for check in step.checked)) for step in self.steps)
 
     def work(self) -> Iterator[tuple[str, float, float]]:
-        """Give host, begin and end of each command, in seconds since the run began."""
+        """Yield the host, start and end of each command, in seconds since the start of the run."""
         for command in self.commands:
             ended = command.began + command.seconds - self.began
             yield command.host, max(ended - command.seconds, 0.0), ended

@@ -18,7 +18,7 @@ from swarmbook.model.transcript import Command
 
 @dataclass(frozen=True)
 class Counts:
-    """What is counted of a step: hosts it was about, changes, checks, and those of them that failed."""
+    """A step's numbers of hosts, changes, checks and failed checks."""
 
     hosts: int = 0
     changes: int = 0
@@ -27,7 +27,7 @@ class Counts:
 
     @classmethod
     def from_json(cls, data: Mapping[str, Any]) -> Counts:
-        """Read them; where the things themselves stand, they are counted."""
+        """Parse the counts. Each value may be a number, or a list whose length is the count."""
 
         def count(name: str) -> int:
             value = data.get(name)
@@ -48,8 +48,8 @@ class Counts:
 class Chapter:
     """One notebook to execute: its file, its parameters, its number ``04`` and name ``deploy_consul``.
 
-    ``before``: an earlier run, which this one resumes, says that it completed it. That is proven, not believed.
-    ``file``: the parameter file as a person types it, for the commands that the notebook shows.
+    ``before``: the run that is being resumed had completed this notebook. It is executed again to verify that.
+    ``file``: the parameter file's path, for the commands that the notebook shows.
     ``own``: set for a user's notebook. If it has no number, ``number`` is its file's stem and ``name`` is empty.
     ``checks_only``: the steps of a user's notebook must not apply changes.
     """
@@ -84,16 +84,16 @@ class Chapter:
 
 @dataclass(frozen=True)
 class RecordedChange:
-    """A change as a record keeps it.
+    """A change as stored in a record.
 
-    It is no :class:`~swarmbook.model.change.Change`: an earlier or a later swarmbook may have other actions than this
-    one, and what was done has to be readable all the same.
+    Unlike :class:`~swarmbook.model.change.Change`, this accepts any action, because records from other versions of
+    swarmbook must remain readable.
 
     Args:
-        host: Where.
-        action: What was done, by the word of the swarmbook that did it.
-        detail: The same as a sentence.
-        word: The word that was typed for it; empty if it needed none.
+        host: The affected host.
+        action: The action, as the recording version named it.
+        detail: A description of the change.
+        word: The confirmation word; empty if none was needed.
     """
 
     host: str
@@ -103,12 +103,12 @@ class RecordedChange:
 
     @classmethod
     def from_json(cls, data: Mapping[str, Any]) -> RecordedChange:
-        """Read a change of a ledger or of a step's data, of whatever format."""
+        """Parse a change from a ledger or a step's output, in any format version."""
         return cls(*(str(data.get(key) or "") for key in ("host", "action", "detail", "word")))
 
     @property
     def sentence(self) -> str:
-        """What was done, for a person."""
+        """The description for display."""
         return self.detail or self.action
 
 
@@ -116,7 +116,7 @@ _CODES: Mapping[str, Code] = {code.value: code for code in Code}
 
 
 def read_check(data: Mapping[str, Any]) -> Check:
-    """Read a check of a ledger or of a step's data; a code that this swarmbook does not know is the plain one."""
+    """Parse a check from a ledger or a step's output. An unknown code becomes the default code."""
     host, name, wanted, seen = (str(data.get(key)) for key in ("host", "name", "wanted", "seen"))
     code = _CODES.get(data.get("code", ""), Code.CHECK_FAILED)
     return Check(host, name, wanted, seen, bool(data.get("ok")), code)
@@ -124,23 +124,23 @@ def read_check(data: Mapping[str, Any]) -> Check:
 
 @dataclass(frozen=True)
 class StepRecord:
-    """One code cell below an H2.
+    """The record of one step: a code cell below a level-2 heading.
 
     Args:
-        number: Number of its notebook.
-        chapter: Name of its notebook.
-        title: The H2.
-        status: The engine's word for the cell.
-        hosts: How many hosts it was about.
-        changes: How many changes it made.
-        checks: How many checks it made.
-        failed: How many of them failed.
-        seconds: How long it took.
-        began: When it began, in seconds since 1970; 0 where that is not recorded.
-        summary: What it did, in one line.
-        planned: The changes that it was about to make.
-        checked: The checks themselves.
-        commands: What it ran.
+        number: The number of its notebook.
+        chapter: The name of its notebook.
+        title: The step's ID, derived from the heading.
+        status: The cell's execution status.
+        hosts: The number of hosts that it worked on.
+        changes: The number of changes.
+        checks: The number of checks.
+        failed: The number of failed checks.
+        seconds: Its duration.
+        began: Its start as Unix time; 0 if not recorded.
+        summary: A one-line summary.
+        planned: The changes that it set out to make.
+        checked: Its checks.
+        commands: The commands that it ran.
     """
 
     number: str
@@ -164,12 +164,12 @@ class StepRecord:
         return title_of("step", self.title)
 
     def to_json(self) -> dict[str, Any]:
-        """Return what ``summary.json`` says of it: the counts. The rest is in the ledger and in the notebook."""
+        """Return the counts for ``summary.json``. The details are in the ledger and the notebook."""
         names = ("number", "chapter", "title", "status", "hosts", "changes", "checks", "failed", "seconds")
         return {name: getattr(self, name) for name in names}
 
     def counted(self, counts: Counts) -> StepRecord:
-        """Return it with other counts."""
+        """Return a copy with these counts."""
         return replace(self, hosts=counts.hosts, changes=counts.changes, checks=counts.checks, failed=counts.failed)
 
     @classmethod
@@ -182,10 +182,11 @@ class StepRecord:
 
 @dataclass(frozen=True)
 class ChapterRecord:
-    """What became of one notebook.
+    """The result of one notebook.
 
-    ``proof``: of what an earlier run had completed: ``verified`` as it left it, or ``drifted``, and fixed.
-    ``error``: name, message and code of the error that ended it. ``lines``: what matters of the logs collected then.
+    ``proof``: for a notebook that the resumed run had completed, ``verified`` if nothing changed, or ``drifted`` if it
+    needed repairs. ``error``: the name, message and code of the error that ended it. ``lines``: the relevant lines of
+    the collected logs.
     """
 
     number: str
@@ -203,16 +204,16 @@ class ChapterRecord:
 
     @property
     def changes(self) -> int:
-        """How many changes it made."""
+        """The number of changes."""
         return sum(step.changes for step in self.steps)
 
     @property
     def reached(self) -> bool:
-        """Whether the run got as far as this notebook."""
+        """Whether the notebook was started."""
         return self.status not in states.UNREACHED
 
     def to_json(self) -> dict[str, Any]:
-        """Return what ``summary.json`` says of it."""
+        """Return the notebook's entry in ``summary.json``."""
         names = ("number", "name", "status", "seconds", "kernel_seconds", "cell_seconds", "import_seconds", "notebook")
         return {
             **{name: getattr(self, name) for name in names},
@@ -225,7 +226,7 @@ class ChapterRecord:
 
     @classmethod
     def from_json(cls, data: Mapping[str, Any]) -> ChapterRecord:
-        """Read a chapter of a ``summary.json``."""
+        """Parse a notebook's entry in ``summary.json``."""
         error: Mapping[str, Any] | None = data.get("error")
         kernel, cells, imports = (float(data.get(f"{name}_seconds") or 0) for name in ("kernel", "cell", "import"))
         return cls(
@@ -246,7 +247,7 @@ class ChapterRecord:
 
 @dataclass(frozen=True)
 class RunResult:
-    """What became of the run; ``status`` is that of the chapter which ended it."""
+    """The result of a run. ``status`` is that of the notebook that ended the run."""
 
     folder: Path
     status: str
@@ -256,16 +257,16 @@ class RunResult:
 
     @property
     def steps(self) -> Iterable[StepRecord]:
-        """The steps of all chapters, in order."""
+        """The steps of all notebooks, in order."""
         return (step for chapter in self.chapters for step in chapter.steps)
 
     @property
     def changes(self) -> int:
-        """How many changes it made."""
+        """The number of changes."""
         return sum(chapter.changes for chapter in self.chapters)
 
     def line(self, cluster: str) -> str:
-        """Return the run in one line."""
+        """Summarize the run in one line."""
         steps = list(self.steps)
         text = f"{many(sum(step.checks for step in steps), 'check')}, {sum(step.failed for step in steps)} failed"
         for ended in (c for c in self.chapters if c.reached and c.status != states.COMPLETED):
@@ -276,7 +277,7 @@ class RunResult:
         return f"{cluster}: {verdict}: {text}; {self.seconds:.1f} s; {self.folder}"
 
     def to_json(self) -> dict[str, Any]:
-        """Return the same as plain data; ``exit_code`` is null while the run goes on."""
+        """Return the result as plain data. ``exit_code`` is null while the run is in progress."""
         return {
             "status": self.status,
             "exit_code": None if self.status == states.RUNNING else self.exit_code,

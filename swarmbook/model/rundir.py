@@ -13,44 +13,36 @@ _VARIABLE = "SWARMBOOK_RUN_DIR"
 
 @dataclass(frozen=True)
 class RunFolder:
-    """A run's folder, as the run and its kernels use it while they write.
-
-    Args:
-        path: Where it is.
-    """
+    """The folder that a run and its kernels write to."""
 
     path: Path
 
     @classmethod
     def of_this_process(cls) -> RunFolder | None:
-        """Return the folder of the run that started this process; None in a notebook that a person runs."""
+        """Return the folder of the run that started this process; None in an interactive notebook."""
         path = os.environ.get(_VARIABLE)
         return cls(Path(path)) if path else None
 
     def environment(self) -> dict[str, str]:
-        """Return what a kernel's environment needs, so that it finds this folder."""
+        """Return the environment variables that tell a kernel about this folder."""
         return {_VARIABLE: str(self.path)}
 
     @property
     def at_work(self) -> Path:
-        """Where a kernel says what it is at, for the terminal; there as long as a step is at work."""
+        """The file in which a kernel reports its current activity. It exists only while a step runs."""
         return self.path / ".at-work"
 
     def keep(self, name: str, content: str) -> None:
-        """Write a file into the folder.
-
-        Args:
-            name: Its name.
-            content: What is in it; nothing masks it.
-        """
+        """Write a file into the folder. The content is not masked."""
         write_atomic(self.path / name, content)
 
 
 def home() -> Path:
     """Return the folder that holds ``clusters/`` and ``runs/``.
 
-    ``SWARMBOOK_HOME`` if set, else the nearest folder from here upwards that holds a book (``notebooks/`` and
-    ``params/``), else the working folder: a notebook opened in JupyterLab runs inside ``notebooks/``.
+    This is ``SWARMBOOK_HOME`` if it is set. Otherwise it is the nearest folder, from the working directory upwards,
+    that contains ``notebooks/`` and ``params/``, because JupyterLab runs a notebook inside ``notebooks/``. The fallback
+    is the working directory.
     """
     chosen = os.environ.get("SWARMBOOK_HOME")
     if chosen:

@@ -21,13 +21,7 @@ _PURL = re.compile(
 
 @dataclass(frozen=True, order=True)
 class Component:
-    """One thing that another is made of.
-
-    Args:
-        purl: Its package URL.
-        name: Its name.
-        version: Its version.
-    """
+    """One component, with its package URL (purl), name and version."""
 
     purl: str
     name: str
@@ -38,7 +32,7 @@ class Component:
         """Read a component from its package URL.
 
         Raises:
-            ValueError: It is none, or names no version.
+                ValueError: The text is not a package URL, or has no version.
         """
         if not (found := _PURL.fullmatch(purl)):
             raise ValueError(f"not a package URL with a version: {purl[:200]}")
@@ -52,14 +46,14 @@ class Component:
 
 @dataclass(frozen=True)
 class Subject:
-    """What a bill is of.
+    """The software that a bill of materials describes.
 
     Args:
-        kind: CycloneDX's word for it: ``container`` or ``application``.
+        kind: Its CycloneDX type: ``container`` or ``application``.
         name: Its name.
-        version: Its version; an image's tag.
-        sha256: Hash of its content, where it has one.
-        properties: What else is known of it.
+        version: Its version, or an image's tag.
+        sha256: The hash of its content, if known.
+        properties: Additional metadata.
     """
 
     kind: str
@@ -70,12 +64,7 @@ class Subject:
 
 
 def cyclonedx(subject: Subject, components: Iterable[Component]) -> dict[str, Any]:
-    """Return a bill of materials.
-
-    Args:
-        subject: What it is of.
-        components: What that is made of, in any order.
-    """
+    """Build the bill of materials of a subject from its components, which may be in any order."""
     listed = [
         {"type": "library", "bom-ref": c.purl, "name": c.name, "version": c.version, "purl": c.purl}
         for c in sorted(set(components))
@@ -92,7 +81,7 @@ def cyclonedx(subject: Subject, components: Iterable[Component]) -> dict[str, An
         about["properties"] = properties
     body = {"metadata": {"component": about}, "components": listed}
     digest = hashlib.sha256(json.dumps(body, sort_keys=True).encode()).digest()
-    # Not drawn, but made of the content, in the form that the format wants of it: a UUID.
+    # CycloneDX requires a UUID. Derive it from the content, so that the document is deterministic.
     serial = uuid.UUID(bytes=digest[:16], version=4)
     return {
         "$schema": "http://cyclonedx.org/schema/bom-1.6.schema.json",

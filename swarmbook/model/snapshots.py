@@ -22,10 +22,10 @@ MARK = "swarmbook-backup"
 OLD_MARK = "swarmbook"
 _ID = re.compile(r"[0-9a-f]{64}")
 _TIME = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d{1,6})\d*)?(?:Z|([+-])(\d\d):(\d\d))", re.ASCII)
-_KEPT = re.compile(r"([1-9][0-9]{0,3}) (last|hourly|daily|weekly|monthly|yearly)")
+_POLICY_RULE = re.compile(r"([1-9][0-9]{0,3}) (last|hourly|daily|weekly|monthly|yearly)")
 #: For each rule of a policy, the format that names a backup's period.
 _PERIODS = {"last": "%F %T.%f", "hourly": "%F %H", "daily": "%F", "weekly": "%G %V", "monthly": "%Y %m", "yearly": "%Y"}
-_TAG = 1000
+_MAX_TAG_LENGTH = 1000
 
 
 @dataclass(frozen=True)
@@ -33,17 +33,17 @@ class Snapshot:
     """One backup.
 
     Args:
-        id: restic's.
-        time: When it began.
-        cluster: The book's cluster.
-        database: The parameter ``mariadb_cluster_name``.
-        member: It was taken from.
-        position: ``UUID:SEQNO``; empty while it is not complete.
-        gtid: Where the server counts GTIDs.
-        server: Its version.
-        size: Bytes of the stream.
-        seconds: How long it took.
-        complete: mariadb-backup said that it was, and the stream was whole.
+            id: The restic snapshot ID.
+            time: Its start time.
+            cluster: The cluster's name.
+            database: The parameter ``mariadb_cluster_name``.
+            member: The member that it was taken from.
+            position: ``UUID:SEQNO``; empty until the backup is complete.
+            gtid: The server's GTID position, if it has GTIDs.
+            server: The server's version.
+            size: The size of the stream, in bytes.
+            seconds: Its duration.
+            complete: Whether mariadb-backup reported success and the whole stream was stored.
         token: Links the data to its completion marker; empty in backups from version 0.1.0.
         marker: The restic ID of the completion marker.
         source: Domain and server of the cluster's own GTIDs.
@@ -73,17 +73,17 @@ class Snapshot:
 
     @property
     def short(self) -> str:
-        """As restic shows it."""
+        """The short ID that restic shows."""
         return self.id[:8]
 
     @property
     def owner(self) -> str:
-        """Whose it is: the cluster, and its database."""
+        """The cluster and database that the backup belongs to."""
         return f"{self.cluster}/{self.database}"
 
     @property
     def series(self) -> str:
-        """MariaDB's series of the server, such as ``11.8``; empty where its version is not known."""
+        """The server's MariaDB release series, such as ``11.8``; empty if the version is unknown."""
         return ".".join(self.server.split(".")[:2])
 
     @property
@@ -93,7 +93,7 @@ class Snapshot:
 
     @property
     def ended(self) -> datetime:
-        """When it was complete; what is in it was committed before."""
+        """The time at which the backup completed. Everything in it was committed earlier."""
         return self.time + timedelta(seconds=self.seconds)
 
 
@@ -104,7 +104,7 @@ def tags_of(snapshot: Snapshot) -> list[str]:
         >>> tags_of(Snapshot("", datetime(2030, 1, 1), "lab", "galera", "galera-sw2"))
         ['swarmbook-backup', 'cluster=lab', 'database=galera', 'member=galera-sw2']
     """
-    said = {
+    values = {
         "cluster": snapshot.cluster,
         "database": snapshot.database,
         "member": snapshot.member,
@@ -119,38 +119,31 @@ def tags_of(snapshot: Snapshot) -> list[str]:
         "source": snapshot.source,
         "followed": snapshot.followed.replace(",", ";"),
     }
-    return [MARK, *(f"{key}={value}" for key, value in said.items() if value != "")]
+    return [MARK, *(f"{key}={value}" for key, value in values.items() if value != "")]
 
 
 def read_snapshots(rows: Any) -> list[Snapshot]:
-    """Read what restic lists; what is not ours is left out.
-
-    Args:
-        rows: Of ``restic snapshots --json``.
+    """Parse the output of ``restic snapshots --json``, ignoring snapshots that swarmbook did not create.
 
     Raises:
-        ValueError: It is no list of snapshots.
+        ValueError: The data is not a list of snapshots.
     """
     found = [_snapshot(*row) for mark in (OLD_MARK, MARK) for row in tagged(rows, mark)]
-    markers = {one.token: one for one in found if one.token and one.complete}
-    backups = [one for one in found if not (one.token and one.complete)]
-    for at, one in enumerate(backups):
-        if marker := markers.pop(one.token, None):
-            backups[at] = replace(marker, id=one.id, time=one.time, marker=marker.id)
+    markers = {backup.token: backup for backup in found if backup.token and backup.complete}
+    backups = [backup for backup in found if not (backup.token and backup.complete)]
+    for at, backup in enumerate(backups):
+        if marker := markers.pop(backup.token, None):
+            backups[at] = replace(marker, id=backup.id, time=backup.time, marker=marker.id)
     # A marker whose data was removed by hand counts as an incomplete backup, so the next backup removes it.
     backups += [replace(marker, complete=False) for marker in markers.values()]
-    return sorted(backups, key=lambda one: (one.time, one.id))
+    return sorted(backups, key=lambda backup: (backup.time, backup.id))
 
 
 def tagged(rows: Any, mark: str) -> Iterator[tuple[str, datetime, Mapping[str, str]]]:
-    """Read what restic lists, as far as it has a tag: id, time, and what the other tags say.
-
-    Args:
-        rows: Of ``restic snapshots --json``.
-        mark: The tag.
+    """Yield the ID, time and tags of each snapshot in ``restic snapshots --json`` that has the tag ``mark``.
 
     Raises:
-        ValueError: It is no list of snapshots.
+        ValueError: The data is not a list of snapshots.
     """
     if not isinstance(rows, list):
         raise ValueError("invalid snapshot list")
@@ -160,55 +153,52 @@ def tagged(rows: Any, mark: str) -> Iterator[tuple[str, datetime, Mapping[str, s
         name = str(row["id"])
         if not _ID.fullmatch(name):
             raise ValueError(f"invalid snapshot ID: {name[:80]!r}")
-        tags = dict(str(tag)[:_TAG].split("=", 1) for tag in row["tags"] if "=" in str(tag))
-        yield name, _time(str(row["time"])), {key: plain(value) for key, value in tags.items()}
+        tags = dict(str(tag)[:_MAX_TAG_LENGTH].split("=", 1) for tag in row["tags"] if "=" in str(tag))
+        yield name, _parse_time(str(row["time"])), {key: plain(value) for key, value in tags.items()}
 
 
-def _snapshot(name: str, time: datetime, said: Mapping[str, str]) -> Snapshot:
+def _snapshot(name: str, time: datetime, values: Mapping[str, str]) -> Snapshot:
     return Snapshot(
         name,
         time,
-        said.get("cluster", ""),
-        said.get("database", ""),
-        said.get("member", ""),
-        said.get("position", ""),
-        said.get("gtid", "").replace(";", ","),
-        said.get("server", ""),
-        max(int(said.get("bytes", 0)), 0),
-        float(said.get("seconds", 0.0)),
-        said.get("state") == "complete",
-        said.get("token", ""),
+        values.get("cluster", ""),
+        values.get("database", ""),
+        values.get("member", ""),
+        values.get("position", ""),
+        values.get("gtid", "").replace(";", ","),
+        values.get("server", ""),
+        max(int(values.get("bytes", 0)), 0),
+        float(values.get("seconds", 0.0)),
+        values.get("state") == "complete",
+        values.get("token", ""),
         "",
-        said.get("source", ""),
-        said.get("followed", "").replace(";", ","),
+        values.get("source", ""),
+        values.get("followed", "").replace(";", ","),
     )
 
 
-def _time(text: str) -> datetime:
-    """Read a time as restic writes it, with nanoseconds and the offset of the one who made it."""
+def _parse_time(text: str) -> datetime:
+    """Parse a restic timestamp, which has nanoseconds and its creator's UTC offset."""
     found = _TIME.fullmatch(text)
     if not found:
         raise ValueError(f"invalid time: {text[:80]!r}")
     *parts, fraction, sign, hours, minutes = found.groups()
-    away = timedelta(hours=int(hours or 0), minutes=int(minutes or 0)) * (-1 if sign == "-" else 1)
+    offset = timedelta(hours=int(hours or 0), minutes=int(minutes or 0)) * (-1 if sign == "-" else 1)
     year, month, day, hour, minute, second = map(int, parts)
-    here = datetime(year, month, day, hour, minute, second, int((fraction or "0").ljust(6, "0")), timezone(away))
-    return here.astimezone(timezone.utc)
+    local = datetime(year, month, day, hour, minute, second, int((fraction or "0").ljust(6, "0")), timezone(offset))
+    return local.astimezone(timezone.utc)
 
 
 def chosen(snapshots: Sequence[Snapshot], wanted: str, owner: str) -> Snapshot | None:
-    """Return the snapshot that is meant: by its id, whosever it is; the latest is the latest of an owner.
+    """Select a complete backup, or return None if there is no unique match.
 
-    Args:
-        snapshots: Of the repository.
-        wanted: ``latest``, or the beginning of an id.
-        owner: See :attr:`Snapshot.owner`.
+    ``wanted`` is ``latest`` for the latest backup of ``owner``, or an ID prefix, which matches backups of any owner.
     """
-    whole = [one for one in snapshots if one.complete]
+    complete = [backup for backup in snapshots if backup.complete]
     if wanted == "latest":
-        return next((one for one in reversed(whole) if one.owner == owner), None)
-    meant = [one for one in whole if one.id.startswith(wanted)]
-    return meant[0] if len(meant) == 1 else None
+        return next((backup for backup in reversed(complete) if backup.owner == owner), None)
+    matches = [backup for backup in complete if backup.id.startswith(wanted)]
+    return matches[0] if len(matches) == 1 else None
 
 
 def kept_by(policy: str, snapshots: Sequence[Snapshot]) -> list[Snapshot]:
@@ -222,7 +212,7 @@ def kept_by(policy: str, snapshots: Sequence[Snapshot]) -> list[Snapshot]:
         snapshots: The complete backups of one owner, oldest first.
     """
     kept: set[Snapshot] = set()
-    for count, period in _KEPT.findall(policy):
-        last = {one.time.astimezone().strftime(_PERIODS[period]): one for one in snapshots}
+    for count, period in _POLICY_RULE.findall(policy):
+        last = {backup.time.astimezone().strftime(_PERIODS[period]): backup for backup in snapshots}
         kept.update(list(last.values())[-int(count) :])
-    return [one for one in snapshots if one in kept or not kept]
+    return [backup for backup in snapshots if backup in kept or not kept]

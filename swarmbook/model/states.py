@@ -6,5 +6,5 @@ PENDING, RUNNING, COMPLETED, FAILED = "pending", "running", "completed", "failed
 TIMEOUT, INTERRUPTED, KERNEL_DIED, NOT_RUN = "timeout", "interrupted", "kernel-died", "not-run"
 #: Some steps of a notebook were run interactively, and the others were skipped.
 PARTIAL = "partial"
-#: A run did not get as far as these.
+#: The states of notebooks and cells that were never started.
 UNREACHED = (NOT_RUN, PENDING)

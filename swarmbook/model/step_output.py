@@ -1,9 +1,8 @@
 """The structured data in a step's cell output.
 
-Format 1 held counts only. Format 2 holds the step: what it changed, what it checked, the table that it showed, and the
-commands that it ran. A command that ran on several hosts stands there once; a long one is cut, since the ledger and the
-folded transcript have all of it. A step that only looks names no commands and no times, so that two executions of the
-same notebook on the same cluster hold the same data.
+Format 1 holds only counts. Format 2 holds the step's changes, checks, table and commands. A command that ran on several
+hosts is stored once. A long command is truncated, because the ledger and the collapsed transcript have its full text. A
+read-only step stores no commands and no times, so two executions on the same cluster produce the same data.
 """
 
 from __future__ import annotations
@@ -20,24 +19,24 @@ from swarmbook.model.transcript import Command
 
 STEP_MIME = "application/vnd.swarmbook.step+json"
 FORMAT = Format("the step", 2)
-_TEXT = 600  # characters of one command
+_MAX_COMMAND_LENGTH = 600  # maximum length of one command
 
 
 @dataclass(frozen=True)
 class StepOutput:
-    """One step, as its cell shows it.
+    """The structured output of one step.
 
     Args:
-        summary: What it did, in one line.
-        counts: How many hosts, changes, checks and failed checks.
-        changes: What it changed.
-        checks: What it checked.
-        columns: Of its table, where it showed one that holds no checks.
-        rows: Of the same table.
-        commands: What it ran.
-        seconds: How long it took; 0 where it only looked.
-        looked: It only looked.
-        stopped: An error stopped it.
+        summary: A one-line summary.
+        counts: The numbers of hosts, changes, checks and failed checks.
+        changes: Its changes.
+        checks: Its checks.
+        columns: The columns of its table, if the table is not a list of checks.
+        rows: The rows of that table.
+        commands: The commands that it ran.
+        seconds: Its duration; 0 for a read-only step.
+        looked: Whether the step is read-only.
+        stopped: Whether an error stopped it.
     """
 
     summary: str = ""
@@ -52,7 +51,7 @@ class StepOutput:
     stopped: bool = False
 
     def to_json(self) -> dict[str, Any]:
-        """Return it for the notebook; everything in it has to be masked by the caller."""
+        """Serialize the output for the notebook. The caller must mask the result."""
         data: dict[str, Any] = {
             "format": FORMAT.newest,
             "summary": self.summary,
@@ -71,7 +70,7 @@ class StepOutput:
 
     @classmethod
     def from_json(cls, data: Mapping[str, Any]) -> StepOutput:
-        """Read it from a notebook, of whatever format up to ours; what is newer or damaged has counts at most."""
+        """Parse the output of any supported format. Newer or damaged data yields at most the counts."""
         if FORMAT.refusal(data.get("format")):
             return cls()
         changes, checks = data.get("changes"), data.get("checks")
@@ -94,7 +93,7 @@ class StepOutput:
 
 
 def read_outputs(outputs: Iterable[Mapping[str, Any]]) -> StepOutput:
-    """Read the step's data in the outputs of its cell: most cells have one, those without any give an empty one."""
+    """Parse and combine the step data in a cell's outputs. A cell without any gives an empty result."""
     found = [
         StepOutput.from_json(data)
         for output in outputs
@@ -117,11 +116,13 @@ def read_outputs(outputs: Iterable[Mapping[str, Any]]) -> StepOutput:
 def _grouped(commands: Iterable[Command]) -> list[dict[str, Any]]:
     groups: dict[tuple[str, int, str], list[Command]] = {}
     for command in commands:
-        # Masked first, cut then: half a secret would not be known as one.
+        # Mask before truncating, because a truncated secret would not be recognized.
         groups.setdefault((mask(command.text), command.exit, command.tail), []).append(command)
     return [
         {
-            "text": text if len(text) <= _TEXT else f"{text[:_TEXT]}\n# ... {len(text) - _TEXT} more characters",
+            "text": text
+            if len(text) <= _MAX_COMMAND_LENGTH
+            else f"{text[:_MAX_COMMAND_LENGTH]}\n# ... {len(text) - _MAX_COMMAND_LENGTH} more characters",
             "exit": code,
             **({"tail": tail} if tail else {}),
             "ran": [[c.host, round(c.began, 3), c.seconds] for c in ran],

@@ -18,15 +18,15 @@ from swarmbook.model.plan import change_to_json
 
 @dataclass(frozen=True)
 class Command:
-    """One command on one host; everything in it is masked already.
+    """One command on one host. All text is already masked.
 
     Args:
-        host: Name of the node, or ``here``.
-        text: The command as one would type it.
+        host: A node's name, or ``here``.
+        text: The command line.
         exit: Its exit code.
-        seconds: How long it took.
-        tail: The end of what it printed when it failed.
-        began: When it began, in seconds since 1970; 0 where unknown. No part of what makes two commands the same.
+        seconds: Its duration.
+        tail: The end of its output, if it failed.
+        began: Its start as Unix time; 0 if unknown. It is ignored when commands are compared.
     """
 
     host: str
@@ -46,7 +46,7 @@ class Transcript:
     def __init__(self) -> None:
         self._commands: list[Command] = []
         self._ended: list[float] = []
-        self._guard = threading.Lock()
+        self._lock = threading.Lock()
         self._ledger = Ledger.of_this_process()
 
     def record_in(self, ledger: Ledger | None) -> None:
@@ -60,55 +60,50 @@ class Transcript:
         """Add a command, masked."""
         tail = mask("\n".join(plain(output).strip().splitlines()[-5:]))[-800:] if exit else ""
         command = Command(host, mask(plain(text)), exit, round(seconds, 3), tail, time.time() - seconds)
-        with self._guard:
+        with self._lock:
             self._commands.append(command)
             self._ended.append(time.monotonic())
         if self._ledger is not None:
-            # When it began is its time less its seconds.
+            # The start time is the event's time minus its duration.
             row = {name: value for name, value in vars(command).items() if name != "began"}
             self._ledger.append("command", **row)
 
     def checked(self, checks: Iterable[Check]) -> None:
-        """Note what a step's checks wanted and saw; the ledger is their only place."""
+        """Write a step's checks to the ledger. The transcript itself does not keep them."""
         if self._ledger is not None:
             self._ledger.extend(("check", check.to_json()) for check in checks)
 
     def planned(self, step: str, changes: Iterable[tuple[Change, str]]) -> None:
-        """Note what a step is about to do.
-
-        Args:
-            step: Its name within its phase.
-            changes: Each with its sentence: the ledger is read without us, too.
-        """
+        """Write a step's planned changes to the ledger, each with a description for readers without swarmbook."""
         if self._ledger is not None:
-            rows = [{**change_to_json(change), "detail": words} for change, words in changes]
+            rows = [{**change_to_json(change), "detail": description} for change, description in changes]
             self._ledger.append("plan", step=step, changes=rows)
 
     @property
     def recorded(self) -> bool:
-        """Whether a run keeps what is noted here."""
+        """Whether entries are also written to a ledger."""
         return self._ledger is not None
 
     def deployed(self, materials: Iterable[Material]) -> None:
-        """Note what a step found deployed."""
+        """Write the deployed software that a step found to the ledger."""
         if self._ledger is not None:
             self._ledger.extend(("material", material.to_json()) for material in materials)
 
     def position(self) -> int:
         """Return the position of the next command, for :meth:`since`."""
-        with self._guard:
+        with self._lock:
             return len(self._commands)
 
     def since(self, position: int) -> tuple[Command, ...]:
         """Return the commands recorded from a position on."""
-        with self._guard:
+        with self._lock:
             return tuple(self._commands[position:])
 
     def work_since(self, position: int, began: float) -> list[tuple[str, float, float]]:
-        """Return host, begin and end of each command recorded from a position on.
+        """Return the host, start and end of each command recorded from a position on.
 
-        Begin and end are in seconds since a moment of the monotonic clock.
+        The times are in seconds since ``began``, which is on the monotonic clock.
         """
-        with self._guard:
+        with self._lock:
             pairs = list(zip(self._commands, self._ended))[position:]
         return [(command.host, max(ended - command.seconds - began, 0.0), ended - began) for command, ended in pairs]

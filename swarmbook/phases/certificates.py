@@ -18,44 +18,52 @@ __all__ = ["checks", "left", "of_members", "summary"]
 
 
 def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> list[Check]:
-    """Hold authorities, and the certificates in use, to the days that each should have left.
+    """Check that the CAs and the certificates in use have enough days left.
 
     Args:
         book: The open book.
-        purposes: Of which authorities.
-        in_use: Whose certificates. What is left of a node or a database that is no more is in no one's way.
+        purposes: The CAs to check.
+        in_use: The owners whose certificates are checked. Certificates of removed nodes and databases are ignored.
     """
-    found, least = [], alarm_days(book.params)
+    found, min_days = [], alarm_days(book.params)
 
-    def check(host: str, what: str, certificate: bytes, then: str = "") -> Check:
+    def check(host: str, what: str, certificate: bytes, advice: str = "") -> Check:
         left = days_left(certificate)
-        seen = f"{_in_words(left, 'day')}, until {end_of(certificate):%Y-%m-%d}" if left >= 0 else _in_words(left)
-        return Check(host, what, f"at least {many(least, 'day')}", seen + (f"; {then}" if then else ""), left >= least)
+        actual = (
+            f"{_describe_days(left, 'day')}, until {end_of(certificate):%Y-%m-%d}"
+            if left >= 0
+            else _describe_days(left)
+        )
+        return Check(
+            host,
+            what,
+            f"at least {many(min_days, 'day')}",
+            actual + (f"; {advice}" if advice else ""),
+            left >= min_days,
+        )
 
     for purpose in purposes:
         folder = book.cluster.pki_folder / purpose.value
         if not CertificateAuthority.there(folder):
             continue
         authority = book.authority(purpose)
-        found.append(
-            check("cluster", f"{purpose.value}: its CA", authority.certificate, _of_authority(book, authority))
-        )
+        found.append(check("cluster", f"{purpose.value}: its CA", authority.certificate, _ca_advice(book, authority)))
         leaves = [file for file in _leaves(folder) if file.stem in in_use]
         found += [check(file.stem, f"{purpose.value}: certificate", file.read_bytes()) for file in leaves]
     return found
 
 
-def _in_words(days: int, unit: str = "") -> str:
-    """Say how many days are left, or how long ago it was."""
+def _describe_days(days: int, unit: str = "") -> str:
+    """Describe the days that are left, or the time since expiry."""
     if days < 0:
         return f"expired {many(-days - 1, 'day')} ago" if days < -1 else "expired within the last day"
     return many(days, unit) if unit else str(days)
 
 
-def _of_authority(book: Book, authority: CertificateAuthority) -> str:
+def _ca_advice(book: Book, authority: CertificateAuthority) -> str:
     if len(authority.generations) > 1:
         return f"is being replaced: {authority.stage.value}"
-    # A certificate cannot outlive its authority, so in that year each one lives shorter than the last.
+    # A certificate cannot outlive its CA, so near the CA's expiry each new certificate is shorter-lived.
     return (
         f"replace it soon: swarmbook rotate PARAMS {authority.folder.name}"
         if days_left(authority.certificate) < book.params.certificate_days
@@ -71,18 +79,18 @@ def summary(cluster: Cluster) -> str:
     Args:
         cluster: The cluster.
     """
-    parts, ended = [], False
+    parts, expired = [], False
     for purpose in Purpose:
         folder = cluster.pki_folder / purpose.value
         if CertificateAuthority.there(folder):
             days = [days_left(file.read_bytes()) for file in _leaves(folder)]
-            ended |= min(days, default=0) < 0
-            first = f"{_in_words(min(days), 'day')}, " if days else ""
+            expired |= min(days, default=0) < 0
+            first = f"{_describe_days(min(days), 'day')}, " if days else ""
             parts.append(
-                f"{purpose.value} {first}its CA {_in_words(days_left((folder / 'ca.pem').read_bytes()), 'day')}"
+                f"{purpose.value} {first}its CA {_describe_days(days_left((folder / 'ca.pem').read_bytes()), 'day')}"
             )
     return ("; ".join(parts) or "none yet") + (
-        ". To renew the expired certificates: swarmbook run PARAMS" if ended else ""
+        ". To renew the expired certificates: swarmbook run PARAMS" if expired else ""
     )
 
 
@@ -98,6 +106,6 @@ def left(book: Book) -> CheckTable:
 
 @look(hosts=0)
 def of_members(book: Book) -> CheckTable:
-    """Show the same of the certificates of members, which 07 renews."""
+    """Show the remaining validity of the members' certificates, which notebook 07 renews."""
     members = [member_name(book.params, node) for node in book.params.members()]
     return CheckTable(checks(book, (Purpose.REPLICATION, Purpose.DATABASE), members))

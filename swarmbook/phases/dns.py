@@ -14,49 +14,48 @@ from swarmbook.ssh.commands import sh
 
 __all__ = ["from_containers", "servers_found"]
 
-_ASK = sh(
+_QUERY = sh(
     "getent ahostsv4 consul.service.consul | cut -d' ' -f1 | sort -u | tr '\\n' ' '; echo; "
     "sed -n 's/^nameserver //p' /etc/resolv.conf"
 )
 
 
-#: Consul answers over UDP with three addresses, which ones it draws by lot (``udp_answer_limit``); a resolver asks over
-#: UDP.
-_AT_ONCE = 3
+#: Resolvers query over UDP, where Consul returns three randomly chosen addresses (``udp_answer_limit``).
+_UDP_ANSWER_LIMIT = 3
 
 
 def servers_found(node: str, servers: Sequence[str], answer: Sequence[str]) -> Check:
-    """Check that Consul's name leads to its servers.
+    """Check that ``consul.service.consul`` resolves to the Consul servers.
 
     Args:
-        node: Where it was asked for.
-        servers: Addresses of all servers.
-        answer: Those that the resolver gave.
+        node: The node on which the name was resolved.
+        servers: The addresses of all servers.
+        answer: The addresses that the resolver returned.
     """
     found = " ".join(sorted(answer)) or "not found"
-    if len(servers) <= _AT_ONCE:
+    if len(servers) <= _UDP_ANSWER_LIMIT:
         return equal(node, "consul.service.consul", " ".join(servers), found)
-    fine = len(set(answer)) == _AT_ONCE and set(answer) <= set(servers)
-    return Check(node, "consul.service.consul", f"{_AT_ONCE} of {' '.join(servers)}", found, fine)
+    ok = len(set(answer)) == _UDP_ANSWER_LIMIT and set(answer) <= set(servers)
+    return Check(node, "consul.service.consul", f"{_UDP_ANSWER_LIMIT} of {' '.join(servers)}", found, ok)
 
 
 @look()
 def from_containers(book: Book) -> CheckTable:
-    """Ask for Consul's servers from inside a container on every node."""
+    """Resolve Consul's servers from inside a container on every node."""
     require_swarm(book)
     require_consul(book)
     servers = sorted(node.private_address for node in book.nodes if node.name in book.params.managers())
-    seen = _ask_inside(book)
+    outputs = _query_in_containers(book)
     rows = []
     for node in book.nodes:
-        answer, *nameservers = seen[node.name] or [""]
+        answer, *nameservers = outputs[node.name] or [""]
         rows.append(servers_found(node.name, servers, answer.split()))
-        first, own = nameservers[:1], node.private_address
-        rows.append(Check(node.name, "a container's first name server", own, " ".join(first), first == [own]))
+        first, address = nameservers[:1], node.private_address
+        rows.append(Check(node.name, "a container's first name server", address, " ".join(first), first == [address]))
     return CheckTable(rows)
 
 
-def _ask_inside(book: Book) -> dict[str, list[str]]:
+def _query_in_containers(book: Book) -> dict[str, list[str]]:
     """Run the query in a separate container on every node, and return the output, including errors.
 
     The containers use Docker's default network.
@@ -65,6 +64,6 @@ def _ask_inside(book: Book) -> dict[str, list[str]]:
         "docker run --rm --label @{label} --entrypoint sh @{image} -c @{script} 2>&1",
         label=f"{stack.CLUSTER_LABEL}={book.cluster.name}",
         image=image_there(book, "consul"),
-        script=_ASK,
+        script=_QUERY,
     )
     return book.fleet.each(lambda host: host.run(command, check=False).stdout.splitlines())

@@ -23,10 +23,10 @@ Work = Sequence[tuple[str, float, float]]
 
 @look(hosts=0)
 def course(book: Book) -> Table:
-    """Show which host worked when: in a run from its first notebook on, by hand in this notebook.
+    """Show when each host was busy: over the whole run so far, or interactively over this notebook.
 
     Raises:
-        WorldError: The run's ledger does not hold together.
+        WorldError: The hash chain of the run's ledger is broken.
     """
     folder = RunFolder.of_this_process()
     work = of_run(folder.path) if folder else book.transcript.work_since(0, book.opened)
@@ -36,20 +36,20 @@ def course(book: Book) -> Table:
     spans: dict[str, list[tuple[float, float]]] = {}
     for host, begin, end in sorted(work, key=lambda item: (item[0] != HERE, by_number(item[0]))):
         spans.setdefault(host, []).append((begin, end))
-    rows = [[host, "" if host == HERE else str(len(its)), f"{busy(its):.1f}"] for host, its in spans.items()]
+    rows = [
+        [host, "" if host == HERE else str(len(host_spans)), f"{busy(host_spans):.1f}"]
+        for host, host_spans in spans.items()
+    ]
     return Table(["host", "commands", "busy seconds"], rows)
 
 
 def of_run(folder: Path) -> Work:
     """Return the host, start and end of each command in a run's ledger, and of the local work.
 
-    Times are in seconds since the start of the run.
-
-    Args:
-        folder: The run's folder; the run may still be writing.
+    Times are in seconds since the start of the run, which may still be in progress.
 
     Raises:
-        WorldError: The ledger does not hold together.
+        WorldError: The ledger's hash chain is broken.
     """
     path = folder / FILE
     try:

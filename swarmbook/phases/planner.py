@@ -23,11 +23,7 @@ from swarmbook.state.cluster import Cluster
 
 
 def steps_of(number: str) -> list[Step[Any, Any] | Look]:
-    """List the steps of a phase, in order: what its notebook's cells call.
-
-    Args:
-        number: Of the phase.
-    """
+    """List the steps that a phase's notebook calls, in order."""
     found: list[Step[Any, Any] | Look] = []
     for step in PHASES[number].steps:
         module, _, name = step.partition(":")
@@ -43,16 +39,10 @@ def notebook_hash(root: Path, number: str) -> str:
 
 
 def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
-    """Look at everything and say what a run would change; nothing is changed, not even in the cluster's folder.
-
-    Args:
-        params: The parameters.
-        numbers: Of the notebooks, in order.
-        cluster: The cluster.
+    """Plan the given notebooks in order. Nothing is changed, not even in the cluster's folder.
 
     Raises:
-        SwarmbookError: What the run itself would stop at: foreign data, a host that does not answer, a port that is
-            taken.
+        SwarmbookError: An error that would also stop the run, such as foreign data or an unreachable host.
     """
     hashes = {number: notebook_hash(cluster.root, number) for number in numbers}
     book = PlannedBook(numbers[0], params, cluster)

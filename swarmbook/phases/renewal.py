@@ -1,8 +1,8 @@
 """Phase 03: renew expired certificates in place, before any engine restarts.
 
-A run renews certificates weeks before they end, and restarts what uses them, one node after the other. That needs the
-others: an agent of Consul or a member of Galera that has been restarted talks to no one whose certificate has ended. So
-where no run came in time, all of them get new ones first, while they go on.
+Normally a run renews certificates weeks before they expire, and restarts their services one node at a time. That fails
+after expiry, because a restarted Consul agent or Galera member rejects peers with expired certificates. In that case,
+all of them first receive new certificates while they keep running.
 """
 
 from __future__ import annotations
@@ -34,23 +34,23 @@ from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, d
 
 __all__ = ["renew"]
 
-#: One that ends within a run's time counts as ended. ``galera-certificates`` says the same.
+#: A certificate that expires within this time counts as expired. ``galera-certificates`` uses the same margin.
 LATE = timedelta(hours=1)
-#: Seconds for which members may look for each other that were down for want of a certificate. Those that do not find
-#: each other are 07's.
-_REUNION_S = 60
-#: An engine that does not run is started later in 03, and what it starts finds what was laid there.
-_IF_IT_RUNS = sh("set -e; systemctl is-active -q docker.service || exit 0")
+#: Seconds to wait for members that were down because of an expired certificate to find each other. Notebook 07 handles
+#: any that do not.
+_REJOIN_TIMEOUT_S = 60
+#: Skips a stopped engine. Notebook 03 starts it later, and its containers then load the new files.
+_SKIP_IF_ENGINE_STOPPED = sh("set -e; systemctl is-active -q docker.service || exit 0")
 _VOLUMES = "/var/lib/docker/volumes"
 _VOLUME = re.compile(re.escape(_VOLUMES) + r"/([A-Za-z0-9_.-]+)-data/_data")
 
 
 class Holder(NamedTuple):
-    """Who shows a certificate on a node: Consul's agent, or the member of a database.
+    """A service that uses a certificate on a node: the Consul agent or a database member.
 
     Args:
-        folder: Where a renewed one is laid.
-        cluster: The database's name; nothing for the agent.
+        folder: The folder that receives a renewed certificate.
+        cluster: The database's name; empty for the Consul agent.
     """
 
     folder: str
@@ -59,33 +59,29 @@ class Holder(NamedTuple):
 
 @dataclass(frozen=True)
 class DesiredCertificates:
-    """Who gets what.
-
-    Args:
-        files: By node and holder: contents by name, never shown.
-    """
+    """The renewed files' contents, by node, holder and file name."""
 
     files: Mapping[str, Mapping[Holder, Mapping[str, bytes]]] = field(repr=False)
 
 
-Ends = Mapping[Holder, datetime]
+Expiries = Mapping[Holder, datetime]
 
 
-class Renew(Step[Mapping[str, Ends], DesiredCertificates]):
-    """Renew, where they are, the certificates of Consul's agents and of members that have ended."""
+class Renew(Step[Mapping[str, Expiries], DesiredCertificates]):
+    """Renew the expired certificates of Consul agents and members in place."""
 
     name = "certificates that have ended"
 
-    def observe(self, book: Book) -> Mapping[str, Ends]:
+    def observe(self, book: Book) -> Mapping[str, Expiries]:
         return book.fleet.each(lambda host: host.ask(_ends(book.params.mariadb_data_path)), book.ready())
 
-    def want(self, book: Book, seen: Mapping[str, Ends]) -> DesiredCertificates:
+    def want(self, book: Book, seen: Mapping[str, Expiries]) -> DesiredCertificates:
         return DesiredCertificates({
-            host: {holder: files for holder in _late(ends) if (files := _renewed(book, host, holder))}
-            for host, ends in seen.items()
+            host: {holder: files for holder in _expired_holders(expiries) if (files := _renewed(book, host, holder))}
+            for host, expiries in seen.items()
         })  # fmt: skip
 
-    def plan(self, wanted: DesiredCertificates, seen: Mapping[str, Ends]) -> list[Change]:
+    def plan(self, wanted: DesiredCertificates, seen: Mapping[str, Expiries]) -> list[Change]:
         return [
             Change(
                 host,
@@ -97,7 +93,9 @@ class Renew(Step[Mapping[str, Ends], DesiredCertificates]):
             for holder in holders
         ]
 
-    def apply(self, book: Book, wanted: DesiredCertificates, seen: Mapping[str, Ends], changes: list[Change]) -> None:
+    def apply(
+        self, book: Book, wanted: DesiredCertificates, seen: Mapping[str, Expiries], changes: list[Change]
+    ) -> None:
         with Todo(changes) as todo:
             names = {(change.host, change.things[0]) for change in todo.take(Action.RENEW_IN_PLACE)}
         files = {
@@ -107,8 +105,10 @@ class Renew(Step[Mapping[str, Ends], DesiredCertificates]):
         }
         ran = book.fleet.each(lambda host: host.ask(tasks), files)
         book.fleet.each(lambda host: _put(host, files[host.name]), files)
-        # All at once: one that was alone with its new certificate would find no one to talk to.
-        book.fleet.each(lambda host: host.run(lines(_IF_IT_RUNS, *map(_taken_up, files[host.name]))), files)
+        # Reload all at once: a single service with a new certificate would reject all of its peers.
+        book.fleet.each(
+            lambda host: host.run(lines(_SKIP_IF_ENGINE_STOPPED, *map(_reload_script, files[host.name]))), files
+        )
         agents = {
             host: [each for each in running if each.startswith(f"{stack.CONSUL}_")] for host, running in ran.items()
         }
@@ -117,12 +117,12 @@ class Renew(Step[Mapping[str, Ends], DesiredCertificates]):
             host: [f"{each.cluster}_{host}" for each in holders if each.cluster] for host, holders in files.items()
         }
         with contextlib.suppress(WaitTimeout):
-            _wait(book, members, _REUNION_S)
+            _wait(book, members, _REJOIN_TIMEOUT_S)
 
-    def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Ends] | None) -> Mapping[str, Ends]:
+    def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Expiries] | None) -> Mapping[str, Expiries]:
         return seen or {}
 
-    def verify(self, wanted: DesiredCertificates, seen: Mapping[str, Ends]) -> list[Check]:
+    def verify(self, wanted: DesiredCertificates, seen: Mapping[str, Expiries]) -> list[Check]:
         return [
             Check(
                 host, f"certificate of {_name(host, holder)}", "has not ended",
@@ -136,10 +136,10 @@ class Renew(Step[Mapping[str, Ends], DesiredCertificates]):
 renew = Renew()
 
 
-# -- what is there -----------------------------------------------------------------------------------------------------
+# -- observing ---
 
 
-def _ends(data_path: str) -> Probe[Ends]:
+def _ends(data_path: str) -> Probe[Expiries]:
     """Return the probe for the expiry dates of the certificates in use on a node.
 
     A renewed certificate stored next to a member's data counts as that member's certificate.
@@ -156,21 +156,21 @@ done | as members""",
         own=sh("@{path}/*", path=data_path) if data_path else sh(""),
     )
 
-    def read(facts: Facts) -> Ends:
+    def read(facts: Facts) -> Expiries:
         found = {}
         if agent := "".join(facts["agent"]):
             found[Holder(AGENT)] = end_of(base64.b64decode(agent, validate=True))
         for folder, end, renewed in (each.split(" ") for each in facts["members"] if each):
-            ends = [datetime.fromtimestamp(number(end, 1 << 40), timezone.utc)]
-            ends += [end_of(base64.b64decode(renewed, validate=True))] if renewed else []
-            found[_holder(folder, data_path)] = max(ends)
+            expiries = [datetime.fromtimestamp(number(end, 1 << 40), timezone.utc)]
+            expiries += [end_of(base64.b64decode(renewed, validate=True))] if renewed else []
+            found[_holder(folder, data_path)] = max(expiries)
         return found
 
     return Probe(script, read)
 
 
 def _holder(folder: str, data_path: str) -> Holder:
-    """Say whose data folder one is."""
+    """Identify the database that a data folder belongs to."""
     if data_path and folder.startswith(f"{data_path}/"):
         return Holder(folder, name(folder.removeprefix(f"{data_path}/")))
     if not (found := _VOLUME.fullmatch(folder)):
@@ -178,29 +178,30 @@ def _holder(folder: str, data_path: str) -> Holder:
     return Holder(folder, name(found[1]))
 
 
-def _late(ends: Ends) -> Sequence[Holder]:
-    return [holder for holder, end in ends.items() if end < datetime.now(timezone.utc) + LATE]
+def _expired_holders(expiries: Expiries) -> Sequence[Holder]:
+    return [holder for holder, end in expiries.items() if end < datetime.now(timezone.utc) + LATE]
 
 
 def _name(host: str, holder: Holder) -> str:
     return f"{holder.cluster}-{host}" if holder.cluster else f"{stack.CONSUL} agent"
 
 
-# -- what is given -----------------------------------------------------------------------------------------------------
+# -- renewing ---
 
 
 def _renewed(book: Book, host: str, holder: Holder) -> Mapping[str, bytes]:
-    """Return the files that a holder gets; none where it never had a certificate of ours.
+    """Return a holder's renewed files, or nothing if swarmbook never issued it a certificate.
 
-    A node is given its own and no others, whatever it says: a name that ends with another node's is that node's.
+    A node receives only its own certificates, whatever it reports. A member belongs to the node whose name is the
+    longest suffix of the member's name.
     """
     if not holder.cluster:
-        agent = _again(book, Purpose.CONSUL, host, KeyUsage.PEER)
+        agent = _reissue(book, Purpose.CONSUL, host, KeyUsage.PEER)
         return {"cert.pem": agent.certificate, "key.pem": agent.key} if agent else {}
     member = _name(host, holder)
     owner = max((node.name for node in book.nodes if member.endswith(f"-{node.name}")), key=len)
     peer, server = (
-        _again(book, purpose, member, use)
+        _reissue(book, purpose, member, use)
         for purpose, use in ((Purpose.REPLICATION, KeyUsage.PEER), (Purpose.DATABASE, KeyUsage.SERVER))
     )
     if owner != host or peer is None or server is None:
@@ -211,25 +212,25 @@ def _renewed(book: Book, host: str, holder: Holder) -> Mapping[str, bytes]:
     }  # fmt: skip
 
 
-def _again(book: Book, purpose: Purpose, name: str, use: KeyUsage) -> Leaf | None:
-    """Return a certificate for the same names as the one that is kept; None where none is."""
+def _reissue(book: Book, purpose: Purpose, name: str, use: KeyUsage) -> Leaf | None:
+    """Reissue a stored certificate for the same names. Return None if there is no stored certificate."""
     folder = book.cluster.pki_folder / purpose.value
-    kept = folder / f"{name}.pem"
-    if not CertificateAuthority.there(folder) or not kept.exists():
+    stored = folder / f"{name}.pem"
+    if not CertificateAuthority.there(folder) or not stored.exists():
         return None
     life = timedelta(days=book.params.certificate_days)
-    return book.authority(purpose).leaf(name, describe(kept.read_bytes()), use, life=life, renew=LATE)
+    return book.authority(purpose).leaf(name, describe(stored.read_bytes()), use, life=life, renew=LATE)
 
 
 def _put(host: Host, holders: Mapping[Holder, Mapping[str, bytes]]) -> None:
     for holder, files in holders.items():
         folder = f"{holder.folder}/renewed" if holder.cluster else holder.folder
-        # The certificate last: with it, the holder counts as renewed.
+        # Write the certificate last, because its presence marks the holder as renewed.
         for file, content in sorted(files.items(), key=lambda each: each[0] == "cert.pem"):
             host.put(f"{folder}/{file}", content, mode=0o600)
 
 
-def _taken_up(holder: Holder) -> Script:
+def _reload_script(holder: Holder) -> Script:
     """Return the script that makes a certificate holder load its new certificate.
 
     A Consul agent restarts, and a member reloads while serving. A stopped holder loads the certificate when it starts.
@@ -248,21 +249,21 @@ def _taken_up(holder: Holder) -> Script:
 
 
 def _wait(book: Book, services: Mapping[str, Sequence[str]], timeout_s: float) -> None:
-    """Wait until services are well on their nodes."""
+    """Wait until the services are healthy on their nodes."""
 
-    def well() -> tuple[bool, str]:
+    def all_healthy() -> tuple[bool, str]:
         found = book.fleet.each(lambda host: host.ask(tasks, quiet=True), services)
-        late = [
+        unhealthy = [
             f"{host}: {each}: {found[host].get(each, 'not started')}"
-            for host, wanted in services.items()
-            for each in wanted
+            for host, names in services.items()
+            for each in names
             if not is_well(found[host].get(each, ""))
         ]
-        return not late, "; ".join(late)
+        return not unhealthy, "; ".join(unhealthy)
 
     wait_for(
         "the services with renewed certificates are healthy",
-        well,
+        all_healthy,
         timeout_s=timeout_s,
         where=", ".join(services),
         next=f"swarmbook ssh {next(iter(services))} docker ps -a",

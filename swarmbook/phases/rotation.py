@@ -26,17 +26,17 @@ from swarmbook.state.pki import CertificateAuthority, Purpose, Stage
 __all__ = ["begin", "two_stages"]
 
 _PASSWORD_OF = "password of "  # noqa: S105 - the start of a name
-#: What has been replaced through a book: when the step looks again, it does not replace it again.
+#: The credentials that each book has rotated, so that the observation after `apply` does not plan them again.
 _DONE: WeakKeyDictionary[Book, set[str]] = WeakKeyDictionary()
 
 
 @dataclass(frozen=True)
 class PendingRotation:
-    """One thing that is to be replaced.
+    """A credential to rotate.
 
     Args:
         name: One of :data:`swarmbook.model.phases.ROTATIONS`, or ``password of USER`` for one of ``mariadb_users``.
-        ends: It was replaced before, and what it replaced still lets in beside it: that ends now.
+        ends: The credential was already rotated, and this second stage revokes the old value.
     """
 
     name: str
@@ -44,11 +44,11 @@ class PendingRotation:
 
 
 class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
-    """Make new secrets and authorities; the notebooks behind bring them to the nodes.
+    """Generate new secrets and CAs. Later notebooks deploy them to the nodes.
 
     Raises:
-        UsageError: A secret that was named is not ours to replace, or cannot be now. Of ``all`` it is passed over.
-        OutOfOrder: There is no authority yet.
+        UsageError: A named secret is supplied by the user, or cannot be rotated now. ``all`` skips such secrets.
+        OutOfOrder: The CA does not exist yet.
     """
 
     name = "rotation"
@@ -58,7 +58,10 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
         return frozenset(_DONE.get(book, ()))
 
     def want(self, book: Book, seen: frozenset[str]) -> Sequence[PendingRotation]:
-        return [PendingRotation(name, name not in seen and _MAKES[_kind(name)](book, name)) for name in _chosen(book)]
+        return [
+            PendingRotation(name, name not in seen and _ROTATORS[_kind(name)](book, name))
+            for name in _selected_credentials(book)
+        ]
 
     def plan(self, wanted: Sequence[PendingRotation], seen: frozenset[str]) -> list[Change]:
         return [
@@ -76,9 +79,9 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
             manager.run(NEW_JOIN_TOKENS)
         if "unlock-key" in names:
             rotate_unlock_key(book, manager.name)
-        if "swarm" in names:  # with an overlap, which ends by itself when every node has a new certificate
+        if "swarm" in names:  # the old CA stays valid until every node has a new certificate
             manager.run(sh("docker swarm ca --rotate --quiet >/dev/null"), timeout_s=book.params.wait_timeout)
-        # What is made aside removes nothing here.
+        # The staging area only adds files, so delete the obsolete ones here.
         for purpose in Purpose:
             if purpose.value in (*names, *ended):
                 book.authority(purpose).tidy()
@@ -97,49 +100,45 @@ begin = BeginRotation()
 
 
 def two_stages(book: Book) -> list[str]:
-    """List what lets the earlier one in as well, until it is rotated once more; and what to do before that.
-
-    Args:
-        book: The open book.
-    """
-    said = []
+    """List the credentials whose old value is valid until a second rotation, each with the action to take first."""
+    actions = []
     if CertificateAuthority.there(folder := book.cluster.pki_folder / Purpose.DATABASE.value):
         authority = CertificateAuthority(folder, "")
         if authority.stage is Stage.INTRODUCED:
-            said.append(f"database: give the database clients the CA bundle in {authority.file}")
+            actions.append(f"database: give the database clients the CA bundle in {authority.file}")
     for user in users_of(book.params):
         name = password_name(book.params, user)
         if book.cluster.earlier(name):
             what = "password" if user == book.params.mariadb_user else f"password --user {user}"
-            said.append(f"{what}: give the application the new password in {book.cluster.secrets_folder / name}")
-    return said
+            actions.append(f"{what}: give the application the new password in {book.cluster.secrets_folder / name}")
+    return actions
 
 
-def _chosen(book: Book) -> Sequence[str]:
-    """List what is to be replaced: what was named, or all that can be."""
+def _selected_credentials(book: Book) -> Sequence[str]:
+    """List the credentials to rotate: those that are named, or all that can be rotated."""
     params = book.params
 
     def passwords(users: Iterable[str]) -> list[str]:
         return ["password" if user == params.mariadb_user else _PASSWORD_OF + user for user in users]
 
     if "all" in params.rotate:
-        return [name for name in dict.fromkeys([*ROTATIONS, *passwords(users_of(params))]) if not _why_not(book, name)]
+        return [name for name in dict.fromkeys([*ROTATIONS, *passwords(users_of(params))]) if not _obstacle(book, name)]
     chosen: list[str] = []
     for name in ROTATIONS:
         if name in params.rotate:
             chosen += passwords(dict.fromkeys(params.rotate_users)) or [name] if name == "password" else [name]
     for name in chosen:
-        if why := _why_not(book, name):
+        if why := _obstacle(book, name):
             raise UsageError(
                 f"{name} cannot be rotated: {why}",
                 where=f"cluster {book.cluster.name}",
-                next=_INSTEAD[name if name in _INSTEAD else _PASSWORD_OF],
+                next=_ADVICE[name if name in _ADVICE else _PASSWORD_OF],
             )
     return chosen
 
 
-def _why_not(book: Book, name: str) -> str:
-    """Say why something cannot be replaced here; nothing where it can."""
+def _obstacle(book: Book, name: str) -> str:
+    """Return the reason why a credential cannot be rotated, or an empty string."""
     params = book.params
     if name == "password" and not params.mariadb_user:
         return "mariadb_user is not set"
@@ -147,19 +146,19 @@ def _why_not(book: Book, name: str) -> str:
         return "with_watch is off"
     if name == "unlock-key" and not params.swarm_autolock:
         return "swarm_autolock is off"
-    yours = {"password": params.mariadb_password, "gossip-key": params.consul_gossip_key}.get(name, "generate")
+    reference = {"password": params.mariadb_password, "gossip-key": params.consul_gossip_key}.get(name, "generate")
     if name.startswith(_PASSWORD_OF):
         if (user := name.removeprefix(_PASSWORD_OF)) not in users_of(params):
             return f"{user} is not in mariadb_users"
-        yours = users_of(params)[user]
-    if yours != "generate":
-        return f"you supply its value ({yours})"
+        reference = users_of(params)[user]
+    if reference != "generate":
+        return f"you supply its value ({reference})"
     if name == "gossip-key" and params.without:
         return f"Consul must rotate the key on all agents at once, but these nodes are skipped: {', '.join(params.without)}"
     return ""
 
 
-_INSTEAD = {
+_ADVICE = {
     _PASSWORD_OF: (
         "name a user in mariadb_users, or put a new password in the variable or file that the user's entry names; "
         "then: swarmbook run PARAMS"
@@ -177,10 +176,10 @@ _INSTEAD = {
 }
 
 
-# -- each of them: made in the cluster's folder, or aside; tells whether an overlap ends ------------------------------
+# -- each function stages a new credential, and returns whether it ends an overlap instead ---
 
 
-def _authority(book: Book, name: str) -> bool:
+def _rotate_ca(book: Book, name: str) -> bool:
     purpose = Purpose(name)
     if not CertificateAuthority.there(book.cluster.pki_folder / name):
         raise OutOfOrder(
@@ -192,56 +191,57 @@ def _authority(book: Book, name: str) -> bool:
     authority = book.authority(purpose)
     if purpose is Purpose.DATABASE and authority.stage is Stage.INTRODUCED:
         return authority.advance()
-    # The engines are reached through SSH, and no one but the operator has to be let in meanwhile.
+    # The engines are reconfigured over SSH and only swarmbook connects to them, so they need no overlap.
     authority.replace(overlap=purpose is not Purpose.ENGINE)
     return False
 
 
-def _gossip_key(book: Book, name: str) -> bool:
+def _rotate_gossip_key(book: Book, name: str) -> bool:
     book.cluster.replace_secret("consul-gossip-key", secrets.gossip_key)
     return False
 
 
-def _tokens(book: Book, name: str) -> bool:
-    kept = [f"consul-agent-{node}-token" for node in book.params.nodes]
-    kept += ["consul-dns-token", f"{book.params.mariadb_cluster_name}-consul-token"]
-    if book.params.with_watch:  # else 24 is not run behind it
-        kept += [f"{watch_stack(book.params)}-{what}-token" for what in ("reads", "registers")]
+def _rotate_tokens(book: Book, name: str) -> bool:
+    names = [f"consul-agent-{node}-token" for node in book.params.nodes]
+    names += ["consul-dns-token", f"{book.params.mariadb_cluster_name}-consul-token"]
+    if book.params.with_watch:  # otherwise notebook 24 does not run to deploy them
+        names += [f"{watch_stack(book.params)}-{what}-token" for what in ("reads", "registers")]
     if book.params.consul_management_token == "generate":  # noqa: S105 - the reference, not a token
-        kept.append("consul-management-token")
-    for each in kept:
+        names.append("consul-management-token")
+    for each in names:
         book.cluster.replace_secret(each, secrets.token)
     return False
 
 
-def _password(book: Book, name: str) -> bool:
-    kept = _password_of(book, name)
-    if book.cluster.earlier(kept):
-        book.cluster.forget_earlier(kept)
+def _rotate_password(book: Book, name: str) -> bool:
+    secret_name = _password_of(book, name)
+    if book.cluster.earlier(secret_name):
+        book.cluster.forget_earlier(secret_name)
         return True
-    book.cluster.replace_secret(kept, secrets.password, keep=True)
+    book.cluster.replace_secret(secret_name, secrets.password, keep=True)
     return False
 
 
-def _watch_password(book: Book, name: str) -> bool:
-    # The exporters' own: they are given it by 24 a moment after the server, and what they miss meanwhile is one look.
+def _rotate_monitoring_password(book: Book, name: str) -> bool:
+    # Only the exporter uses this password. Notebook 24 updates it right after the server, so it misses one scrape at
+    # most.
     book.cluster.replace_secret(f"{watch_stack(book.params)}-password", secrets.password)
     return False
 
 
-def _by_the_swarm(book: Book, name: str) -> bool:
+def _rotated_by_swarm(book: Book, name: str) -> bool:
     return False
 
 
-_MAKES: Mapping[str, Callable[[Book, str], bool]] = {
-    **{purpose.value: _authority for purpose in Purpose},
-    "gossip-key": _gossip_key,
-    "consul-tokens": _tokens,
-    "password": _password,
-    "watch-password": _watch_password,
-    "join-tokens": _by_the_swarm,
-    "unlock-key": _by_the_swarm,
-    "swarm": _by_the_swarm,
+_ROTATORS: Mapping[str, Callable[[Book, str], bool]] = {
+    **{purpose.value: _rotate_ca for purpose in Purpose},
+    "gossip-key": _rotate_gossip_key,
+    "consul-tokens": _rotate_tokens,
+    "password": _rotate_password,
+    "watch-password": _rotate_monitoring_password,
+    "join-tokens": _rotated_by_swarm,
+    "unlock-key": _rotated_by_swarm,
+    "swarm": _rotated_by_swarm,
 }
 
 

@@ -17,7 +17,7 @@ def _by_host(commands: Iterable[Command]) -> dict[str, list[Command]]:
 
 
 def as_script(commands: Iterable[Command]) -> str:
-    """Return a shell script, host by host; times and exit codes are comments."""
+    """Render the commands as a shell script, grouped by host. Durations and exit codes are comments."""
     lines = []
     for host, ran in _by_host(commands).items():
         lines.append(f"# --- {host} ---")
@@ -28,12 +28,7 @@ def as_script(commands: Iterable[Command]) -> str:
 
 
 def as_html(commands: Iterable[Command], picture: str = "") -> Markup:
-    """Return the same, folded.
-
-    Args:
-        commands: What ran; nothing gives nothing.
-        picture: HTML of a picture that stands above.
-    """
+    """Render the script as a collapsed HTML section, below an optional picture. Without commands, return nothing."""
     ran = list(commands)
     if not ran:
         return Markup()

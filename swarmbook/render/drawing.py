@@ -10,13 +10,13 @@ from dataclasses import dataclass
 from swarmbook.base.markup import Markup, joined, tag
 from swarmbook.base.text import by_number, cut
 
-#: The lane of the computer that the book runs on.
+#: The name of the control host's lane.
 HERE = "this computer"
-#: By how a part is.
+#: The symbol for each status of a part.
 SIGNS: Mapping[str, str] = {"ok": "✔", "bad": "✘", "wait": "…", "none": "·"}
 
-#: Every rule begins with the picture's own class: a style in a page holds for all of that page. On a phone a picture is
-#: half as wide: what is ``key`` grows, and what is ``aside`` makes room for it.
+#: Every rule starts with the class ``sb``, because an inline style applies to the whole page. On a phone a picture is
+#: half as wide, so ``key`` text grows and ``aside`` text is hidden.
 _STYLE = """<style>
   .sb .page { fill: #ffffff; stroke: #d0d7de } .sb .card { fill: #f6f8fa; stroke: #afb8c1 } .sb .grid { stroke: #d0d7de } .sb .ink { fill: #1f2328 } .sb .faint { fill: #59636e }
   .sb .ok { fill: #1a7f37 } .sb .bad { fill: #cf222e } .sb .wait { fill: #9a6700 } .sb .none { fill: #656c76 } .sb .edge-bad { stroke: #cf222e; stroke-width: 2 } .sb .work { fill: #0969da } .sb .stroke { stroke: #0969da } .sb .void { fill: #cf222e; fill-opacity: 0.14 } .sb .curve { stroke: #0969da; stroke-width: 1.5 } .sb .mark { stroke: #9a6700; stroke-width: 1.5; stroke-dasharray: 4 3 }
@@ -31,67 +31,49 @@ _STYLE = """<style>
 </style>"""
 
 
-def picture(wide: int, high: int, title: str, summary: str, drawn: Iterable[Markup]) -> Markup:
-    """Build a picture that says in words what it shows; it has no ids, since several pictures stand in one page.
-
-    Args:
-        wide: Pixels.
-        high: Pixels.
-        title: What it is of.
-        summary: What it shows.
-        drawn: Its parts.
-    """
-    page = tag("rect", class_="page", x=0.5, y=0.5, width=wide - 1, height=high - 1, rx=8)
-    inside = joined(("", tag("title", title), tag("desc", summary), Markup(_STYLE), page, *drawn, ""), "\n")
+def picture(width: int, height: int, title: str, summary: str, elements: Iterable[Markup]) -> Markup:
+    """Build an SVG with a title and a text summary. It has no IDs, because a page may contain several pictures."""
+    page = tag("rect", class_="page", x=0.5, y=0.5, width=width - 1, height=height - 1, rx=8)
+    inside = joined(("", tag("title", title), tag("desc", summary), Markup(_STYLE), page, *elements, ""), "\n")
     return tag(
         "svg",
         inside,
         xmlns="http://www.w3.org/2000/svg",
         class_="sb",
-        width=wide,
-        height=high,
-        viewBox=f"0 0 {wide} {high}",
+        width=width,
+        height=height,
+        viewBox=f"0 0 {width} {height}",
         role="img",
         aria_label=f"{title}: {summary}",
     )
 
 
-def words_at(kind: str, x: object, y: object, words: object, anchor: str | None = None) -> Markup:
-    """Build words at a place of a picture.
-
-    Args:
-        kind: Classes of the style: ink or faint, say.
-        x: From the left.
-        y: From the top, of the line that they stand on.
-        words: The words.
-        anchor: ``middle`` or ``end`` where they do not begin there.
-    """
-    return tag("text", words, class_=kind, x=x, y=y, text_anchor=anchor)
+def words_at(kind: str, x: object, y: object, text: object, anchor: str | None = None) -> Markup:
+    """Build a text element with CSS classes ``kind`` and its baseline at ``y``. ``anchor`` is its ``text-anchor``."""
+    return tag("text", text, class_=kind, x=x, y=y, text_anchor=anchor)
 
 
 def as_image(svg: str) -> Markup:
-    """Wrap a picture for a page of HTML, as an image that carries its words.
+    """Wrap an SVG in an ``img`` element, with its summary as the alt text.
 
-    Not the SVG itself: who shows notebooks of others (JupyterLab before one trusts it, GitHub) takes SVG out of HTML,
-    or only its style, which leaves it black (https://github.com/jupyter/nbviewer/issues/1037). An image JupyterLab
-    leaves alone; so does GitHub, as its users say.
+    Viewers of untrusted notebooks (JupyterLab, GitHub) remove inline SVG, or remove its style and leave it black
+    (https://github.com/jupyter/nbviewer/issues/1037). JupyterLab keeps images, and GitHub reportedly does too.
 
-    Args:
-        svg: One of the pictures of this module, with nothing left in it to mask: an image cannot be masked.
+    The SVG must already be masked, because the encoded image cannot be masked.
     """
-    words = re.search(r'aria-label="([^"]*)"', svg)
-    summary, data = words[1] if words else "", base64.b64encode(svg.encode()).decode()
+    text = re.search(r'aria-label="([^"]*)"', svg)
+    summary, data = text[1] if text else "", base64.b64encode(svg.encode()).decode()
     return tag("img", alt=Markup(summary), decoding="sync", src=f"data:image/svg+xml;base64,{data}")
 
 
 @dataclass(frozen=True)
 class Part:
-    """One thing on a node.
+    """One component on a node.
 
     Args:
-        name: What it is: machine, engine, manager, Consul, Galera.
-        word: How it is, for a person.
-        how: ok, bad, wait or none.
+        name: The component, such as machine, engine, manager, Consul or Galera.
+        word: Its state, for display.
+        how: Its status: ok, bad, wait or none.
     """
 
     name: str
@@ -104,128 +86,123 @@ class Part:
 
 @dataclass(frozen=True)
 class Card:
-    """One node with what is on it."""
+    """One node and its components."""
 
     name: str
     parts: tuple[Part, ...]
 
     @property
     def bad(self) -> bool:
-        """Whether something on it is broken."""
+        """Whether any component is broken."""
         return any(part.how == "bad" for part in self.parts)
 
 
-_CARD, _GAP, _ACROSS = 204, 16, 4
+_CARD_WIDTH, _GAP, _CARDS_PER_ROW = 204, 16, 4
 
 
 def topology(cards: Sequence[Card], title: str = "Components by node") -> str:
-    """Draw a card for each node, with a line for each part of it.
-
-    Args:
-        cards: The nodes, in order.
-        title: Of the picture.
-    """
-    rows = (len(cards) + _ACROSS - 1) // _ACROSS
-    across = min(len(cards), _ACROSS) or 1
-    tall = 40 + 22 * max((len(card.parts) for card in cards), default=0)
-    drawn = [words_at("ink name", _GAP, 26, title)]
+    """Draw a card for each node, with a line for each component."""
+    rows = (len(cards) + _CARDS_PER_ROW - 1) // _CARDS_PER_ROW
+    across = min(len(cards), _CARDS_PER_ROW) or 1
+    card_height = 40 + 22 * max((len(card.parts) for card in cards), default=0)
+    elements = [words_at("ink name", _GAP, 26, title)]
     for at, card in enumerate(cards):
-        x, y = _GAP + (at % _ACROSS) * (_CARD + _GAP), 42 + (at // _ACROSS) * (tall + _GAP)
+        x, y = _GAP + (at % _CARDS_PER_ROW) * (_CARD_WIDTH + _GAP), 42 + (at // _CARDS_PER_ROW) * (card_height + _GAP)
         sign = " ✘" if card.bad else ""
         edge = "card edge-bad" if card.bad else "card"
-        drawn.append(tag("rect", class_=edge, x=x, y=y, width=_CARD, height=tall, rx=6))
-        drawn.append(words_at("ink name", x + 12, y + 22, f"{cut(card.name, 20)}{sign}"))
+        elements.append(tag("rect", class_=edge, x=x, y=y, width=_CARD_WIDTH, height=card_height, rx=6))
+        elements.append(words_at("ink name", x + 12, y + 22, f"{cut(card.name, 20)}{sign}"))
         for row, part in enumerate(card.parts):
             line = y + 46 + 22 * row
-            drawn.append(words_at("faint", x + 12, line, part.name))
-            drawn.append(words_at(part.how, x + 84, line, cut(str(part), 18)))
+            elements.append(words_at("faint", x + 12, line, part.name))
+            elements.append(words_at(part.how, x + 84, line, cut(str(part), 18)))
     summary = "; ".join(f"{card.name}: " + ", ".join(f"{part.name} {part}" for part in card.parts) for card in cards)
-    return picture(max(across * (_CARD + _GAP) + _GAP, 2 * _CARD), 42 + rows * (tall + _GAP), title, summary, drawn)
+    return picture(
+        max(across * (_CARD_WIDTH + _GAP) + _GAP, 2 * _CARD_WIDTH),
+        42 + rows * (card_height + _GAP),
+        title,
+        summary,
+        elements,
+    )
 
 
-_LABEL, _LANE, _WIDE = 110, 640, 800
+_LABEL_WIDTH, _LANE_WIDTH, _PAGE_WIDTH = 110, 640, 800
 
 
-def _axis(seconds: float, high: int) -> list[Markup]:
-    drawn = []
+def _axis(seconds: float, height: int) -> list[Markup]:
+    elements = []
     for tick in range(5):
-        x = _LABEL + _LANE * tick / 4
-        drawn.append(tag("path", class_="grid", d=f"M{x:.0f} 40 V{high - 26}", fill="none"))
-        drawn.append(words_at("faint", f"{x:.0f}", high - 10, f"{seconds * tick / 4:.1f} s", "middle"))
-    return drawn
+        x = _LABEL_WIDTH + _LANE_WIDTH * tick / 4
+        elements.append(tag("path", class_="grid", d=f"M{x:.0f} 40 V{height - 26}", fill="none"))
+        elements.append(words_at("faint", f"{x:.0f}", height - 10, f"{seconds * tick / 4:.1f} s", "middle"))
+    return elements
 
 
-#: What a member's state says of it: well, working at a transfer, not there. Any other word is one that is waited for.
+#: The CSS class for each member state. Any other state is drawn as waiting.
 _STATES = {"Synced": "ok", "Joiner": "work", "Donor": "work", "Joined": "work", "not running": "none"}
-#: What the colours mean, for pieces too narrow for a word.
+#: The legend, for bars that are too narrow for a label.
 _LEGEND = {"ok": "Synced", "work": "state transfer", "wait": "starting or waiting", "none": "not running"}
 
 
 def states(samples: Sequence[tuple[float, str, str]], title: str = "Members' states") -> str:
-    """Draw a lane for each member, from its first state to its last.
-
-    Args:
-        samples: Seconds since the begin, member, state; in the order in which they were seen.
-        title: Of the picture.
-    """
+    """Draw a lane of states for each member. Each sample is elapsed seconds, member and state, in time order."""
     members = list(dict.fromkeys(member for _, member, _ in samples))
     seconds = max((at for at, _, _ in samples), default=0.0) or 1.0
-    high = 66 + 34 * len(members)
-    seen = {_STATES.get(state, "wait") for _, _, state in samples}
-    drawn = [
+    height = 66 + 34 * len(members)
+    used_kinds = {_STATES.get(state, "wait") for _, _, state in samples}
+    elements = [
         words_at("ink name", 16, 26, title),
-        *_legend([kind for kind in _LEGEND if kind in seen]),
-        *_axis(seconds, high),
+        *_legend([kind for kind in _LEGEND if kind in used_kinds]),
+        *_axis(seconds, height),
     ]
     summary = []
     for lane, member in enumerate(members):
         y = 46 + 34 * lane
-        drawn.append(words_at("ink", 16, y + 17, cut(member, 13)))
+        elements.append(words_at("ink", 16, y + 17, cut(member, 13)))
         spans = _spans([(at, state) for at, name, state in samples if name == member], seconds)
         summary.append(f"{member}: " + ", ".join(f"{state} from {begin:.1f} s" for begin, _, state in spans))
         for begin, end, state in spans:
-            x, wide = _LABEL + _LANE * begin / seconds, max(_LANE * (end - begin) / seconds, 2)
-            drawn.append(
+            x, width = _LABEL_WIDTH + _LANE_WIDTH * begin / seconds, max(_LANE_WIDTH * (end - begin) / seconds, 2)
+            elements.append(
                 tag(
                     "rect",
                     tag("title", state),
                     class_=_STATES.get(state, "wait"),
                     x=f"{x:.1f}",
                     y=y,
-                    width=f"{wide:.1f}",
+                    width=f"{width:.1f}",
                     height=24,
                 )
             )
-            if wide > 7 * len(state):
-                drawn.append(words_at("bar", f"{x + wide / 2:.1f}", y + 16, state, "middle"))
-    return picture(_WIDE, high, title, "; ".join(summary), drawn)
+            if width > 7 * len(state):
+                elements.append(words_at("bar", f"{x + width / 2:.1f}", y + 16, state, "middle"))
+    return picture(_PAGE_WIDTH, height, title, "; ".join(summary), elements)
 
 
 def _legend(kinds: Sequence[str]) -> list[Markup]:
-    """Say at the right of the title what the colours mean."""
-    drawn: list[Markup] = []
-    right = _WIDE - 16.0
+    """Draw the colour legend to the right of the title."""
+    elements: list[Markup] = []
+    right = _PAGE_WIDTH - 16.0
     for kind in reversed(kinds):
-        # A word stands beside its colour: how wide it is, is only guessed.
+        # The label's width is an estimate.
         right -= 6.5 * len(_LEGEND[kind]) + 16
-        drawn.append(tag("rect", class_=kind, x=f"{right:.0f}", y=16, width=11, height=11))
-        drawn.append(words_at("faint", f"{right + 16:.0f}", 26, _LEGEND[kind]))
+        elements.append(tag("rect", class_=kind, x=f"{right:.0f}", y=16, width=11, height=11))
+        elements.append(words_at("faint", f"{right + 16:.0f}", 26, _LEGEND[kind]))
         right -= 14
-    return drawn
+    return elements
 
 
-def _spans(seen: Sequence[tuple[float, str]], last: float) -> list[tuple[float, float, str]]:
-    """List the states from when to when; what is the same twice is one."""
-    changes = [(at, state) for number, (at, state) in enumerate(seen) if number == 0 or seen[number - 1][1] != state]
+def _spans(samples: Sequence[tuple[float, str]], last: float) -> list[tuple[float, float, str]]:
+    """Convert samples to spans of start, end and state, merging repeated states."""
+    changes = [
+        (at, state) for number, (at, state) in enumerate(samples) if number == 0 or samples[number - 1][1] != state
+    ]
     ends = [at for at, _ in changes[1:]] + [last]
     return [(at, end, state) for (at, state), end in zip(changes, ends)]
 
 
 def stretches(spans: Iterable[tuple[float, float]], near: float) -> list[tuple[float, float]]:
-    """Join spans of time to stretches, where no more than ``near`` lies between them.
-
-    What the eye could not tell apart is one bar.
-    """
+    """Merge time spans that are at most ``near`` apart."""
     joined: list[tuple[float, float]] = []
     for begin, end in sorted(spans):
         if joined and begin - joined[-1][1] <= near:
@@ -236,12 +213,12 @@ def stretches(spans: Iterable[tuple[float, float]], near: float) -> list[tuple[f
 
 
 def busy(spans: Iterable[tuple[float, float]]) -> float:
-    """Count the seconds that at least one of these spans lasted: what runs at the same time counts once."""
+    """Return the total length of the spans, counting overlaps once."""
     return sum(end - begin for begin, end in stretches(spans, 0.0))
 
 
 def without(spans: Iterable[tuple[float, float]], others: Iterable[tuple[float, float]]) -> list[tuple[float, float]]:
-    """Return the parts of spans of time in which none of the others was."""
+    """Return the parts of ``spans`` that do not overlap ``others``."""
     taken, left = stretches(others, 0.0), []
     for begin, end in stretches(spans, 0.0):
         for other, until in taken:
@@ -257,43 +234,38 @@ def without(spans: Iterable[tuple[float, float]], others: Iterable[tuple[float, 
 def with_here(
     steps: Iterable[tuple[float, float]], work: Sequence[tuple[str, float, float]]
 ) -> list[tuple[str, float, float]]:
-    """Add to the hosts' work what this computer did beside it: the time of steps in which no host ran a command.
+    """Add a lane for this computer to the hosts' work: the time within steps in which no host ran a command.
 
     Args:
-        steps: Begin and end of each.
-        work: Host, begin and end of each command.
+        steps: The start and end of each step.
+        work: The host, start and end of each command.
     """
     return [*((HERE, *span) for span in without(steps, [(begin, end) for _, begin, end in work])), *work]
 
 
 def timeline(work: Sequence[tuple[str, float, float]], title: str = "Timeline") -> str:
-    """Draw a lane for each host, with a bar for each stretch of work.
-
-    Args:
-        work: Host, begin and end in seconds since the begin.
-        title: Of the picture.
-    """
+    """Draw a lane for each host. ``work`` has the host, start and end of each command, in elapsed seconds."""
     hosts = sorted({host for host, _, _ in work}, key=lambda host: (host != HERE, by_number(host)))
     seconds = max((end for _, _, end in work), default=0.0) or 1.0
-    high = 62 + 24 * len(hosts)
-    drawn = [words_at("ink name", 16, 26, title), *_axis(seconds, high)]
+    height = 62 + 24 * len(hosts)
+    elements = [words_at("ink name", 16, 26, title), *_axis(seconds, height)]
     summary = []
     for lane, host in enumerate(hosts):
         y = 44 + 24 * lane
         spans = [(begin, end) for name, begin, end in work if name == host]
-        bars, worked = stretches(spans, seconds / _LANE), busy(spans)
-        drawn.append(words_at("ink", 16, y + 13, cut(host, 13)))
-        drawn.append(words_at("faint", _WIDE - 8, y + 13, f"{worked:.1f} s", "end"))
-        drawn += [
+        bars, worked = stretches(spans, seconds / _LANE_WIDTH), busy(spans)
+        elements.append(words_at("ink", 16, y + 13, cut(host, 13)))
+        elements.append(words_at("faint", _PAGE_WIDTH - 8, y + 13, f"{worked:.1f} s", "end"))
+        elements += [
             tag(
                 "rect",
                 class_="work",
-                x=f"{_LABEL + _LANE * begin / seconds:.1f}",
+                x=f"{_LABEL_WIDTH + _LANE_WIDTH * begin / seconds:.1f}",
                 y=y,
-                width=f"{max(_LANE * (end - begin) / seconds, 1):.1f}",
+                width=f"{max(_LANE_WIDTH * (end - begin) / seconds, 1):.1f}",
                 height=16,
             )
             for begin, end in bars
         ]
         summary.append(f"{host} {worked:.1f} s")
-    return picture(_WIDE, high, title, f"{', '.join(summary)}, of {seconds:.1f} s", drawn)
+    return picture(_PAGE_WIDTH, height, title, f"{', '.join(summary)}, of {seconds:.1f} s", elements)

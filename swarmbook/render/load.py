@@ -9,19 +9,19 @@ from swarmbook.base.markup import Markup, tag
 from swarmbook.base.text import cut
 from swarmbook.render.drawing import picture, words_at
 
-_WIDE, _LEFT, _LANE = 800, 72, 708
-_RATE_TOP, _RATE_HIGH = 76, 116
-_TIME_TOP, _TIME_HIGH = 224, 88
-_HIGH = _TIME_TOP + _TIME_HIGH + 32
-#: Latency is drawn from 1 ms to 10 s, each factor of ten as high as the others.
+_WIDTH, _LEFT, _LANE = 800, 72, 708
+_RATE_TOP, _RATE_HEIGHT = 76, 116
+_LATENCY_TOP, _LATENCY_HEIGHT = 224, 88
+_HEIGHT = _LATENCY_TOP + _LATENCY_HEIGHT + 32
+#: The latency axis is logarithmic, from 1 ms to 10 s.
 _FASTEST_S, _DECADES = 0.001, 4
-_LABELLED = 3
-#: Width of a letter, about.
-_LETTER = 6.8
+_MAX_GAP_LABELS = 3
+#: The approximate width of a character, in pixels.
+_CHAR_WIDTH = 6.8
 
 
 def milliseconds(seconds: float) -> str:
-    """Say a latency in milliseconds, or in seconds from one on.
+    """Format a latency in milliseconds, or in seconds if it is at least one second.
 
     Example:
         >>> milliseconds(0.0123), milliseconds(3.07)
@@ -37,123 +37,131 @@ def load(
     writers: Sequence[tuple[float, str]],
     title: str,
 ) -> str:
-    """Draw it.
+    """Draw a workload's throughput and latency.
 
     Args:
-        columns: Begin in seconds, commits per second, median and slowest latency in seconds; nothing where there is
-            none.
-        wide: Width of a column, seconds.
-        gaps: Times without a commit, from when to when.
-        writers: When each writer was first met, and its name.
-        title: Of the picture.
+        columns: The start in seconds, commits per second, and median and maximum latency in seconds (or None).
+        wide: The width of a column, in seconds.
+        gaps: The start and end of each period without a commit.
+        writers: The time at which each writer was first observed, and its name.
+        title: The picture's title.
     """
     begin = columns[0][0] if columns else 0.0
     end = max(columns[-1][0] + wide if columns else 1.0, begin + 1.0)
-    most = _round_up(max((each for _, each, _, _ in columns), default=0.0))
+    max_rate = _round_up(max((each for _, each, _, _ in columns), default=0.0))
 
     def at(moment: float) -> float:
         return _LEFT + _LANE * (min(max(moment, begin), end) - begin) / (end - begin)
 
-    drawn = [words_at("ink name aside", 16, 26, title), *_axes(begin, end, most)]
-    shown = [(max(one, begin), min(other, end)) for one, other in gaps if other > begin and one < end]
-    for one, other in shown:
-        across = max(at(other) - at(one), 1)
-        for top, high in ((_RATE_TOP, _RATE_HIGH), (_TIME_TOP, _TIME_HIGH)):
-            drawn.append(tag("rect", class_="void", x=f"{at(one):.1f}", y=top, width=f"{across:.1f}", height=high))
-    for column, per_second, middle, slowest in columns:
-        x, across = at(column), max(at(column + wide) - at(column) - 0.5, 0.5)
-        tall = _RATE_HIGH * per_second / most
-        drawn.append(
+    elements = [words_at("ink name aside", 16, 26, title), *_axes(begin, end, max_rate)]
+    shown = [
+        (max(gap_start, begin), min(gap_end, end)) for gap_start, gap_end in gaps if gap_end > begin and gap_start < end
+    ]
+    for gap_start, gap_end in shown:
+        width = max(at(gap_end) - at(gap_start), 1)
+        for top, high in ((_RATE_TOP, _RATE_HEIGHT), (_LATENCY_TOP, _LATENCY_HEIGHT)):
+            elements.append(
+                tag("rect", class_="void", x=f"{at(gap_start):.1f}", y=top, width=f"{width:.1f}", height=high)
+            )
+    for column, per_second, median, slowest in columns:
+        x, width = at(column), max(at(column + wide) - at(column) - 0.5, 0.5)
+        tall = _RATE_HEIGHT * per_second / max_rate
+        elements.append(
             tag(
-                "rect", class_="work", x=f"{x:.1f}", y=f"{_RATE_TOP + _RATE_HIGH - tall:.1f}", width=f"{across:.1f}",
+                "rect", class_="work", x=f"{x:.1f}", y=f"{_RATE_TOP + _RATE_HEIGHT - tall:.1f}", width=f"{width:.1f}",
                 height=f"{tall:.1f}",
             )
         )  # fmt: skip
-        if middle is not None and slowest is not None:
-            center = x + across / 2
-            drawn.append(
+        if median is not None and slowest is not None:
+            center = x + width / 2
+            elements.append(
                 tag(
                     "path",
                     class_="stroke",
-                    d=f"M{center:.1f} {_height(middle):.1f} V{_height(slowest):.1f}",
+                    d=f"M{center:.1f} {_height(median):.1f} V{_height(slowest):.1f}",
                     fill="none",
                 )
             )
-            drawn.append(tag("circle", class_="work", cx=f"{center:.1f}", cy=f"{_height(middle):.1f}", r=1.8))
-    drawn += _marks([(at(moment), name) for moment, name in writers if begin <= moment <= end])
-    drawn += _lengths(
-        [((at(one) + at(other)) / 2, f"no commit for {other - one:.1f} s", other - one) for one, other in shown]
+            elements.append(tag("circle", class_="work", cx=f"{center:.1f}", cy=f"{_height(median):.1f}", r=1.8))
+    elements += _writer_marks([(at(moment), name) for moment, name in writers if begin <= moment <= end])
+    elements += _gap_labels(
+        [
+            ((at(gap_start) + at(gap_end)) / 2, f"no commit for {gap_end - gap_start:.1f} s", gap_end - gap_start)
+            for gap_start, gap_end in shown
+        ]
     )
-    return picture(_WIDE, _HIGH, title, _summary(columns, shown, writers), drawn)
+    return picture(_WIDTH, _HEIGHT, title, _summary(columns, shown, writers), elements)
 
 
-def _axes(begin: float, end: float, most: float) -> list[Markup]:
-    drawn = [
+def _axes(begin: float, end: float, max_rate: float) -> list[Markup]:
+    elements = [
         words_at("faint key", _LEFT, 212, "latency"),
         words_at("faint aside", _LEFT + 52, 212, "dot: median; line: up to the maximum"),
         words_at("faint key", 8, 48, "commits/s"),
     ]
     for part in (0.0, 0.5, 1.0):
-        y = _RATE_TOP + _RATE_HIGH * (1 - part)
-        drawn.append(tag("path", class_="grid", d=f"M{_LEFT} {y:.1f} H{_LEFT + _LANE}", fill="none"))
-        drawn.append(words_at("faint key", _LEFT - 6, f"{y + 4:.1f}", f"{most * part:g}", "end"))
+        y = _RATE_TOP + _RATE_HEIGHT * (1 - part)
+        elements.append(tag("path", class_="grid", d=f"M{_LEFT} {y:.1f} H{_LEFT + _LANE}", fill="none"))
+        elements.append(words_at("faint key", _LEFT - 6, f"{y + 4:.1f}", f"{max_rate * part:g}", "end"))
     for decade in range(_DECADES + 1):
         seconds = _FASTEST_S * 10**decade
-        drawn.append(tag("path", class_="grid", d=f"M{_LEFT} {_height(seconds):.1f} H{_LEFT + _LANE}", fill="none"))
-        words = f"{seconds:g} s" if seconds >= 1 else f"{seconds * 1000:g} ms"
-        words += "+" if decade == _DECADES else ""  # what took longer is drawn there, too
-        drawn.append(
+        elements.append(tag("path", class_="grid", d=f"M{_LEFT} {_height(seconds):.1f} H{_LEFT + _LANE}", fill="none"))
+        text = f"{seconds:g} s" if seconds >= 1 else f"{seconds * 1000:g} ms"
+        text += "+" if decade == _DECADES else ""  # longer latencies are drawn at this level too
+        elements.append(
             words_at(
                 f"faint {'aside' if decade % _DECADES else 'key'}",
                 _LEFT - 6,
                 f"{_height(seconds) + 4:.1f}",
-                words,
+                text,
                 "end",
             )
         )
     for tick in range(6):
         anchor = "start" if tick == 0 else "end" if tick == 5 else "middle"
-        words = f"{begin + (end - begin) * tick / 5:.0f} s"
-        drawn.append(words_at("faint key", f"{_LEFT + _LANE * tick / 5:.1f}", _HIGH - 10, words, anchor))
-    return drawn
+        text = f"{begin + (end - begin) * tick / 5:.0f} s"
+        elements.append(words_at("faint key", f"{_LEFT + _LANE * tick / 5:.1f}", _HEIGHT - 10, text, anchor))
+    return elements
 
 
-def _lengths(places: Sequence[tuple[float, str, float]]) -> list[Markup]:
-    """Say how long the longest gaps were, as far as there is room."""
+def _gap_labels(places: Sequence[tuple[float, str, float]]) -> list[Markup]:
+    """Label the longest gaps with their durations, where there is room."""
     taken: list[float] = []
-    drawn = []
-    for x, words, _ in sorted(places, key=lambda place: -place[2])[:_LABELLED]:
-        if all(abs(x - other) > (_LETTER + 0.7) * len(words) for other in taken):
+    elements = []
+    for x, text, _ in sorted(places, key=lambda place: -place[2])[:_MAX_GAP_LABELS]:
+        if all(abs(x - other_x) > (_CHAR_WIDTH + 0.7) * len(text) for other_x in taken):
             taken.append(x)
-            drawn.append(_label("ink key", x, 48, words))
-    return drawn
+            elements.append(_label("ink key", x, 48, text))
+    return elements
 
 
-def _marks(places: Sequence[tuple[float, str]]) -> list[Markup]:
-    """Draw a line for each writer, and say its name as far as there is room up to the one after it."""
-    drawn, room = [], float(_LEFT + _LANE)
+def _writer_marks(places: Sequence[tuple[float, str]]) -> list[Markup]:
+    """Draw a line for each writer, and label it if there is room before the next writer."""
+    elements, room = [], float(_LEFT + _LANE)
     for x, name in reversed(places):
-        drawn.append(tag("path", class_="mark", d=f"M{x:.1f} {_RATE_TOP - 5} V{_TIME_TOP + _TIME_HIGH}", fill="none"))
-        for words in (f"{cut(name, 24)} is the writer", cut(name, 18)):
-            wide = _LETTER * len(words)
-            begin = min(x, _LEFT + _LANE - wide)  # the last one may stand before its line
+        elements.append(
+            tag("path", class_="mark", d=f"M{x:.1f} {_RATE_TOP - 5} V{_LATENCY_TOP + _LATENCY_HEIGHT}", fill="none")
+        )
+        for text in (f"{cut(name, 24)} is the writer", cut(name, 18)):
+            wide = _CHAR_WIDTH * len(text)
+            begin = min(x, _LEFT + _LANE - wide)  # the last label may start left of its line
             if begin + wide <= room:
-                drawn.append(words_at("ink aside", f"{begin:.1f}", _RATE_TOP - 8, words))
-                room = begin - _LETTER
+                elements.append(words_at("ink aside", f"{begin:.1f}", _RATE_TOP - 8, text))
+                room = begin - _CHAR_WIDTH
                 break
-    return drawn
+    return elements
 
 
-def _label(kind: str, x: float, y: float, words: str) -> Markup:
-    """Put words above a place, and within the picture."""
-    half = _LETTER * len(words) / 2
-    return words_at(kind, f"{min(max(x, _LEFT + half), _LEFT + _LANE - half):.1f}", y, words, "middle")
+def _label(kind: str, x: float, y: float, text: str) -> Markup:
+    """Centre a label at ``x``, but keep it inside the picture."""
+    half = _CHAR_WIDTH * len(text) / 2
+    return words_at(kind, f"{min(max(x, _LEFT + half), _LEFT + _LANE - half):.1f}", y, text, "middle")
 
 
 def _height(seconds: float) -> float:
-    """Return where a latency is drawn."""
+    """Return the y coordinate of a latency."""
     part = math.log10(max(seconds, _FASTEST_S) / _FASTEST_S) / _DECADES
-    return _TIME_TOP + _TIME_HIGH * (1 - min(part, 1.0))
+    return _LATENCY_TOP + _LATENCY_HEIGHT * (1 - min(part, 1.0))
 
 
 def _round_up(value: float) -> float:
@@ -168,7 +176,9 @@ def _summary(
     writers: Sequence[tuple[float, str]],
 ) -> str:
     rates = [per_second for _, per_second, _, _ in columns]
-    words = [f"up to {max(rates, default=0):.0f} commits per second"]
-    words += [f"{other - one:.1f} s without a commit, starting at {one:.1f} s" for one, other in gaps]
-    words += [f"{name} becomes the writer at {moment:.1f} s" for moment, name in writers]
-    return "; ".join(words)
+    text = [f"up to {max(rates, default=0):.0f} commits per second"]
+    text += [
+        f"{gap_end - gap_start:.1f} s without a commit, starting at {gap_start:.1f} s" for gap_start, gap_end in gaps
+    ]
+    text += [f"{name} becomes the writer at {moment:.1f} s" for moment, name in writers]
+    return "; ".join(text)

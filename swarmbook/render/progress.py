@@ -16,7 +16,7 @@ from swarmbook.base.text import cut
 from swarmbook.model.rundir import RunFolder
 from swarmbook.render.widgets import somebody_watches
 
-_LONGEST = 150
+_MAX_LENGTH = 150
 
 
 class Progress:
@@ -26,7 +26,7 @@ class Progress:
     """
 
     def __init__(self) -> None:
-        self._guard = threading.Lock()
+        self._lock = threading.Lock()
         self._handle: Any = None
         self._shown: str | None = None
 
@@ -36,13 +36,13 @@ class Progress:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Keep what was shown last when it ends badly; clear it when all is well: the step's table says it then."""
+        """Keep the last line after an error. After a success, clear it, because the step's table replaces it."""
         if error is None and self._handle is not None:
             self._handle.update({"text/plain": ""}, raw=True)
 
     def show(self, text: str) -> None:
-        """Show this in place of what was shown before."""
-        with self._guard:
+        """Replace the line's text."""
+        with self._lock:
             if text == self._shown:
                 return
             self._shown = text
@@ -62,18 +62,15 @@ class Progress:
 class AtWork:
     """A line below a cell that shows a step's elapsed time and current activity.
 
-    The line is updated every second and disappears when the step ends.
+    The line is updated every ``every_s`` seconds, and disappears when the step ends.
 
-    In the notebook only where it is being watched: a saved line would be different every time. In a run it goes into a
-    file of the run's folder, for the terminal.
-
-    Args:
-        every_s: Seconds between two lines.
+    It appears only in interactive notebooks, because it would make saved notebooks differ between runs. During a run,
+    it is written to a file in the run's folder, from which the terminal reads it.
     """
 
     def __init__(self, every_s: float = 1.0) -> None:
         self._every_s = every_s
-        self._over = threading.Event()
+        self._stopped = threading.Event()
         self._thread: threading.Thread | None = None
         self._progress = Progress()
         self._run: RunFolder | None = None
@@ -84,8 +81,8 @@ class AtWork:
             self._thread = threading.Thread(target=self._write, args=(self._run.at_work,), daemon=True)
             self._thread.start()
         elif somebody_watches():
-            self._thread = threading.Thread(target=self._tell, args=(time.monotonic(),), daemon=True)
-            # At once, and not when there is something to tell: what a step shows has to be the same every time.
+            self._thread = threading.Thread(target=self._display, args=(time.monotonic(),), daemon=True)
+            # Create the output at once, so that a step has the same outputs however long it takes.
             self._progress.show("")
             self._thread.start()
         return self
@@ -93,7 +90,7 @@ class AtWork:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self._over.set()
+        self._stopped.set()
         if self._thread is not None:
             self._thread.join()
             self._progress.show("")
@@ -101,25 +98,24 @@ class AtWork:
             self._run.at_work.unlink(missing_ok=True)
 
     def _write(self, path: Path) -> None:
-        while not self._over.wait(self._every_s):
-            with contextlib.suppress(
-                OSError
-            ):  # the folder may be gone, or the disk full: the step says so, this does not
+        while not self._stopped.wait(self._every_s):
+            # The step itself reports a missing folder or a full disk.
+            with contextlib.suppress(OSError):
                 path.write_text(work(), encoding="utf-8")
 
-    def _tell(self, began: float) -> None:
-        while not self._over.wait(self._every_s):
+    def _display(self, began: float) -> None:
+        while not self._stopped.wait(self._every_s):
             self._progress.show(line(time.monotonic() - began))
 
 
 def line(seconds: float) -> str:
-    """Say in one line what is being done now, and for how long."""
+    """Describe the elapsed time and the current activity in one line."""
     return f"{seconds:.0f} s · {work()}"
 
 
 def work() -> str:
-    """Say in one line what is being done now."""
+    """Describe the current activity in one line."""
     at_work = [mask(f"{where}: {what}" if where else what) for where, what in activity.now()]
     text = "; ".join(" ".join(words.split()) for words in at_work) or "working"
-    # Masked first, cut then: half a secret would not be known as one.
-    return cut(text, _LONGEST)
+    # Mask before truncating, because a truncated secret would not be recognized.
+    return cut(text, _MAX_LENGTH)

@@ -9,31 +9,31 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-#: What can be said alike to systemd and to cron: minutes.
+#: The intervals that both systemd and cron can express, in minutes.
 EVERY: Mapping[str, int] = {
     "1m": 1, "5m": 5, "10m": 10, "15m": 15, "30m": 30, "1h": 60, "2h": 120, "3h": 180, "4h": 240, "6h": 360, "8h": 480,
     "12h": 720, "1d": 1440,
 }  # fmt: skip
-#: What can be scheduled: the words behind the command, and how often it is done by default.
+#: The commands that can be scheduled, each with its options and default interval.
 COMMANDS: Mapping[str, tuple[tuple[str, ...], str]] = {
     "verify": (("--on-change",), "1h"),
     "backup": (("--verify",), "1d"),
     "archive": ((), "1m"),
 }
-#: What an archiving takes itself, about: between two there is so much less, so that nothing is outside for longer than
-#: is said.
-_TAKES_S = 20
+#: The approximate duration of `archive`, in seconds. The pause is shortened by this much, so that no transaction stays
+#: unarchived for longer than the interval.
+_ARCHIVE_DURATION_S = 20
 
 
 @dataclass(frozen=True)
 class Schedule:
-    """What is to be done, how often.
+    """A command and its interval.
 
     Args:
-        cluster: Its name.
-        params: The parameter file, absolute.
-        home: The book's folder, absolute.
-        program: The swarmbook command, absolute.
+        cluster: The cluster's name.
+        params: The absolute path of the parameter file.
+        home: The absolute path of the book's folder.
+        program: The absolute path of the swarmbook command.
         every: One of :data:`EVERY`.
         what: One of :data:`COMMANDS`.
         env_file: A file of ``NAME=VALUE`` lines for the job's environment, absolute.
@@ -51,7 +51,7 @@ class Schedule:
 
     @property
     def command(self) -> list[str]:
-        """The words of the command."""
+        """The command's argument list."""
         return [str(self.program), self.what, str(self.params), *COMMANDS[self.what][0]]
 
 
@@ -61,36 +61,29 @@ def _unit_word(text: str) -> str:
     return f'"{text}"' if re.search(r"[^A-Za-z0-9_./:@+,=%-]", text) else text
 
 
-def units(watch: Schedule) -> dict[str, str]:
-    """Return a service and its timer.
-
-    Args:
-        watch: What to do.
-
-    Returns:
-        Content by file name.
-    """
-    name = f"swarmbook-{watch.what}-{watch.cluster}"
-    command = " ".join(_unit_word(word).replace("$", "$$") for word in watch.command)
-    more = f"Environment={_unit_word(f'PATH={watch.path}')}\n" if watch.path else ""
-    if watch.env_file:
-        more += f"EnvironmentFile={str(watch.env_file).replace('%', '%%')}\n"
+def units(schedule: Schedule) -> dict[str, str]:
+    """Return the contents of a systemd service and its timer, by file name."""
+    name = f"swarmbook-{schedule.what}-{schedule.cluster}"
+    command = " ".join(_unit_word(word).replace("$", "$$") for word in schedule.command)
+    more = f"Environment={_unit_word(f'PATH={schedule.path}')}\n" if schedule.path else ""
+    if schedule.env_file:
+        more += f"EnvironmentFile={str(schedule.env_file).replace('%', '%%')}\n"
     service = f"""[Unit]
-Description=swarmbook {watch.what} of the cluster {watch.cluster}
+Description=swarmbook {schedule.what} of the cluster {schedule.cluster}
 Documentation=man:systemd.timer(5)
 Wants=network-online.target
 After=network-online.target
 
 [Service]
 Type=oneshot
-WorkingDirectory={str(watch.home).replace("%", "%%")}
-Environment={_unit_word(f"SWARMBOOK_HOME={watch.home}")}
+WorkingDirectory={str(schedule.home).replace("%", "%%")}
+Environment={_unit_word(f"SWARMBOOK_HOME={schedule.home}")}
 {more}ExecStart={command}
 """
-    minutes = EVERY[watch.every]
-    pause = f"{minutes * 60 - _TAKES_S}s" if watch.what == "archive" else f"{minutes}min"
+    minutes = EVERY[schedule.every]
+    pause = f"{minutes * 60 - _ARCHIVE_DURATION_S}s" if schedule.what == "archive" else f"{minutes}min"
     timer = f"""[Unit]
-Description=swarmbook {watch.what} of the cluster {watch.cluster}, every {watch.every}
+Description=swarmbook {schedule.what} of the cluster {schedule.cluster}, every {schedule.every}
 
 [Timer]
 OnActiveSec=1min
@@ -103,21 +96,17 @@ WantedBy=timers.target
     return {f"{name}.service": service, f"{name}.timer": timer}
 
 
-def cron_line(watch: Schedule) -> str:
-    """Return a line for crontab. Clusters begin at different minutes, which follow from their names.
-
-    Args:
-        watch: What to do.
-    """
-    minutes = EVERY[watch.every]
-    draw = int(hashlib.sha256(watch.cluster.encode()).hexdigest(), 16)
-    minute, hour = draw % min(minutes, 60), (draw // 60) % max(minutes // 60, 1)
+def cron_line(schedule: Schedule) -> str:
+    """Return a crontab line. The start minute is derived from the cluster's name, to spread the load."""
+    minutes = EVERY[schedule.every]
+    seed = int(hashlib.sha256(schedule.cluster.encode()).hexdigest(), 16)
+    minute, hour = seed % min(minutes, 60), (seed // 60) % max(minutes // 60, 1)
     if minutes <= 60:
         when = f"{minute}-59/{minutes} * * * *" if minutes < 60 else f"{minute} * * * *"
     else:
         when = f"{minute} {hour}-23/{minutes // 60} * * *" if minutes < 1440 else f"{minute} {hour} * * *"
-    home, command = shlex.quote(str(watch.home)), shlex.join(watch.command)
-    load = f"set -a && . {shlex.quote(str(watch.env_file))} && " if watch.env_file else ""
-    path = f"PATH={shlex.quote(watch.path)} " if watch.path else ""
-    # An unquoted % ends the command and begins its input, also between quotes (crontab(5)).
+    home, command = shlex.quote(str(schedule.home)), shlex.join(schedule.command)
+    load = f"set -a && . {shlex.quote(str(schedule.env_file))} && " if schedule.env_file else ""
+    path = f"PATH={shlex.quote(schedule.path)} " if schedule.path else ""
+    # cron treats an unescaped % as the start of the command's input, even between quotes (crontab(5)).
     return f"{when} cd {home} && {load}{path}SWARMBOOK_HOME={home} {command}".replace("%", "\\%")

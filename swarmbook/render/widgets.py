@@ -12,7 +12,7 @@ from swarmbook.model.rundir import RunFolder
 
 
 def somebody_watches() -> bool:
-    """Tell whether this is a kernel that no run has started: there may be a person, who may click."""
+    """Tell whether this is a kernel that no run has started, so that a user may be able to respond to widgets."""
     if RunFolder.of_this_process() is not None:
         return False
     try:
@@ -22,16 +22,16 @@ def somebody_watches() -> bool:
     return hasattr(get_ipython(), "kernel")
 
 
-def confirm_box(word: str, things: Sequence[str], say: Callable[[], None]) -> Any:
-    """Build a box that names what would be done, and takes the word for it.
+def confirm_box(word: str, things: Sequence[str], on_confirm: Callable[[], None]) -> Any:
+    """Build a widget that lists the changes and asks for the confirmation word.
 
     Args:
-        word: ORDER, DESTROY or CANCEL.
-        things: What it stands for, line by line.
-        say: Called once, when the word was typed and the button pressed.
+        word: The confirmation, such as ORDER, DESTROY or CANCEL.
+        things: The changes, one line each.
+        on_confirm: Called once, when the word has been typed and the button pressed.
 
     Returns:
-        The widget; its parts are ``word``, ``button`` and ``status``.
+        The widget, with the attributes ``word``, ``button`` and ``status``.
     """
     import ipywidgets as w
 
@@ -46,17 +46,17 @@ def confirm_box(word: str, things: Sequence[str], say: Callable[[], None]) -> An
     )
     status = w.HTML(f"Type {word} and press the button; then run the cell again.")
 
-    def typed(change: Any) -> None:
+    def on_input(change: Any) -> None:
         button.disabled = change["new"] != word
 
-    def pressed(_: Any) -> None:
+    def on_click(_: Any) -> None:
         if field.value == word and not field.disabled:
             field.disabled = button.disabled = True
             status.value = f"✔ {word} confirmed. Run the cell again. The confirmation is valid once, and only for the changes listed here."
-            say()
+            on_confirm()
 
-    field.observe(typed, "value")
-    button.on_click(pressed)
+    field.observe(on_input, "value")
+    button.on_click(on_click)
     box = w.VBox([w.HTML(tag("b", f"{heading}:") + tag("ul", rows)), w.HBox([field, button]), status])
     box.word, box.button, box.status = field, button, status
     return box

@@ -19,12 +19,7 @@ from swarmbook.runner.stop import StopSignals
 
 @dataclass(frozen=True)
 class Job:
-    """A command of swarmbook's for one cluster.
-
-    Args:
-        cluster: Its name.
-        words: The command, from its first word after ``swarmbook``.
-    """
+    """A swarmbook command for one cluster. ``words`` are the arguments after ``swarmbook``."""
 
     cluster: str
     words: tuple[str, ...]
@@ -32,14 +27,14 @@ class Job:
 
 @dataclass(frozen=True)
 class Outcome:
-    """What became of a job.
+    """The result of a job.
 
     Args:
-        cluster: Whose it was.
-        exit_code: Of the command; 130 also for one that had not begun when all were interrupted.
-        seconds: How long it took; 0 if it never began.
-        out: What it said on standard output.
-        err: What it said on standard error.
+        cluster: The job's cluster.
+        exit_code: The command's exit code; 130 if the batch was interrupted before the job started.
+        seconds: Its duration; 0 if it never started.
+        out: Its standard output.
+        err: Its standard error.
     """
 
     cluster: str
@@ -50,40 +45,33 @@ class Outcome:
 
     @property
     def status(self) -> str:
-        """How it ended, in the words of a run."""
+        """The equivalent run status."""
         if self.exit_code == Interrupted.exit_code:
             return states.INTERRUPTED if self.seconds else states.NOT_RUN
         return states.FAILED if self.exit_code else states.COMPLETED
 
 
 def _program() -> list[str]:
-    """Return how swarmbook is called: by its script, since ``-m`` would import what lies in the current folder."""
+    """Return the swarmbook command. The script is preferred, because ``-m`` imports from the current folder."""
     script = Path(sys.executable).with_name("swarmbook")
     return [str(script)] if script.exists() else [sys.executable, "-m", "swarmbook"]
 
 
 def run_jobs(jobs: Sequence[Job], at_once: int, tell: Callable[[str], None]) -> list[Outcome]:
-    """Run commands, some at a time, and wait for all.
+    """Run the jobs in order, ``at_once`` at a time, and return their results in the same order.
 
-    SIGINT, SIGTERM and SIGHUP end them all as Ctrl-C ends one: each puts right what it was at, and closes its record.
-
-    Args:
-        jobs: The commands, in the order in which they begin.
-        at_once: How many run side by side.
-        tell: Gets a line when one begins, and when it ends.
-
-    Returns:
-        What became of each, in the same order.
+    ``tell`` receives a line when a job starts and when it ends. SIGINT, SIGTERM and SIGHUP interrupt all jobs as Ctrl-C
+    would, so that each cleans up and closes its record.
     """
-    live: set[subprocess.Popen[str]] = set()
-    guard = threading.Lock()
+    running: set[subprocess.Popen[str]] = set()
+    lock = threading.Lock()
 
     def interrupt() -> None:
-        for process in list(live):
+        for process in list(running):
             process.send_signal(signal.SIGINT)
 
     def run(job: Job) -> Outcome:
-        with guard:  # either it is among those that are interrupted, or it does not begin
+        with lock:  # a job is either registered for the interrupt, or never started
             if stop.requested:
                 return Outcome(job.cluster, Interrupted.exit_code)
             tell(f"{job.cluster}: started")
@@ -96,13 +84,13 @@ def run_jobs(jobs: Sequence[Job], at_once: int, tell: Callable[[str], None]) -> 
                 text=True,
                 encoding="utf-8",
                 errors="replace",
-                start_new_session=True,  # Ctrl-C reaches us alone, and we pass it on once
+                start_new_session=True,  # only this process receives Ctrl-C, and forwards it once
             )
-            live.add(process)
-        if stop.requested:  # asked while it was started
+            running.add(process)
+        if stop.requested:  # the signal arrived while the job was starting
             process.send_signal(signal.SIGINT)
         out, err = process.communicate()
-        live.discard(process)
+        running.discard(process)
         code = Interrupted.exit_code if process.returncode == -signal.SIGINT else abs(process.returncode)
         outcome = Outcome(job.cluster, code, round(time.monotonic() - began, 1), out, err)
         tell(f"{job.cluster}: {outcome.status}, {outcome.seconds:.1f} s")

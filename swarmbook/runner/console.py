@@ -23,19 +23,19 @@ if TYPE_CHECKING:
     from swarmbook.model.results import ChapterRecord, RunResult, StepRecord
 
 
-_TITLE = 38
-#: Characters of what a step is at.
-_AT = 110
-SIGN_OF_LIFE_S = 15.0
+_TITLE_WIDTH = 38
+#: The maximum length of the current activity's description.
+_ACTIVITY_WIDTH = 110
+PROGRESS_INTERVAL_S = 15.0
 
 
 class Console:
-    """One line per step as it ends, a bar on a terminal, a table at the end.
+    """Prints a line per finished step, a progress bar on a terminal, and a final table.
 
     Args:
-        stream: Where to write; standard output by default.
-        tty: Whether that is a terminal; asked of the stream by default.
-        quiet: Only what went wrong.
+        stream: The output stream; standard output by default.
+        tty: Whether the stream is a terminal; detected by default.
+        quiet: Print only errors.
     """
 
     def __init__(self, stream: TextIO | None = None, *, tty: bool | None = None, quiet: bool = False) -> None:
@@ -43,23 +43,23 @@ class Console:
         self.tty = bool(getattr(self.stream, "isatty", lambda: False)()) if tty is None else tty
         self.quiet = quiet
         self._bar: Any = None
-        self._label = 0
-        self._said = time.monotonic()
-        unicode = self._can("✔✘…─")
+        self._label_width = 0
+        self._last_output = time.monotonic()
+        unicode = self._can_encode("✔✘…─")
         self.good, self.bad, self.dots, self.rule = ("✔", "✘", "…", "─") if unicode else ("ok", "FAILED", "...", "-")
 
-    def _can(self, text: str) -> bool:
+    def _can_encode(self, text: str) -> bool:
         try:
             text.encode(getattr(self.stream, "encoding", None) or "utf-8")
         except (UnicodeError, LookupError):
             return False
         return True
 
-    # -- the run, in the order it happens ---------------------------------------------------------
+    # -- run events, in order ---
 
     def run_started(self, chapters: Sequence[tuple[str, str]], steps: int) -> None:
-        self._label = max((len(f"{number} {name}") for number, name in chapters), default=0)
-        self._said = time.monotonic()
+        self._label_width = max((len(f"{number} {name}") for number, name in chapters), default=0)
+        self._last_output = time.monotonic()
         if self.tty and not self.quiet and steps:
             from tqdm import tqdm
 
@@ -67,34 +67,31 @@ class Console:
             self._bar = tqdm(total=steps, file=self.stream, leave=False, dynamic_ncols=True, bar_format=form)
 
     def step_started(self, number: str, name: str, title: str) -> None:
-        self._said = time.monotonic()
+        self._last_output = time.monotonic()
         if self._bar is not None:
             self._bar.set_description_str(f"{number} {cut(title_of('step', title) or name, 30, self.dots)} ")
 
     def waiting(self, title: str, seconds: float, at: Callable[[], str] = str) -> None:
-        """Show a sign of life, and what is being done: at the bar on a terminal, now and then in a line elsewhere.
+        """Show that a step is still running: in the bar on a terminal, otherwise in a periodic line.
 
-        Args:
-            title: The step.
-            seconds: How long it has been at work.
-            at: Says what it is at; asked only when that is shown.
+        ``at`` returns the current activity, and is called only when the activity is shown.
         """
         if self._bar is not None:
-            self._bar.set_postfix_str(cut(plain(at()), _AT, self.dots), refresh=True)
-        elif not self.tty and time.monotonic() - self._said >= SIGN_OF_LIFE_S:
+            self._bar.set_postfix_str(cut(plain(at()), _ACTIVITY_WIDTH, self.dots), refresh=True)
+        elif not self.tty and time.monotonic() - self._last_output >= PROGRESS_INTERVAL_S:
             doing = plain(at())
             self.line(
                 f"{self.dots} still running: {title_of('step', title)} ({seconds:.0f} s)"
-                + (f": {cut(doing, _AT, self.dots)}" if doing else "")
+                + (f": {cut(doing, _ACTIVITY_WIDTH, self.dots)}" if doing else "")
             )
 
     def step_finished(self, step: StepRecord) -> None:
         seconds, mark = f"{step.seconds:.1f} s".rjust(8), self._mark(step.status)
-        title = cut(step.heading, _TITLE, self.dots)
+        title = cut(step.heading, _TITLE_WIDTH, self.dots)
         acted = step.hosts or step.changes or step.checks
         columns = [
-            f"{step.number} {step.chapter}".ljust(self._label),
-            title.ljust(_TITLE),
+            f"{step.number} {step.chapter}".ljust(self._label_width),
+            title.ljust(_TITLE_WIDTH),
             (many(step.hosts, "host") if step.hosts else "").rjust(8),
             (many(step.changes, "change") if acted else "").rjust(11),
             seconds,
@@ -107,7 +104,7 @@ class Console:
             self._bar.update(1)
 
     def chapter_failed(self, chapter: ChapterRecord, notebook: Path) -> None:
-        """Print the message of the error that stopped the run, and where to look."""
+        """Print the error that stopped the run, and the path of the saved notebook."""
         error = chapter.error or {}
         self._close()
         missed = sum(1 for step in chapter.steps if step.status == states.NOT_RUN)
@@ -136,23 +133,23 @@ class Console:
                 )
             )
         rows.append(("total", f"{result.seconds:.1f}", str(result.changes), self._mark(result.status)))
-        wide = [max(len(row[i]) for row in rows) for i in range(4)]
-        lines = [f"{a:<{wide[0]}}  {b:>{wide[1]}}  {c:>{wide[2]}}  {d}".rstrip() for a, b, c, d in rows]
-        ruler = self.rule * (sum(wide) + 6)
+        widths = [max(len(row[i]) for row in rows) for i in range(4)]
+        lines = [f"{a:<{widths[0]}}  {b:>{widths[1]}}  {c:>{widths[2]}}  {d}".rstrip() for a, b, c, d in rows]
+        ruler = self.rule * (sum(widths) + 6)
         for text in ("", lines[0], ruler, *lines[1:-1], ruler, lines[-1]):
             self.line(text)
 
     def note(self, text: str) -> None:
-        """Print something worth a line that belongs to no step."""
+        """Print a message that belongs to no step, even in quiet mode."""
         self.line(text, loud=True)
 
-    # -- how --------------------------------------------------------------------------------------
+    # -- output ---
 
     def line(self, text: str, *, loud: bool = False) -> None:
         """Write whole lines, above the bar if there is one."""
         if self.quiet and not loud:
             return
-        self._said = time.monotonic()
+        self._last_output = time.monotonic()
         encoding = getattr(self.stream, "encoding", None) or "utf-8"
         text = mask(plain(with_file(text))).encode(encoding, "replace").decode(encoding)
         try:
@@ -162,15 +159,13 @@ class Console:
                 self.stream.write(text + "\n")
             self.stream.flush()
         except OSError:
-            # The reader closed the pipe (| head), or the disk of the log is full: the run goes on and is recorded, only
-            # unseen.
+            # The reader closed the pipe (| head), or the log's disk is full. The run continues and is still recorded.
             self._bar, self.quiet, self.tty = None, True, False
             with contextlib.suppress(OSError, ValueError):
-                # What is still in the stream's buffer would fail again when Python ends, and give an exit code that
-                # means nothing here.
-                nowhere = os.open(os.devnull, os.O_WRONLY)
-                os.dup2(nowhere, self.stream.fileno())
-                os.close(nowhere)
+                # Flushing the stream's buffer at exit would fail again, and change the exit code.
+                devnull = os.open(os.devnull, os.O_WRONLY)
+                os.dup2(devnull, self.stream.fileno())
+                os.close(devnull)
             self.stream = io.StringIO()
 
     def _mark(self, status: str) -> str:

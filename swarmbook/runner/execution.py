@@ -22,7 +22,7 @@ from swarmbook.base.text import typed
 from swarmbook.model.states import COMPLETED, FAILED, INTERRUPTED, KERNEL_DIED, NOT_RUN, PENDING, RUNNING, TIMEOUT
 from swarmbook.runner.kernels import Kernel, KernelPool, log
 from swarmbook.runner.stop import StopSignals
-from swarmbook.runner.watchdog import Watchdog, never_asleep
+from swarmbook.runner.watchdog import Watchdog, poll_periodically
 
 __all__ = [
     "COMPLETED", "FAILED", "INTERRUPTED", "KERNEL_DIED", "NOT_RUN", "PENDING", "RUNNING", "TIMEOUT",
@@ -35,33 +35,30 @@ _TICK_S = 1.0
 
 
 class Listener(Protocol):
-    """Hears about code cells while they run; its errors are logged and change nothing.
-
-    Methods that a listener does not have are not called.
-    """
+    """Receives events while code cells run. All methods are optional, and their errors are only logged."""
 
     def notebook_started(self, nb: Any) -> None:
-        """Hear, once, of the notebook as it will be executed, injected parameters and all."""
+        """Receive the notebook as it will be executed, including the injected parameters."""
 
     def cell_started(self, cell: Any, index: int, total: int) -> None: ...
 
     def cell_output(self, cell: Any, index: int, output: Any) -> None: ...
 
     def cell_waiting(self, cell: Any, index: int, seconds: float) -> None:
-        """Hear, about once a second, that a cell still runs."""
+        """Receive a notification, about once a second, that a cell is still running."""
 
     def cell_finished(self, cell: Any, index: int, total: int, status: str, seconds: float) -> None: ...
 
 
 def save_notebook(nb: Any, path: Path) -> None:
-    """Write a notebook aside and rename it into place.
+    """Mask a notebook, and save it atomically.
 
     Raises:
-        WorldError: It could not be written; what was there before is still there, whole.
+        WorldError: The notebook could not be written. The previous version is intact.
     """
-    # Masked once more as a whole: also what stands in sources and parameters, or reached the outputs by another way.
-    # Not as one text: the notebook's own keys are no one's secret. Without the schema check of nbformat.write: 10 times
-    # a notebook.
+    # Mask the whole notebook again, to cover sources, parameters and outputs that bypassed the message filter. Keys are
+    # not masked, because they are the notebook's structure. The schema check of nbformat.write is skipped, because a
+    # notebook is saved about 10 times.
     masked = nbformat.from_dict(mask_data(nb, keys=False))
     text = str(nbformat.v4.writes_json(masked)) + "\n"
     try:
@@ -89,7 +86,7 @@ def _error(ename: str, evalue: str, trace: str = "") -> Any:
 
 
 class _Client(NotebookClient):
-    """nbclient's execution of one cell, with a look at every message."""
+    """An nbclient client that masks and reports every kernel message."""
 
     run: Execution
 
@@ -98,7 +95,7 @@ class _Client(NotebookClient):
         if kind == "execute_input":
             self.run.begun.set()
         elif kind == "stream":
-            # What a listener, a copy or a saved notebook gets is masked already, also when it came in pieces.
+            # Mask before the text reaches a listener, a copy or the notebook. A secret may span several messages.
             content["text"] = self.run.stream(content["name"]).feed(content["text"])
             if not content["text"]:
                 return None
@@ -116,12 +113,12 @@ class _Client(NotebookClient):
             if copy is not None:
                 copy.write(output.text)
                 copy.flush()
-            self.run.tell("cell_output", cell, cell_index, output)
+            self.run.notify("cell_output", cell, cell_index, output)
         return output
 
 
 def _masked_lines(lines: Any) -> Any:
-    """Mask a traceback as one text: what IPython breaks into lines may begin in one and end in another."""
+    """Mask a traceback as one text, because a secret may span several of IPython's lines."""
     whole = with_file("\n".join(map(str, lines)))
     return mask(whole).split("\n") if "\n" in whole else mask_data(lines)
 
@@ -152,9 +149,9 @@ class Execution:
         self.kernel: Kernel | None = None
         self.streams: dict[str, StreamMask] = {}
 
-    # -- what is recorded -----------------------------------------------------------------------
+    # -- recording ---
 
-    def tell(self, what: str, *args: Any) -> None:
+    def notify(self, what: str, *args: Any) -> None:
         try:
             if self.listener is not None:
                 getattr(self.listener, what, lambda *_: None)(*args)
@@ -171,9 +168,9 @@ class Execution:
         return self.streams.setdefault(name, StreamMask())
 
     def end_streams(self, cell: Any) -> None:
-        """Add what the masks still hold back; the cell says no more."""
-        for name, held in sorted(self.streams.items()):
-            if text := held.flush():
+        """Output the text that the stream masks still buffer at the end of a cell."""
+        for name, stream_mask in sorted(self.streams.items()):
+            if text := stream_mask.flush():
                 if (copy := self.copies.get(name)) is not None:
                     copy.write(text)
                     copy.flush()
@@ -206,7 +203,7 @@ class Execution:
         since = time.monotonic()
         loop = asyncio.get_running_loop()
         self.prepare()
-        self.tell("notebook_started", self.nb)
+        self.notify("notebook_started", self.nb)
         try:
             with self.stop.subscribed(lambda: loop.call_soon_threadsafe(self.stopping.set)):
                 self.save()
@@ -238,20 +235,20 @@ class Execution:
         self.pool.warm(kernel_name)
         self.nb.metadata.papermill["kernel_seconds"] = round(time.monotonic() - since, 6)
         self.nb.metadata["language_info"] = nbformat.from_dict(self.kernel.language_info)
-        # What ran, whatever a kernelspec of that name says elsewhere.
+        # Record the actual interpreter, because a kernelspec of the same name may point elsewhere.
         version = str(self.kernel.language_info.get("version", ""))
         self.nb.metadata.papermill["kernel"] = {"interpreter": self.kernel.interpreter, "version": version}
-        # A notebook whose cell failed on purpose is failed by papermill in the end: so stop there.
-        # Outputs that do not arrive (iopub) are an error, not a warning: they could be the error.
+        # Stop at a cell that is tagged to raise, because papermill would fail the notebook afterwards anyway. Missing
+        # iopub output is an error instead of a warning, because it could contain the cell's error.
         self.client = _Client(
             self.nb, km=self.kernel.km, log=log, force_raise_errors=True, raise_on_iopub_timeout=True, iopub_timeout=30
         )
-        never_asleep(self.kernel.kc.shell_channel)
+        poll_periodically(self.kernel.kc.shell_channel)
         self.client.kc, self.client.run = self.kernel.kc, self
         return True
 
     async def unless_stopped(self, task: asyncio.Future[Any], timeout: float | None) -> bool:
-        """Return True once the task is done, False at the time limit or when asked to stop."""
+        """Wait for a task. Return True if it is done, or False after the timeout or a stop request."""
         stopping = asyncio.ensure_future(self.stopping.wait())
         try:
             await asyncio.wait({task, stopping}, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
@@ -266,7 +263,7 @@ class Execution:
                 return INTERRUPTED
             since = time.monotonic()
             if "skip-execution" in cell.metadata.get("tags", []):
-                continue  # finish() calls it what it is: not run
+                continue  # finish() marks it as not run
             cell.metadata.papermill["start_time"] = _now()
             if cell.cell_type != "code" or not cell.source.strip():
                 self.mark(cell, COMPLETED, since)
@@ -274,27 +271,27 @@ class Execution:
             self.current = index
             cell.metadata.papermill.update(status=RUNNING, exception=False)
             self.save()
-            self.tell("cell_started", cell, index, total)
+            self.notify("cell_started", cell, index, total)
             status = await self.code_cell(index, cell, since)
             self.mark(cell, status, since)
             self.current = None
             try:
                 self.save()
             finally:
-                self.tell("cell_finished", cell, index, total, status, cell.metadata.papermill["duration"])
+                self.notify("cell_finished", cell, index, total, status, cell.metadata.papermill["duration"])
             if status != COMPLETED:
                 return status
         return COMPLETED
 
     async def code_cell(self, index: int, cell: Any, since: float) -> str:
         assert self.kernel is not None
-        with contextlib.closing(Watchdog(self.kernel)) as pulse:
+        with contextlib.closing(Watchdog(self.kernel)) as watchdog:
             try:
-                return await self._code_cell(index, cell, since, pulse)
+                return await self._code_cell(index, cell, since, watchdog)
             finally:
                 self.end_streams(cell)
 
-    async def _code_cell(self, index: int, cell: Any, since: float, pulse: Watchdog) -> str:
+    async def _code_cell(self, index: int, cell: Any, since: float, watchdog: Watchdog) -> str:
         self.begun.clear()
         task = asyncio.ensure_future(self.client.async_execute_cell(cell, index))
         verdict = ""
@@ -306,24 +303,24 @@ class Execution:
             if not await self.unless_stopped(task, min(_TICK_S, left)) and self.stop.requested:
                 verdict = INTERRUPTED
                 break
-            if await pulse.lost() and not task.done():
+            if await watchdog.lost() and not task.done():
                 verdict = FAILED
                 break
             if self.unsaved and time.monotonic() - self.saved >= AUTOSAVE_S:
-                # The step goes on though its record cannot be saved now; the save at its end is strict.
+                # A failed autosave does not stop the step. The save at its end raises the error.
                 with contextlib.suppress(WorldError):
                     self.save()
-            self.tell("cell_waiting", cell, index, time.monotonic() - since)
+            self.notify("cell_waiting", cell, index, time.monotonic() - since)
         if verdict:
             at = len(cell.outputs)
             await self.end_cell(task)
-            # Before the traceback of the interrupt: papermill takes a cell's first error for the cause.
-            ename, evalue = self.why(verdict)
+            # Insert this before the interrupt's traceback, because papermill reports a cell's first error.
+            ename, evalue = self.describe_failure(verdict)
             cell.outputs.insert(min(at, len(cell.outputs)), _error(ename, evalue))
             return verdict
         return await self.outcome(task, cell)
 
-    def why(self, verdict: str) -> tuple[str, str]:
+    def describe_failure(self, verdict: str) -> tuple[str, str]:
         if verdict == FAILED:
             return (
                 "LostCell",
@@ -336,13 +333,13 @@ class Execution:
     async def end_cell(self, task: asyncio.Future[Any]) -> None:
         """Interrupt the cell so that its ``finally`` runs, and wait a bounded time for it."""
         assert self.kernel is not None
-        # ipykernel drops an interrupt that arrives before it has taken the cell up.
+        # ipykernel drops an interrupt that arrives before the cell has started.
         with contextlib.suppress(asyncio.TimeoutError):
             await asyncio.wait_for(self.begun.wait(), 1.0)
         await self.kernel.interrupt()
         await asyncio.wait({task}, timeout=self.grace)
         if not task.done():
-            self.stuck = True  # no use in asking this kernel to end by itself
+            self.stuck = True  # this kernel must be killed
             task.cancel()
         await asyncio.gather(task, return_exceptions=True)
 
@@ -354,16 +351,16 @@ class Execution:
         except CellExecutionError as error:
             first = next((o for o in cell.outputs if o.output_type == "error"), None)
             if first is None or (first.ename == "SystemExit" and first.evalue in ("", "0")):
-                # papermill takes exit(0) for success, though the cells behind it did not run.
+                # papermill treats exit(0) as success, although the later cells did not run.
                 cell.outputs.insert(0, _error(error.ename, f"the cell exited the notebook: {error.evalue}"))
             return FAILED
         except DeadKernelError:
             if self.stop.requested:  # a whole process group or unit was signalled
-                cell.outputs.append(_error(*self.why(INTERRUPTED)))
+                cell.outputs.append(_error(*self.describe_failure(INTERRUPTED)))
                 return INTERRUPTED
-            said = self.kernel.last_words()
+            log_tail = self.kernel.log_tail()
             text = f"the kernel died in this cell: {await self.kernel.exit_text()}"
-            cell.outputs.append(_error("DeadKernel", text, said))
+            cell.outputs.append(_error("DeadKernel", text, log_tail))
             return KERNEL_DIED
         except CellTimeoutError as error:
             cell.outputs.append(_error("CellTimeout", str(error).splitlines()[1]))
@@ -373,22 +370,22 @@ class Execution:
             return FAILED
 
     async def finish(self, status: str, since: float) -> None:
-        """End the execution, whatever happened: nothing stays running, nothing unreached is called completed."""
+        """Record the final statuses, save the notebook, and release the kernel, whatever the outcome."""
         for index, cell in enumerate(self.nb.cells):
             if index == self.current:
-                # Only a save that failed or an error of our own leaves a cell in this state.
+                # Only a failed save or an internal error leaves a cell in this state.
                 self.mark(cell, status, since)
             elif cell.metadata.papermill["status"] == PENDING:
                 cell.metadata.papermill["status"] = NOT_RUN
         self.mark(self.nb, status, since)
         if self.kernel is not None and self.client.widget_state:
-            with contextlib.suppress(Exception):  # widgets are pictures: without them the notebook is still true
+            with contextlib.suppress(Exception):  # widget state is optional
                 self.client.set_widgets_metadata()
                 self.nb.metadata.widgets = nbformat.from_dict(mask_data(self.nb.metadata.widgets))
         if status == COMPLETED:
             self.nb.metadata.papermill["exception"] = None  # as papermill leaves it
         try:
-            self.save()  # first: shutting down may take a while, and a second signal may be a SIGKILL
+            self.save()  # save first: the shutdown may be slow, and a second signal may be SIGKILL
         finally:
             if self.kernel is not None:
                 clean = status in (COMPLETED, FAILED) and self.current is None

@@ -12,21 +12,20 @@ from swarmbook.runner.forks import ForkServer
 
 
 class ForkProvisioner(LocalProvisioner):
-    """Has a kernel forked where jupyter_client would start one; everything else stays as it is there."""
+    """A local provisioner that forks the kernel instead of starting a new interpreter."""
 
     server: ForkServer
     log_path: Path
 
     async def launch_kernel(self, cmd: list[str], **kwargs: Any) -> Any:
-        """Order a kernel, and wait until it is there.
+        """Request a kernel from the fork server, and wait until it exists.
 
-        Args:
-            cmd: An interpreter, ``-c``, a program, and from there on what ipykernel is given.
-            kwargs: Of ``Popen``; of these, environment and folder.
+        ``cmd`` is an interpreter, ``-c``, a program, and then ipykernel's arguments. Of the ``Popen`` options in
+        ``kwargs``, only ``env`` and ``cwd`` are used.
         """
         self.cwd = kwargs.get("cwd") or os.getcwd()
         fork = self.server.order(cmd[3:], kwargs["env"], str(self.cwd), self.log_path)
-        await fork.born()
+        await fork.wait_until_forked()
         self.process = cast(Any, fork)
-        self.pid = self.pgid = fork.pid  # it leads a session of its own
+        self.pid = self.pgid = fork.pid  # the kernel is a session leader
         return self.connection_info

@@ -1,10 +1,9 @@
 """The process that imports the notebooks' modules once, and forks the kernels.
 
-It reads orders from its standard input, a line of JSON each, and says on its standard output whom it has forked and how
-they ended. When the input ends, the runner is gone, and so is this process; its kernels notice that
-(:mod:`swarmbook.base.orphans`).
+It reads requests from standard input, one JSON line each, and reports PIDs and exit codes on standard output. It exits
+when its input ends, which means that the runner is gone. Its kernels then exit too (:mod:`swarmbook.base.orphans`).
 
-No thread may run here, and no socket be open: a kernel would have half of it.
+This process must have no threads and no open sockets, because a forked kernel would inherit them in a broken state.
 """
 
 from __future__ import annotations
@@ -21,46 +20,44 @@ from typing import Any
 
 from swarmbook.base.process import absent
 
-#: Seconds after which it looks for kernels that ended while something that they had started still holds on to their
-#: pipe.
-_LOOK_S = 1.0
-#: ... and for one that is about to end.
-_SOON_S = 0.01
+#: The poll interval, in seconds, that detects a kernel that has exited while one of its children keeps its pipe open.
+_POLL_S = 1.0
+#: The poll interval for a kernel that has closed its pipe and is about to exit.
+_FAST_POLL_S = 0.01
 
 
 def serve() -> None:
-    """Fork for each order. In a kernel this returns when the kernel has ended, and nowhere else."""
-    gc.disable()  # what imports create stays; a kernel collects its own garbage again
-    _warm("01")  # the runner's own start takes about as long; to import all phases would keep it waiting
-    # No one steps through a notebook that runs by itself, and importing the debugger takes a tenth of a second.
+    """Fork a kernel for each request. This returns only in a kernel, when that kernel has finished."""
+    gc.disable()  # imported objects are never freed; each kernel enables the collector again
+    _warm("01")  # takes about as long as the runner's own startup; importing all phases would delay it
+    # A headless notebook needs no debugger, and importing it takes a tenth of a second.
     with absent("debugpy"):
         from ipykernel.kernelapp import launch_new_instance
 
-        with contextlib.suppress(ImportError):  # each kernel would look for it again
+        with contextlib.suppress(ImportError):  # otherwise each kernel would retry this import
             importlib.import_module("ipykernel.debugger")
 
-    order = _next_kernel()
-    gc.freeze()  # pages that no collection touches stay shared
+    request = _next_kernel()
+    gc.freeze()  # pages that the collector does not touch stay shared
     gc.enable()
-    sys.argv = ["ipykernel", *order["argv"]]
+    sys.argv = ["ipykernel", *request["argv"]]
     launch_new_instance()
 
 
 def _warm(*numbers: str) -> None:
-    """Import what some notebooks need; by default, what all of them do."""
-    with contextlib.suppress(Exception):  # the notebook's own import says what is wrong
+    """Import the modules that the given notebooks need; by default those of all notebooks."""
+    with contextlib.suppress(Exception):  # the notebook's own import reports the error
         importlib.import_module("swarmbook.notebook").warm(*numbers)
 
 
-def _say(**what: int) -> None:
-    os.write(1, json.dumps(what).encode() + b"\n")
+def _report(**message: int) -> None:
+    os.write(1, json.dumps(message).encode() + b"\n")
 
 
-def _ended(pid: int) -> int | None:
-    """Return how a kernel has ended, as ``subprocess`` does; None while it runs.
+def _exit_code(pid: int) -> int | None:
+    """Return a kernel's exit code as ``subprocess`` would, or None while it runs.
 
-    It stays a zombie until this process ends, too: no other process gets its pid, which the runner may still send a
-    signal to.
+    The kernel stays a zombie until this process exits, so that its PID is not reused while the runner may signal it.
     """
     found = os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
     if found is None:
@@ -69,54 +66,56 @@ def _ended(pid: int) -> int | None:
 
 
 def _next_kernel() -> dict[str, Any]:
-    """Wait for orders; return one in the process that was forked for it."""
+    """Serve requests. In each forked child, return the request that created it."""
     warm = False
-    kernels: dict[int, int] = {}  # pid, and the end of a pipe that it holds; -1 where it has let go of that, and ends
-    begun = b""
+    kernels: dict[int, int] = {}  # the read end of each kernel's pipe, by PID; -1 once the kernel has closed it
+    partial_line = b""
     while True:
-        held = [pipe for pipe in kernels.values() if pipe >= 0]
-        ready, _, _ = select.select([0, *held], [], [], _LOOK_S if len(held) == len(kernels) else _SOON_S)
+        open_pipes = [pipe for pipe in kernels.values() if pipe >= 0]
+        ready, _, _ = select.select(
+            [0, *open_pipes], [], [], _POLL_S if len(open_pipes) == len(kernels) else _FAST_POLL_S
+        )
         for pid, pipe in list(kernels.items()):
             if pipe in ready:
                 os.close(pipe)
                 kernels[pid] = -1
-            if (code := _ended(pid)) is not None:
+            if (code := _exit_code(pid)) is not None:
                 if kernels.pop(pid) >= 0:
                     os.close(pipe)
-                _say(pid=pid, code=code)
+                _report(pid=pid, code=code)
         if 0 not in ready:
             continue
         read = os.read(0, 1 << 16)
         if not read:
             os._exit(0)
-        *lines, begun = (begun + read).split(b"\n")
+        *lines, partial_line = (partial_line + read).split(b"\n")
         for line in lines:
-            order = json.loads(line)
-            ours, theirs = os.pipe()
+            request = json.loads(line)
+            read_end, write_end = os.pipe()
             pid = os.fork()
             if pid == 0:
-                for other in (ours, *(pipe for pipe in kernels.values() if pipe >= 0)):
+                for other in (read_end, *(pipe for pipe in kernels.values() if pipe >= 0)):
                     os.close(other)
-                _settle(order)
-                return dict(order)
-            os.close(theirs)
-            kernels[pid] = ours
-            _say(order=order["number"], pid=pid)
-        if not warm:  # the first notebook is under way by now
+                _set_up_child(request)
+                return dict(request)
+            os.close(write_end)
+            kernels[pid] = read_end
+            _report(order=request["number"], pid=pid)
+        if not warm:  # the first notebook has started by now
             warm = True
             _warm()
 
 
-def _settle(order: dict[str, Any]) -> None:
-    """Make a forked process what a started one would be: a session, streams, folder and environment of its own."""
+def _set_up_child(request: dict[str, Any]) -> None:
+    """Give a forked process its own session, standard streams, working directory and environment."""
     os.setsid()
-    nothing = os.open(os.devnull, os.O_RDONLY)
-    log = os.open(order["log"], os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
-    for stream, target in ((nothing, 0), (log, 1), (log, 2)):
+    devnull = os.open(os.devnull, os.O_RDONLY)
+    log = os.open(request["log"], os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+    for stream, target in ((devnull, 0), (log, 1), (log, 2)):
         os.dup2(stream, target)
-    os.close(nothing)
+    os.close(devnull)
     os.close(log)
     os.environ.clear()
-    os.environ.update({**order["env"], "JPY_PARENT_PID": str(os.getppid())})
+    os.environ.update({**request["env"], "JPY_PARENT_PID": str(os.getppid())})
     time.tzset()
-    os.chdir(order["cwd"])
+    os.chdir(request["cwd"])

@@ -1,6 +1,6 @@
 """Fork kernels instead of starting them, which saves about a second of imports each.
 
-A command that will need them starts the server before it imports anything itself, so this module imports little.
+A command starts the fork server before its own imports, so this module must import little.
 """
 
 from __future__ import annotations
@@ -18,40 +18,39 @@ from collections.abc import Mapping
 from pathlib import Path
 
 _START = "import sys; sys.path = [p for p in sys.path if p]; from swarmbook.runner.fork_server import serve; serve()"
-_SOON_S = 0.01
-#: What the server may take to import everything and fork, on a busy computer too.
-_BORN_S = 120.0
-#: What the server may take to end once no one speaks to it.
-_LEAVE_S = 5.0
+_POLL_S = 0.01
+#: Timeout for the server to import everything and fork, even on a busy computer.
+_FORK_TIMEOUT_S = 120.0
+#: Timeout for the server to exit after its input is closed.
+_EXIT_TIMEOUT_S = 5.0
 
 
 class ForkServer:
-    """The process that forks, on this side of its pipes; started by the first order, and again where it has ended.
+    """The client side of the fork server. A request starts the server if it is not running.
 
-    Args:
-        env: Its environment; what modules read of it while they are imported is every kernel's.
+    ``env`` is the server's environment. Values that modules read from it at import time apply to every kernel.
     """
 
     def __init__(self, env: Mapping[str, str]) -> None:
         self._env = dict(env)
-        self._log = tempfile.TemporaryFile()  # noqa: SIM115 - what it says on its own; goes with this object
+        self._log = tempfile.TemporaryFile()  # noqa: SIM115 - the server's stderr; closed by close()
         self._process: subprocess.Popen[bytes] | None = None
         self._orders = 0
         self._pids: dict[int, int] = {}
         self._codes: dict[int, int] = {}
-        self._heard = b""
+        self._buffer = b""
 
     def order(self, argv: list[str], env: Mapping[str, str], cwd: str, log: Path) -> Fork:
-        """Order a kernel; it is forked as soon as the server has imported everything.
+        """Request a kernel, which is forked as soon as the server has finished its imports.
 
         Args:
-            argv: What ipykernel is given.
-            env: The kernel's whole environment.
-            cwd: The folder that it runs in.
-            log: File for what it says on its own.
+            argv: ipykernel's arguments.
+            env: The kernel's complete environment.
+            cwd: Its working directory.
+            log: The file for its own standard output and error.
 
         Raises:
-            OSError: The server does not take orders.
+            OSError: The server does not accept requests.
         """
         if self._process is None or self._process.poll() is not None:
             self.start()
@@ -63,7 +62,7 @@ class ForkServer:
         return Fork(self, self._orders)
 
     def start(self) -> None:
-        """Start it; from here on it imports."""
+        """Start the server, which imports its modules in the background."""
         self._end()
         self._process = subprocess.Popen(
             [sys.executable, "-c", _START],
@@ -71,42 +70,43 @@ class ForkServer:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=self._log,
-            start_new_session=True,  # Ctrl-C in a terminal is the runner's
+            start_new_session=True,  # only the runner should receive Ctrl-C
         )
         assert self._process.stdout is not None
         os.set_blocking(self._process.stdout.fileno(), False)
 
-    def hear(self) -> bool:
-        """Take in what the server has said; tell whether it is still there."""
+    def read_messages(self) -> bool:
+        """Read the server's pending messages, and tell whether it is still running."""
         if self._process is None or self._process.stdout is None:
             return False
-        there = self._process.poll() is None  # before reading: its last words count
+        running = self._process.poll() is None  # check before reading, so that no final message is missed
         with contextlib.suppress(BlockingIOError, ValueError):
             while read := os.read(self._process.stdout.fileno(), 1 << 16):
-                self._heard += read
-        *lines, self._heard = self._heard.split(b"\n")
-        for said in map(json.loads, lines):
-            if "order" in said:
-                self._pids[said["order"]] = said["pid"]
+                self._buffer += read
+        *lines, self._buffer = self._buffer.split(b"\n")
+        for output in map(json.loads, lines):
+            if "order" in output:
+                self._pids[output["order"]] = output["pid"]
             else:
-                self._codes[said["pid"]] = said["code"]
-        return there
+                self._codes[output["pid"]] = output["code"]
+        return running
 
     def pid_of(self, order: int) -> int | None:
-        """Return the kernel of an order, once there is one."""
+        """Return the PID of a request's kernel, or None if it has not been forked yet."""
         return self._pids.get(order)
 
     def code_of(self, pid: int) -> int | None:
-        """Return how a kernel has ended, as Python's ``subprocess`` does; None while it runs."""
+        """Return a kernel's exit code as ``subprocess`` would, or None while it runs."""
         return self._codes.get(pid)
 
-    def last_words(self) -> str:
-        """Return the end of what the server itself wrote."""
-        said = os.pread(self._log.fileno(), 1 << 16, 0)  # its place in the file is the server's, too
-        return "\n".join(said.decode(errors="replace").strip().splitlines()[-6:])
+    def log_tail(self) -> str:
+        """Return the last lines of the server's standard error."""
+        # pread leaves the file offset, which the server shares, unchanged
+        output = os.pread(self._log.fileno(), 1 << 16, 0)
+        return "\n".join(output.decode(errors="replace").strip().splitlines()[-6:])
 
     def close(self) -> None:
-        """End the server for good; kernels that are left end with it."""
+        """Stop the server permanently. Any remaining kernels exit with it."""
         self._end()
         self._log.close()
 
@@ -115,12 +115,12 @@ class ForkServer:
         if process is None:
             return
         assert process.stdin is not None and process.stdout is not None
-        if not self._orders:  # it may be importing, and has nothing to put away
+        if not self._orders:  # it may still be importing, and has nothing to clean up
             process.kill()
         with contextlib.suppress(OSError):
             process.stdin.close()
         try:
-            process.wait(_LEAVE_S)
+            process.wait(_EXIT_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()
@@ -128,7 +128,7 @@ class ForkServer:
 
 
 class Fork:
-    """A kernel's process, with what jupyter_client asks of a ``Popen``."""
+    """A forked kernel process, with the part of the ``Popen`` interface that jupyter_client uses."""
 
     stdin = stdout = stderr = None
 
@@ -137,48 +137,48 @@ class Fork:
         self.pid = 0
         self.returncode: int | None = None
 
-    async def born(self) -> None:
-        """Wait until it is there.
+    async def wait_until_forked(self) -> None:
+        """Wait until the kernel has been forked.
 
         Raises:
-            OSError: The server ended before, or did not fork in time.
+            OSError: The server exited, or did not fork in time.
         """
         import asyncio
 
-        until = time.monotonic() + _BORN_S
+        deadline = time.monotonic() + _FORK_TIMEOUT_S
         while not self.pid:
-            if time.monotonic() > until:
-                raise OSError(f"no kernel was forked within {_BORN_S:g} s: {self._server.last_words() or 'no output'}")
-            there = self._server.hear()
+            if time.monotonic() > deadline:
+                raise OSError(
+                    f"no kernel was forked within {_FORK_TIMEOUT_S:g} s: {self._server.log_tail() or 'no output'}"
+                )
+            running = self._server.read_messages()
             self.pid = self._server.pid_of(self._order) or 0
-            if not there and not self.pid:
-                raise OSError(f"the kernel fork server has exited: {self._server.last_words() or 'no output'}")
-            await asyncio.sleep(_SOON_S)
+            if not running and not self.pid:
+                raise OSError(f"the kernel fork server has exited: {self._server.log_tail() or 'no output'}")
+            await asyncio.sleep(_POLL_S)
 
     def poll(self) -> int | None:
-        """Return how it ended, or None."""
+        """Return the exit code, or None while the process runs."""
         if self.returncode is None:
-            there = self._server.hear()
+            running = self._server.read_messages()
             self.returncode = self._server.code_of(self.pid)
-            if self.returncode is None and not there:  # it ends with the server; no one says how
+            if self.returncode is None and not running:  # it exits with the server, and no exit code is reported
                 self.returncode = -signal.SIGKILL
         return self.returncode
 
     def wait(self) -> int | None:
-        """Return how it ended; jupyter_client asks only when it has."""
+        """Return the exit code. jupyter_client calls this only after the process has exited."""
         return self.poll()
 
     def send_signal(self, signum: int) -> None:
-        """Send a signal, where it still runs."""
+        """Send a signal if the process is still running."""
         if self.poll() is None:
             os.kill(self.pid, signum)
 
     def terminate(self) -> None:
-        """Ask it to end."""
         self.send_signal(signal.SIGTERM)
 
     def kill(self) -> None:
-        """End it."""
         self.send_signal(signal.SIGKILL)
 
 
@@ -186,7 +186,7 @@ _ahead: ForkServer | None = None
 
 
 def start_ahead() -> None:
-    """Start this process's server before anything orders a kernel: the two import at the same time."""
+    """Start the fork server early, so that it and this process run their imports in parallel."""
     global _ahead
     if _ahead is None and sys.platform == "linux":
         _ahead = ForkServer(os.environ)
@@ -195,16 +195,12 @@ def start_ahead() -> None:
 
 
 def is_ahead() -> bool:
-    """Tell whether one was started ahead that no one has taken yet."""
+    """Tell whether a server was started early and has not been claimed yet."""
     return _ahead is not None
 
 
 def fork_server(env: Mapping[str, str]) -> ForkServer:
-    """Return the one that was started ahead, or a new one.
-
-    Args:
-        env: Of a new one; see :class:`ForkServer`.
-    """
+    """Return the server that was started early, or a new server with the environment ``env``."""
     global _ahead
     server, _ahead = _ahead, None
     return server or ForkServer(env)

@@ -24,21 +24,21 @@ from swarmbook.model.results import RunResult
 from swarmbook.net.http import bound
 from swarmbook.params import Params
 
-#: Of what a hook is given.
+#: The format version of the summary that a hook receives.
 FORMAT = 1
 _URL = ("http://", "https://")
-_ANSWER_S = (10, 20)  # to connect, to answer; each attempt
-_MOST = 1 << 20  # bytes of an answer, of which the status alone counts
+_HTTP_TIMEOUTS_S = (10, 20)  # connect and read timeouts of each attempt
+_MAX_RESPONSE_BYTES = 1 << 20  # maximum response size in bytes; only the status is used
 
 
 @dataclass(frozen=True)
 class Hook:
-    """Someone who hears of a run.
+    """A program or webhook that is notified of a run.
 
     Args:
         name: The parameter: ``on_finish`` or ``on_failure``.
-        program: What is started; None for a webhook.
-        url: Where the summary is sent; empty for a program. What a reference leads to is a secret.
+        program: The program to start; None for a webhook.
+        url: The webhook's URL; empty for a program. A URL that comes from a reference is a secret.
     """
 
     name: str
@@ -47,14 +47,10 @@ class Hook:
 
 
 def hooks_of(params: Params, home: Path) -> tuple[Hook, ...]:
-    """Read the hooks of the parameters, before anything runs.
-
-    Args:
-        params: The parameters.
-        home: The book's folder, where relative paths begin.
+    """Resolve the hooks in the parameters. Relative paths start at ``home``.
 
     Raises:
-        UsageError: A program that is not there or may not be started, a reference that leads nowhere, or to no URL.
+        UsageError: A program is missing or not executable, or a reference does not resolve to a URL.
     """
     return tuple(
         _hook(name, value, home) for name in ("on_finish", "on_failure") if (value := str(getattr(params, name)))
@@ -89,15 +85,10 @@ def _hook(name: str, value: str, home: Path) -> Hook:
 
 
 def summary(result: RunResult, cluster: str, command: str) -> dict[str, Any]:
-    """Return what a hook is given of a run: secrets are masked, and no path of this computer is in it.
+    """Build the summary that a hook receives. Secrets are masked, and local paths are omitted.
 
-    Args:
-        result: What became of the run.
-        cluster: The cluster's name.
-        command: What ran: ``run``, ``verify``, ``destroy``, ...
-
-    Returns:
-        ``text`` (one line, which chats show), ``status``, ``exit_code``, ``chapters``, ``failed_checks`` and more.
+    Its keys include ``text`` (one line for chat services), ``status``, ``exit_code``, ``chapters`` and
+    ``failed_checks``.
     """
     failed = [
         {"chapter": step.number, "host": c.host, "name": c.name, "wanted": str(c.wanted), "seen": str(c.seen)}
@@ -124,33 +115,18 @@ def summary(result: RunResult, cluster: str, command: str) -> dict[str, Any]:
     return dict(mask_data(data, keys=False))
 
 
-def call(hooks: Sequence[Hook], result: RunResult, cluster: str, command: str, patience_s: float) -> list[str]:
-    """Report to those whom it concerns: ``on_finish`` always, ``on_failure`` after a run that did not end well.
+def call(hooks: Sequence[Hook], result: RunResult, cluster: str, command: str, timeout_s: float) -> list[str]:
+    """Notify ``on_finish`` of every run, and ``on_failure`` of a failed run.
 
-    Args:
-        hooks: Of the parameters.
-        result: What became of the run. It stays the same, whatever a hook does.
-        cluster: The cluster's name.
-        command: What ran.
-        patience_s: Seconds that each hook may take (``wait_timeout``).
-
-    Returns:
-        A line for each hook that could not be called.
+    Return a line for each hook that failed. A hook never changes the run's result.
     """
-    return deliver(hooks, summary(result, cluster, command), str(result.folder), patience_s)
+    return deliver(hooks, summary(result, cluster, command), str(result.folder), timeout_s)
 
 
-def deliver(hooks: Sequence[Hook], report: Mapping[str, Any], folder: str, patience_s: float) -> list[str]:
-    """Give a summary to those whom it concerns.
+def deliver(hooks: Sequence[Hook], report: Mapping[str, Any], folder: str, timeout_s: float) -> list[str]:
+    """Send a report from :func:`summary` to the applicable hooks, and return a line for each hook that failed.
 
-    Args:
-        hooks: Of the parameters.
-        report: As :func:`summary` makes it.
-        folder: The run's; empty for what keeps no record.
-        patience_s: Seconds that each hook may take.
-
-    Returns:
-        A line for each hook that could not be called.
+    ``folder`` is the run's folder, or empty for a command without a record. The timeout applies to each hook.
     """
     lines = []
     for hook in hooks:
@@ -158,63 +134,63 @@ def deliver(hooks: Sequence[Hook], report: Mapping[str, Any], folder: str, patie
             continue
         try:
             if hook.program:
-                trouble = _start(hook.program, report, folder, patience_s)
+                problem = _run_program(hook.program, report, folder, timeout_s)
             else:
-                trouble = _send(hook, report, patience_s)
+                problem = _post_webhook(hook, report, timeout_s)
         except WaitTimeout as error:
-            trouble = error.seen or error.what
-        except Exception as error:  # whatever it is: the run has ended, and keeps its result
+            problem = error.seen or error.what
+        except Exception as error:  # a hook's failure must not change the run's result
             if not foreign(error):
                 raise
-            trouble = words(error)
-        if trouble:
-            lines.append(plain(mask(f"{hook.name}: {trouble}")))
+            problem = words(error)
+        if problem:
+            lines.append(plain(mask(f"{hook.name}: {problem}")))
     return lines
 
 
-def _start(program: Path, report: Mapping[str, Any], folder: str, patience_s: float) -> str:
-    """Start a program with the summary on its standard input; return what went wrong."""
+def _run_program(program: Path, report: Mapping[str, Any], folder: str, timeout_s: float) -> str:
+    """Run a program with the summary on its standard input, and return an error message or an empty string."""
     environment = {
         **os.environ,
         "SWARMBOOK_RUN_FOLDER": folder,
         "SWARMBOOK_CLUSTER": str(report["cluster"]),
         "SWARMBOOK_EXIT_CODE": str(report["exit_code"]),
     }
-    # In a session of its own, so that what it started ends with it.
+    # A new session allows the program's children to be killed with it.
     child = subprocess.Popen(
         [program], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, env=environment,
         start_new_session=True,
     )  # fmt: skip
     try:
-        _, said = child.communicate(json.dumps(report, indent=1).encode(), timeout=patience_s)
+        _, stderr = child.communicate(json.dumps(report, indent=1).encode(), timeout=timeout_s)
     except subprocess.TimeoutExpired:
-        return f"{program} did not finish within {patience_s:g} s (wait_timeout) and was stopped"
+        return f"{program} did not finish within {timeout_s:g} s (wait_timeout) and was stopped"
     finally:
         if child.poll() is None:
             with suppress(ProcessLookupError):
                 os.killpg(child.pid, signal.SIGKILL)
             child.communicate()
-    last = (said.decode(errors="replace").strip().splitlines() or [""])[-1][:300]
+    last = (stderr.decode(errors="replace").strip().splitlines() or [""])[-1][:300]
     return f"{program} exited with code {child.returncode}" + (f": {last}" if last else "") if child.returncode else ""
 
 
-def _send(hook: Hook, report: Mapping[str, Any], patience_s: float) -> str:
+def _post_webhook(hook: Hook, report: Mapping[str, Any], timeout_s: float) -> str:
     """Send the summary to a webhook.
 
     Transient failures, such as no response or a server error, are retried until the timeout.
     """
 
     session = requests.Session()
-    bound(session, most=_MOST)
-    session.max_redirects = 1  # none is followed, and its status is said
+    bound(session, most=_MAX_RESPONSE_BYTES)
+    session.max_redirects = 1  # redirects are not followed; their status is reported
 
     def attempt() -> tuple[bool, str]:
         try:
-            # A webhook that leads elsewhere would learn what it was not meant to know.
-            answer = session.post(hook.url, json=report, timeout=_ANSWER_S, allow_redirects=False)
+            # Following a redirect could leak the summary to another host.
+            answer = session.post(hook.url, json=report, timeout=_HTTP_TIMEOUTS_S, allow_redirects=False)
         except requests.RequestException as error:
             return not isinstance(error, (requests.ConnectionError, requests.Timeout)), type(error).__name__
         return answer.status_code < 500 and answer.status_code != 429, f"HTTP {answer.status_code}"
 
-    seen = wait_for("the webhook accepts the summary", attempt, timeout_s=patience_s, slowest_s=5.0)
-    return "" if seen.startswith("HTTP 2") else f"the webhook returned {seen}"
+    status = wait_for("the webhook accepts the summary", attempt, timeout_s=timeout_s, slowest_s=5.0)
+    return "" if status.startswith("HTTP 2") else f"the webhook returned {status}"

@@ -31,16 +31,16 @@ from swarmbook.state.cluster import Cluster
 
 _NOTE = f"{BY_HAND}: these cells were run interactively in a notebook, in the order shown"
 _PAPERMILL = "PAPERMILL: this notebook was executed by papermill or a similar tool, not by swarmbook run"
-#: The title of a cell that the book does not have.
-_OWN = "A cell of one's own"
+#: The title of a cell that is not in the notebook's file.
+_EXTRA_CELL = "A cell of one's own"
 
 
-#: What draws a widget: it needs the kernel, which is gone when someone reads the record.
+#: The MIME type of a widget. Widgets are not recorded, because they need a running kernel.
 _WIDGET = "application/vnd.jupyter.widget-view+json"
 
 
-class _Printed:
-    """A stream that a cell prints to, with ears: all of it goes on as it is."""
+class _RecordingStream:
+    """Wraps an output stream, and copies everything that is written into a cell's outputs."""
 
     def __init__(self, stream: Any, cell: Any) -> None:
         self.stream, self._cell = stream, cell
@@ -59,13 +59,13 @@ class _Printed:
 
 
 class InteractiveRecord:
-    """Records one notebook from its first step on; nothing is written before that.
+    """Records one notebook. Nothing is written until its first step runs.
 
     Args:
         chapter: The notebook and its parameters. Its headings name the steps.
         cluster: The cluster.
-        transcript: Where its steps note what they run.
-        by_hand: A person runs it. Otherwise, the record ends at the first error or after the last cell.
+        transcript: The transcript to which its steps record their commands.
+        by_hand: Whether the notebook runs interactively. If not, the record ends at the first error or the last cell.
     """
 
     def __init__(self, chapter: Chapter, cluster: Cluster, transcript: Transcript, *, by_hand: bool) -> None:
@@ -86,30 +86,26 @@ class InteractiveRecord:
         self._title = ""
         self._shell: Any = None
 
-    # -- what IPython tells ------------------------------------------------------------------------
+    # -- IPython events ---
 
     def listen(self, shell: Any) -> None:
-        """Hear of the cells from the next one on.
-
-        Args:
-            shell: IPython's.
-        """
+        """Register with an IPython shell, to record the following cells."""
         self._shell = shell
-        shell.events.register("pre_run_cell", self._starts)
-        shell.events.register("post_run_cell", self._ends)
-        shell.display_pub.register_hook(self._shows)
+        shell.events.register("pre_run_cell", self._before_cell)
+        shell.events.register("post_run_cell", self._after_cell)
+        shell.display_pub.register_hook(self._on_display)
         atexit.register(self.close)
         if opening := next((source for _, source in self._skipped if "open_book(" in source), ""):
             self._start(opening)  # the running cell opens the book, and then uses it
 
-    def _starts(self, info: Any) -> None:
+    def _before_cell(self, info: Any) -> None:
         source = str(info.raw_cell).strip()
-        if source and "open_book(" not in source:  # that one closes this record, and begins the next
+        if source and "open_book(" not in source:  # a cell that opens the book closes this record and starts the next
             self._start(source)
 
     def _start(self, source: str) -> None:
         step = next((step for step in self._skipped if step[1] == source), None)
-        self._title = step[0] if step else self._titles.get(source, _OWN)
+        self._title = step[0] if step else self._titles.get(source, _EXTRA_CELL)
         if step:
             self._skipped.remove(step)
         with contextlib.suppress(SwarmbookError), border():
@@ -119,21 +115,21 @@ class InteractiveRecord:
             self._evidence.step_began(self._chapter, self._title)
         self._cell = v4.new_code_cell(source, metadata={"papermill": {"start_time": _now(), "status": states.RUNNING}})
         self._nb.cells += [v4.new_markdown_cell(f"## {title_of('step', self._title)}"), self._cell]
-        sys.stdout, sys.stderr = _Printed(sys.stdout, self._cell), _Printed(sys.stderr, self._cell)
+        sys.stdout, sys.stderr = _RecordingStream(sys.stdout, self._cell), _RecordingStream(sys.stderr, self._cell)
 
-    def _shows(self, message: Any) -> Any:
-        """Keep what a cell displays; it is passed on as it is."""
+    def _on_display(self, message: Any) -> Any:
+        """Record a cell's display output, and pass it on unchanged."""
         content = message.get("content", {})
         shown = message.get("header", {}).get("msg_type") == "display_data"
         if self._cell is not None and shown and _WIDGET not in content["data"] and any(content["data"].values()):
             self._cell.outputs.append(v4.new_output("display_data", content["data"], metadata=content["metadata"]))
         return message
 
-    def _ends(self, result: Any) -> None:
+    def _after_cell(self, result: Any) -> None:
         cell, self._cell = self._cell, None
         for name in ("stdout", "stderr"):
-            if isinstance(now := getattr(sys, name), _Printed):
-                setattr(sys, name, now.stream)
+            if isinstance(stream := getattr(sys, name), _RecordingStream):
+                setattr(sys, name, stream.stream)
         if cell is None or self._evidence is None:
             return
         if result.result is not None:
@@ -142,13 +138,15 @@ class InteractiveRecord:
                 cell.outputs.append(v4.new_output("execute_result", data, metadata=metadata, execution_count=None))
         error = result.error_before_exec or result.error_in_exec
         if error is not None:
-            said = {"ename": type(error).__name__, "evalue": str(error)}
-            cell.outputs.append(v4.new_output("error", **said, traceback=[f"{said['ename']}: {said['evalue']}"]))
-            self._record = replace(self._record, error=said)
-        done = cell.metadata.papermill
+            details = {"ename": type(error).__name__, "evalue": str(error)}
+            cell.outputs.append(
+                v4.new_output("error", **details, traceback=[f"{details['ename']}: {details['evalue']}"])
+            )
+            self._record = replace(self._record, error=details)
+        timing = cell.metadata.papermill
         stopped = isinstance(error, KeyboardInterrupt)
-        done.status = states.INTERRUPTED if stopped else states.FAILED if error is not None else states.COMPLETED
-        done.duration = (datetime.now(timezone.utc) - datetime.fromisoformat(done.start_time)).total_seconds()
+        timing.status = states.INTERRUPTED if stopped else states.FAILED if error is not None else states.COMPLETED
+        timing.duration = (datetime.now(timezone.utc) - datetime.fromisoformat(timing.start_time)).total_seconds()
         step = recorded_step(cell, self._record.number, self._record.name, self._title)
         self._record = replace(self._record, steps=(*self._record.steps, step))
         with contextlib.suppress(SwarmbookError), border():
@@ -187,10 +185,10 @@ class InteractiveRecord:
         """
         atexit.unregister(self.close)
         if self._shell is not None:
-            for event, heard in (("pre_run_cell", self._starts), ("post_run_cell", self._ends)):
+            for event, callback in (("pre_run_cell", self._before_cell), ("post_run_cell", self._after_cell)):
                 with contextlib.suppress(ValueError):
-                    self._shell.events.unregister(event, heard)
-            self._shell.display_pub.unregister_hook(self._shows)
+                    self._shell.events.unregister(event, callback)
+            self._shell.display_pub.unregister_hook(self._on_display)
             self._shell = None
         if self._evidence is None:
             return
@@ -212,7 +210,7 @@ class InteractiveRecord:
             self._evidence.chapter_ended(self._record)
             finish(self._result(self._record.status), self._evidence, Console(io.StringIO()))
         self._evidence = None
-        self.transcript.record_in(None)  # a sealed ledger takes no more
+        self.transcript.record_in(None)  # a sealed ledger must not be extended
 
 
 def _now() -> str:

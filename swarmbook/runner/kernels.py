@@ -33,21 +33,21 @@ log = logging.getLogger("swarmbook.runner")
 # Without a handler Python's last resort writes warnings of nbclient and jupyter_client to the terminal.
 log.addHandler(logging.NullHandler())
 
-# Leaves no name behind: a notebook must not come to need what only a warmed kernel has.
+# Defines no names, so that a notebook cannot come to depend on a warmed kernel.
 WARM_UP = "try:\n    __import__('swarmbook.notebook')\nexcept Exception:\n    pass"
 
 # sun_path holds 108 bytes on Linux, 104 on macOS; "/k-5" comes on top of the folder.
 _LONGEST_FOLDER = 96
 _PREFIX = "swbk-"
-# This runs after a kernel's imports; leaves no name behind either.
-_ORPHANED = "__import__('swarmbook.base.orphans', fromlist=['*']).end_with_runner()"
-#: What notebooks of the book name: Python. It is this very interpreter, whatever kernelspec of that name lies around.
+# Runs after a kernel's imports, and also defines no names.
+_EXIT_WITH_RUNNER = "__import__('swarmbook.base.orphans', fromlist=['*']).end_with_runner()"
+#: The kernel name in the book's notebooks. It always means this interpreter, regardless of any installed kernelspec.
 OWN = "python3"
-# What a kernel may take for its ``atexit`` functions and threads before it is killed.
-_LEAVE_WAIT_S = 12.0
-# As multiprocessing ends its children: threads joined, ``atexit`` functions run, then out. Taking the
-# interpreter and ipykernel's sockets apart piece by piece would cost another 0.3 s a notebook.
-_LEAVE = """
+# Seconds that a kernel gets for its ``atexit`` functions and threads before it is killed.
+_EXIT_TIMEOUT_S = 12.0
+# Exits as multiprocessing's children do: join the threads, run the ``atexit`` functions, then call _exit. A full
+# teardown of the interpreter and ipykernel's sockets would cost another 0.3 s per notebook.
+_EXIT_SCRIPT = """
 def _swarmbook_leave():
     import atexit, os, threading
     from ipykernel.kernelapp import IPKernelApp
@@ -65,8 +65,7 @@ except Exception:
 """
 
 
-# IPython looks for modules in the working directory first, and a person's may hold a checkout of another version of
-# this package.
+# IPython searches the working directory for modules first, and it may contain a checkout of another swarmbook version.
 _START = (
     "import sys; sys.path = [p for p in sys.path if p]; import swarmbook; "
     "from ipykernel.kernelapp import launch_new_instance as start; start()"
@@ -75,12 +74,13 @@ _START = (
 
 def _own_kernel() -> KernelSpec:
     argv = [sys.executable, "-c", _START, "-f", "{connection_file}"]
-    started = {"kernel_provisioner": {"provisioner_name": "local-provisioner"}}  # not what a variable may name
-    return KernelSpec(argv=argv, display_name="Python 3", language="python", metadata=started)
+    # overrides any provisioner set in the environment
+    metadata = {"kernel_provisioner": {"provisioner_name": "local-provisioner"}}
+    return KernelSpec(argv=argv, display_name="Python 3", language="python", metadata=metadata)
 
 
 class Kernel:
-    """One fresh kernel process with its client; lives on the event loop that started it."""
+    """One new kernel process and its client. It is bound to the event loop that started it."""
 
     def __init__(self, name: str, folder: Path, forks: ForkServer | None = None) -> None:
         self.folder = folder
@@ -104,15 +104,18 @@ class Kernel:
 
     @property
     def interpreter(self) -> str:
-        """What is started."""
+        """The path of the kernel's interpreter."""
         spec = self.km.kernel_spec
         return str(spec.argv[0]) if spec is not None else self.km.kernel_name
 
     async def spawn(self, env: Mapping[str, str], cwd: str | None) -> None:
-        """Start the process; it boots on its own from here on."""
-        with self.log_path.open("wb") as sink:  # what a kernel says on its own must not hit the terminal
+        """Start the process, which then boots in the background."""
+        with self.log_path.open("wb") as sink:  # keep the kernel's own output off the terminal
             await self.km.start_kernel(
-                extra_arguments=["--HistoryManager.hist_file=:memory:", f"--IPKernelApp.exec_lines={_ORPHANED}"],
+                extra_arguments=[
+                    "--HistoryManager.hist_file=:memory:",
+                    f"--IPKernelApp.exec_lines={_EXIT_WITH_RUNNER}",
+                ],
                 env={**os.environ, "PYDEVD_DISABLE_FILE_VALIDATION": "1", **env},
                 cwd=cwd,
                 stdin=subprocess.DEVNULL,
@@ -126,44 +129,44 @@ class Kernel:
     async def ready(self, timeout: float) -> None:
         """Wait until the kernel answers on both channels.
 
-        ``wait_for_ready`` of jupyter_client spends 0.2 s on draining iopub; seeing the idle message
-        of one's own request proves the same at once.
+        jupyter_client's ``wait_for_ready`` spends 0.2 s draining iopub. Receiving the idle message for this request
+        proves the same without the delay.
         """
         deadline = time.monotonic() + timeout
         while True:
-            asked = self.kc.kernel_info()
+            request_id = self.kc.kernel_info()
             with contextlib.suppress(Empty):
-                reply = await self._get(self.kc.shell_channel, asked, 1.0)
+                reply = await self._get(self.kc.shell_channel, request_id, 1.0)
                 self.language_info = reply["content"].get("language_info", {})
-                await self._get(self.kc.iopub_channel, asked, 0.3, state="idle")
+                await self._get(self.kc.iopub_channel, request_id, 0.3, state="idle")
                 return
             if not await self.km.is_alive() or time.monotonic() > deadline:
                 raise WorldError(
                     "the notebook's kernel did not start",
                     where=f"{self.km.kernel_name}: {self.interpreter}",
                     wanted=f"an answer within {timeout:g} s",
-                    seen=self.last_words() or "no answer",
+                    seen=self.log_tail() or "no answer",
                     next=f"{shlex.quote(self.interpreter)} -m ipykernel_launcher --version",
                 )
 
-    async def _get(self, channel: Any, asked: str, patience: float, state: str = "") -> dict[str, Any]:
-        deadline = time.monotonic() + patience
+    async def _get(self, channel: Any, request_id: str, timeout: float, state: str = "") -> dict[str, Any]:
+        deadline = time.monotonic() + timeout
         while True:
             message: dict[str, Any] = await channel.get_msg(timeout=max(0.0, deadline - time.monotonic()))
-            if message["parent_header"].get("msg_id") == asked and (
+            if message["parent_header"].get("msg_id") == request_id and (
                 not state or message["content"].get("execution_state") == state
             ):
                 return message
 
-    def last_words(self, lines: int = 6) -> str:
-        """Return the end of what the kernel process itself wrote on stderr."""
+    def log_tail(self, lines: int = 6) -> str:
+        """Return the last lines of the kernel's own output."""
         with contextlib.suppress(OSError):
             text = self.log_path.read_text("utf-8", "replace").strip()
             return "\n".join(text.splitlines()[-lines:])
         return ""
 
     async def exit_text(self) -> str:
-        """Say in words how the process ended."""
+        """Describe how the process exited."""
         code = await self.km.provisioner.poll() if self.km.provisioner else None
         if code is None:
             return "the process has exited"
@@ -179,14 +182,14 @@ class Kernel:
         with contextlib.suppress(Exception):  # it may have died in the meantime
             await self.km.interrupt_kernel()
 
-    async def _leave(self) -> None:
-        """Ask the kernel to end by itself, so that ``atexit`` functions run; kill it if it does not.
+    async def _request_exit(self) -> None:
+        """Ask the kernel to exit, so that its ``atexit`` functions run. Kill it if it does not.
 
-        Not by ``shutdown_request``: ipykernel answers that on its control thread, which then deadlocks
-        with the main thread's clean-up in one of twenty shutdowns (seen with 7.4; posit-dev/positron#7142).
+        ``shutdown_request`` is not used. ipykernel handles it on its control thread, which deadlocks with the main
+        thread's cleanup in one of twenty shutdowns (observed with 7.4; posit-dev/positron#7142).
         """
-        self.kc.execute(_LEAVE, silent=True, store_history=False)
-        deadline = time.monotonic() + _LEAVE_WAIT_S
+        self.kc.execute(_EXIT_SCRIPT, silent=True, store_history=False)
+        deadline = time.monotonic() + _EXIT_TIMEOUT_S
         while await self.km.is_alive():
             if time.monotonic() > deadline:
                 await self.km.shutdown_kernel(now=True)
@@ -194,12 +197,12 @@ class Kernel:
             await asyncio.sleep(0.01)
 
     async def shutdown(self, *, now: bool = False, group: bool = False) -> None:
-        """End the process and remove its files.
+        """Stop the process, and remove its files.
 
         Args:
-            now: Kill instead of asking.
-            group: Also end what the kernel had started and not detached; for a kernel that died
-                or had to be stopped, whose children no process waits for any more.
+            now: Kill the process instead of asking it to exit.
+            group: Also kill its process group. Use this for a kernel that died or had to be stopped, because nothing
+                waits for its children.
         """
         ended = False
         try:
@@ -207,17 +210,17 @@ class Kernel:
                 if now:
                     await self.km.shutdown_kernel(now=True)
                 else:
-                    await self._leave()
+                    await self._request_exit()
             ended = True
         except Exception as error:
             log.warning("shutting a kernel down: %s", error)
         finally:
-            if self._pgid and (now or group or not ended):  # not ended: no one else would end it
+            if self._pgid and (now or group or not ended):  # after a failed shutdown, nothing else would stop it
                 with contextlib.suppress(OSError):
                     os.killpg(self._pgid, signal.SIGKILL)
                 if self.km.provisioner is not None and not ended:
                     with contextlib.suppress(Exception):
-                        await self.km.provisioner.wait()  # or it stays a zombie
+                        await self.km.provisioner.wait()  # reap the zombie
             if self.kc is not None:
                 self.kc.stop_channels()
             with contextlib.suppress(Exception):
@@ -226,16 +229,16 @@ class Kernel:
 
 
 class KernelPool:
-    """Hands out fresh kernels and boots the next one while the current notebook executes.
+    """Provides new kernels, and boots the next kernel while the current notebook executes.
 
-    All kernels of a pool live on its one event loop, which stands still between two notebooks
-    (papermill is synchronous); a kernel process started on it boots on meanwhile.
+    All kernels share the pool's event loop. The loop is paused between notebooks, because papermill is synchronous, but
+    a started kernel process continues to boot.
 
     Args:
-        env: Variables set for every kernel, on top of this process's.
-        cwd: Folder the kernels run in.
-        notebooks: How many notebooks are to come; no kernel is warmed beyond that.
-        warm_up: Code run silently in a kernel before its notebook; None for none.
+        env: Additional environment variables for every kernel.
+        cwd: The kernels' working directory.
+        notebooks: The number of notebooks to run. No more kernels than this are warmed.
+        warm_up: Code to run silently in each kernel before its notebook, or None.
     """
 
     def __init__(
@@ -249,7 +252,8 @@ class KernelPool:
         self._env = dict(env or {})
         self._cwd = os.fspath(cwd) if cwd is not None else None
         self._left = notebooks
-        # A single kernel would gain nothing by a server that has yet to import, and Python warns of forks on macOS.
+        # A single kernel gains nothing from a server that must still run its imports. On macOS, Python warns about
+        # forking.
         self._forked = is_ahead() or (notebooks > 1 and sys.platform == "linux")
         self._warm_up = warm_up
         self._loop = asyncio.new_event_loop()
@@ -261,26 +265,26 @@ class KernelPool:
         self._alive: set[Kernel] = set()
 
     def run(self, coroutine: Coroutine[Any, Any, T]) -> T:
-        """Run a coroutine on the pool's loop to its end."""
+        """Run a coroutine to completion on the pool's loop."""
         return self._loop.run_until_complete(coroutine)
 
     def warm(self, kernel_name: str = OWN) -> None:
-        """Start to boot the next kernel; callable before the first notebook too."""
+        """Start booting the next kernel. This may also be called before the first notebook."""
         if self._next is None and self._left > 0:
             task = self._loop.create_task(self._boot(kernel_name, 60.0, self._warm_up))
             self._next = (kernel_name, task)
             if not self._loop.is_running():
-                # One turn is enough to get the process going; it needs no loop to boot.
+                # A brief run of the loop starts the process, which then boots without the loop.
                 self.run(asyncio.sleep(0.02))
 
     async def take(self, kernel_name: str, start_timeout: float = 60.0) -> Kernel:
-        """Return a kernel that was never used, ready: the one that :meth:`warm` started to boot, or a new one."""
-        booked, self._next = self._next, None
+        """Return a ready, unused kernel: the kernel that :meth:`warm` started, or a new one."""
+        prestarted, self._next = self._next, None
         self._left -= 1
-        if booked is not None:
+        if prestarted is not None:
             try:
-                kernel = await booked[1]
-                if booked[0] == kernel_name and await kernel.alive():
+                kernel = await prestarted[1]
+                if prestarted[0] == kernel_name and await kernel.alive():
                     return kernel
                 await self.release(kernel, now=True)
             except WorldError as error:
@@ -293,22 +297,22 @@ class KernelPool:
 
     async def _boot(self, name: str, timeout: float, warm_up: str | None) -> Kernel:
         self._count += 1
-        folder = self._home() / str(self._count)
+        folder = self._socket_folder() / str(self._count)
         folder.mkdir(mode=0o700)
         if self._forks is None and self._forked:
             self._forks = fork_server({**os.environ, **self._env})
         kernel = Kernel(name, folder, self._forks)
         self._alive.add(kernel)
-        shared = self._home() / "lately"
+        shared = self._socket_folder() / "lately"
         shared.mkdir(mode=0o700, exist_ok=True)
         try:
             await kernel.spawn({**self._env, probe_cache.FOLDER: str(shared)}, self._cwd)
             await kernel.ready(timeout)
             if warm_up:
-                asked = kernel.kc.execute(warm_up, silent=True, store_history=False)
+                request_id = kernel.kc.execute(warm_up, silent=True, store_history=False)
                 with contextlib.suppress(Empty):
-                    await kernel._get(kernel.kc.iopub_channel, asked, timeout, state="idle")
-                    await kernel._get(kernel.kc.shell_channel, asked, 1.0)
+                    await kernel._get(kernel.kc.iopub_channel, request_id, timeout, state="idle")
+                    await kernel._get(kernel.kc.shell_channel, request_id, 1.0)
         except WorldError:
             await self.release(kernel, now=True)
             raise
@@ -319,7 +323,7 @@ class KernelPool:
             ) from error
         return kernel
 
-    def _home(self) -> Path:
+    def _socket_folder(self) -> Path:
         """Return a private folder with a path short enough for unix sockets, removed by :meth:`close`."""
         if self._folder is None:
             # mkdtemp creates a private folder in the shared directory.
@@ -327,7 +331,7 @@ class KernelPool:
                 if len(os.fsencode(base)) + len(_PREFIX) + 8 + 5 > _LONGEST_FOLDER:
                     continue
                 with contextlib.suppress(OSError):
-                    _sweep(Path(base))
+                    _remove_stale_folders(Path(base))
                     self._folder = Path(tempfile.mkdtemp(prefix=_PREFIX, dir=base))
                     self._lock = os.open(self._folder / "lock", os.O_CREAT | os.O_RDWR, 0o600)
                     fcntl.flock(self._lock, fcntl.LOCK_EX)
@@ -341,7 +345,7 @@ class KernelPool:
         return self._folder
 
     def close(self) -> None:
-        """End every kernel that is left and remove the sockets."""
+        """Stop all remaining kernels, and remove the sockets."""
 
         async def end() -> None:
             if self._next is not None:
@@ -373,8 +377,8 @@ class KernelPool:
         self.close()
 
 
-def _sweep(base: Path) -> None:
-    """Remove folders of pools that were killed: their lock is free, and they are not brand new."""
+def _remove_stale_folders(base: Path) -> None:
+    """Remove the folders of killed pools: those that are unlocked and more than a minute old."""
     for folder in base.glob(_PREFIX + "*"):
         with contextlib.suppress(OSError):
             if folder.is_symlink() or time.time() - folder.stat().st_mtime < 60:

@@ -1,8 +1,7 @@
 """The papermill engine, which records each cell's actual outcome.
 
-papermill's own engine stamps every cell ``completed`` when the kernel dies, a time limit passes or
-a person presses Ctrl-C, also the cells that never ran. Here each cell ends with the status that is
-true of it, and the notebook on disk is whole at any moment.
+papermill's own engine marks every cell as ``completed`` after a kernel death, a timeout or Ctrl-C, including cells that
+never ran. This engine records each cell's true status, and the notebook on disk is always complete.
 """
 
 from __future__ import annotations
@@ -22,19 +21,18 @@ from swarmbook.runner.stop import StopSignals
 
 
 def register() -> None:
-    """Make ``engine_name="swarmbook"`` known to papermill, also where no entry point is installed."""
-    with absent("boto3"):  # it would import it for notebooks that lie in S3: 0.1 s of a core
+    """Register ``engine_name="swarmbook"`` with papermill, even if the entry point is not installed."""
+    with absent("boto3"):  # papermill imports it for notebooks in S3, which takes 0.1 s of CPU time
         from papermill.engines import papermill_engines
 
     papermill_engines.register("swarmbook", SwarmbookEngine)
 
 
 class SwarmbookEngine:
-    """Engine ``swarmbook`` for papermill.
+    """The papermill engine ``swarmbook``.
 
-    It is no subclass of ``papermill.engines.Engine``: papermill loads entry points while it is being
-    imported, so that an import of papermill from here would meet a module that is only half there.
-    papermill asks for no more than these three class methods.
+    It does not subclass ``papermill.engines.Engine``. papermill loads entry points during its own import, so importing
+    papermill here would be circular. papermill needs only these three class methods.
     """
 
     @classmethod
@@ -73,31 +71,30 @@ class SwarmbookEngine:
         stderr_file: Any = None,
         **_: Any,
     ) -> Any:
-        """Execute a notebook; return it also when a cell failed, as papermill expects.
+        """Execute a notebook and return it, even if a cell failed, as papermill expects.
 
         Args:
-            nb: The notebook, changed in place.
-            kernel_name: Which kernel to start.
-            output_path: Where papermill itself will write at the end (in place, not by renaming).
-            save_path: Where to save instead, for a caller who passes ``output_path=None`` to
-                papermill so that every write of the file is a rename.
-            progress_bar: As papermill's; only without a listener.
-            listener: Hears about every cell.
-            timeout: Seconds a cell may take.
-            execution_timeout: papermill's name for the same.
-            start_timeout: Seconds a kernel may take to start.
-            grace: Seconds an interrupted cell has to end by itself.
-            env: Environment variables for the kernel; of no effect with a pool, which has its own.
-            kernel_cwd: The kernel's working directory; likewise.
-            pool: Where kernels come from.
-            stop: Signals watched by a caller whose ``with`` block is wider than this call.
-            log_output: Also log what cells print, as papermill does.
-            reword: What becomes of each cell of text, in this copy.
-            stdout_file: A file that gets a copy of the cells' standard output.
-            stderr_file: The same for standard error.
+            nb: The notebook, which is modified in place.
+            kernel_name: The kernel to start.
+            output_path: The path to which papermill itself writes at the end, not atomically.
+            save_path: The path to save to instead. Pass ``output_path=None`` to papermill to make every write atomic.
+            progress_bar: As in papermill. Ignored if there is a listener.
+            listener: Receives the events of every cell.
+            timeout: The time limit for each cell, in seconds.
+            execution_timeout: papermill's name for ``timeout``.
+            start_timeout: The time limit for starting a kernel, in seconds.
+            grace: Seconds that an interrupted cell gets to finish.
+            env: Environment variables for the kernel. Ignored if there is a pool.
+            kernel_cwd: The kernel's working directory. Ignored if there is a pool.
+            pool: The pool that provides the kernel.
+            stop: The caller's signal handler, if it already has one.
+            log_output: Also log the cells' output, as papermill does.
+            reword: Transforms the text of each Markdown cell in the executed copy.
+            stdout_file: A file that receives a copy of the cells' standard output.
+            stderr_file: A file that receives a copy of the cells' standard error.
 
         Raises:
-            Interrupted: SIGINT or SIGTERM arrived; the notebook is saved.
+            Interrupted: SIGINT or SIGTERM arrived. The notebook has been saved.
             WorldError: The kernel did not start, or the notebook could not be saved.
         """
         if listener is None and progress_bar:
@@ -123,7 +120,7 @@ class SwarmbookEngine:
             asyncio.get_running_loop()
         except RuntimeError:
             return work()
-        # Called from within a notebook or another loop: that loop's thread cannot run a second one.
+        # This thread already runs an event loop, for example in a notebook, and cannot run a second one.
         stop = stop or StopSignals()
         with ThreadPoolExecutor(1) as executor:
             future = executor.submit(work)
@@ -141,7 +138,7 @@ def _local_path(save_path: str | os.PathLike[str] | None, output_path: str | Non
         return None  # papermill writes these itself, once, at the end
     from papermill.iorw import papermill_io
 
-    # papermill changes into its ``cwd`` before it calls an engine, and remembers where it came from.
+    # papermill changes to its ``cwd`` before it calls an engine, and stores the original directory.
     return Path(getattr(papermill_io.get_handler(output_path), "_cwd", None) or os.getcwd(), output_path)
 
 

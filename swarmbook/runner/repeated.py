@@ -11,33 +11,30 @@ from swarmbook.runner.hooks import FORMAT, Hook, deliver
 
 
 def report(
-    hooks: Sequence[Hook], folder: Path, database: str, command: str, trouble: str, said: str, patience_s: float
+    hooks: Sequence[Hook], folder: Path, database: str, command: str, trouble: str, message: str, timeout_s: float
 ) -> list[str]:
-    """Call the hooks where it is not as it was the last time.
+    """Call the hooks if the problem differs from that of the previous call, and return a line for each failed hook.
 
     Args:
-        hooks: Of the parameters.
-        folder: The cluster's; in it lies what the trouble was.
-        database: Which of the cluster's databases it is about: another one may be well.
-        command: What ran.
-        trouble: What is wrong, in a word that stays the same while it lasts; empty where nothing is.
-        said: The same for a person.
-        patience_s: Seconds that each hook may take.
-
-    Returns:
-        A line for each hook that could not be called.
+        hooks: The hooks.
+        folder: The cluster's folder, in which the previous problem is stored.
+        database: The affected database. Each database of a cluster is tracked separately.
+        command: The command that ran.
+        trouble: An identifier that stays the same while the problem lasts; empty if there is no problem.
+        message: A description of the problem.
+        timeout_s: The timeout for each hook.
     """
-    mark = folder / f"{database}-{command}.trouble"
-    if trouble == (mark.read_text("utf-8") if mark.exists() else ""):
+    state_file = folder / f"{database}-{command}.trouble"
+    if trouble == (state_file.read_text("utf-8") if state_file.exists() else ""):
         return []
     if trouble:
-        write_atomic(mark, trouble)
+        write_atomic(state_file, trouble)
     else:
-        mark.unlink()
-    text = mask(f"{command}: cluster {folder.name}, database {database}: {said}")
+        state_file.unlink()
+    text = mask(f"{command}: cluster {folder.name}, database {database}: {message}")
     summary = {
         "format": FORMAT, "text": text, "cluster": folder.name, "command": command, "run": "",
         "status": "failed" if trouble else "completed",
         "exit_code": int(bool(trouble)), "seconds": 0.0, "changes": 0, "chapters": [], "failed_checks": [],
     }  # fmt: skip
-    return deliver(hooks, summary, "", patience_s)
+    return deliver(hooks, summary, "", timeout_s)

@@ -11,10 +11,10 @@ from swarmbook.base.process import handled
 
 
 class StopSignals:
-    """Turns SIGINT, SIGTERM and SIGHUP into a flag and a call, as long as the ``with`` block runs.
+    """Turns SIGINT, SIGTERM and SIGHUP into a flag and callbacks within the ``with`` block.
 
-    No exception is thrown from the handler, so that a signal can never tear a save or a shutdown
-    apart; repeated signals change nothing. Outside the main thread only :meth:`request` works.
+    The handler raises no exception, so a signal cannot interrupt a save or a shutdown. Repeated signals change nothing.
+    Outside the main thread, only :meth:`request` works.
     """
 
     def __init__(self) -> None:

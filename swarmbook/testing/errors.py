@@ -1,4 +1,4 @@
-"""Expect an error by its code, so that its sentence may be reworded."""
+"""Assert an error by its code, so that tests do not depend on its wording."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ class raises:
         2
 
     Args:
-        code: Its code.
-        names: What the error names somewhere: a host, a file, a value.
+            code: The expected code.
+            names: Strings that the message must contain, such as a host, a file or a value.
     """
 
     value: SwarmbookError

@@ -7,7 +7,7 @@
         def world(self):
             yield World(make=lambda cluster: MyProvider(book_of(cluster)), stop=my_stop, keep=my_keep)
 
-``docs/providers.md`` says in words what these tests hold a provider to.
+``docs/providers.md`` describes the contract that these tests check.
 """
 
 from __future__ import annotations
@@ -26,18 +26,18 @@ __all__ = ["ProviderContract", "World"]
 
 @dataclass(frozen=True)
 class World:
-    """A place where a provider can be tried.
+    """An environment in which a provider is tested.
 
     Args:
-        make: A new provider for the cluster of this name, as a new process would make it. Cluster ``one`` has the nodes
-            ``n1`` to ``n3``, cluster ``two`` has ``m1`` to ``m3``, both in the same place: one account and domain, one
-            engine. A cluster has its SSH key. What it waits for may take a few seconds at most where ``theirs`` holds.
-        stop: Stops the machine of this cluster and name from outside.
-        keep: Writes the inventory of the cluster of this name, as 01 does once all nodes are there.
-        stranger: Creates a machine of another owner in the same place, and returns a function: whether it is there,
-            unchanged.
-        start: Starts the machine again from outside; for providers whose machines belong to the user.
-        theirs: Whether the machines belong to the user: neither made, nor started, nor removed.
+        make: Creates a new provider for the named cluster, as a new process would. Cluster ``one`` has the nodes ``n1``
+            to ``n3``, and cluster ``two`` has ``m1`` to ``m3``. Both share one account, domain or engine, and each has
+            its SSH key. If ``theirs`` is set, the provider's waits must time out within a few seconds.
+        stop: Stops a machine, given its cluster and name, without using the provider.
+        keep: Writes the named cluster's inventory, as notebook 01 does once all nodes exist.
+        stranger: Creates an unrelated machine in the same environment. Returns a function that tells whether that
+            machine is unchanged.
+        start: Starts a machine without using the provider. Needed only if ``theirs`` is set.
+        theirs: Whether the machines belong to the user, so that the provider never creates, starts or removes them.
     """
 
     make: Callable[[str], Any]
@@ -49,7 +49,7 @@ class World:
 
 
 class ProviderContract:
-    """The tests; a subclass gives the fixture ``world``."""
+    """The contract tests. A subclass provides the fixture ``world``."""
 
     def test_nothing_is_there_and_nothing_is_made_by_looking(self, world: World) -> None:
         provider = world.make("one")
@@ -57,9 +57,9 @@ class ProviderContract:
         assert [offer.name for offer in offers] == ["n2", "n1"]
         assert all(offer.what and offer.hourly_cost >= 0 and offer.monthly_cost >= 0 for offer in offers)
         changes = provider.plan(["n1", "n2"], provider.machines())
-        made = next(change.action for change in changes)
-        assert made in NEW_NODE
-        assert [(change.host, change.action) for change in changes] == [("n1", made), ("n2", made)]
+        action = next(change.action for change in changes)
+        assert action in NEW_NODE
+        assert [(change.host, change.action) for change in changes] == [("n1", action), ("n2", action)]
         assert changes == provider.plan(["n1", "n2"], provider.machines()), "planning twice must give the same plan"
         assert all(sentence(change) for change in changes)
         assert provider.machines() == [] and provider.doomed() == []
@@ -87,28 +87,28 @@ class ProviderContract:
             assert len(values) == len(nodes), "the value must be unique to each machine"
         world.keep("one", nodes)
 
-        again = world.make("one")  # another process, later
-        found = {machine.name: machine for machine in again.machines()}
+        reopened = world.make("one")  # as in a later process
+        found = {machine.name: machine for machine in reopened.machines()}
         assert {name: found[name].state for name in names} == dict.fromkeys(names, "running")
         assert {name: found[name].id for name in names} == {node.name: node.id for node in nodes}
-        assert again.plan(names, list(found.values())) == []
-        assert again.wait(names) == nodes, "unchanged machines must give the same nodes"
-        assert set(names) <= set(again.states())
-        again.provision([])
-        assert again.wait(names) == nodes
+        assert reopened.plan(names, list(found.values())) == []
+        assert reopened.wait(names) == nodes, "unchanged machines must give the same nodes"
+        assert set(names) <= set(reopened.states())
+        reopened.provision([])
+        assert reopened.wait(names) == nodes
 
         assert world.make("two").machines() == [] and world.make("two").doomed() == [], (
             "another cluster's machines must not be listed"
         )
         if world.theirs:
-            assert again.doomed() == [] and again.destroy() == [], "the user's own hosts must not be removed"
-            assert again.wait(names) == nodes
+            assert reopened.doomed() == [] and reopened.destroy() == [], "the user's own hosts must not be removed"
+            assert reopened.wait(names) == nodes
             return
-        doomed = again.doomed()
-        assert all(any(name in thing for thing in doomed) for name in names), (
+        doomed = reopened.doomed()
+        assert all(any(name in resource for resource in doomed) for name in names), (
             "every resource to be removed must be listed"
         )
-        assert again.destroy(), "destroy() must list what it removed"
+        assert reopened.destroy(), "destroy() must list what it removed"
         after = world.make("one")
         assert after.machines() == [] and after.doomed() == [] and after.destroy() == []
 
@@ -122,12 +122,12 @@ class ProviderContract:
             world.keep(cluster, nodes[cluster])
         one, two = world.make("one"), world.make("two")
         for provider, name in ((one, "n1"), (two, "m3")):
-            mine = [machine.name for machine in provider.machines() if machine.name in ("n1", "m3")]
-            assert mine == [name], "another cluster's machines must not be listed"
+            listed = [machine.name for machine in provider.machines() if machine.name in ("n1", "m3")]
+            assert listed == [name], "another cluster's machines must not be listed"
             assert provider.plan([name], provider.machines()) == []
             assert set(provider.states()) & {"n1", "m3"} == {name}
             if not world.theirs:
-                named = {each for each in ("n1", "m3") for thing in provider.doomed() if each in thing}
+                named = {each for each in ("n1", "m3") for resource in provider.doomed() if each in resource}
                 assert named == {name}, "only this cluster's machines may be listed for removal"
         one.destroy()
         assert unharmed(), "an unrelated machine was modified"
@@ -162,15 +162,15 @@ class ProviderContract:
             provider.remove(["n2"])
             assert parts == [] and provider.wait(names) == [first, second], "the user's own hosts must not be removed"
             return
-        assert parts and all(name == "n2" and "n2" in thing for name, thing in parts), (
+        assert parts and all(name == "n2" and "n2" in resource for name, resource in parts), (
             "every resource to be removed must be listed"
         )
-        assert {thing for _, thing in parts} <= set(provider.doomed()) and provider.parts(["n3"]) == []
+        assert {resource for _, resource in parts} <= set(provider.doomed()) and provider.parts(["n3"]) == []
         provider.remove(["n2"])
         after = world.make("one")
         assert [machine.name for machine in after.machines()] == ["n1"] and set(after.states()) == {"n1"}
         assert after.parts(["n2"]) == [] and after.wait(["n1"]) == [first]
-        after.remove(["n2"])  # again, as after a kill
+        after.remove(["n2"])  # repeated, as after an interruption
         after.destroy()
 
     def test_what_was_stopped_is_started_and_stays_the_same_machine(self, world: World) -> None:

@@ -58,8 +58,8 @@ def test_a_server_that_hangs_is_not_waited_for_without_end(book: Any, monkeypatc
     from swarmbook.base.errors import WorldError
 
     monkeypatch.setattr("swarmbook.runner.forks._START", "import time; time.sleep(600)")
-    monkeypatch.setattr("swarmbook.runner.forks._BORN_S", 0.5)
-    monkeypatch.setattr("swarmbook.runner.forks._LEAVE_S", 0.5)
+    monkeypatch.setattr("swarmbook.runner.forks._FORK_TIMEOUT_S", 0.5)
+    monkeypatch.setattr("swarmbook.runner.forks._EXIT_TIMEOUT_S", 0.5)
     with KernelPool(env=book.env, notebooks=2) as pool, pytest.raises(WorldError, match="no kernel was forked within"):
         pool.run(pool.take(OWN))
 

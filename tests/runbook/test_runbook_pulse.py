@@ -13,7 +13,7 @@ import zmq.asyncio
 from jupyter_client.channels import AsyncZMQSocketChannel
 from jupyter_client.session import Session
 
-from swarmbook.runner.watchdog import never_asleep
+from swarmbook.runner.watchdog import poll_periodically
 
 
 async def answer_while_sending(folder: str, awake: bool) -> Any:
@@ -28,7 +28,7 @@ async def answer_while_sending(folder: str, awake: bool) -> Any:
         ours.connect(address)
         channel = AsyncZMQSocketChannel(ours, session, None)
         if awake:
-            never_asleep(channel)
+            poll_periodically(channel)
         shadow = zmq.Socket.shadow(ours.underlying)
         session.send(shadow, "execute_request", {})
         identities, _ = session.feed_identities(kernel.recv_multipart())
@@ -64,6 +64,6 @@ def test_a_limit_is_kept() -> None:
             raise Empty
 
     channel = Silent()
-    never_asleep(channel)
+    poll_periodically(channel)
     with pytest.raises(Empty):
         asyncio.run(channel.get_msg(timeout=0.6))

@@ -239,7 +239,7 @@ def test_an_ascii_log(monkeypatch: pytest.MonkeyPatch) -> None:
     console.run_started([("04", "deploy_consul")], 2)
     console.step_started("04", "deploy_consul", STEP.title)
     console.waiting(STEP.title, 3)
-    monkeypatch.setattr(console_module, "SIGN_OF_LIFE_S", 0.0)
+    monkeypatch.setattr(console_module, "PROGRESS_INTERVAL_S", 0.0)
     console.waiting(STEP.title, 30)
     console.waiting(STEP.title, 45, lambda: "waits: \x1b[31msw1 runs 1-big.sql")
     console.step_finished(STEP)

@@ -19,23 +19,23 @@ from swarmbook.components.galera.sql import place_of
 from swarmbook.net.http import bound
 from swarmbook.ssh.probe import line, understood
 
-#: Prometheus's, on its container's own address.
+#: Prometheus's port on its container's own address.
 PORT = 9090
 _TIMEOUT_S = 10
 
 
 @dataclass(frozen=True)
 class Alert:
-    """One alert that is on its way, or fires.
+    """A pending or firing alert.
 
     Args:
-        name: The rule's.
+        name: The rule's name.
         state: pending or firing.
         severity: page or ticket.
-        node: What it is about; nothing where it is about the whole.
-        what: What is wrong, in words.
-        next: The command to type.
-        since: When it began, as Prometheus says it.
+        node: The affected node; empty for a cluster-wide alert.
+        what: A description of the problem.
+        next: The suggested command.
+        since: The time at which it became active, as Prometheus reports it.
     """
 
     name: str
@@ -49,7 +49,7 @@ class Alert:
 
 @dataclass(frozen=True)
 class Target:
-    """One thing that is asked."""
+    """A scrape target."""
 
     job: str
     node: str
@@ -59,26 +59,21 @@ class Target:
 
 @dataclass(frozen=True)
 class Series:
-    """A curve: what it is about, and its points (seconds since 1970, value)."""
+    """A time series: its labels, and its points as Unix time and value."""
 
     labels: dict[str, str]
     points: Sequence[tuple[float, float]]
 
 
 class Prometheus:
-    """The API behind one forwarded port.
-
-    Args:
-        node: The node that it runs on.
-        port: On this computer's loopback.
-    """
+    """A client for the Prometheus on ``node``, reached through a port that is forwarded to the local loopback."""
 
     def __init__(self, node: str, port: int) -> None:
         self.node = node
         self._base = f"http://127.0.0.1:{port}/api/v1"
         self._session = requests.Session()
         bound(self._session)
-        self._session.trust_env = False  # a proxy of the environment's does not lead to this computer
+        self._session.trust_env = False  # a proxy from the environment could not reach the local port
 
     def _get(self, path: str, **query: str) -> Any:
         try:
@@ -101,14 +96,14 @@ class Prometheus:
             return found["data"]
 
     def alerts(self) -> list[Alert]:
-        """List the alerts that fire or are on their way, those that wake someone first."""
+        """List the pending and firing alerts, most urgent first."""
         found = self._get("alerts")["alerts"]
         with understood(self.node):
             alerts = [alert for alert in map(_alert, found) if alert.severity != "heartbeat"]
         return sorted(alerts, key=lambda a: (a.state != "firing", a.severity != "page", a.name, a.node))
 
     def targets(self) -> list[Target]:
-        """List what is asked, and whether it answers."""
+        """List the scrape targets and their health."""
         found = self._get("targets", state="active")["activeTargets"]
         with understood(self.node):
             return sorted(
@@ -125,29 +120,19 @@ class Prometheus:
             )
 
     def rules(self) -> list[tuple[str, str]]:
-        """List the alerts' rules, with how each fares: ok, err or unknown."""
+        """List the alerting rules with their health: ok, err or unknown."""
         found = self._get("rules", type="alert")["groups"]
         with understood(self.node):
             return [(line(str(rule["name"])), line(str(rule["health"]))) for group in found for rule in group["rules"]]
 
     def value(self, query: str) -> list[Series]:
-        """Ask for values of now.
-
-        Args:
-            query: In PromQL.
-        """
+        """Evaluate a PromQL query at the current time."""
         found = self._get("query", query=query)["result"]
         with understood(self.node):
             return [_series(each, [each["value"]]) for each in found]
 
     def course(self, query: str, seconds: float, step_s: float) -> list[Series]:
-        """Ask for the course of values until now.
-
-        Args:
-            query: In PromQL.
-            seconds: How long ago it begins.
-            step_s: From one point to the next, seconds.
-        """
+        """Evaluate a PromQL query over the last ``seconds``, with one point every ``step_s`` seconds."""
         now = time.time()
         found = self._get(
             "query_range", query=query, start=f"{now - seconds:.3f}", end=f"{now:.3f}", step=f"{step_s:g}"
@@ -157,14 +142,14 @@ class Prometheus:
 
 
 def _alert(each: Any) -> Alert:
-    labels, words = each["labels"], each["annotations"]
+    labels, annotations = each["labels"], each["annotations"]
     return Alert(
         line(str(labels["alertname"])),
         line(str(each["state"])),
         line(str(labels.get("severity", ""))),
         line(str(labels.get("node", ""))),
-        line(str(words.get("what", ""))),
-        line(str(words.get("next", ""))),
+        line(str(annotations.get("what", ""))),
+        line(str(annotations.get("next", ""))),
         line(str(each["activeAt"])),
     )
 
@@ -175,13 +160,10 @@ def _series(each: Any, values: Any) -> Series:
 
 
 def whereabouts(book: Book) -> tuple[str, str]:
-    """Return the node that Prometheus runs on, and its address there.
-
-    Args:
-        book: The open book.
+    """Return the node that runs Prometheus, and the address of its container.
 
     Raises:
-        OutOfOrder: It runs nowhere.
+        OutOfOrder: Prometheus is not running on any node.
     """
     service = watch_service(book.params, "prometheus")
     places = book.fleet.each(lambda host: host.ask(place_of(service), quiet=True), book.ready())
@@ -200,13 +182,10 @@ def whereabouts(book: Book) -> tuple[str, str]:
 
 @contextlib.contextmanager
 def prometheus(book: Book) -> Iterator[Prometheus]:
-    """Reach Prometheus through SSH, for as long as this lasts.
-
-    Args:
-        book: The open book.
+    """Connect to Prometheus through an SSH tunnel that lasts as long as the context.
 
     Raises:
-        OutOfOrder: It runs nowhere.
+        OutOfOrder: Prometheus is not running on any node.
     """
     node, address = whereabouts(book)
     with book.fleet[node].forward(address, PORT) as port:

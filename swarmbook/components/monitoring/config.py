@@ -12,16 +12,16 @@ from swarmbook.components.ca_rotation import alarm_days
 from swarmbook.components.galera.members import watch_service, watch_stack
 from swarmbook.params import Params
 
-#: What is asked: node exporters, members' agents, members by the mysqld exporter, Consul's servers.
+#: The scrape jobs: node exporters, the members' agents, the members through the mysqld exporter, and Consul servers.
 JOBS = ("node", "member", "mysqld", "consul")
-_PLACE = re.compile(r"@\{(\w+)\}")
-#: Always fires, so that an outside service notices when its notifications stop.
+_PLACEHOLDER = re.compile(r"@\{(\w+)\}")
+#: Always fires, so that an external service notices when its notifications stop.
 _HEARTBEAT = """
   - name: heartbeat
     rules:
       - {alert: Heartbeat, expr: vector(1), labels: {severity: heartbeat}, annotations: {what: Alerting works.}}
 """
-_TOKEN = "/run/secrets/consul_token"  # noqa: S105 - where it lies
+_TOKEN = "/run/secrets/consul_token"  # noqa: S105 - a path, not a token
 _CA = "/etc/swarmbook/consul-ca/consul-ca.pem"
 
 
@@ -31,7 +31,7 @@ def node_targets(params: Params) -> str:
 
 
 def rules_yaml(params: Params) -> str:
-    """Return the rules: ``rules.yaml``, with the parameters put in."""
+    """Return ``rules.yaml`` with the parameters substituted."""
     values: dict[str, object] = {
         "for": f"{params.watch_alert_for}s",
         "members": len(params.members()),
@@ -45,22 +45,22 @@ def rules_yaml(params: Params) -> str:
     body = text.partition("\ngroups:\n")[2]
     return (
         "groups:\n"
-        + _PLACE.sub(lambda place: str(values[place[1]]), body)
+        + _PLACEHOLDER.sub(lambda match: str(values[match[1]]), body)
         + (_HEARTBEAT if params.alert_heartbeat else "")
     )
 
 
 def prometheus_yml(params: Params) -> str:
-    """Return Prometheus's settings.
+    """Return Prometheus's configuration.
 
-    Targets are what Consul lists, whatever state they are in: one that is down is asked, and found down. One whose node
-    has left is listed no more. Debian's Prometheus is built without its own discovery through Consul, so
-    ``watch-targets`` of its image asks.
+    The targets are everything that Consul lists, regardless of health, so that a failed target is scraped and reported
+    as down. The targets of a node that has left are no longer listed. Debian's Prometheus is built without Consul
+    service discovery, so the image's ``watch-targets`` script queries Consul instead.
     """
-    ask: dict[str, dict[str, Any]] = {
+    job_settings: dict[str, dict[str, Any]] = {
         "node": {},
         "member": {},
-        # The target is asked for by its name, which is the one in its certificate; who asks it is the exporter.
+        # Prometheus scrapes the exporter, which connects to the member by the name in its certificate.
         "mysqld": {
             "metrics_path": "/probe",
             "relabel_configs": [
@@ -80,16 +80,16 @@ def prometheus_yml(params: Params) -> str:
         {
             "job_name": job,
             "file_sd_configs": [{"files": [f"/run/watch/{job}.json"], "refresh_interval": "30s"}],
-            **ask[job],
+            **job_settings[job],
         }
         for job in JOBS
     ]
-    every = f"{params.watch_interval}s"
+    interval = f"{params.watch_interval}s"
     settings = {
         "global": {
-            "scrape_interval": every,
+            "scrape_interval": interval,
             "scrape_timeout": f"{min(params.watch_interval, 10)}s",
-            "evaluation_interval": every,
+            "evaluation_interval": interval,
             "external_labels": {"cluster": params.cluster},
         },
         "alerting": {"alertmanagers": [{"static_configs": [{"targets": ["127.0.0.1:9093"]}]}]},

@@ -20,29 +20,29 @@ from swarmbook.components.swarm.node_labels import only_prepared
 from swarmbook.params import Params
 from swarmbook.state.pki import Purpose
 
-#: Who asks the members for their status and variables.
+#: The database account with which the exporter reads the members' status and variables.
 LOGIN = "swarmbook_watch"
-#: On each node: who it is, for the exporter there.
+#: The folder on each node that holds the node's identity for its exporter.
 FOLDER = "/etc/swarmbook/watch"
-#: Where 04 puts the CA of Consul's agents, for all that ask the agent of their node.
+#: The folder in which notebook 04 puts Consul's CA, for clients of the node's agent.
 _CONSUL_CA = "/etc/swarmbook/consul/public"
-#: The user without rights of Debian, whom the containers run as.
+#: The containers run as Debian's unprivileged user, nobody.
 _USER = "65534"
 
 
 @dataclass(frozen=True)
 class DesiredMonitoring:
-    """What the swarm is given.
+    """The desired monitoring stack.
 
     Args:
-        params: The parameters that it follows from.
+        params: The parameters.
         document: The stack file.
-        configs: Texts, by the names of the swarm's configs.
-        secrets: Contents by full name; never shown.
-        lines: What says on each node who it is.
-        images: Names of the images that each node should have, by node.
+        configs: The contents of the swarm configs, by name.
+        secrets: The contents of the swarm secrets, by full name.
+        lines: The identity line of each node; see :func:`node_line`.
+        images: The names of the images that each node needs.
         tags: The images' tags, by name.
-        tokens: Consul's, each with a policy of its own.
+        tokens: The Consul tokens, each with its own policy.
     """
 
     params: Params
@@ -56,14 +56,14 @@ class DesiredMonitoring:
 
     @property
     def specs(self) -> dict[str, str]:
-        """The hash on each service."""
+        """The definition hash of each service."""
         return {
             name: service["deploy"]["labels"][stack.SPEC_LABEL] for name, service in self.document["services"].items()
         }
 
 
 def password_of(book: Book) -> Secret:
-    """Return the password of :data:`LOGIN`, which is made if there is none."""
+    """Return the password of :data:`LOGIN`, generating it if necessary."""
     return book.cluster.secret(f"{book.params.mariadb_cluster_name}-watch-password", make=secrets.password)
 
 
@@ -82,21 +82,17 @@ def tokens(book: Book) -> tuple[Token, Token]:
 
 
 def node_line(node: str, address: str, port: int, role: str) -> str:
-    """Return what says on a node who it is: its name, where its Consul agent answers, and what it is to the swarm."""
+    """Return a node's identity line: its name, the address of its Consul agent, and its swarm role."""
     return f"{node} {address}:{port} {role}\n"
 
 
 def image_nodes(params: Params) -> dict[str, tuple[str, ...]]:
-    """Return the names of the images that each node should have: Prometheus runs on a manager."""
+    """Return the names of the images that each node needs. Only managers run Prometheus."""
     return {node: ("exporters", *(("prometheus",) if node in params.managers() else ())) for node in params.nodes}
 
 
-def wanted_watch(book: Book) -> DesiredMonitoring:
-    """Build what watches.
-
-    Args:
-        book: The open book.
-    """
+def desired_monitoring(book: Book) -> DesiredMonitoring:
+    """Build the desired monitoring stack."""
     params = book.params
     salt = stack.salt_of(book.cluster)
     reads, registers = tokens(book)
@@ -146,7 +142,7 @@ def document(
 
     Args:
         params: The parameters.
-        cluster: Name of the book's cluster.
+            cluster: The cluster's name.
         tags: The images' tags, by name.
         secrets: Full names: reads, registers, my-cnf, alertmanager.
         configs: Full names: prometheus, rules, ca.
@@ -154,7 +150,7 @@ def document(
 
     def service(image: str, deploy: Mapping[str, Any], **more: Any) -> dict[str, Any]:
         common = {
-            # The name resolves to the containers' own addresses: a virtual one would need IPVS (decision 0009).
+            # The name resolves to the containers' own addresses, because a virtual IP would need IPVS (decision 0009).
             "endpoint_mode": "dnsrr",
             "restart_policy": {"condition": "any", "delay": "2s"},
             "update_config": {"parallelism": 1, "order": "stop-first", "failure_action": "pause", "monitor": "1s"},
@@ -209,7 +205,7 @@ def document(
             volumes=[
                 consul_ca,
                 {"type": "bind", "source": FOLDER, "target": FOLDER, "read_only": True},
-                # What it measures: without any capability, it reads what any user of the node reads.
+                # The file system to measure. Without capabilities, the exporter can read only what any user can.
                 {
                     "type": "bind",
                     "source": "/",

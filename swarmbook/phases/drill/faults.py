@@ -12,16 +12,16 @@ from swarmbook.phases.drill.lab import DrillLab
 
 @dataclass(frozen=True)
 class Fault:
-    """Something that happens to a cluster.
+    """A fault that a drill can inject.
 
     Args:
-        what: In words, as a heading.
-        act: Makes it happen, and ends what does not end by itself; returns the nodes that it hit.
-        seconds: For how long the application works.
-        seen: What an operator and an application see.
-        book: What the cluster does by itself.
-        you: What a person does.
-        wanted_s: The longest time without a commit that is wanted; None where none is stated.
+        what: Its title.
+        act: Injects the fault, reverts whatever does not recover by itself, and returns the affected nodes.
+        seconds: The duration of the workload.
+        seen: The symptoms that operators and applications observe.
+        book: The automatic recovery.
+        you: The manual action that is required.
+        wanted_s: The target for the longest time without a commit; None if there is no target.
     """
 
     what: str
@@ -33,150 +33,150 @@ class Fault:
     wanted_s: float | None = None
 
 
-def _switch(stage: DrillLab) -> list[str]:
-    switch_writer(stage.book, stage.other)
+def _switch(lab: DrillLab) -> list[str]:
+    switch_writer(lab.book, lab.other)
     return []
 
 
-def _to_writer(verb: str, stage: DrillLab) -> list[str]:
-    stage.member(verb, stage.writer)
-    return [stage.writer]
+def _signal_writer(verb: str, lab: DrillLab) -> list[str]:
+    lab.member(verb, lab.writer)
+    return [lab.writer]
 
 
-def _to_other(verb: str, stage: DrillLab) -> list[str]:
-    stage.member(verb, stage.other)
-    return [stage.other]
+def _signal_reader(verb: str, lab: DrillLab) -> list[str]:
+    lab.member(verb, lab.other)
+    return [lab.other]
 
 
-def _pause(stage: DrillLab) -> list[str]:
-    stage.member("pause", stage.writer)
+def _pause(lab: DrillLab) -> list[str]:
+    lab.member("pause", lab.writer)
     try:
-        stage.rest(8)
+        lab.sleep(8)
     finally:
-        stage.member("unpause", stage.writer)
-    return [stage.writer]
+        lab.member("unpause", lab.writer)
+    return [lab.writer]
 
 
-def _two(stage: DrillLab) -> list[str]:
-    stage.member("kill", stage.writer)
-    stage.member("kill", stage.other)
-    return [stage.writer, stage.other]
+def _kill_two(lab: DrillLab) -> list[str]:
+    lab.member("kill", lab.writer)
+    lab.member("kill", lab.other)
+    return [lab.writer, lab.other]
 
 
-def _all(stage: DrillLab) -> list[str]:
-    for node in stage.nodes:
-        stage.member("kill", node)
-    return stage.nodes
+def _kill_all(lab: DrillLab) -> list[str]:
+    for node in lab.nodes:
+        lab.member("kill", node)
+    return lab.nodes
 
 
-def _machine(stage: DrillLab) -> list[str]:
-    stage.power_off(stage.writer)
+def _power_off_writer(lab: DrillLab) -> list[str]:
+    lab.power_off(lab.writer)
     try:
-        stage.rest(20)
+        lab.sleep(20)
     finally:
-        stage.power_on(stage.writer)
-    return [stage.writer]
+        lab.power_on(lab.writer)
+    return [lab.writer]
 
 
-def _power(stage: DrillLab) -> list[str]:
-    back = stage.rng.sample(stage.book.params.nodes, len(stage.book.params.nodes))
+def _power_off_all(lab: DrillLab) -> list[str]:
+    boot_order = lab.rng.sample(lab.book.params.nodes, len(lab.book.params.nodes))
     try:
-        stage.power_off(*back)
+        lab.power_off(*boot_order)
     finally:
-        stage.power_on(*back)
-    return stage.nodes
+        lab.power_on(*boot_order)
+    return lab.nodes
 
 
-def _staggered(stage: DrillLab) -> list[str]:
-    readers = [node for node in stage.nodes if node != stage.writer]
+def _staggered(lab: DrillLab) -> list[str]:
+    readers = [node for node in lab.nodes if node != lab.writer]
     for node in readers:  # they receive the writer's commits, but cannot apply them
-        stage.meanwhile(node, "FLUSH TABLES WITH READ LOCK; DO SLEEP(60)")
-    stage.rest(3)
-    stage.power_off(stage.writer)
+        lab.sql_in_background(node, "FLUSH TABLES WITH READ LOCK; DO SLEEP(60)")
+    lab.sleep(3)
+    lab.power_off(lab.writer)
     try:
-        stage.rest(12)
+        lab.sleep(12)
         for node in readers:
-            stage.member("kill", node)
-        stage.rest(25)
+            lab.member("kill", node)
+        lab.sleep(25)
     finally:
-        stage.power_on(stage.writer)
-    return stage.nodes
+        lab.power_on(lab.writer)
+    return lab.nodes
 
 
-def _cut(stage: DrillLab, seconds: float = 15, inwards: bool = True, outwards: bool = True) -> list[str]:
-    with stage.cut(stage.writer, inwards=inwards, outwards=outwards):
-        stage.rest(seconds)
-    return [stage.writer]
+def _cut(lab: DrillLab, seconds: float = 15, inwards: bool = True, outwards: bool = True) -> list[str]:
+    with lab.cut(lab.writer, inwards=inwards, outwards=outwards):
+        lab.sleep(seconds)
+    return [lab.writer]
 
 
-def _flap(stage: DrillLab) -> list[str]:
+def _flap(lab: DrillLab) -> list[str]:
     for _ in range(5):
-        with stage.cut(stage.writer):
-            stage.rest(stage.rng.uniform(0.3, 3))
-        stage.rest(stage.rng.uniform(0.3, 3))
-    return [stage.writer]
+        with lab.cut(lab.writer):
+            lab.sleep(lab.rng.uniform(0.3, 3))
+        lab.sleep(lab.rng.uniform(0.3, 3))
+    return [lab.writer]
 
 
-def _leader(stage: DrillLab) -> list[str]:
-    stage.engine_killed(stage.leader)
-    return [stage.leader]
+def _kill_leader_engine(lab: DrillLab) -> list[str]:
+    lab.kill_engine(lab.leader)
+    return [lab.leader]
 
 
-def _consul(stage: DrillLab) -> list[str]:
-    for node in stage.book.params.nodes:
-        stage.consul_killed(node)
+def _kill_all_consul(lab: DrillLab) -> list[str]:
+    for node in lab.book.params.nodes:
+        lab.kill_consul(node)
     return []
 
 
-def _consul_leader(stage: DrillLab) -> list[str]:
-    stage.consul_killed(stage.consul_leader())
+def _kill_consul_leader(lab: DrillLab) -> list[str]:
+    lab.kill_consul(lab.consul_leader())
     return []
 
 
-def _disk(stage: DrillLab) -> list[str]:
-    with stage.full(stage.writer):
-        stage.rest(15)
-    return [stage.writer]
+def _fill_disk(lab: DrillLab) -> list[str]:
+    with lab.full(lab.writer):
+        lab.sleep(15)
+    return [lab.writer]
 
 
-def _joiner(stage: DrillLab) -> list[str]:
-    stage.emptied(stage.other)
-    stage.transfer_begun(stage.other)
-    stage.rest(stage.rng.uniform(0, 2))
-    stage.member("kill", stage.other)
-    return [stage.other]
+def _kill_joiner(lab: DrillLab) -> list[str]:
+    lab.force_full_transfer(lab.other)
+    lab.wait_for_transfer(lab.other)
+    lab.sleep(lab.rng.uniform(0, 2))
+    lab.member("kill", lab.other)
+    return [lab.other]
 
 
-def _donor(stage: DrillLab) -> list[str]:
-    stage.emptied(stage.other)
-    donor = stage.donor()
-    stage.member("kill", donor)
-    return [stage.other, donor]
+def _kill_donor(lab: DrillLab) -> list[str]:
+    lab.force_full_transfer(lab.other)
+    donor = lab.donor()
+    lab.member("kill", donor)
+    return [lab.other, donor]
 
 
-def _schema(stage: DrillLab) -> list[str]:
-    stage.sql(
-        stage.writer,
+def _alter_table(lab: DrillLab) -> list[str]:
+    lab.sql(
+        lab.writer,
         "CREATE TABLE swarmbook_drill (id INT PRIMARY KEY, word CHAR(100)) SELECT seq AS id, 'drill' AS word FROM seq_1_to_200000",
     )
     try:
-        stage.sql(stage.writer, "ALTER TABLE swarmbook_drill ADD COLUMN more INT DEFAULT 1, ALGORITHM=COPY")
+        lab.sql(lab.writer, "ALTER TABLE swarmbook_drill ADD COLUMN more INT DEFAULT 1, ALGORITHM=COPY")
     finally:
-        stage.sql(stage.writer, "DROP TABLE swarmbook_drill")
+        lab.sql(lab.writer, "DROP TABLE swarmbook_drill")
     return []
 
 
-def _big(stage: DrillLab) -> list[str]:
-    stage.sql(stage.writer, "CREATE TABLE swarmbook_drill (id INT PRIMARY KEY, word CHAR(100))")
+def _kill_during_large_transaction(lab: DrillLab) -> list[str]:
+    lab.sql(lab.writer, "CREATE TABLE swarmbook_drill (id INT PRIMARY KEY, word CHAR(100))")
     insert = "INSERT INTO swarmbook_drill SELECT seq, repeat('x', 100) FROM seq_1_to_1500000"
-    stage.meanwhile(stage.writer, insert)
-    stage.rest(stage.rng.uniform(1, 6))
-    stage.member("kill", stage.writer)
-    stage.sql_at_last(stage.third, "DROP TABLE swarmbook_drill")
-    return [stage.writer]
+    lab.sql_in_background(lab.writer, insert)
+    lab.sleep(lab.rng.uniform(1, 6))
+    lab.member("kill", lab.writer)
+    lab.retry_sql(lab.third, "DROP TABLE swarmbook_drill")
+    return [lab.writer]
 
 
-#: By name, in the order in which they are done.
+#: The faults by name, in the order in which they are run.
 FAULTS: Mapping[str, Fault] = {
     "switch": Fault(
         "Planned writer switchover", _switch, 20,
@@ -185,18 +185,18 @@ FAULTS: Mapping[str, Fault] = {
         wanted_s=0.5,
     ),
     "stop": Fault(
-        "The writer shuts down cleanly", partial(_to_writer, "stop"), 40,
+        "The writer shuts down cleanly", partial(_signal_writer, "stop"), 40,
         "Writes pause until a new writer is elected.",
         "The swarm restarts the stopped member, which catches up by IST.",
     ),
     "kill": Fault(
-        "The writer is killed", partial(_to_writer, "kill"), 40,
+        "The writer is killed", partial(_signal_writer, "kill"), 40,
         "Writes pause until a new writer is elected. A client whose `COMMIT` was interrupted cannot tell whether it succeeded.",
         "The swarm restarts the killed member, which catches up by IST.",
         wanted_s=2.5,
     ),
     "kill-reader": Fault(
-        "A reader is killed", partial(_to_other, "kill"), 30,
+        "A reader is killed", partial(_signal_reader, "kill"), 30,
         "Writes pause until the other members detect the failure. Clients of the killed member must reconnect.",
         "The swarm restarts the member, which catches up by IST.",
     ),
@@ -207,27 +207,27 @@ FAULTS: Mapping[str, Fault] = {
         "The old writer rejoins when it resumes.",
     ),
     "two": Fault(
-        "The writer and one other member are killed", _two, 60,
+        "The writer and one other member are killed", _kill_two, 60,
         "Reads and writes fail, because the remaining member has no quorum.",
         "The swarm restarts both members. "
         "The third member stops MariaDB, and all three resume from the highest sequence number among them.",
         "None. If the members cannot restart, run `swarmbook recover`.",
     ),
     "all": Fault(
-        "All members are killed", _all, 80,
+        "All members are killed", _kill_all, 80,
         "The database is unavailable until all members have restarted.",
         "The swarm restarts the members, which resume together from the highest sequence number among them.",
         "None. If a member cannot restart, run `swarmbook recover`.",
     ),
     "machine": Fault(
-        "The writer's node loses power for 20 s", _machine, 80,
+        "The writer's node loses power for 20 s", _power_off_writer, 80,
         "Writes pause until a new writer is elected. "
         "Clients that connected through the failed node must use another node.",
         "When the node is back, its member catches up by IST.",
         wanted_s=8.0,
     ),
     "power": Fault(
-        "All nodes lose power and restart in random order", _power, 140,
+        "All nodes lose power and restart in random order", _power_off_all, 140,
         "The cluster is unavailable until the nodes are back.",
         "Docker, the swarm and Consul start at boot. "
         "Once all members are back, they resume from the highest sequence number among them.",
@@ -266,46 +266,46 @@ FAULTS: Mapping[str, Fault] = {
         "Repair the network link.",
     ),
     "leader": Fault(
-        "Docker is killed on the swarm leader", _leader, 60,
+        "Docker is killed on the swarm leader", _kill_leader_engine, 60,
         "All containers on that node stop. If the writer ran there, writes pause until a new writer is elected.",
         "The swarm managers elect a new leader. systemd restarts Docker, and the swarm restarts the node's containers.",
     ),
     "consul": Fault(
-        "All Consul servers are killed", _consul, 40,
+        "All Consul servers are killed", _kill_all_consul, 40,
         "Consul cannot register or resolve services for a few seconds. "
         "The database and the endpoint keep working, because they do not depend on Consul.",
         "The swarm restarts the servers, which load their saved state and elect a leader.",
     ),
     "consul-leader": Fault(
-        "The Consul leader is killed", _consul_leader, 40,
+        "The Consul leader is killed", _kill_consul_leader, 40,
         "Consul cannot register services for a few seconds, but still resolves existing services. "
         "The database keeps working.",
         "The other servers elect a new leader, and the swarm restarts the killed server.",
     ),
     "disk": Fault(
-        "The writer's data disk is full for 15 s", _disk, 60,
+        "The writer's data disk is full for 15 s", _fill_disk, 60,
         "Statements that need disk space fail or wait. The writer may leave the cluster.",
         "If the writer cannot store its data, it stops, and another member becomes the writer.",
         "Free some disk space. If monitoring is deployed, `swarmbook alerts` warns you before a disk fills up.",
     ),
     "joiner": Fault(
-        "A joiner is killed during a full state transfer", _joiner, 80,
+        "A joiner is killed during a full state transfer", _kill_joiner, 80,
         "Writes pause until the other members detect the failure.",
         "The joiner restarts, discards the partial copy, and requests a new state transfer.",
     ),
     "donor": Fault(
-        "A donor is killed during a full state transfer", _donor, 100,
+        "A donor is killed during a full state transfer", _kill_donor, 100,
         "Writes pause until the other members detect the failure. Clients of the donor must reconnect.",
         "The joiner discards the partial copy, and requests a state transfer from another donor.",
     ),
     "schema": Fault(
-        "A table of 200,000 rows is altered under load", _schema, 40,
+        "A table of 200,000 rows is altered under load", _alter_table, 40,
         "Writes pause until the schema change finishes.",
         "Galera runs the change on all members at once (total order isolation).",
         "For large tables, use an online schema change tool such as pt-online-schema-change.",
     ),
     "big": Fault(
-        "The writer is killed during a transaction of 1.5 million rows", _big, 80,
+        "The writer is killed during a transaction of 1.5 million rows", _kill_during_large_transaction, 80,
         "Writes pause until a new writer is elected.",
         "The uncommitted transaction is rolled back.",
         "Split large changes into smaller transactions.",

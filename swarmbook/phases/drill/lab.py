@@ -26,21 +26,18 @@ from swarmbook.ssh.commands import Script, lines, sh
 
 T = TypeVar("T")
 
-#: What fills a disk lies beside the data folder, under its name and this.
-_FILL = "swarmbook-drill"
-#: In the data folder: the data of a member that a drill has it be sent again, until all members serve.
+#: The suffix of the folder, beside the data folder, that holds the files that fill a disk.
+_FILL_SUFFIX = "swarmbook-drill"
+#: The name in the data folder to which a member's data is moved to force an SST. It is removed once all members serve.
 _ASIDE = "data.drill"
 
 
 def machines_of(book: Book) -> Machines:
     """Return the machines of a lab.
 
-    Args:
-        book: The open book.
-
     Raises:
-        UsageError: It is no lab.
-        EngineUnavailable: No engine answers that has them.
+        UsageError: The cluster is not a lab.
+        EngineUnavailable: The engine that runs the machines does not respond.
     """
     labs_only(book.params)
     machines = LabProvider(book).existing()
@@ -56,23 +53,23 @@ def machines_of(book: Book) -> Machines:
 
 
 class DrillLab:
-    """A lab, and what can be done to it: through the engine of this computer, which needs none of the lab's own ways.
+    """Injects faults into a lab through this computer's engine, so it does not depend on the lab's network or SSH.
 
     Args:
-        book: The open book of a lab that is whole, with its endpoint.
-        rng: Draws what is left open, from the drill's seed.
+        book: The book of a healthy lab that has an endpoint.
+        rng: The source of random choices, seeded by the drill.
 
     Raises:
-        UsageError: It is no lab.
-        EngineUnavailable: No engine answers that has the machines.
-        OutOfOrder: There is no swarm or no endpoint; there is no writer; there are too few members.
+        UsageError: The cluster is not a lab.
+        EngineUnavailable: The engine that runs the machines does not respond.
+        OutOfOrder: There is no swarm, endpoint or writer, or there are too few members.
     """
 
     def __init__(self, book: Book, rng: random.Random) -> None:
         self._machines = machines_of(book)
         self.book, self.rng = book, rng
         self.nodes = list(book.params.members())
-        self._end_earlier()
+        self._revert_earlier_faults()
         if len(self.nodes) < 2:
             raise OutOfOrder(
                 "a drill requires more than one member",
@@ -98,17 +95,17 @@ class DrillLab:
         listed = book.engine(require_swarm(book)).swarm_nodes()
         self.leader = next((node.name for node in listed if node.manager == "leader"), book.params.nodes[0])
 
-    def _end_earlier(self) -> None:
-        """End what a drill that was killed has left: cut cables, full disks, members that stand still."""
+    def _revert_earlier_faults(self) -> None:
+        """Revert the faults that a killed drill left: network cuts, full disks and paused members."""
         for machine in self._machines.all():
             if machine.name in self.book.params.nodes and machine.state is MachineState.RUNNING:
-                self.asked(machine.name, _wires("-D"))
-                self.asked(machine.name, sh("rm -rf @{folder}", folder=self._fill))
+                self.asked(machine.name, _drop_rules("-D"))
+                self.asked(machine.name, sh("rm -rf @{folder}", folder=self._fill_folder))
                 self.asked(machine.name, sh("docker ps -q --filter status=paused | xargs -r docker unpause"))
 
     @property
-    def _fill(self) -> str:
-        return f"{data_folder(self.book.params)}.{_FILL}"
+    def _fill_folder(self) -> str:
+        return f"{data_folder(self.book.params)}.{_FILL_SUFFIX}"
 
     # -- machines ----------------------------------------------------------------------------------------------
 
@@ -118,15 +115,15 @@ class DrillLab:
             self._machines.power_off(node)
 
     def power_on(self, *nodes: str) -> None:
-        """Give machines their power back."""
+        """Power machines on."""
         for node in nodes:
             self._machines.power_on(node)
 
     def inside(self, node: str, script: Script) -> str:
-        """Run a script in a machine, as root, by the engine of this computer.
+        """Run a script as root in a machine, through this computer's engine.
 
         Raises:
-            CommandFailed: It did not succeed.
+            CommandFailed: The script failed.
         """
         done = self._machines.run(node, ["sh", "-c", script])
         if not done.ok:
@@ -139,7 +136,7 @@ class DrillLab:
         return plain(done.output)
 
     def asked(self, node: str, script: Script) -> str:
-        """Return what a script says in a machine; nothing where it does not succeed."""
+        """Return the output of a script in a machine, or an empty string if it fails."""
         try:
             return self.inside(node, script)
         except CommandFailed:
@@ -147,62 +144,62 @@ class DrillLab:
 
     @contextmanager
     def cut(self, node: str, *, inwards: bool = True, outwards: bool = True) -> Iterator[None]:
-        """Pull a machine's cable, or one of its two wires: also for what it passes on for its containers."""
+        """Drop a machine's traffic in one or both directions, including the traffic of its containers."""
 
         try:
-            self.inside(node, lines(sh("set -e"), _wires("-I", inwards=inwards, outwards=outwards)))
+            self.inside(node, lines(sh("set -e"), _drop_rules("-I", inwards=inwards, outwards=outwards)))
             yield
         finally:
-            self.asked(node, _wires("-D", inwards=inwards, outwards=outwards))
+            self.asked(node, _drop_rules("-D", inwards=inwards, outwards=outwards))
 
     @contextmanager
     def full(self, node: str) -> Iterator[None]:
-        """Fill the disk that a member's data lies on, to the last MiB."""
+        """Fill the disk that holds a member's data, to the last MiB."""
         script = sh(
             """mkdir -p @{folder} && n=0
 for size in @{sizes}; do
   while n=$((n + 1)); fallocate -l "$size" @{folder}/$n 2>/dev/null; do :; done
   rm -f @{folder}/$n
 done""",
-            folder=self._fill,
+            folder=self._fill_folder,
             sizes=[f"{2**power}M" for power in range(16, -1, -1)],
         )
         try:
             self.inside(node, script)
             yield
         finally:
-            self.inside(node, sh("rm -rf @{folder}", folder=self._fill))
+            self.inside(node, sh("rm -rf @{folder}", folder=self._fill_folder))
 
-    def engine_killed(self, node: str) -> None:
+    def kill_engine(self, node: str) -> None:
         """Kill a machine's engine; systemd starts it again."""
         self.inside(node, sh("systemctl kill -s KILL docker"))
 
     # -- members -----------------------------------------------------------------------------------------------
 
     def member(self, verb: str, node: str) -> None:
-        """Do something to the container of a member; one that is not there is left alone."""
+        """Run ``docker VERB`` on a member's container, if it is running."""
         running = of_service(service_name(self.book.params, node))
         self.inside(
             node, sh('c=$(@!{running} -q); [ -z "$c" ] || docker @{verb} $c >/dev/null', running=running, verb=verb)
         )
 
-    def consul_killed(self, node: str) -> None:
-        """Kill the containers of Consul on a machine."""
+    def kill_consul(self, node: str) -> None:
+        """Kill the Consul containers on a machine."""
         self.inside(node, sh('c=$(docker ps -q --filter name=consul); [ -z "$c" ] || docker kill $c >/dev/null'))
 
     def consul_leader(self) -> str:
-        """Return the node whose server leads Consul."""
-        asked = api(self.book, self.leader)
+        """Return the node that runs the Consul leader."""
+        consul = api(self.book, self.leader)
 
         def elected() -> tuple[bool, str]:
-            address = asked.leader().partition(":")[0]
+            address = consul.leader().partition(":")[0]
             found = (node.name for node in self.book.nodes if node.private_address == address)
             return (name := next(found, "")) != "", name
 
         return self.until("Consul has a leader", elected)
 
-    def emptied(self, node: str) -> None:
-        """Kill a member and move its data aside: it comes back by a state transfer of everything."""
+    def force_full_transfer(self, node: str) -> None:
+        """Kill a member and move its data aside, so that it rejoins with a full state transfer."""
         script = sh(
             "rm -rf @{aside} && docker kill $(@!{running} -q) >/dev/null && mv -T @{data} @{aside}",
             running=of_service(service_name(self.book.params, node)),
@@ -212,15 +209,15 @@ done""",
         self.inside(node, script)
 
     def forget_aside(self) -> None:
-        """Remove data that was moved aside: all members serve, so each has its own again."""
+        """Remove the data that was moved aside. Call this only when all members serve again."""
         for node in self.nodes:
             self.inside(node, sh("rm -rf @{aside}", aside=f"{data_folder(self.book.params)}/{_ASIDE}"))
 
     def sql(self, node: str, sql: str) -> str:
-        """Execute SQL in a member, as its root, in the database of applications.
+        """Execute SQL as root on a member, in the application's database.
 
         Raises:
-            CommandFailed: It did not succeed.
+            CommandFailed: The statement failed.
         """
         return self.inside(node, self._sql(node, sql))
 
@@ -232,62 +229,61 @@ done""",
             sql=sql,
         )
 
-    # -- moments -----------------------------------------------------------------------------------------------
+    # -- timing ---
 
-    def rest(self, seconds: float) -> None:
-        """Let a fault last."""
+    def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
 
-    def until(self, what: str, probe: Callable[[], tuple[bool, T]], most_s: float = 90.0) -> T:
-        """Wait for the moment in which a fault is to be done.
+    def until(self, what: str, probe: Callable[[], tuple[bool, T]], timeout_s: float = 90.0) -> T:
+        """Wait for the condition under which a fault is injected.
 
         Raises:
-            WaitTimeout: It did not come, so the fault was not done.
+            WaitTimeout: The condition never held, so the fault was not injected.
         """
         return wait_for(
-            what, probe, timeout_s=most_s, where=", ".join(self.nodes), next="swarmbook status PARAMS", slowest_s=0.5
+            what, probe, timeout_s=timeout_s, where=", ".join(self.nodes), next="swarmbook status PARAMS", slowest_s=0.5
         )
 
-    def meanwhile(self, node: str, sql: str) -> None:
-        """Execute SQL in a member and go on; what becomes of it does not matter."""
+    def sql_in_background(self, node: str, sql: str) -> None:
+        """Execute SQL on a member in the background, ignoring the outcome."""
         threading.Thread(target=self.asked, args=(node, self._sql(node, sql)), daemon=True).start()
 
-    def sql_at_last(self, node: str, sql: str) -> None:
-        """Execute SQL as soon as a member lets it.
+    def retry_sql(self, node: str, sql: str) -> None:
+        """Execute SQL on a member, retrying until it succeeds.
 
         Raises:
-            WaitTimeout: It never does.
+            WaitTimeout: The statement never succeeded.
         """
 
-        def tried() -> tuple[bool, str]:
+        def attempt() -> tuple[bool, str]:
             try:
                 return True, self.sql(node, sql)
             except CommandFailed as error:
                 return False, error.seen or ""
 
-        self.until(f"the member on {node} accepts statements again", tried)
+        self.until(f"the member on {node} accepts statements again", attempt)
 
-    def transfer_begun(self, node: str) -> None:
-        """Wait until a state transfer into a member is under way."""
+    def wait_for_transfer(self, node: str) -> None:
+        """Wait until a state transfer to a member has started."""
         data = f"{data_folder(self.book.params)}/data"
         script = sh("[ -e @{data}/.sst ] || [ -e @{data}/sst_in_progress ] && echo yes", data=data)
         self.until(
             f"a state transfer to the member on {node} has started",
-            lambda: ((said := self.asked(node, script)) != "", said),
+            lambda: ((output := self.asked(node, script)) != "", output),
         )
 
     def donor(self) -> str:
-        """Wait until a member gives its data; return its node."""
+        """Wait until a member is the donor of a state transfer, and return its node."""
         sql = "SHOW STATUS LIKE 'wsrep_local_state_comment'"
 
-        def giving() -> tuple[bool, str]:
+        def find_donor() -> tuple[bool, str]:
             found = (node for node in self.nodes if "Donor" in self.asked(node, self._sql(node, sql)))
             return (node := next(found, "")) != "", node
 
-        return self.until("a member has become the donor", giving)
+        return self.until("a member has become the donor", find_donor)
 
 
-def _wires(verb: str, *, inwards: bool = True, outwards: bool = True) -> Script:
+def _drop_rules(verb: str, *, inwards: bool = True, outwards: bool = True) -> Script:
     """Build the command that disconnects a machine from the network (``-I``) or reconnects it (``-D``).
 
     The command also affects forwarded traffic.

@@ -21,20 +21,20 @@ from swarmbook.components.workload.run import WorkloadResult, clean, held, run_i
 from swarmbook.model.checks import CheckTable
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
-from swarmbook.phases.drill.timeline import Sample, detected, overlap, whole
+from swarmbook.phases.drill.timeline import Sample, detection_time, overlap, recovery_time
 from swarmbook.workload.session import Session
 from swarmbook.workload.tally import Counters
 
-#: Seconds after which the fault is done, at least and at most: the seed draws.
-_BEGUN_S = (5.0, 8.0)
-#: Seconds from one look at a member to the next, and how long the members may take to be whole again.
-_LOOK_S, _WHOLE_S = 0.2, 240.0
-#: Seconds for which all is well after a fault, before it counts as over: the swarm may still restart what it had lost
-#: sight of.
-_CALM_S = 15.0
-#: Seconds in which members become quick again after an earlier change, at most.
-_QUICK_S = 60.0
-_ASKED = (
+#: The range of the random delay before the fault is injected, in seconds.
+_DELAY_RANGE_S = (5.0, 8.0)
+#: The interval between samples of a member, and the timeout for all members to recover, in seconds.
+_SAMPLE_INTERVAL_S, _RECOVERY_TIMEOUT_S = 0.2, 240.0
+#: Seconds for which the cluster must stay healthy before a fault counts as over. The swarm may still restart containers
+#: that it had lost contact with.
+_STABLE_S = 15.0
+#: Seconds to wait for members to return to their normal timeouts after an earlier change.
+_SETTLE_TIMEOUT_S = 60.0
+_STATUS_QUERY = (
     "SHOW GLOBAL STATUS WHERE Variable_name IN "
     "('wsrep_local_state_comment', 'wsrep_cluster_size', 'wsrep_cluster_status')"
 )
@@ -42,27 +42,27 @@ _ASKED = (
 
 @dataclass(frozen=True)
 class Result:
-    """What one fault did.
+    """The measured effects of one fault. All times are in seconds.
 
     Args:
-        fault: Its name.
-        seed: Of all that is drawn.
-        writer: The node of the writer when it began.
-        detect_s: Until a member that was not hit was in another component, seconds; None where none ever was.
-        gap_s: Longest time without a commit, seconds.
-        slowest_s: Longest time that one transfer took, a second try included, seconds.
-        whole_s: Until all members served again, and went on so, seconds; None where they do not.
-        acknowledged: Commits that were acknowledged.
-        again: ... at a second try.
-        undone: Transfers that are known not to have been done.
-        unknown: Transfers of which no one knew what became of them.
-        stale: Reads that missed an acknowledged commit.
-        reads: All reads.
-        double_s: Longest time in which two members took commits at once, seconds.
-        kept: Whether every acknowledged commit is there once, on every member, and the total holds.
-        wrong: What did not hold, in words.
-        not_done: Why the fault could not be done, or not as it should; empty where it was.
-        unhealed: What the swarm, its services or Consul still lack; empty where they are whole again.
+        fault: The fault's name.
+        seed: The seed of all random choices.
+        writer: The writer's node at the start.
+        detect_s: The time until an unaffected member reported a membership change; None if none did.
+        gap_s: The longest time without a commit.
+        slowest_s: The longest duration of one transfer, including its retry.
+        whole_s: The time until all members served again and kept serving; None if they did not.
+        acknowledged: The number of acknowledged commits.
+        again: The number of those commits that needed a retry.
+        undone: The number of transfers that are known to have failed.
+        unknown: The number of transfers whose outcome is unknown.
+        stale: The number of reads that missed an acknowledged commit.
+        reads: The total number of reads.
+        double_s: The longest time for which two members accepted commits at once.
+        kept: Whether every member has each acknowledged commit exactly once, and the total balance is correct.
+        wrong: Descriptions of the failed checks.
+        not_done: The reason why the fault was not injected correctly; empty if it was.
+        unhealed: The parts of the swarm, its services or Consul that did not recover; empty if all did.
     """
 
     fault: str
@@ -85,33 +85,33 @@ class Result:
     unhealed: str = ""
 
 
-class _Looking:
-    """Looks at one member again and again, in a thread of its own: one that stands still keeps no other waiting."""
+class _Sampler:
+    """Samples one member's state in its own thread, so that a frozen member does not delay the others."""
 
-    def __init__(self, door: ThroughSsh, over: threading.Event) -> None:
-        self.looks: list[Sample] = []
-        self._door, self._over = door, over
-        self._thread = threading.Thread(target=self._go_on, daemon=True)
+    def __init__(self, connector: ThroughSsh, over: threading.Event) -> None:
+        self.samples: list[Sample] = []
+        self._connector, self._stop = connector, over
+        self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
 
-    def _go_on(self) -> None:
+    def _run(self) -> None:
         session: Session | None = None
-        while not self._over.wait(_LOOK_S):
+        while not self._stop.wait(_SAMPLE_INTERVAL_S):
             try:
-                session = session or self._door.open()
-                look = _look(session)
+                session = session or self._connector.open()
+                sample = _take_sample(session)
             except SwarmbookError:
                 if session is not None:
                     session.close()
-                session, look = None, Sample(time.monotonic())
-            self.looks.append(look)
+                session, sample = None, Sample(time.monotonic())
+            self.samples.append(sample)
         if session is not None:
             session.close()
 
     def end(self) -> None:
-        """Look no more."""
+        """Wait for the sampling thread to stop, and close the connection."""
         self._thread.join()
-        self._door.close()
+        self._connector.close()
 
 
 def _settle(book: Book) -> None:
@@ -120,63 +120,63 @@ def _settle(book: Book) -> None:
     A fault injected before then would be a double fault, which is a different scenario.
     """
 
-    def asked() -> tuple[bool, str]:
-        seen = []
-        for door in of_members(book).values():
-            with contextlib.closing(door), contextlib.closing(door.open()) as session:
-                seen += session.ask("SHOW GLOBAL VARIABLES LIKE 'wsrep_provider_evs_suspect_timeout'")
+    def check() -> tuple[bool, str]:
+        rows = []
+        for connector in of_members(book).values():
+            with contextlib.closing(connector), contextlib.closing(connector.open()) as session:
+                rows += session.ask("SHOW GLOBAL VARIABLES LIKE 'wsrep_provider_evs_suspect_timeout'")
         # MariaDB 10.11 has no such variable.
-        return all(float(value) != PATIENT.suspect_s for _, value in seen), str(seen)
+        return all(float(value) != PATIENT.suspect_s for _, value in rows), str(rows)
 
     with contextlib.suppress(WaitTimeout):
         wait_for(
             "the members have returned to their normal failure detection timeout",
-            asked,
-            timeout_s=_QUICK_S,
+            check,
+            timeout_s=_SETTLE_TIMEOUT_S,
             first_s=1.0,
         )
 
 
-def _unhealed(book: Book) -> str:
-    """Wait for the rest of the cluster, and say what does not come back.
+def _wait_for_recovery(book: Book) -> str:
+    """Wait for the rest of the cluster to recover, and describe anything that does not.
 
-    Members serve long before that: Consul has taken a server back only half a minute after its cable was plugged in
-    again (seen).
+    The members recover much earlier. Consul was observed to readmit a server half a minute after its network was
+    restored.
     """
     try:
         wait_until_whole(book, f"cluster {book.cluster.name}")
-    except SwarmbookError as error:  # the drill's figures count all the same
+    except SwarmbookError as error:  # the drill's measurements are still valid
         return f"{error.what}: {error.seen}"
     return ""
 
 
-def _look(session: Session) -> Sample:
-    said = {str(name): str(value) for name, value in session.ask(_ASKED)}
+def _take_sample(session: Session) -> Sample:
+    status = {str(name): str(value) for name, value in session.ask(_STATUS_QUERY)}
     session.commit()
-    size = int(said["wsrep_cluster_size"]) if said["wsrep_cluster_status"] == "Primary" else 0
-    return Sample(time.monotonic(), said["wsrep_local_state_comment"], size)
+    size = int(status["wsrep_cluster_size"]) if status["wsrep_cluster_status"] == "Primary" else 0
+    return Sample(time.monotonic(), status["wsrep_local_state_comment"], size)
 
 
 @contextlib.contextmanager
-def _looking(book: Book) -> Iterator[dict[str, _Looking]]:
+def _sampling(book: Book) -> Iterator[dict[str, _Sampler]]:
     over = threading.Event()
-    found = {node: _Looking(door, over) for node, door in of_members(book).items()}
+    found = {node: _Sampler(connector, over) for node, connector in of_members(book).items()}
     try:
         yield found
     finally:
         over.set()
-        for one in found.values():
-            one.end()
+        for item in found.values():
+            item.end()
 
 
 @dataclass(frozen=True)
 class DrillResult:
-    """What was seen of one fault, all of it.
+    """The complete results of one drill.
 
     Args:
-        result: In figures.
-        ran: The application.
-        checks: What was acknowledged, held against every member.
+        result: The measurements.
+        ran: The workload's results.
+        checks: The acknowledged commits, checked on every member.
     """
 
     result: Result
@@ -184,65 +184,65 @@ class DrillResult:
     checks: CheckTable
 
 
-def hold(book: Book, name: str, seed: int, heard: Callable[[Counters], None]) -> DrillResult:
-    """Do one fault to a lab while the application works.
+def hold(book: Book, name: str, seed: int, on_progress: Callable[[Counters], None]) -> DrillResult:
+    """Inject one fault into a lab while the workload runs.
 
     Args:
-        book: The open book of a lab that is whole, with its endpoint.
-        name: Of the fault.
-        seed: Of all that is drawn: when it begins, whom it hits, how long it lasts.
-        heard: Hears how far the application is, about once a second.
+        book: The book of a healthy lab that has an endpoint.
+        name: The fault's name.
+        seed: The seed for the fault's start, target and duration.
+        on_progress: Receives the workload's counters about once a second.
 
     Raises:
-        UsageError: It is no lab.
-        OutOfOrder: It is not whole, or has no endpoint.
-        LockHeld: Another application is at work.
+        UsageError: The cluster is not a lab.
+        OutOfOrder: The cluster is not healthy, or has no endpoint.
+        LockHeld: Another workload is running.
     """
     fault, rng = FAULTS[name], random.Random(f"{name} {seed}")
-    stage, begins = DrillLab(book, rng), rng.uniform(*_BEGUN_S)
+    lab, delay_s = DrillLab(book, rng), rng.uniform(*_DELAY_RANGE_S)
     hit: list[str] = []
     wrong: list[str] = []
-    moment: list[float] = []
+    started: list[float] = []
     ended: list[float] = []
     failed: list[SwarmbookError] = []
 
     def act() -> None:
-        moment.append(time.monotonic())
+        started.append(time.monotonic())
         try:
-            hit.extend(fault.act(stage))
-        except Exception as error:  # in a thread of its own no one would hear of it
+            hit.extend(fault.act(lab))
+        except Exception as error:  # otherwise the thread would swallow the error
             failed.append(ours(error))
         ended.append(time.monotonic())
 
-    acting = threading.Thread(target=act)
+    injector = threading.Thread(target=act)
 
-    def listen(seen: Counters) -> None:
-        if seen.seconds >= begins and acting.ident is None:
-            acting.start()
-        heard(seen)
+    def listen(observed: Counters) -> None:
+        if observed.seconds >= delay_s and injector.ident is None:
+            injector.start()
+        on_progress(observed)
 
     _settle(book)
-    with claimed(book.cluster.name), _looking(book) as looking:
+    with claimed(book.cluster.name), _sampling(book) as samplers:
 
-        def looks() -> dict[str, list[Sample]]:
-            return {node: list(one.looks) for node, one in looking.items()}
+        def samples() -> dict[str, list[Sample]]:
+            return {node: list(item.samples) for node, item in samplers.items()}
 
         def over() -> bool:
-            """Tell whether the fault has ended, and all members have served again for a while."""
+            """Tell whether the fault has ended, and all members have been serving again for a while."""
             if not ended:
                 return False
-            latest = whole(looks(), moment[0])
-            return latest is not None and time.monotonic() - max(moment[0] + latest, ended[0]) > _CALM_S
+            latest = recovery_time(samples(), started[0])
+            return latest is not None and time.monotonic() - max(started[0] + latest, ended[0]) > _STABLE_S
 
         ran = run_it(book, fault.seconds, listen, stoppable=False, enough=over)
-        acting.join()
+        injector.join()
 
         try:
             wait_for(
                 "all members are serving again",
-                lambda: (whole(looks(), moment[0]) is not None, _last(looks())),
-                timeout_s=_WHOLE_S,
-                where=", ".join(stage.nodes),
+                lambda: (recovery_time(samples(), started[0]) is not None, _describe_latest(samples())),
+                timeout_s=_RECOVERY_TIMEOUT_S,
+                where=", ".join(lab.nodes),
                 next="swarmbook status PARAMS",
             )
         except WaitTimeout as error:
@@ -250,25 +250,25 @@ def hold(book: Book, name: str, seed: int, heard: Callable[[Counters], None]) ->
         checks = held(book, ran.folder)
         if not checks.failed:
             clean(book)
-        seen = looks()
+        observed = samples()
         unhealed = "not checked, because some members are not serving"
-        if whole(seen, moment[0]) is not None:
-            stage.forget_aside()
-            unhealed = _unhealed(book)
-    wrong += [f"{one.host}, {one.name}: expected {one.wanted}, actual {one.seen}" for one in checks.failed]
+        if recovery_time(observed, started[0]) is not None:
+            lab.forget_aside()
+            unhealed = _wait_for_recovery(book)
+    wrong += [f"{item.host}, {item.name}: expected {item.wanted}, actual {item.seen}" for item in checks.failed]
     figures = ran.figures
     result = Result(
-        name, seed, stage.writer, detected(seen, hit, moment[0]), figures.gap_s, figures.slowest_s,
-        whole(seen, moment[0]), figures.acknowledged,
+        name, seed, lab.writer, detection_time(observed, hit, started[0]), figures.gap_s, figures.slowest_s,
+        recovery_time(observed, started[0]), figures.acknowledged,
         figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, overlap(ran.seen.commits),
         not checks.failed, tuple(wrong), "; ".join(f"{error.what}: {error.seen}" for error in failed), unhealed,
     )  # fmt: skip
     return DrillResult(result, ran, checks)
 
 
-def _last(looks: Mapping[str, Sequence[Sample]]) -> str:
+def _describe_latest(samples: Mapping[str, Sequence[Sample]]) -> str:
     return "; ".join(
-        f"{node}: {seen[-1].state or 'no answer'}, component size {seen[-1].size}"
-        for node, seen in looks.items()
-        if seen
+        f"{node}: {history[-1].state or 'no answer'}, component size {history[-1].size}"
+        for node, history in samples.items()
+        if history
     )

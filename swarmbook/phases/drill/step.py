@@ -18,27 +18,27 @@ from swarmbook.phases.drill.run import DrillResult, Result, hold
 from swarmbook.render.widgets import somebody_watches
 from swarmbook.workload.tally import Counters
 
-#: What a live picture shows, seconds.
+#: The time span of the live chart, in seconds.
 _LIVE_S = 60.0
 
 
 @look()
 def parts(book: Book) -> Table:
-    """Say what would be done, to whom, and what is to be expected.
+    """Show the fault, its targets, and the expected effects.
 
     Raises:
-        UsageError: It is no lab.
-        OutOfOrder: It is not whole, or has no endpoint.
+        UsageError: The cluster is not a lab.
+        OutOfOrder: The cluster is not healthy, or has no endpoint.
     """
     name, seed = book.params.drill_fault, book.params.drill_seed
-    fault, stage = FAULTS[name], DrillLab(book, random.Random(f"{name} {seed}"))
+    fault, lab = FAULTS[name], DrillLab(book, random.Random(f"{name} {seed}"))
     return Table(
         ["", "this drill"],
         [
             ["fault", fault.what],
-            ["current writer", stage.writer],
-            ["other member that may be affected", stage.other],
-            ["swarm leader", stage.leader],
+            ["current writer", lab.writer],
+            ["other member that may be affected", lab.other],
+            ["swarm leader", lab.leader],
             ["workload duration", f"{fault.seconds:.0f} s"],
             ["expected symptoms", fault.seen],
             ["automatic recovery", fault.book],
@@ -49,48 +49,41 @@ def parts(book: Book) -> Table:
 
 @look(sentence="The drill has finished.", hosts=lambda book: len(book.params.members()))
 def drill(book: Book) -> CheckTable:
-    """Do the fault while the application works, draw that, and hold what was acknowledged against every member.
+    """Inject the fault under load, chart its effects, and check every acknowledged commit on every member.
 
     Raises:
-        UsageError: It is no lab.
-        OutOfOrder: It is not whole, or has no endpoint.
-        LockHeld: Another application is at work.
+        UsageError: The cluster is not a lab.
+        OutOfOrder: The cluster is not healthy, or has no endpoint.
+        LockHeld: Another workload is running.
     """
-    watched, live = somebody_watches(), LivePicture()
+    interactive, live = somebody_watches(), LivePicture()
 
-    def heard(seen: Counters) -> None:
-        if watched:
-            live.show(picture(seen, _LIVE_S), "live workload chart")
+    def on_progress(counters: Counters) -> None:
+        if interactive:
+            live.show(picture(counters, _LIVE_S), "live workload chart")
 
-    course = hold(book, book.params.drill_fault, book.params.drill_seed, heard)
-    svg = course_picture(course)
-    live.show(svg, "effect on the application") if watched else show_picture(
+    outcome = hold(book, book.params.drill_fault, book.params.drill_seed, on_progress)
+    svg = drill_chart(outcome)
+    live.show(svg, "effect on the application") if interactive else show_picture(
         svg, "effect on the application: the table below"
     )
-    data = json.dumps(asdict(course.result), indent=2)
+    data = json.dumps(asdict(outcome.result), indent=2)
     book.keep_files({"drill.svg": svg + "\n", "drill.json": data + "\n"})
-    return CheckTable([*result_checks(course.result), *course.checks.checks])
+    return CheckTable([*result_checks(outcome.result), *outcome.checks.checks])
 
 
-def course_picture(course: DrillResult) -> str:
-    """Draw the application while the fault was done.
-
-    Args:
-        course: What was seen.
-    """
-    return picture(course.ran.seen, title=FAULTS[course.result.fault].what)
+def drill_chart(outcome: DrillResult) -> str:
+    """Chart the workload during a drill."""
+    return picture(outcome.ran.seen, title=FAULTS[outcome.result.fault].what)
 
 
 def result_checks(result: Result) -> list[Check]:
     """Convert a drill's results to checks.
 
     A check fails if the fault was not injected or the cluster did not fully recover.
-
-    Args:
-        result: Of a drill.
     """
-    wanted = FAULTS[result.fault].wanted_s
-    gap = f"{wanted:g} s are wanted" if wanted else "-"
+    target_s = FAULTS[result.fault].wanted_s
+    gap = f"{target_s:g} s are wanted" if target_s else "-"
     return [
         Check("lab", "the fault was done", "yes", result.not_done or "yes", not result.not_done),
         Check("cluster", "noticed by a member that was not hit", "-", _seconds(result.detect_s, "not at all"), True),

@@ -8,18 +8,18 @@ from dataclasses import dataclass
 
 from swarmbook.workload.tally import Commit
 
-#: Commits of one member that are farther apart belong to two times in which it was the writer, seconds.
-_APART_S = 1.0
+#: If a member's commits are further apart than this many seconds, they belong to separate terms as the writer.
+_TERM_GAP_S = 1.0
 
 
 @dataclass(frozen=True)
 class Sample:
-    """What one member said of itself.
+    """One sample of a member's state.
 
     Args:
-        at: When it was asked, seconds.
-        state: Its state in Galera's words: ``Synced``, ``Donor/Desynced``; empty where it did not answer.
-        size: How many members its component has; 0 where it is not the primary one, or did not answer.
+        at: The time of the sample, in seconds.
+        state: Its Galera state, such as ``Synced`` or ``Donor/Desynced``; empty if it did not respond.
+        size: The size of its component; 0 if the component is not primary, or the member did not respond.
     """
 
     at: float
@@ -27,55 +27,52 @@ class Sample:
     size: int = 0
 
     def is_whole(self, members: int) -> bool:
-        """Whether it serves in a component of all."""
+        """Tell whether the member is Synced in a component of all members."""
         return self.state == "Synced" and self.size == members
 
 
-def detected(looks: Mapping[str, Sequence[Sample]], hit: Iterable[str], at: float) -> float | None:
-    """Say after how many seconds a member that was not hit, or any where all were, was in another component.
+def detection_time(samples: Mapping[str, Sequence[Sample]], hit: Iterable[str], at: float) -> float | None:
+    """Return the seconds from a fault until an unaffected member reported a membership change, or None.
+
+    If the fault hit all members, any member counts.
 
     Args:
-        looks: What each member said, in order.
-        hit: Those that the fault hit.
-        at: When it began.
-
-    Returns:
-        Seconds; nothing where no one noticed.
+        samples: Each member's samples, in order.
+        hit: The members that the fault affected.
+        at: The time at which the fault started.
 
     Example:
-        >>> detected({"sw1": [Sample(1.0, "Synced", 3), Sample(4.5, "Synced", 2)]}, ["sw2"], 2.0)
+        >>> detection_time({"sw1": [Sample(1.0, "Synced", 3), Sample(4.5, "Synced", 2)]}, ["sw2"], 2.0)
         2.5
     """
-    others = set(looks) - set(hit) or set(looks)
+    others = set(samples) - set(hit) or set(samples)
     found = [
-        next((look.at for look in looks[name] if look.at >= at and look.state and look.size != len(looks)), None)
+        next(
+            (sample.at for sample in samples[name] if sample.at >= at and sample.state and sample.size != len(samples)),
+            None,
+        )
         for name in others
     ]
     return min((when - at for when in found if when is not None), default=None)
 
 
-def whole(looks: Mapping[str, Sequence[Sample]], at: float) -> float | None:
-    """Say after how many seconds all members served in one component, and went on so to the end.
+def recovery_time(samples: Mapping[str, Sequence[Sample]], at: float) -> float | None:
+    """Return the seconds from the fault at time ``at`` until all members served in one component for good.
 
-    Args:
-        looks: What each member said, in order.
-        at: When the fault began.
-
-    Returns:
-        Seconds, 0 where that was never otherwise; nothing where it is not so in the end.
+    The result is 0 if service was never interrupted, and None if the cluster had not recovered by the last sample.
 
     Example:
-        >>> whole({"sw1": [Sample(1.0, "Synced", 1), Sample(2.0), Sample(3.0, "Synced", 1)]}, 1.5)
+        >>> recovery_time({"sw1": [Sample(1.0, "Synced", 1), Sample(2.0), Sample(3.0, "Synced", 1)]}, 1.5)
         1.5
     """
     latest = 0.0
-    for seen in looks.values():
-        after = [look for look in seen if look.at >= at]
-        if not after or not after[-1].is_whole(len(looks)):
+    for history in samples.values():
+        after = [sample for sample in history if sample.at >= at]
+        if not after or not after[-1].is_whole(len(samples)):
             return None
-        ill = [number for number, look in enumerate(after) if not look.is_whole(len(looks))]
-        if ill:
-            latest = max(latest, after[ill[-1] + 1].at - at)
+        unhealthy = [number for number, sample in enumerate(after) if not sample.is_whole(len(samples))]
+        if unhealthy:
+            latest = max(latest, after[unhealthy[-1] + 1].at - at)
     return latest
 
 
@@ -84,19 +81,16 @@ def overlap(commits: Iterable[Commit]) -> float:
 
     An overlap means that one member accepted a further commit after the other member had acknowledged a commit.
 
-    An acknowledgement that was on its way while the next writer began is no second writer.
-
-    Args:
-        commits: In any order.
+    An acknowledgement that was still in transit when the next writer started does not count.
 
     Example:
         >>> overlap([Commit(1.0, 0.1, member="sw1"), Commit(1.4, 0.1, member="sw2"), Commit(1.45, 0.1, member="sw1")])
         0.0
     """
-    own: dict[str, list[Commit]] = {}
+    by_member: dict[str, list[Commit]] = {}
     for commit in sorted(commits, key=lambda commit: commit.at):
-        own.setdefault(commit.member, []).append(commit)
-    spans = [_spans(each) for each in own.values()]
+        by_member.setdefault(commit.member, []).append(commit)
+    spans = [_spans(each) for each in by_member.values()]
     together = (
         min(end, other_end) - max(begin, other_begin)
         for one, other in itertools.combinations(spans, 2)
@@ -109,14 +103,14 @@ def overlap(commits: Iterable[Commit]) -> float:
 def _spans(commits: Sequence[Commit]) -> list[tuple[float, float]]:
     """Merge one member's ordered commits into time spans.
 
-    A span runs from the first acknowledgement to the start of the last commit. A gap longer than :data:`_APART_S`
+    A span runs from the first acknowledgement to the start of the last commit. A gap longer than :data:`_TERM_GAP_S`
     starts a new span.
     """
     spans: list[tuple[float, float]] = []
     last = 0.0
     for commit in commits:
         begun = commit.at - commit.seconds
-        if spans and commit.at - last <= _APART_S:
+        if spans and commit.at - last <= _TERM_GAP_S:
             spans[-1] = (spans[-1][0], max(begun, spans[-1][1]))
         else:
             spans.append((commit.at, begun))

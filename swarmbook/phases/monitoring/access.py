@@ -25,20 +25,20 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
 _FILE = "/run/swarmbook-watch.sql"
-#: What a server keeps of a password; anything else lets in no one that we know.
+#: The format of a stored password hash. Any other value counts as no usable password.
 _HASH = re.compile(r"\*[0-9A-F]{40}")
-#: How the login is let in, for a person.
-_WORDS = "a password over TLS, to read status and variables"
+#: The account's authentication method, for display.
+_AUTHENTICATION = "a password over TLS, to read status and variables"
 
 
 @dataclass(frozen=True)
 class AccountState:
-    """What a member knows of the login.
+    """The monitoring account, as a member reports it.
 
     Args:
-        container: The member's.
-        hash: Of its password; empty where there is no such login, or it is let in without TLS.
-        node: Where the member runs.
+        container: The ID of the member's container.
+        hash: The password hash; empty if the account is missing, locked, or does not require TLS.
+        node: The member's node.
     """
 
     container: str
@@ -48,12 +48,7 @@ class AccountState:
 
 @dataclass(frozen=True)
 class AccessState:
-    """Who is let in.
-
-    Args:
-        known: What a member knows of the login.
-        marks: Of Consul's tokens that are there.
-    """
+    """The monitoring account, and the fingerprints of the existing Consul tokens."""
 
     known: AccountState
     marks: frozenset[str] = frozenset()
@@ -61,7 +56,7 @@ class AccessState:
 
 @dataclass(frozen=True)
 class DesiredAccess:
-    """The hash of the login's password, and Consul's tokens."""
+    """The desired password hash and Consul tokens."""
 
     hash: str = field(repr=False)
     tokens: Sequence[Token]
@@ -78,39 +73,35 @@ _QUERY = (
 
 
 def login_of(service: str) -> Probe[AccountState | None]:
-    """Ask a member for the login; None where it does not serve.
-
-    Args:
-        service: The member's service.
-    """
+    """Build a probe for the account on the member of a service. It returns None if the member is not serving."""
     return Probe(sh(_SCRIPT, running=of_service(service), query=_QUERY), read_login)
 
 
 def read_login(facts: Facts) -> AccountState | None:
-    """Read the facts of :func:`login_of`.
+    """Parse the output of :func:`login_of`.
 
     Raises:
-        ValueError: A fact is not what it should be.
+        ValueError: The output is malformed.
     """
-    said = [each for each in facts.get("login", ()) if each]
-    if said[-1:] != ["whole"]:
+    rows = [each for each in facts.get("login", ()) if each]
+    if rows[-1:] != ["whole"]:
         return None
     found = ""
-    for row in said[:-1]:
+    for row in rows[:-1]:
         priv = json.loads(row)
         if int(priv.get("ssl_type", 0)) > 0 and priv.get("account_locked") is not True:
-            kept = str(priv.get("authentication_string", ""))
-            if _HASH.fullmatch(kept):
-                register(kept)
-                found = kept
+            stored = str(priv.get("authentication_string", ""))
+            if _HASH.fullmatch(stored):
+                register(stored)
+                found = stored
     return AccountState(container_id("".join(facts["container"])), found)
 
 
 def password_hash(password: Secret) -> str:
-    """Return what the server keeps of the password: SHA-1, twice.
+    """Return the password hash that the server stores: SHA-1, applied twice.
 
-    https://mariadb.com/kb/en/authentication-plugin-mysql_native_password/. The exporter's driver knows this plugin; the
-    password is a random one, and goes over TLS alone.
+    See https://mariadb.com/kb/en/authentication-plugin-mysql_native_password/. The exporter's driver supports this
+    plugin. The weak hash is acceptable, because the password is random and is sent only over TLS.
     """
     digest = hashlib.sha1(hashlib.sha1(password.reveal().encode()).digest()).hexdigest()  # noqa: S324 - the protocol's
     made = "*" + digest.upper()
@@ -119,24 +110,20 @@ def password_hash(password: Secret) -> str:
 
 
 def statements(hash: str) -> str:
-    """Build the SQL that lets the login in; without any right, an account may read status and variables.
-
-    Args:
-        hash: Of its password.
-    """
-    by = f"IDENTIFIED VIA mysql_native_password USING '{hash}' REQUIRE SSL WITH MAX_USER_CONNECTIONS 4"
+    """Build the SQL that creates the account. Reading status and variables needs no privileges."""
+    authentication = f"IDENTIFIED VIA mysql_native_password USING '{hash}' REQUIRE SSL WITH MAX_USER_CONNECTIONS 4"
     return (
-        f"CREATE USER IF NOT EXISTS '{LOGIN}'@'%' {by};\n"
-        f"ALTER USER '{LOGIN}'@'%' {by} ACCOUNT UNLOCK;\n"
+        f"CREATE USER IF NOT EXISTS '{LOGIN}'@'%' {authentication};\n"
+        f"ALTER USER '{LOGIN}'@'%' {authentication} ACCOUNT UNLOCK;\n"
         f"REVOKE ALL PRIVILEGES, GRANT OPTION FROM '{LOGIN}'@'%';\n"
     )
 
 
 class GrantAccess(Step[AccessState, DesiredAccess]):
-    """Give the exporter a login of its own, and Prometheus and the exporters tokens of Consul's.
+    """Create the exporter's database account, and the Consul tokens of Prometheus and the exporters.
 
     Raises:
-        OutOfOrder: No member serves, or there is no Consul.
+        OutOfOrder: No member is serving, or Consul is not deployed.
     """
 
     name = "admission"
@@ -150,7 +137,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
         for node in book.ready(params.members()):
             found = book.fleet[node].ask(login_of(service_name(params, node)), quiet=True)
             if found is not None:
-                return AccessState(replace(found, node=node), _marks(book))
+                return AccessState(replace(found, node=node), _token_marks(book))
         raise OutOfOrder(
             "the monitoring account cannot be created, because no member is serving",
             where=", ".join(params.members()),
@@ -162,9 +149,11 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
         return DesiredAccess(password_hash(password_of(book)), tokens(book))
 
     def plan(self, wanted: DesiredAccess, seen: AccessState) -> list[Change]:
-        changes = [Change("cluster", Action.TOKEN, (token.name,)) for token in wanted.tokens if not _there(token, seen)]
+        changes = [
+            Change("cluster", Action.TOKEN, (token.name,)) for token in wanted.tokens if not _is_current(token, seen)
+        ]
         if seen.known.hash != wanted.hash:
-            changes.append(Change("cluster", Action.LOGIN, (LOGIN, _WORDS)))
+            changes.append(Change("cluster", Action.LOGIN, (LOGIN, _AUTHENTICATION)))
         return changes
 
     def apply(self, book: Book, wanted: DesiredAccess, seen: AccessState, changes: list[Change]) -> None:
@@ -174,7 +163,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
             made = [token for token in wanted.tokens if token.name in named]
             for token in made:
                 write_token(book, consul, token)
-            # Who still has the one before is given the next one a moment later, by the next step.
+            # Services that still use an old token receive the new token in the next step.
             forget_others(book, consul, made)
             if todo.take(Action.LOGIN):
                 host, container = book.fleet[seen.known.node], seen.known.container
@@ -188,12 +177,17 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
                 )
 
     def verify(self, wanted: DesiredAccess, seen: AccessState) -> list[Check]:
-        login = "no such login" if not seen.known.hash else _WORDS if seen.known.hash == wanted.hash else "another"
+        login = (
+            "no such login" if not seen.known.hash else _AUTHENTICATION if seen.known.hash == wanted.hash else "another"
+        )
         return [
-            equal("cluster", f"{LOGIN}@'%' is let in by", _WORDS, login),
+            equal("cluster", f"{LOGIN}@'%' is let in by", _AUTHENTICATION, login),
             *(
                 equal(
-                    "cluster", f"Consul's token {token.name}", "there", "there" if _there(token, seen) else "not there"
+                    "cluster",
+                    f"Consul's token {token.name}",
+                    "there",
+                    "there" if _is_current(token, seen) else "not there",
                 )
                 for token in wanted.tokens
             ),
@@ -203,16 +197,16 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
         return seen or AccessState(AccountState(""))
 
 
-def _marks(book: Book) -> frozenset[str]:
+def _token_marks(book: Book) -> frozenset[str]:
     try:
-        with book.cluster.untouched():  # a look makes no token
+        with book.cluster.untouched():  # observing must not store a new token
             return tokens_there(book, book.ready()[0])
     except WorldError:
         return frozenset()
 
 
-def _there(token: Token, seen: AccessState) -> bool:
-    return token.mark in seen.marks and not lingering(token, seen.marks)
+def _is_current(token: Token, state: AccessState) -> bool:
+    return token.mark in state.marks and not lingering(token, state.marks)
 
 
 admit = GrantAccess()

@@ -11,7 +11,7 @@ from swarmbook.components.monitoring.api import Series, prometheus
 from swarmbook.model.checks import Table
 from swarmbook.render.curves import Curve, curves
 
-#: What is drawn: a title, the query, its unit, the label that names a curve.
+#: Each chart's title, query, unit, and the label that names its curves.
 PICTURES = (
     ("Cluster size reported by each member", "mysql_global_status_wsrep_cluster_size", "", "node"),
     ("Commits applied per second", "rate(mysql_global_status_wsrep_last_committed[1m])", "/s", "node"),
@@ -34,12 +34,12 @@ _POINTS = 120
 
 @look(hosts=0)
 def pictures(book: Book) -> Table:
-    """Draw what Prometheus knows of the last quarter of an hour, or since it is there."""
+    """Chart the metrics of the last 15 minutes, or since Prometheus started."""
     step_s = max(book.params.watch_interval, _SECONDS / _POINTS)
     rows = []
-    with prometheus(book) as asked:
+    with prometheus(book) as client:
         for title, query, unit, label in PICTURES:
-            found = asked.course(query, _SECONDS, step_s)
+            found = client.course(query, _SECONDS, step_s)
             now = time.time()
             drawn = [
                 Curve(each.labels.get(label, ""), [(at - now, value) for at, value in each.points]) for each in found

@@ -18,7 +18,7 @@ from swarmbook.components.images.delivery import (
     image_sboms,
     missing_images,
 )
-from swarmbook.components.monitoring.services import FOLDER, DesiredMonitoring, image_nodes, wanted_watch
+from swarmbook.components.monitoring.services import FOLDER, DesiredMonitoring, desired_monitoring, image_nodes
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import changes_for, nodes_with, prepare
@@ -30,20 +30,22 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe
 
-_LINE = f"{FOLDER}/node"
-#: Of the folder whose metrics the exporter of the node passes on.
+_IDENTITY_FILE = f"{FOLDER}/node"
+#: The README in the folder whose metrics the node exporter publishes.
 _README = "/etc/swarmbook/metrics/README"
-_ABOUT = "Metrics of this node's own programs: each *.prom here, which anyone may read, is passed on to Prometheus.\n"
+_README_TEXT = (
+    "Metrics of this node's own programs: each *.prom here, which anyone may read, is passed on to Prometheus.\n"
+)
 
 
 @dataclass(frozen=True)
 class NodeServices:
-    """What watches on a node.
+    """The monitoring services on a node.
 
     Args:
-        line: What says there who it is.
-        running: Services of which a container runs there.
-        healthy: Prometheus says that it is ready.
+        line: The node's identity line.
+        running: The services that have a running container on the node.
+        healthy: Whether Prometheus runs on the node and is healthy.
     """
 
     line: str = ""
@@ -53,15 +55,15 @@ class NodeServices:
 
 @dataclass(frozen=True)
 class MonitoringState:
-    """What watches, as it is.
+    """The observed state of the monitoring stack.
 
     Args:
-        nodes: What is on each node.
-        lacking: By node, tags of images that are not there.
-        configs: Names of the swarm's configs.
-        secrets: Names of the swarm's secrets.
-        specs: Hash on each service.
-        prepared: Nodes whose label lets the node exporter start there.
+        nodes: The services on each node.
+        lacking: The tags of the missing images, by node.
+        configs: The names of the swarm's configs.
+        secrets: The names of the swarm's secrets.
+        specs: The definition hash of each service.
+        prepared: The nodes that are labelled to run the node exporter.
     """
 
     nodes: Mapping[str, NodeServices]
@@ -73,18 +75,14 @@ class MonitoringState:
 
 
 def on_node(params: Params) -> Probe[NodeServices]:
-    """Ask what watches on a node.
-
-    Args:
-        params: The parameters.
-    """
+    """Build a probe for the monitoring services on a node."""
     prometheus = watch_service(params, "prometheus")
     script = sh(
         """cat @{line} 2>/dev/null | as line
 docker ps --filter @{stack} --format '{{.Label "com.docker.swarm.service.name"}}' | as running
 c=$(@!{prometheus} -q | head -n 1)
 [ -z "$c" ] || docker inspect --format '{{.State.Health.Status}}' "$c" | as health""",
-        line=_LINE,
+        line=_IDENTITY_FILE,
         stack=f"label=com.docker.stack.namespace={watch_stack(params)}",
         prometheus=of_service(prometheus),
     )
@@ -98,18 +96,20 @@ c=$(@!{prometheus} -q | head -n 1)
     return Probe(script, read)
 
 
-def late(wanted: DesiredMonitoring, seen: MonitoringState) -> list[str]:
-    """List what does not run yet, for a person."""
-    said = [f"{node}: no node-exporter" for node, on in seen.nodes.items() if "node-exporter" not in on.running]
-    if not any(on.healthy for on in seen.nodes.values()):
-        said.append("Prometheus is not ready")
-    if not any("mysqld-exporter" in on.running for on in seen.nodes.values()):
-        said.append("no mysqld-exporter")
-    return said
+def not_running(wanted: DesiredMonitoring, state: MonitoringState) -> list[str]:
+    """Describe the services that are not running yet."""
+    problems = [
+        f"{node}: no node-exporter" for node, services in state.nodes.items() if "node-exporter" not in services.running
+    ]
+    if not any(services.healthy for services in state.nodes.values()):
+        problems.append("Prometheus is not ready")
+    if not any("mysqld-exporter" in services.running for services in state.nodes.values()):
+        problems.append("no mysqld-exporter")
+    return problems
 
 
 class Deploy(Step[MonitoringState, DesiredMonitoring]):
-    """Start Prometheus on a manager, an exporter on every node, and one that asks the members.
+    """Start Prometheus and the mysqld exporter on a manager, and a node exporter on every node.
 
     Raises:
         OutOfOrder: There is no swarm.
@@ -132,16 +132,16 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
         )
 
     def want(self, book: Book, seen: MonitoringState) -> DesiredMonitoring:
-        return wanted_watch(book)
+        return desired_monitoring(book)
 
     def plan(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Change]:
         changes = [
-            # Not by the content: until an image is built no one knows it, and a plan would not be the same after that.
+            # Omit the content hash: it is unknown until the image is built, so the plan would change after the build.
             Change(node, Action.IMAGES, tuple(tag.partition("-")[0] for tag in lacking))
             for node, lacking in seen.lacking.items()
         ]
         changes += [
-            Change(node, Action.PUT_FILES, (_LINE,))
+            Change(node, Action.PUT_FILES, (_IDENTITY_FILE,))
             for node, line in wanted.lines.items()
             if seen.nodes[node].line != line
         ]
@@ -157,7 +157,7 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
             for name, spec in wanted.specs.items()
             if seen.specs.get(name) != spec
         ]
-        if not changes and late(wanted, seen):
+        if not changes and not_running(wanted, seen):
             changes.append(Change("cluster", Action.AWAIT_WATCH))
         if old := stack.replaced_secrets(seen.secrets, wanted.secrets):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
@@ -168,10 +168,10 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
         labels = {"swarmbook.galera": params.mariadb_cluster_name}
         with Todo(changes) as todo:
             ensure_images(book, {change.host: wanted.images[change.host] for change in todo.take(Action.IMAGES)})
-            wanted = self.want(book, seen)  # the images have their whole names now
+            wanted = self.want(book, seen)  # the images' full tags are known now
             for change in todo.take(Action.PUT_FILES):
-                book.fleet[change.host].put(_README, _ABOUT)
-                book.fleet[change.host].put(_LINE, wanted.lines[change.host])
+                book.fleet[change.host].put(_README, _README_TEXT)
+                book.fleet[change.host].put(_IDENTITY_FILE, wanted.lines[change.host])
             bases = {change.things[0] for change in todo.take(Action.SECRET)}
             made = {name: text for name, text in wanted.secrets.items() if stack.secret_base(name) in bases}
             stack.ensure_secrets(book, book.engine(manager), made, labels)
@@ -181,11 +181,12 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
                 book.engine(manager).create_config(
                     change.things[0], content.encode(), labels={stack.CLUSTER_LABEL: book.cluster.name, **labels}
                 )
-                typed = f"docker config create {change.things[0]} - <<'END'\n{content}END"
-                book.transcript.record(manager, typed, 0, time.monotonic() - started)
+                command = f"docker config create {change.things[0]} - <<'END'\n{content}END"
+                book.transcript.record(manager, command, 0, time.monotonic() - started)
             if todo.take(Action.DEPLOY):
                 stack.deploy(book, manager, watch_stack(params), wanted.document)
-            prepare(book, manager, todo.take(Action.LABEL))  # what starts there is of this deployment
+            # label after deploying, so that only the new definition starts
+            prepare(book, manager, todo.take(Action.LABEL))
             todo.take(Action.AWAIT_WATCH)
             self._wait(book, wanted)
             for change in todo.take(Action.REMOVE_SECRETS):
@@ -195,7 +196,7 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
         client = book.engine(require_swarm(book))
 
         def done() -> tuple[bool, str]:
-            seen = MonitoringState(
+            state = MonitoringState(
                 book.fleet.each(lambda host: host.ask(on_node(wanted.params), quiet=True), book.ready())
             )
             rolling = [
@@ -203,7 +204,7 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
                 for name, service in client.stack_services(watch_stack(wanted.params)).items()
                 if service.update not in ("", "completed")
             ]
-            missing = [*late(wanted, seen), *rolling]
+            missing = [*not_running(wanted, state), *rolling]
             return not missing, "; ".join(missing)
 
         wait_for(
@@ -223,7 +224,7 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
             )
             for name, spec in wanted.specs.items()
         ]  # fmt: skip
-        rows.append(equal("cluster", "does not run yet", "none", "; ".join(late(wanted, seen)) or "none"))
+        rows.append(equal("cluster", "does not run yet", "none", "; ".join(not_running(wanted, seen)) or "none"))
         return [*rows, stack.none_replaced(seen.secrets, wanted.secrets)]
 
     def files(self, book: Book, wanted: DesiredMonitoring) -> Mapping[str, str]:

@@ -16,27 +16,27 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
-#: Ports of what watches; none of them on a node's own addresses.
+#: The monitoring ports. None of them may be open on a node's own addresses.
 _PORTS = (PORT, 9100, 9104)
-#: Seconds beyond two looks that a target, or a rule, may take to be there.
+#: Seconds, in addition to two scrape intervals, to wait for a target or a rule.
 _SLACK_S = 30
 
 
 def listeners() -> Probe[tuple[str, ...]]:
-    """Ask who listens on a port of what watches, on a node itself."""
+    """Build a probe for listeners on the monitoring ports in the node's own network namespace."""
     filters = " or ".join(f"sport = :{port}" for port in _PORTS)
     return Probe(
         sh("ss -Hltn @{filters} | awk '{print $4}' | as there", filters=f"( {filters} )"),
-        lambda facts: _there(facts),
+        lambda facts: _parse_listeners(facts),
     )
 
 
-def _there(facts: Facts) -> tuple[str, ...]:
+def _parse_listeners(facts: Facts) -> tuple[str, ...]:
     return tuple(line(each) for each in facts["there"] if each)
 
 
-def wanted_targets(params: Params) -> Mapping[str, Sequence[str]]:
-    """Return the nodes that each job should ask."""
+def expected_targets(params: Params) -> Mapping[str, Sequence[str]]:
+    """Return the nodes that each job should scrape."""
     members = params.members()
     found = {"node": params.nodes, "member": members, "mysqld": members, "consul": params.managers()}
     return {job: sorted(found[job]) for job in JOBS}
@@ -49,47 +49,47 @@ def prove(book: Book) -> CheckTable:
     Waits for the targets to respond first.
     """
     params = book.params
-    with prometheus(book) as asked:
-        targets = _settled(book, asked)
-        rules = asked.rules()
-        firing = [alert for alert in asked.alerts() if alert.state == "firing"]
+    with prometheus(book) as client:
+        targets = _wait_for_targets(book, client)
+        rules = client.rules()
+        firing = [alert for alert in client.alerts() if alert.state == "firing"]
     rows: list[Check] = []
-    for job, nodes in wanted_targets(params).items():
-        asked_for = (each.node + ("" if each.health == "up" else " (down)") for each in targets if each.job == job)
-        rows.append(equal("cluster", f"targets of {job}", ", ".join(nodes), ", ".join(sorted(asked_for))))
+    for job, nodes in expected_targets(params).items():
+        scraped = (each.node + ("" if each.health == "up" else " (down)") for each in targets if each.job == job)
+        rows.append(equal("cluster", f"targets of {job}", ", ".join(nodes), ", ".join(sorted(scraped))))
     broken = [name for name, health in rules if health == "err"]
     rows.append(equal("cluster", "rules that fail", "none", ", ".join(broken) or "none"))
-    # What fires is no failure of this step: it is what was asked for.
-    said = "; ".join(f"{alert.name} {alert.node}".strip() for alert in firing)
-    rows.append(Check("cluster", "alerts that fire now", "any", said or "none", True))
+    # A firing alert does not fail this step: it shows that monitoring works.
+    summary = "; ".join(f"{alert.name} {alert.node}".strip() for alert in firing)
+    rows.append(Check("cluster", "alerts that fire now", "any", summary or "none", True))
     for node, found in book.fleet.each(lambda host: host.ask(listeners()), book.ready()).items():
         rows.append(equal(node, "what watches, on the node's own addresses", "nothing", ", ".join(found) or "nothing"))
     return CheckTable(rows)
 
 
-def _settled(book: Book, asked: Prometheus) -> list[Target]:
-    """Wait until each job asks the nodes that it should, and all answer; what is left then, the table says."""
-    wanted = Counter((job, node) for job, nodes in wanted_targets(book.params).items() for node in nodes)
+def _wait_for_targets(book: Book, client: Prometheus) -> list[Target]:
+    """Wait until each job has exactly its expected targets and all are up. After a timeout, return the latest state."""
+    expected = Counter((job, node) for job, nodes in expected_targets(book.params).items() for node in nodes)
     last: list[Target] = []
 
     def done() -> tuple[bool, str]:
-        last[:] = asked.targets()
+        last[:] = client.targets()
         up = Counter((target.job, target.node) for target in last if target.health == "up")
-        rules = [name for name, health in asked.rules() if health == "unknown"]
-        late = [f"{job} {node}" for job, node in wanted - up]
-        more = [f"{job} {node}" for job, node in Counter((t.job, t.node) for t in last) - wanted]
+        rules = [name for name, health in client.rules() if health == "unknown"]
+        down = [f"{job} {node}" for job, node in expected - up]
+        unexpected = [f"{job} {node}" for job, node in Counter((t.job, t.node) for t in last) - expected]
         errors = sorted({f"{target.job} {target.node}: {target.error}" for target in last if target.error})
-        said = "; ".join(
-            [*(f"not up: {each}" for each in late), *(f"unexpected target: {each}" for each in more), *errors]
+        summary = "; ".join(
+            [*(f"not up: {each}" for each in down), *(f"unexpected target: {each}" for each in unexpected), *errors]
         )
-        return not late and not more and not rules, said or f"not evaluated yet: {', '.join(rules)}"
+        return not down and not unexpected and not rules, summary or f"not evaluated yet: {', '.join(rules)}"
 
     try:
         wait_for(
             "all Prometheus targets are up",
             done,
             timeout_s=min(book.params.wait_timeout, 2 * book.params.watch_interval + _SLACK_S),
-            where=asked.node,
+            where=client.node,
             next="swarmbook run PARAMS --only 24",
             first_s=0.2,
         )

@@ -13,13 +13,13 @@ _FILE = "rolling.json"
 
 @dataclass(frozen=True)
 class Progress:
-    """A rolling change that is under way.
+    """The progress of an unfinished rolling change.
 
     Args:
         what: ``members``, ``engines`` or ``system``.
-        done: Nodes that have had their turn.
-        drained: The node that was drained for its turn, and may still be; empty for none.
-        database: Of members: whose, of those that are on the swarm.
+        done: The nodes that are finished.
+        drained: The node that was drained and may still be; empty if there is none.
+        database: For ``members``, the database whose members are restarted.
     """
 
     what: str
@@ -28,12 +28,8 @@ class Progress:
     database: str = ""
 
 
-def kept(cluster: Cluster) -> Progress | None:
-    """Return the one that was begun and not ended; None where there is none, or its file cannot be read.
-
-    Args:
-        cluster: The cluster.
-    """
+def load_progress(cluster: Cluster) -> Progress | None:
+    """Return the progress of an unfinished rolling change; None if there is none, or its file is unreadable."""
     try:
         data = json.loads((cluster.folder / _FILE).read_text(encoding="utf-8"))
         return Progress(
@@ -46,13 +42,8 @@ def kept(cluster: Cluster) -> Progress | None:
         return None
 
 
-def keep(cluster: Cluster, progress: Progress) -> None:
-    """Write how far it has got.
-
-    Args:
-        cluster: The cluster.
-        progress: Under way.
-    """
+def save_progress(cluster: Cluster, progress: Progress) -> None:
+    """Save the progress in the cluster's folder."""
     data = {
         "what": progress.what,
         "done": list(progress.done),
@@ -62,10 +53,6 @@ def keep(cluster: Cluster, progress: Progress) -> None:
     write_atomic(cluster.folder / _FILE, json.dumps(data) + "\n")
 
 
-def forget(cluster: Cluster) -> None:
-    """Remove what was kept: the change has ended.
-
-    Args:
-        cluster: The cluster.
-    """
+def clear_progress(cluster: Cluster) -> None:
+    """Delete the saved progress after the change has finished."""
     (cluster.folder / _FILE).unlink(missing_ok=True)

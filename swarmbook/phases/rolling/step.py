@@ -17,10 +17,10 @@ from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.state import observe as observe_swarm
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
-from swarmbook.phases.rolling.progress import Progress, forget, keep, kept
-from swarmbook.phases.rolling.turn import TURNS, take_back
+from swarmbook.phases.rolling.progress import Progress, clear_progress, load_progress, save_progress
+from swarmbook.phases.rolling.turn import TURNS, reactivate
 
-#: What has been rolled through a book: when the step looks again, it does not begin again.
+#: The nodes that each book has finished, so that the observation after `apply` does not plan them again.
 _DONE: WeakKeyDictionary[Book, tuple[str, ...]] = WeakKeyDictionary()
 _ACTIONS: Mapping[str, Action] = {
     "members": Action.RESTART_MEMBER,
@@ -31,13 +31,13 @@ _ACTIONS: Mapping[str, Action] = {
 
 @dataclass(frozen=True)
 class Rolling:
-    """What there is to be rolled over.
+    """The state that determines a rolling change.
 
     Args:
-        begun: A rolling change that is under way.
-        leader: The node that leads the swarm.
-        writer: The node whose member applications write to; nothing without an endpoint.
-        done: Nodes that have had their turn.
+        begun: The progress of an unfinished rolling change.
+        leader: The swarm's leader.
+        writer: The node of the writer; empty if there is no endpoint.
+        done: The nodes that are finished.
     """
 
     begun: Progress | None = None
@@ -54,21 +54,16 @@ def order(names: Sequence[str], leader: str, writer: str) -> list[str]:
     Example:
         >>> order(["sw1", "sw2", "sw3"], leader="sw2", writer="sw1")
         ['sw3', 'sw2', 'sw1']
-
-    Args:
-        names: The nodes.
-        leader: Who leads the swarm.
-        writer: Whose member applications write to.
     """
     return sorted(names, key=lambda name: (name == writer, name == leader))
 
 
 class Roll(Step[Rolling, Sequence[str]]):
-    """Give every node its turn: its member restarted, its engine, or its system renewed.
+    """Restart each node's member or engine, or update its system, one node at a time.
 
     Raises:
-        UsageError: Another rolling change is under way.
-        WaitTimeout: A gate does not open. Another run goes on from there.
+        UsageError: A different rolling change is unfinished.
+        WaitTimeout: A health check did not pass. The next run continues from that node.
     """
 
     name = "rolling change"
@@ -77,7 +72,7 @@ class Roll(Step[Rolling, Sequence[str]]):
         require_swarm(book)
         swarm = observe_swarm(book)
         leader = next((n.labels.get("name", "") for n in swarm.nodes.values() if n.manager == "leader"), "")
-        begun, params = kept(book.cluster), book.params
+        begun, params = load_progress(book.cluster), book.params
         members = book.fleet.each(
             lambda host: host.ask(found_on(params, host.name, port=False)), book.ready(params.members())
         )
@@ -85,7 +80,7 @@ class Roll(Step[Rolling, Sequence[str]]):
         return Rolling(begun, leader, writer, _DONE.get(book) or (begun.done if begun else ()))
 
     def want(self, book: Book, seen: Rolling) -> Sequence[str]:
-        """Return what is rolled, and the nodes in the order of their turns; nothing and none where nothing is named."""
+        """Return the kind of change, followed by the nodes in order. There are no nodes if ``roll`` is empty."""
         what, begun = book.params.roll, seen.begun
         if what and begun is not None and (begun.what, begun.database) != (what, _database(book)):
             other = "" if begun.database == book.params.mariadb_cluster_name else begun.database
@@ -107,32 +102,32 @@ class Roll(Step[Rolling, Sequence[str]]):
     def apply(self, book: Book, wanted: Sequence[str], seen: Rolling, changes: list[Change]) -> None:
         what = wanted[0]
         progress = seen.begun or Progress(what, database=_database(book))
-        keep(book.cluster, progress)
-        if progress.drained:  # by a run that did not live to give it its tasks back
-            take_back(book, progress.drained)
+        save_progress(book.cluster, progress)
+        if progress.drained:  # an interrupted run left this node drained
+            reactivate(book, progress.drained)
         with Todo(changes) as todo:
             for change in todo.take(_ACTIONS[what]):
                 pass_gate(book, change.host)
                 if what == "system":
                     progress = replace(progress, drained=change.host)
-                    keep(book.cluster, progress)
+                    save_progress(book.cluster, progress)
                 TURNS[what](book, change.host)
                 progress = replace(progress, done=(*progress.done, change.host), drained="")
-                keep(book.cluster, progress)
+                save_progress(book.cluster, progress)
         pass_gate(book, "finishing")
         _DONE[book] = progress.done
-        forget(book.cluster)
+        clear_progress(book.cluster)
 
     def verify(self, wanted: Sequence[str], seen: Rolling) -> list[Check]:
         what, *names = wanted
         return [equal(name, what, "had its turn", "had its turn" if name in seen.done else "not yet") for name in names]
 
     def forecast(self, ahead: Forecast, seen: Rolling, changes: list[Change]) -> None:
-        """Foretell nothing: what was there before is there after it."""
+        """Record nothing, because a rolling change does not affect later steps."""
 
 
 def _database(book: Book) -> str:
-    """Name the database whose members are rolled; engines and systems are every database's."""
+    """Return the database whose members are restarted; empty for engines and systems, which all databases share."""
     return book.params.mariadb_cluster_name if book.params.roll == "members" else ""
 
 

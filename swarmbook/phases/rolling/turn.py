@@ -23,7 +23,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, number, word
 
-#: Changes with each boot: of a machine that is a container, the kernel's own id stays the same.
+#: An ID that changes at each boot. It includes the start time of process 1, because a container keeps the boot ID.
 _BOOT: Probe[str] = Probe(
     sh("{ cat /proc/sys/kernel/random/boot_id; cut -d' ' -f22 /proc/1/stat; } | as boot"),
     lambda facts: f"{word(facts['boot'][0])} {number(facts['boot'][1])}",
@@ -32,7 +32,7 @@ _RELEASE: Probe[Mapping[str, str]] = Probe(OS_RELEASE, lambda facts: read_os_rel
 _UP: Probe[bool] = Probe(
     sh("systemctl is-active -q docker.service && echo yes | as up || : | as up"), lambda facts: any(facts["up"])
 )
-#: Whether the swarm has an encrypted overlay; asked on a manager.
+#: Run on a manager. Tells whether the swarm has an encrypted overlay.
 _ENCRYPTED: Probe[bool] = Probe(
     sh(
         "docker network ls -q --filter driver=overlay | xargs -r docker network inspect -f '{{json .Options}}' | as options"
@@ -41,17 +41,12 @@ _ENCRYPTED: Probe[bool] = Probe(
 )
 
 
-def _wait(book: Book, what: str, look: Callable[[], tuple[bool, str]], where: str, next: str) -> None:
-    wait_for(what, look, timeout_s=book.params.wait_timeout, where=where, next=next, first_s=0.2, slowest_s=0.5)
+def _wait(book: Book, what: str, check: Callable[[], tuple[bool, str]], where: str, next: str) -> None:
+    wait_for(what, check, timeout_s=book.params.wait_timeout, where=where, next=next, first_s=0.2, slowest_s=0.5)
 
 
 def restart_member(book: Book, name: str) -> None:
-    """Have the swarm replace a member's container, and wait until the new one is Synced.
-
-    Args:
-        book: The open book.
-        name: The node.
-    """
+    """Replace a member's container through the swarm, and wait until the new member is Synced."""
     host, service = book.fleet[name], service_name(book.params, name)
     pulse = pulse_of(service)
     before = host.ask(pulse, quiet=True).container
@@ -59,37 +54,27 @@ def restart_member(book: Book, name: str) -> None:
         sh("docker service update --detach --force @{service} >/dev/null", service=service)
     )
 
-    def look() -> tuple[bool, str]:
+    def check() -> tuple[bool, str]:
         now = host.ask(pulse, quiet=True)
         return now.container != before and now.synced, now.state
 
-    _wait(book, f"the member on {name} is Synced again", look, name, f"swarmbook ssh {name} docker ps -a")
+    _wait(book, f"the member on {name} is Synced again", check, name, f"swarmbook ssh {name} docker ps -a")
 
 
 def restart_engine(book: Book, name: str) -> None:
-    """Restart an engine, its tasks stopped cleanly before, and wait until they run again.
-
-    Args:
-        book: The open book.
-        name: The node.
-    """
+    """Stop a node's tasks cleanly, restart its engine, and wait until the tasks run again."""
     host = book.fleet[name]
     restart(book, host, host.ask(ENGINE, quiet=True))
 
 
 def renew_system(book: Book, name: str) -> None:
-    """Drain a node, bring its packages up to date, reboot it, and give it its tasks back.
-
-    Args:
-        book: The open book.
-        name: The node.
-    """
+    """Drain a node, update its packages, reboot it, and reactivate it."""
     host = book.fleet[name]
     family = family_of(name, host.ask(_RELEASE, quiet=True))
     run_with_packages(host, family.refresh, book.params.wait_timeout)
     _refuse_incompatible_engine(book, host, family)
-    ran = {task: status for task, status in host.ask(tasks, quiet=True).items() if is_well(status)}
-    _availability(book, name, "drain")
+    healthy_before = {task: status for task, status in host.ask(tasks, quiet=True).items() if is_well(status)}
+    _set_availability(book, name, "drain")
     _wait(
         book,
         f"{name} is drained",
@@ -99,18 +84,18 @@ def renew_system(book: Book, name: str) -> None:
     )
     run_with_packages(host, family.upgrade, book.params.wait_timeout)
     _reboot(book, host)
-    take_back(book, name)
+    reactivate(book, name)
 
-    def well() -> tuple[bool, str]:
+    def tasks_healthy() -> tuple[bool, str]:
         now = host.ask(tasks, quiet=True)
-        late = [task for task in sorted(ran) if not is_well(now.get(task, ""))]
-        return not late, "; ".join(f"{task}: {now.get(task, 'not started')}" for task in late)
+        unhealthy = [task for task in sorted(healthy_before) if not is_well(now.get(task, ""))]
+        return not unhealthy, "; ".join(f"{task}: {now.get(task, 'not started')}" for task in unhealthy)
 
-    _wait(book, f"the tasks on {name} are running again", well, name, f"swarmbook ssh {name} docker ps -a")
+    _wait(book, f"the tasks on {name} are running again", tasks_healthy, name, f"swarmbook ssh {name} docker ps -a")
 
 
 def _engine_upgrade(family: Family) -> Probe[str]:
-    """Ask which engine version a system upgrade would install; empty if the engine stays."""
+    """Build a probe for the engine version that a system upgrade would install; empty if the engine is unchanged."""
     script = sh("{ @!{ask}; } | as version", ask=family.engine_upgrade)
     return Probe(script, lambda facts: word("".join(facts["version"][:1])))
 
@@ -134,30 +119,25 @@ def _refuse_incompatible_engine(book: Book, host: Host, family: Family) -> None:
         )
 
 
-def take_back(book: Book, name: str) -> None:
-    """Give a node that was drained its tasks again.
-
-    Args:
-        book: The open book.
-        name: The node.
-    """
-    _availability(book, name, "active")
+def reactivate(book: Book, name: str) -> None:
+    """Reactivate a drained node."""
+    _set_availability(book, name, "active")
 
 
-def _availability(book: Book, name: str, word: str) -> None:
+def _set_availability(book: Book, name: str, availability: str) -> None:
     book.fleet[swarm_manager(book, name)].run(
         sh(
             "docker node update --availability @{word} $(docker node ls -q --filter @{filter}) >/dev/null",
-            word=word,
+            word=availability,
             filter=f"node.label=name={name}",
         )
     )
 
 
 def _reboot(book: Book, host: Host) -> None:
-    """Reboot a machine, and wait until it answers as one that was booted since, with its engine."""
+    """Reboot a machine, and wait until it has a new boot ID and its engine is running."""
     before = host.ask(_BOOT, quiet=True)
-    with contextlib.suppress(WorldError):  # it goes down while it answers
+    with contextlib.suppress(WorldError):  # the connection may drop before the command returns
         host.run(sh("systemctl reboot"), check=False)
     provider = provider_for(book)
 
@@ -169,28 +149,28 @@ def _reboot(book: Book, host: Host) -> None:
         try:
             found = provider.plan([host.name], provider.machines())
         except WorldError as error:
-            # The machine stops just now, or the provider is away: it may come back all the same.
+            # The machine is still stopping, or the provider is unavailable. The machine may come back anyway.
             return f"; provider error: {error.seen or error.what}"
         if down := [change for change in found if change.action is Action.START_MACHINE]:
             provider.provision(down)
         return ""
 
-    def look() -> tuple[bool, str]:
+    def check() -> tuple[bool, str]:
         host.close()
-        trouble = "" if provider.name == "generic" else start()  # a host of your own is for no one else to start
+        problem = "" if provider.name == "generic" else start()  # swarmbook never starts the user's own hosts
         try:
             return host.ask(_BOOT, quiet=True) != before and host.ask(
                 _UP, quiet=True
-            ), f"Docker is not running yet{trouble}"
+            ), f"Docker is not running yet{problem}"
         except HostUnreachable as error:
-            return False, f"{error.seen or error.what}{trouble}"
+            return False, f"{error.seen or error.what}{problem}"
         except WorldError as error:
-            return False, f"{error.what}{trouble}"
+            return False, f"{error.what}{problem}"
 
     _wait(
         book,
         f"{host.name} has rebooted",
-        look,
+        check,
         host.name,
         "check the machine's console; then: swarmbook status PARAMS",
     )

@@ -22,17 +22,17 @@ from swarmbook.ssh.probe import Facts, Probe, name
 
 @dataclass(frozen=True)
 class Topology:
-    """What there is, of nodes that the parameters name and of those that they name no longer.
+    """The cluster's actual topology, including nodes that the parameters no longer list.
 
     Args:
-        leaving: Nodes of the inventory that the parameters name no longer.
-        swarm: The swarm's entries, by the nodes' names.
-        members: Those that have a service, by node; None where its machine is gone.
-        strangers: By node, stacks of other databases that have a member there.
-        peers: Nodes with a Consul server in raft.
-        parts: Of the machines of leaving nodes: node and thing.
-        secrets: The swarm's secrets that only members of no longer named nodes use.
-        gone: Leaving nodes whose machine is not there any more.
+        leaving: The inventory's nodes that the parameters no longer list.
+        swarm: The swarm's nodes, by name.
+        members: The members that have a service, by node; None if the node's machine is gone.
+        strangers: For each leaving node, the stacks of other databases that run a member on it.
+        peers: The nodes whose Consul server is a Raft peer.
+        parts: The resources of the leaving machines, as pairs of node and resource.
+        secrets: The swarm secrets that only the removed members use.
+        gone: The leaving nodes whose machine no longer exists.
     """
 
     leaving: tuple[str, ...] = ()
@@ -46,7 +46,7 @@ class Topology:
 
 
 def _stacks(node: str, own: Collection[str]) -> Probe[tuple[str, ...]]:
-    """Ask for the stacks of other databases that run a member on a node: its service is STACK_NODE."""
+    """Build a probe for the other databases' stacks that run a member on a node, in a service named STACK_NODE."""
 
     def read(facts: Facts) -> tuple[str, ...]:
         services = {name(line) for line in facts["services"] if line}
@@ -56,12 +56,8 @@ def _stacks(node: str, own: Collection[str]) -> Probe[tuple[str, ...]]:
     return Probe(script, read)
 
 
-def listing(book: Book, manager: str) -> dict[str, SwarmNode]:
-    """Return the swarm's entries by the nodes' names.
-
-    Args:
-        book: The open book.
-        manager: Where to ask.
+def nodes_by_name(book: Book, manager: str) -> dict[str, SwarmNode]:
+    """Return the swarm's nodes by name, as a manager lists them.
 
     Raises:
         WorldError: The swarm has no leader.
@@ -72,51 +68,44 @@ def listing(book: Book, manager: str) -> dict[str, SwarmNode]:
 def raft_peers(book: Book, name: str) -> dict[str, bool]:
     """Return the nodes whose Consul server is a Raft peer, and whether each is a voter.
 
-    A server that rejoins has no vote for its first 10 s.
-
-    Args:
-        book: The open book.
-        name: The node whose agent is asked.
+    A server that rejoins has no vote for its first 10 s. ``name`` is the node whose agent is queried.
     """
     consul = api(book, name)
-    look = partial(consul.get, "operator/raft/configuration")
-    found = steadily(book, consul, "Consul lists its Raft peers", look)["Servers"]
+    fetch = partial(consul.get, "operator/raft/configuration")
+    found = steadily(book, consul, "Consul lists its Raft peers", fetch)["Servers"]
     return {str(peer["Node"]): peer["Voter"] is True for peer in found}
 
 
-def extent_of(book: Book) -> Topology:
-    """Ask what there is.
-
-    Args:
-        book: A book on all nodes of the inventory that stay and that leave.
+def observe_topology(book: Book) -> Topology:
+    """Observe the topology of both the remaining and the leaving nodes.
 
     Raises:
         OutOfOrder: There is no swarm.
-        HostUnreachable: A node that has a machine does not answer.
+        HostUnreachable: A node whose machine exists does not respond.
     """
     leaving = tuple(book.leaving)
     provider = provider_for(book)
     parts = tuple(provider.parts(leaving))
     states = provider.states() if leaving else {}
     gone = tuple(name for name in leaving if name not in states and "" not in states)
-    stay = [node.name for node in book.nodes]
-    whole = book.over([*stay, *(name for name in leaving if name not in gone)])
+    remaining = [node.name for node in book.nodes]
+    all_nodes = book.over([*remaining, *(name for name in leaving if name not in gone)])
     try:
         manager = require_swarm(book)
-        swarm = listing(book, manager)
+        swarm = nodes_by_name(book, manager)
         cluster = book.params.mariadb_cluster_name
         specs = stack.specs(book.engine(manager), cluster)
-        asked = [name for name in specs if name in whole.params.nodes]
-        members = whole.fleet.each(
-            lambda host: host.ask(found_on(book.params, host.name, spec=specs[host.name], port=False)), asked
+        reachable = [name for name in specs if name in all_nodes.params.nodes]
+        members = all_nodes.fleet.each(
+            lambda host: host.ask(found_on(book.params, host.name, spec=specs[host.name], port=False)), reachable
         )
-        strangers = whole.fleet.each(
+        strangers = all_nodes.fleet.each(
             lambda host: host.ask(_stacks(host.name, [cluster, backup_stack(book.params)])),
             [n for n in leaving if n not in gone],
         )
-        server = next((n for n in stay if n in swarm and swarm[n].labels.get("consul") == "server"), None)
-        wanted = {*book.params.members(), *book.params.without}
-        stale = frozenset[str]().union(*(own_secrets(book.params, name) for name in {*leaving, *specs} - wanted))
+        server = next((n for n in remaining if n in swarm and swarm[n].labels.get("consul") == "server"), None)
+        desired = {*book.params.members(), *book.params.without}
+        stale = frozenset[str]().union(*(own_secrets(book.params, name) for name in {*leaving, *specs} - desired))
         return Topology(
             leaving,
             swarm,
@@ -128,4 +117,4 @@ def extent_of(book: Book) -> Topology:
             gone,
         )
     finally:
-        whole.close()
+        all_nodes.close()

@@ -20,7 +20,7 @@ from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
-from swarmbook.phases.scale.observe import Topology, extent_of, listing, raft_peers
+from swarmbook.phases.scale.observe import Topology, nodes_by_name, observe_topology, raft_peers
 from swarmbook.phases.scale.plan import checks, plan_scale
 from swarmbook.providers import provider_for
 from swarmbook.ssh.commands import sh
@@ -28,17 +28,17 @@ from swarmbook.ssh.fleet import fan_out
 
 
 class Shrink(Step[Topology, Params]):
-    """Let nodes, members and managers go that the parameters do not name any more.
+    """Remove the nodes, members and managers that the parameters no longer list.
 
     Raises:
-        WorldError: No Synced member would be left, or no manager; or a member that stays is not Synced.
+        WorldError: No Synced member or no manager would remain, or a remaining member is not Synced.
         ConfirmationMissing: Machines would be removed, and the parameter ``confirm`` is not ``CANCEL``.
     """
 
     name = "shrink"
 
     def observe(self, book: Book) -> Topology:
-        return extent_of(book)
+        return observe_topology(book)
 
     def want(self, book: Book, seen: Topology) -> Params:
         return book.params
@@ -47,11 +47,11 @@ class Shrink(Step[Topology, Params]):
         return plan_scale(wanted, seen)
 
     def apply(self, book: Book, wanted: Params, seen: Topology, changes: list[Change]) -> None:
-        whole = book.over([*(node.name for node in book.nodes), *(n for n in seen.leaving if n not in seen.gone)])
+        all_nodes = book.over([*(node.name for node in book.nodes), *(n for n in seen.leaving if n not in seen.gone)])
         try:
-            _Leaving(book, whole, seen).apply(changes)
+            _Leaving(book, all_nodes, seen).apply(changes)
         finally:
-            whole.close()
+            all_nodes.close()
 
     def verify(self, wanted: Params, seen: Topology) -> list[Check]:
         return checks(wanted, seen)
@@ -74,23 +74,23 @@ def _force_leave(consul: ConsulApi, name: str) -> None:
 
 
 class _Leaving:
-    """The changes, applied; each may have been done already by a run that was killed.
+    """Applies the removals. Each is idempotent, because an interrupted run may already have done it.
 
     Args:
-        book: On the nodes that stay.
-        whole: On those that leave as well.
-        seen: What there was.
+        book: The book for the remaining nodes.
+        all_nodes: A book that also includes the leaving nodes.
+        topology: The observed topology.
     """
 
-    def __init__(self, book: Book, whole: Book, seen: Topology) -> None:
-        self._book, self._whole, self._seen = book, whole, seen
+    def __init__(self, book: Book, all_nodes: Book, topology: Topology) -> None:
+        self._book, self._all_nodes, self._topology = book, all_nodes, topology
         self._params = book.params
         self._manager = require_swarm(book)
 
     def apply(self, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             for change in todo.take(Action.PROMOTE):
-                self._on_manager_node("promote", change.host)
+                self._change_role("promote", change.host)
             left: list[str] = []
             for change in todo.take(Action.REMOVE_MEMBER):
                 left.append(change.host)
@@ -98,7 +98,7 @@ class _Leaving:
             for change in todo.take(Action.LEAVE_CONSUL):
                 self._leave_consul(change.host)
             for change in todo.take(Action.DEMOTE):
-                self._on_manager_node("demote", change.host)
+                self._change_role("demote", change.host)
             for change in todo.take(Action.LEAVE_SWARM):
                 self._leave_swarm(change.host)
             for change in todo.take(Action.FORGET):
@@ -113,41 +113,43 @@ class _Leaving:
                 cluster.save_nodes(kept, provider_for(self._book).name)
 
     def _wait(
-        self, what: str, look: Callable[[], tuple[bool, str]], where: str, next: str = "swarmbook status PARAMS"
+        self, what: str, check: Callable[[], tuple[bool, str]], where: str, next: str = "swarmbook status PARAMS"
     ) -> None:
-        wait_for(what, look, timeout_s=self._params.wait_timeout, where=where, next=next, first_s=0.2)
+        wait_for(what, check, timeout_s=self._params.wait_timeout, where=where, next=next, first_s=0.2)
 
     # -- members ------------------------------------------------------------------------------------------------------
 
     def _remove_member(self, name: str, service: str, left: Iterable[str]) -> None:
-        """Stop a member cleanly; it says goodbye to its group, which counts one fewer and goes on."""
-        stay = [other for other in self._seen.members if other not in left and self._seen.members[other] is not None]
-        self._at_ease(stay, None)
+        """Stop a member cleanly, so that the cluster shrinks by one member and keeps serving."""
+        remaining = [
+            other for other in self._topology.members if other not in left and self._topology.members[other] is not None
+        ]
+        self._wait_until_synced(remaining, None)
         self._book.fleet[self._manager].run(sh("docker service rm @{service} >/dev/null", service=service), check=False)
-        if self._seen.members[name] is not None:
+        if self._topology.members[name] is not None:
             running = running_of(service)
             self._wait(
                 f"the member on {name} has stopped",
-                lambda: (not (ids := self._whole.fleet[name].ask(running, quiet=True)), " ".join(ids)),
+                lambda: (not (ids := self._all_nodes.fleet[name].ask(running, quiet=True)), " ".join(ids)),
                 name,
                 f"swarmbook ssh {name} docker ps",
             )
-        self._at_ease(stay, len(stay))
+        self._wait_until_synced(remaining, len(remaining))
 
-    def _at_ease(self, names: list[str], size: int | None) -> None:
-        """Wait until members are Synced, count as many as they should, and hold no writers back."""
+    def _wait_until_synced(self, names: list[str], size: int | None) -> None:
+        """Wait until the members are Synced, report the expected cluster size, and cause no flow control."""
         self._wait(
             "the remaining members are Synced and free of flow control",
-            lambda: at_ease(self._whole, names, size),
+            lambda: at_ease(self._all_nodes, names, size),
             ", ".join(names),
         )
 
     # -- Consul -------------------------------------------------------------------------------------------------------
 
     def _leave_consul(self, name: str) -> None:
-        """Have an agent leave, and the swarm start none in its place; a server takes its vote with it."""
+        """Make an agent leave Consul, and stop the swarm from restarting it. A server also gives up its Raft vote."""
         managers = set(self._params.managers())
-        servers = [n for n in self._params.nodes if n != name and n in self._seen.peers and n in managers]
+        servers = [n for n in self._params.nodes if n != name and n in self._topology.peers and n in managers]
         if not servers:
             raise WorldError(
                 f"the Consul server on {name} is the last one",
@@ -156,8 +158,8 @@ class _Leaving:
                 next="swarmbook run PARAMS --only 04",
             )
         self._raft_whole(servers, None)
-        said_goodbye = name not in self._seen.gone and self._agent_leaves(name)
-        # The swarm starts it again where the label says so.
+        left_gracefully = name not in self._topology.gone and self._request_leave(name)
+        # The swarm would restart the agent as long as the node has this label.
         self._book.fleet[self._manager].run(
             sh(
                 "id=$(docker node ls -q --filter @{filter}) || exit 1; "
@@ -165,27 +167,27 @@ class _Leaving:
                 filter=f"node.label=name={name}",
             )
         )
-        asked = api(self._book, servers[0])
-        if not said_goodbye:
-            patiently(self._book, f"Consul has removed {name}", lambda: _force_leave(asked, name))
+        consul = api(self._book, servers[0])
+        if not left_gracefully:
+            patiently(self._book, f"Consul has removed {name}", lambda: _force_leave(consul, name))
         self._raft_whole(servers, name)
 
-    def _agent_leaves(self, name: str) -> bool:
+    def _request_leave(self, name: str) -> bool:
         try:
-            api(self._whole, name).write("PUT", "agent/leave", None)
-        except WorldError:  # it may have gone before it could answer, or not have run
+            api(self._all_nodes, name).write("PUT", "agent/leave", None)
+        except WorldError:  # the agent may have exited before responding, or was not running
             return False
         return True
 
     def _raft_whole(self, servers: list[str], without: str | None) -> None:
         """Wait until all remaining Consul servers are voters under one leader, and removed servers have left Raft.
 
-        Without a vote they could elect no leader once the last one that has one is gone.
+        Servers without a vote could not elect a leader after the last voter has left.
         """
-        asked = {name: api(self._book, name) for name in servers}
+        consul = {name: api(self._book, name) for name in servers}
 
-        def look() -> tuple[bool, str]:
-            leaders = fan_out(ConsulApi.leader, asked)
+        def check() -> tuple[bool, str]:
+            leaders = fan_out(ConsulApi.leader, consul)
             if len(set(leaders.values())) != 1 or not all(leaders.values()):
                 return False, "; ".join(f"{name}: {leader or 'no leader'}" for name, leader in leaders.items())
             try:
@@ -193,42 +195,42 @@ class _Leaving:
             except WorldError as error:
                 return False, error.seen or error.what
             voters = {peer for peer, votes in peers.items() if votes}
-            whole = without not in peers and voters.issuperset(servers)
-            return whole, f"voters: {', '.join(sorted(voters))}; Raft peers: {', '.join(sorted(peers))}"
+            all_nodes = without not in peers and voters.issuperset(servers)
+            return all_nodes, f"voters: {', '.join(sorted(voters))}; Raft peers: {', '.join(sorted(peers))}"
 
         what = (
             f"Consul has a leader, and {without} is no longer a Raft peer"
             if without
             else "all remaining Consul servers are voters with the same leader"
         )
-        self._wait(what, look, ", ".join(servers))
+        self._wait(what, check, ", ".join(servers))
 
     # -- the swarm -----------------------------------------------------------------------------------------------------
 
-    def _on_manager_node(self, verb: str, name: str) -> None:
-        """Promote or demote a node, and wait until raft is whole again."""
-        id = self._seen.swarm[name].id
+    def _change_role(self, verb: str, name: str) -> None:
+        """Promote or demote a node, and wait until all managers are reachable."""
+        id = self._topology.swarm[name].id
         command = sh("docker node promote @{id}", id=id) if verb == "promote" else sh("docker node demote @{id}", id=id)
         self._book.fleet[self._manager].run(command)
-        wanted = Role.MANAGER if verb == "promote" else Role.WORKER
+        role = Role.MANAGER if verb == "promote" else Role.WORKER
 
-        def look() -> tuple[bool, str]:
-            nodes = listing(self._book, self._manager)
-            late = [
+        def check() -> tuple[bool, str]:
+            nodes = nodes_by_name(self._book, self._manager)
+            unreachable = [
                 f"{n.hostname}: {n.state} {n.manager}"
                 for n in nodes.values()
                 if n.role is Role.MANAGER and n.manager not in ("leader", "reachable")
             ]
             node = nodes[name]
-            return node.role is wanted and not late, "; ".join(late) or f"{name}: {node.role.value}"
+            return node.role is role and not unreachable, "; ".join(unreachable) or f"{name}: {node.role.value}"
 
-        self._wait(f"{name} is a {wanted.value}, and all managers are reachable", look, name)
+        self._wait(f"{name} is a {role.value}, and all managers are reachable", check, name)
 
     def _leave_swarm(self, name: str) -> None:
-        host = self._whole.fleet[name]
+        host = self._all_nodes.fleet[name]
         local = host.ask(LOCAL, quiet=True)
         # A node with a different ID has joined another swarm, which is not ours to change.
-        if local.state is SwarmState.ACTIVE and local.id == self._seen.swarm[name].id:
+        if local.state is SwarmState.ACTIVE and local.id == self._topology.swarm[name].id:
             host.run(sh("docker swarm leave >/dev/null"), timeout_s=self._params.wait_timeout)
             host.run(RELEASE)
 
@@ -242,13 +244,13 @@ class _Leaving:
             id=id,
         )
 
-        def look() -> tuple[bool, str]:
+        def check() -> tuple[bool, str]:
             done = self._book.fleet[self._manager].run(script, check=False)
             return done.ok, done.stdout.strip()
 
         self._wait(
             "the departed node is removed from the swarm's node list",
-            look,
+            check,
             self._manager,
             f"swarmbook ssh {self._manager} docker node ls",
         )

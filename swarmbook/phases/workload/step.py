@@ -21,13 +21,13 @@ from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.render.widgets import somebody_watches
 from swarmbook.workload.session import Connector, Session
 
-#: What a live picture shows, seconds: what went before moves out of it.
+#: The time span of the scrolling live chart, in seconds.
 _LIVE_S = 60.0
 
 
 @look()
 def reach(book: Book) -> CheckTable:
-    """Log in at the endpoint as the application does, by every node and by both names.
+    """Log in at the endpoint as an application would, through every node and by both names.
 
     Raises:
         OutOfOrder: There is no endpoint.
@@ -36,20 +36,20 @@ def reach(book: Book) -> CheckTable:
     rows = []
     for role in ROLES:
         name = endpoint_name(book.params, role)
-        for door in of_role(book, role):
-            member, tls = _who(door)
-            wanted, found = (writer, member) if role == "writer" else ("a member", "a member" if member else "none")
-            rows.append(equal(door.name, f"{name}, from this computer, leads to", wanted, found))
-            rows.append(equal(door.name, f"{name}: TLS, the name verified", "TLSv1.3", tls))
+        for connector in of_role(book, role):
+            member, tls = _member_and_tls(connector)
+            expected, found = (writer, member) if role == "writer" else ("a member", "a member" if member else "none")
+            rows.append(equal(connector.name, f"{name}, from this computer, leads to", expected, found))
+            rows.append(equal(connector.name, f"{name}: TLS, the name verified", "TLSv1.3", tls))
     return CheckTable(rows)
 
 
-def _who(door: Connector) -> tuple[str, str]:
+def _member_and_tls(connector: Connector) -> tuple[str, str]:
     def ask(session: Session) -> tuple[str, str]:
         member = str(session.ask("SELECT @@wsrep_node_name")[0][0])
         return member, str(session.ask("SHOW SESSION STATUS LIKE 'Ssl_version'")[0][1])
 
-    return with_retries(door, ask)
+    return with_retries(connector, ask)
 
 
 @look(sentence="The workload has finished. Its tables are kept for the next step.")
@@ -60,18 +60,18 @@ def work(book: Book) -> Table:
 
     Raises:
         OutOfOrder: There is no endpoint.
-        LockHeld: Another one is at work.
+            LockHeld: Another workload is running.
     """
-    watched, live = somebody_watches(), LivePicture()
+    interactive, live = somebody_watches(), LivePicture()
     with claimed(book.cluster.name):
         ran = run_it(
             book,
             book.params.use_seconds,
-            lambda seen: live.show(picture(seen, _LIVE_S), "live workload chart") if watched else None,
-            stoppable=watched,
+            lambda counters: live.show(picture(counters, _LIVE_S), "live workload chart") if interactive else None,
+            stoppable=interactive,
         )
     svg = picture(ran.seen)
-    live.show(svg, "the application's load") if watched else show_picture(
+    live.show(svg, "the application's load") if interactive else show_picture(
         svg, "the application's load: the table below"
     )
     book.keep_files({"use.svg": svg + "\n", "use.json": (ran.folder / "figures.json").read_text(encoding="utf-8")})
@@ -80,17 +80,17 @@ def work(book: Book) -> Table:
 
 @look(sentence="Checked every acknowledged commit on every member.", hosts=lambda book: len(book.params.members()))
 def prove(book: Book) -> CheckTable:
-    """Hold the journals of the application that ran last against every member; then remove its tables.
+    """Check the last workload's journals against every member, and then remove its tables.
 
-    Where something does not hold, the tables stay, to be looked at.
+    If a check fails, the tables are kept for inspection.
 
     Raises:
-        OutOfOrder: None has run.
+        OutOfOrder: No workload has run.
     """
     with claimed(book.cluster.name):
         found = held(book, last(book.cluster.name))
-        stay = bool(found.failed) or book.params.use_keep
-        if not stay:
+        keep_tables = bool(found.failed) or book.params.use_keep
+        if not keep_tables:
             clean(book)
-    tables = "left in the database" if stay else "removed"
+    tables = "left in the database" if keep_tables else "removed"
     return CheckTable([*found.checks, Check("application", "its tables", "left or removed", tables, True)])

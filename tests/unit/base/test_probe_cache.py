@@ -69,14 +69,14 @@ def test_an_answer_that_was_on_its_way_while_something_changed_does_not_hold(sha
     node = Node()
     asked = time.monotonic()
     probe_cache.forget()
-    probe_cache.keep(f"sw1\0{COUNT.command}", asked, {"cores": ["7"]})
+    probe_cache.put(f"sw1\0{COUNT.command}", asked, {"cores": ["7"]})
     assert ask("05", node)[0] == 1
 
 
 def test_it_holds_for_a_moment_only(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     node = Node()
     ask("03", node)
-    monkeypatch.setattr(probe_cache, "_HOLDS_S", 0.0)
+    monkeypatch.setattr(probe_cache, "_TTL_S", 0.0)
     assert ask("05", node)[0] == 2
 
 

@@ -19,7 +19,7 @@ from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
 from swarmbook.phases.drill.run import Result
 from swarmbook.phases.drill.step import result_checks
-from swarmbook.phases.drill.timeline import Sample, detected, overlap, whole
+from swarmbook.phases.drill.timeline import Sample, detection_time, overlap, recovery_time
 from swarmbook.workload.tally import Commit
 from tools.drills.page import page, rows
 
@@ -37,14 +37,14 @@ def test_the_first_other_member_that_sees_it_detects_it() -> None:
         "sw2": [*fine(0, 1, 2), *fine(4, size=2)],
         "sw3": [*fine(0, 1), *fine(3.5, size=2)],
     }
-    assert detected(looks, ["sw1"], 1.5) == 2.0
-    assert detected(looks, ["sw1", "sw3"], 1.5) == 2.5
-    assert detected({name: fine(0, 1, 2) for name in looks}, ["sw1"], 0.5) is None
+    assert detection_time(looks, ["sw1"], 1.5) == 2.0
+    assert detection_time(looks, ["sw1", "sw3"], 1.5) == 2.5
+    assert detection_time({name: fine(0, 1, 2) for name in looks}, ["sw1"], 0.5) is None
 
 
 def test_where_all_were_hit_any_of_them_detects_it() -> None:
     looks = {"sw1": [*fine(0), Sample(2)], "sw2": [*fine(0), Sample(1), Sample(3, "Initialized", 0)]}
-    assert detected(looks, ["sw1", "sw2"], 0.5) == 2.5
+    assert detection_time(looks, ["sw1", "sw2"], 0.5) == 2.5
 
 
 def test_whole_is_the_last_time_that_it_became_so() -> None:
@@ -53,10 +53,10 @@ def test_whole_is_the_last_time_that_it_became_so() -> None:
         "sw2": fine(1, 2, 3, 4, 5, 6, 7, 8),
         "sw3": [*fine(1, 2), Sample(3, "Synced", 2), *fine(4, 5, 6, 7)],
     }
-    assert whole(looks, 2.0) == 5.0
-    assert whole(looks, 7.0) == 0.0
-    assert whole({**looks, "sw2": [*looks["sw2"], Sample(9)]}, 2.0) is None
-    assert whole({**looks, "sw2": fine(1)}, 2.0) is None, "no word since the fault is no good word"
+    assert recovery_time(looks, 2.0) == 5.0
+    assert recovery_time(looks, 7.0) == 0.0
+    assert recovery_time({**looks, "sw2": [*looks["sw2"], Sample(9)]}, 2.0) is None
+    assert recovery_time({**looks, "sw2": fine(1)}, 2.0) is None, "no word since the fault is no good word"
 
 
 @given(
@@ -65,7 +65,7 @@ def test_whole_is_the_last_time_that_it_became_so() -> None:
 )
 def test_after_whole_nothing_was_otherwise(said: list[tuple[str, int]], at: int) -> None:
     looks = {"sw1": [Sample(number, *one) for number, one in enumerate(said)]}
-    found = whole(looks, at)
+    found = recovery_time(looks, at)
     after = [look for look in looks["sw1"] if look.at >= at]
     if found is None:
         assert not after or not after[-1].is_whole(1)

@@ -28,8 +28,8 @@ from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params
 from swarmbook.phases.monitoring.access import AccessState, AccountState, DesiredAccess, admit, statements
 from swarmbook.phases.monitoring.charts import PICTURES
-from swarmbook.phases.monitoring.step import MonitoringState, NodeServices, late
-from swarmbook.phases.monitoring.verify import wanted_targets
+from swarmbook.phases.monitoring.step import MonitoringState, NodeServices, not_running
+from swarmbook.phases.monitoring.verify import expected_targets
 from swarmbook.render.curves import Curve, curves
 from swarmbook.testing.errors import raises
 
@@ -93,7 +93,7 @@ def test_prometheus_is_told_whom_to_ask() -> None:
     assert "insecure" not in prometheus_yml(SHOP)
     assert jobs["mysqld"]["relabel_configs"][-1]["replacement"] == "shop-watch_mysqld-exporter:9104"
     assert found["global"]["scrape_interval"] == "10s"
-    assert wanted_targets(SHOP) == {
+    assert expected_targets(SHOP) == {
         "node": ["n1", "n2", "n3", "n4"], "member": ["n1", "n4"], "mysqld": ["n1", "n4"], "consul": ["n1", "n2", "n3"],
     }  # fmt: skip
 
@@ -141,8 +141,8 @@ def test_what_does_not_run_yet() -> None:
         return MonitoringState(nodes)
 
     whole = NodeServices("n1", frozenset({"node-exporter", "mysqld-exporter", "prometheus"}), True)
-    assert late(None, seen(n1=whole, n2=NodeServices("n2", frozenset({"node-exporter"})))) == []  # type: ignore[arg-type]
-    assert late(None, seen(n1=NodeServices())) == [
+    assert not_running(None, seen(n1=whole, n2=NodeServices("n2", frozenset({"node-exporter"})))) == []  # type: ignore[arg-type]
+    assert not_running(None, seen(n1=NodeServices())) == [
         "n1: no node-exporter",
         "Prometheus is not ready",
         "no mysqld-exporter",

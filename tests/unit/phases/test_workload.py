@@ -20,7 +20,7 @@ from swarmbook.components.workload.folder import claimed, create_run_folder, las
 from swarmbook.components.workload.run import _rows, figures_table, picture
 from swarmbook.model.phases import PHASES, Kind
 from swarmbook.params import Params
-from swarmbook.phases.workload.step import _who
+from swarmbook.phases.workload.step import _member_and_tls
 from swarmbook.testing.errors import raises
 from swarmbook.workload.accounts import TOTAL
 from swarmbook.workload.oracle import Verdict
@@ -173,4 +173,4 @@ class _FlakyConnector:
 def test_a_lost_endpoint_session_is_reopened() -> None:
     """Under load, HAProxy may close a new session because the member's agent responded late."""
     connector = _FlakyConnector()
-    assert _who(connector) == ("galera-sw1", "TLSv1.3") and connector.opened == 3
+    assert _member_and_tls(connector) == ("galera-sw1", "TLSv1.3") and connector.opened == 3
