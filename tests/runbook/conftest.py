@@ -1,4 +1,4 @@
-"""Notebooks made on the spot, whose code cells leave a trace that no one can argue with."""
+"""Generated notebooks whose code cells write an independent trace of their execution."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ ROOT = Path(swarmbook.base.errors.__file__).resolve().parents[2]
 
 
 class Book:
-    """Writes notebooks into a folder; every code cell notes its begin and its end in a file."""
+    """Writes notebooks into a folder. Every code cell logs its start and end to a trace file."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -54,7 +54,7 @@ class Book:
         return {int(line[2]) for line in lines if line[:2] == [word, name]}
 
     def statuses(self, path: Path, name: str) -> list[str]:
-        """The cells' statuses, after a check of each against the trace."""
+        """Return the cells' statuses, after checking each against the trace."""
         nb = nbformat.read(path, as_version=4)
         nbformat.validate(nb)
         begun, ended = self.seen("begin", name), self.seen("end", name)
@@ -66,7 +66,7 @@ class Book:
                 "pending", "running", "completed", "failed", "timeout", "interrupted", "kernel-died", "not-run",
             }  # fmt: skip
             noted = re.search(rf"begin {name} (\d+)", cell.source)
-            if noted:  # injection moves cells: the source knows the number they had
+            if noted:  # injection moves cells, so read the original number from the source
                 number = int(noted[1])
                 assert (status == "completed") == (number in ended), (number, status)
                 assert (status not in ("not-run", "pending")) == (number in begun), (number, status)
@@ -82,7 +82,7 @@ def book(tmp_path: Path) -> Book:
 
 @pytest.fixture
 def until() -> Callable[..., Any]:
-    """Waits for something to become true, bounded."""
+    """Return a function that waits, with a timeout, for a condition to become true."""
 
     def wait(what: Callable[[], Any], timeout: float = 300.0) -> Any:
         deadline = time.monotonic() + timeout
@@ -95,7 +95,7 @@ def until() -> Callable[..., Any]:
 
 
 def gone(pid: int) -> bool:
-    """A zombie is gone: in a container without an init no one may collect it."""
+    """Tell whether a process has exited. A zombie counts, because a container without an init may never reap it."""
     try:
         state = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0]
     except OSError:

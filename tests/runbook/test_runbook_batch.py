@@ -1,4 +1,4 @@
-"""Many clusters in one go, by the real command on small notebooks: one that fails stops none, and Ctrl-C ends all of them."""
+"""The `batch` command on small notebooks: a failure does not stop other clusters, and Ctrl-C stops all of them."""
 
 from __future__ import annotations
 
@@ -50,9 +50,9 @@ def batch(home: Path, *names: str, jobs: int) -> subprocess.Popen[str]:
     )  # fmt: skip
 
 
-def test_one_that_fails_stops_none_of_the_others(home: Path) -> None:
+def test_a_failed_cluster_does_not_stop_the_others(home: Path) -> None:
     out, err = (process := batch(home, "bad", "good", jobs=1)).communicate(timeout=600)
-    assert process.returncode == 3, err  # as a run that ends by an error of no one's
+    assert process.returncode == 3, err  # the exit code of an unexpected error
     bad, good = json.loads(out)
     assert (bad["cluster"], bad["status"], good["cluster"], good["status"]) == ("bad", "failed", "good", "completed")
     assert "this one is broken" in bad["result"]["chapters"][0]["error"]["evalue"]
@@ -61,7 +61,7 @@ def test_one_that_fails_stops_none_of_the_others(home: Path) -> None:
     assert "bad: started" in err and "good: completed" in err
 
 
-def test_ctrl_c_ends_all_of_them_properly(home: Path, until: Callable[..., Any]) -> None:
+def test_ctrl_c_interrupts_all_clusters_and_seals_their_records(home: Path, until: Callable[..., Any]) -> None:
     process = batch(home, "slow-a", "slow-b", "late", jobs=2)
     until(lambda: (home / "slow-a").exists() and (home / "slow-b").exists())
     process.send_signal(signal.SIGINT)

@@ -1,4 +1,4 @@
-"""A notebook that a person runs cell by cell, in a kernel as a notebook server starts it, leaves the record of a run."""
+"""A notebook that is run interactively, in a kernel started as JupyterLab would start it, leaves a run record."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ def root(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def type_in(root: Path) -> Iterator[Callable[[str], str]]:
-    """Runs a cell; returns how it ended."""
+def run_cell(root: Path) -> Iterator[Callable[[str], str]]:
+    """Return a function that runs a cell and returns its status."""
     env = {**os.environ, "JPY_SESSION_NAME": f"notebooks/{NOTEBOOK}", "SWARMBOOK_HOME": str(root), "SWARMBOOK_BOARD": "off"}  # fmt: skip
     manager: KernelManager
     manager, client = start_new_kernel(kernel_name="python3", env=env, cwd=str(root / "notebooks"))
@@ -43,19 +43,19 @@ def type_in(root: Path) -> Iterator[Callable[[str], str]]:
         manager.shutdown_kernel()
 
 
-def test_cells_by_hand_are_a_run(root: Path, type_in: Callable[[str], str]) -> None:
+def test_interactive_cells_are_recorded_as_a_run(root: Path, run_cell: Callable[[str], str]) -> None:
     cells = [cell.source for cell in nbformat.read(root / "notebooks" / NOTEBOOK, 4).cells if cell.cell_type == "code"]
     parameters, bootstrap, picture, prerequisites, _ = cells
     for source in (parameters, bootstrap):
-        assert type_in(source) == "ok"
-    assert not (root / "runs").exists(), "who only opens a notebook leaves nothing"
-    assert type_in(prerequisites) == "ok"
-    assert type_in("1 / 0") == "error"
-    assert type_in(picture) == "ok"
-    assert type_in("answer = 6 * 7\nprint('is', 'it')\nanswer") == "ok"
+        assert run_cell(source) == "ok"
+    assert not (root / "runs").exists(), "opening a notebook creates no record"
+    assert run_cell(prerequisites) == "ok"
+    assert run_cell("1 / 0") == "error"
+    assert run_cell(picture) == "ok"
+    assert run_cell("answer = 6 * 7\nprint('is', 'it')\nanswer") == "ok"
     (run,) = (root / "runs" / "lab").glob("2*")
     assert json.loads((run / "summary.json").read_text())["status"] == states.RUNNING
-    assert type_in(bootstrap) == "ok", "this ends it"
+    assert run_cell(bootstrap) == "ok", "opening the book again seals the record"
 
     summary = json.loads((run / "summary.json").read_text())
     assert (summary["status"], summary["exit_code"]) == (states.PARTIAL, 1)
@@ -81,11 +81,11 @@ def test_cells_by_hand_are_a_run(root: Path, type_in: Callable[[str], str]) -> N
     assert "BY HAND" in (run / "report.html").read_text()
 
 
-def test_it_is_sealed_when_the_kernel_ends(root: Path, type_in: Callable[[str], str]) -> None:
+def test_the_record_is_sealed_when_the_kernel_exits(root: Path, run_cell: Callable[[str], str]) -> None:
     cells = [cell.source for cell in nbformat.read(root / "notebooks" / NOTEBOOK, 4).cells if cell.cell_type == "code"]
     for source in cells[:4]:
-        assert type_in(source) == "ok"
-    type_in("exit()")
+        assert run_cell(source) == "ok"
+    run_cell("exit()")
     (run,) = (root / "runs" / "lab").glob("2*")
     until_sealed = subprocess.run(
         ["timeout", "60", "sh", "-c", f"until [ -e '{run}/manifest.json' ]; do sleep 0.1; done"]

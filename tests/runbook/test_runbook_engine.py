@@ -1,4 +1,4 @@
-"""The engine tells the truth about every cell, and the file on disk is whole at any moment."""
+"""The engine records each cell's true status, and the notebook on disk is always complete."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def errors(nb: Any, index: int) -> list[str]:
     return [o.ename for o in nb.cells[index].outputs if o.output_type == "error"]
 
 
-def test_a_notebook_that_passes(book: Any, tmp_path: Path) -> None:
+def test_a_successful_notebook_is_saved_with_its_metadata(book: Any, tmp_path: Path) -> None:
     out = tmp_path / "out.ipynb"
     path = book.notebook("a", "# A", "@parameters x = 1", "print(x)", "# end", "")
     run(path, out, parameters={"x": 5})
@@ -63,7 +63,7 @@ def test_a_notebook_that_passes(book: Any, tmp_path: Path) -> None:
         ("import sys; sys.exit(0)", "failed", "SystemExit", {}),
     ],
 )
-def test_what_did_not_run_is_never_completed(
+def test_cells_after_a_failure_are_marked_not_run(
     book: Any, tmp_path: Path, cell: str, status: str, ename: str, kwargs: dict[str, Any]
 ) -> None:
     out = tmp_path / "out.ipynb"
@@ -80,7 +80,7 @@ def test_what_did_not_run_is_never_completed(
         assert "SIGKILL" in nb.cells[2].outputs[-1].evalue
 
 
-LOSES = {
+LOSSES = {
     "the request": "async def lost(*_): pass\nget_ipython().kernel.shell_handlers['execute_request'] = lost",
     "the answer": """
 send = get_ipython().kernel.session.send
@@ -94,13 +94,15 @@ get_ipython().kernel.shell_handlers["execute_request"] = lost
 }
 
 
-@pytest.mark.parametrize("what", LOSES)
-def test_a_cell_that_its_kernel_has_lost(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, what: str) -> None:
-    """Seen under fire: an interrupt between two cells made the kernel drop a request, and the run waited without end."""
+@pytest.mark.parametrize("what", LOSSES)
+def test_a_lost_request_or_reply_fails_the_cell(
+    book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, what: str
+) -> None:
+    """Observed in kill tests: an interrupt between two cells made the kernel drop a request, and the run hung."""
     monkeypatch.setattr(watchdog, "EVERY_S", 0.5)
     monkeypatch.setattr(watchdog, "GRACE_S", 0.5)
     out, ran = tmp_path / "out.ipynb", tmp_path / "ran"
-    path = book.notebook("a", LOSES[what], f"open({str(ran)!r}, 'w').close()", "3", traced=False)
+    path = book.notebook("a", LOSSES[what], f"open({str(ran)!r}, 'w').close()", "3", traced=False)
     with pytest.raises(PapermillExecutionError) as caught:
         run(path, out, grace=0.2)
     assert caught.value.ename == "LostCell" and ran.exists() == (what == "the answer")
@@ -119,7 +121,7 @@ def test_a_long_cell_is_not_lost(book: Any, tmp_path: Path, monkeypatch: pytest.
     assert book.statuses(out, "a") == ["completed", "completed"]
 
 
-def test_a_cell_at_its_limit_runs_its_finally(book: Any, tmp_path: Path) -> None:
+def test_a_timed_out_cell_runs_its_finally_block(book: Any, tmp_path: Path) -> None:
     out = tmp_path / "out.ipynb"
     path = book.notebook("a", "import time\ntry:\n    time.sleep(30)\nfinally:\n    print('fixed')")
     with pytest.raises(PapermillExecutionError):
@@ -128,7 +130,7 @@ def test_a_cell_at_its_limit_runs_its_finally(book: Any, tmp_path: Path) -> None
     assert "fixed" in "".join(o.get("text", "") for o in nb.cells[0].outputs)
 
 
-def test_a_cell_that_will_not_end_is_ended(book: Any, tmp_path: Path, gone: Any) -> None:
+def test_a_cell_that_ignores_interrupts_is_killed_with_its_children(book: Any, tmp_path: Path, gone: Any) -> None:
     out = tmp_path / "out.ipynb"
     stubborn = "while True:\n    try:\n        time.sleep(60)\n    except KeyboardInterrupt:\n        pass"
     path = book.notebook(
@@ -150,22 +152,22 @@ def test_a_cell_that_will_not_end_is_ended(book: Any, tmp_path: Path, gone: Any)
     assert len(pids) == 2 and all(gone(pid) for pid in pids)
 
 
-def test_a_kernel_leaves_in_an_orderly_way(book: Any, tmp_path: Path) -> None:
-    said = tmp_path / "said"
+def test_a_kernel_joins_threads_and_runs_atexit_before_exiting(book: Any, tmp_path: Path) -> None:
+    log = tmp_path / "said"
     cell = f"""
 import atexit, threading, time
 def say(word):
     time.sleep(0.1)
-    with open({str(said)!r}, "a") as stream:
+    with open({str(log)!r}, "a") as stream:
         stream.write(word)
 atexit.register(say, "atexit ")
 threading.Thread(target=say, args=("thread ",)).start()
 """
     run(book.notebook("a", cell), tmp_path / "out.ipynb")
-    assert said.read_text() == "thread atexit "
+    assert log.read_text() == "thread atexit "
 
 
-def test_asked_to_stop_before_anything_ran(book: Any, tmp_path: Path) -> None:
+def test_a_stop_before_the_start_runs_no_cell(book: Any, tmp_path: Path) -> None:
     stop = StopSignals()
     stop.request()
     with pytest.raises(Interrupted):
@@ -173,7 +175,7 @@ def test_asked_to_stop_before_anything_ran(book: Any, tmp_path: Path) -> None:
     assert book.statuses(tmp_path / "out.ipynb", "a") == ["not-run", "not-run"]
 
 
-def test_no_kernel_no_completed_cell(book: Any, tmp_path: Path) -> None:
+def test_no_cell_is_completed_if_the_kernel_does_not_start(book: Any, tmp_path: Path) -> None:
     with pytest.raises(WorldError, match="kernel did not start"):
         run(book.notebook("a", "# A", "1"), tmp_path / "out.ipynb", kernel_name="none-such", language="python")
     assert book.statuses(tmp_path / "out.ipynb", "a") == ["not-run", "not-run"]
@@ -206,8 +208,8 @@ def test_a_save_that_fails_keeps_the_last_good_version(
 
 
 @contextlib.contextmanager
-def no_room_for_more(disk: Path) -> Iterator[str]:
-    """The kernel refuses what goes beyond 64 KiB: a small disk, or a limit for a user who may not mount one; yields its words."""
+def limited_disk(disk: Path) -> Iterator[str]:
+    """Limit writes to 64 KiB with a small tmpfs, or with an rlimit if mounting fails. Yield the error message."""
     mounting = ["mount", "-t", "tmpfs", "-o", "size=64k", "none", str(disk)]
     if os.geteuid() == 0 and subprocess.run(mounting, capture_output=True, check=False).returncode == 0:
         try:
@@ -223,10 +225,10 @@ def no_room_for_more(disk: Path) -> Iterator[str]:
         resource.setrlimit(resource.RLIMIT_FSIZE, before)
 
 
-def test_a_disk_that_is_really_full(book: Any, tmp_path: Path) -> None:
+def test_a_full_disk_keeps_the_last_saved_notebook(book: Any, tmp_path: Path) -> None:
     disk = tmp_path / "disk"
     disk.mkdir()
-    with no_room_for_more(disk) as words:
+    with limited_disk(disk) as words:
         out = disk / "out.ipynb"
         with pytest.raises(WorldError, match=words):
             run(book.notebook("a", "1", "print('x' * 200_000)", "3"), out)
@@ -246,7 +248,9 @@ def test_a_device_is_not_replaced(tmp_path: Path) -> None:
         os.close(reader)
 
 
-def test_saved_while_it_runs_and_a_broken_listener(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_autosave_works_and_listener_errors_are_ignored(
+    book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(execution, "AUTOSAVE_S", 0.0)
     monkeypatch.setattr(execution, "_TICK_S", 0.05)
     out, seen, events = tmp_path / "out.ipynb", [], []
@@ -295,7 +299,7 @@ def test_sockets_fit_below_a_long_temporary_folder(book: Any, tmp_path: Path, mo
     assert list(far.iterdir()) == []
 
 
-def test_warm_kernels_are_fresh_kernels(book: Any, tmp_path: Path, gone: Any) -> None:
+def test_warm_kernels_share_no_state(book: Any, tmp_path: Path, gone: Any) -> None:
     cell = "import os\nprint(os.getpid(), 'left' in dir(), 'swarmbook' in dir(), os.environ['MARK'])\nleft = 1"
     path = book.notebook("a", cell, traced=False)
     pids = []
@@ -323,7 +327,7 @@ def test_a_warm_kernel_that_died_is_not_used(book: Any, tmp_path: Path, until: A
     assert [c.metadata.papermill.status for c in nb.cells] == ["completed", "completed"]
 
 
-def test_as_an_entry_point_of_the_papermill_command(book: Any, tmp_path: Path) -> None:
+def test_the_engine_works_as_a_papermill_entry_point(book: Any, tmp_path: Path) -> None:
     site = tmp_path / "site"
     info = site / "swarmbook_engine-1.dist-info"
     info.mkdir(parents=True)
@@ -332,7 +336,7 @@ def test_as_an_entry_point_of_the_papermill_command(book: Any, tmp_path: Path) -
         "[papermill.engine]\nswarmbook = swarmbook.runner.papermill_engine:SwarmbookEngine\n"
     )
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join([str(site), book.env["PYTHONPATH"]])}
-    # Our module first: papermill, while being imported, loads the entry point from it.
+    # Import this module first, so that papermill loads the entry point from it during its own import.
     check = "import swarmbook.runner.papermill_engine as e, papermill.engines as p; assert p.papermill_engines._engines['swarmbook']"
     subprocess.run([sys.executable, "-c", check], env=environment, check=True)
     path, out = book.notebook("a", "# A", "import os; os._exit(1)", "2"), tmp_path / "out.ipynb"
@@ -344,7 +348,7 @@ def test_as_an_entry_point_of_the_papermill_command(book: Any, tmp_path: Path) -
     assert ours == ["completed", "kernel-died", "not-run"]  # papermill puts its own note above the failed cell
 
 
-def test_a_checkout_in_the_working_directory_is_not_what_runs(book: Any, tmp_path: Path) -> None:
+def test_a_checkout_in_the_working_directory_is_not_imported(book: Any, tmp_path: Path) -> None:
     (tmp_path / "home" / "swarmbook").mkdir(parents=True)
     (tmp_path / "home" / "swarmbook" / "__init__.py").write_text("raise ImportError('of another version')\n")
     path = book.notebook("a", "import os, swarmbook.notebook\nprint(os.getcwd(), swarmbook.__file__)")

@@ -1,4 +1,4 @@
-"""After a failure: who is asked why, when no one is, and where the answer stands."""
+"""When logs are collected after a failure, and where the relevant lines are stored."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from swarmbook.record.mismatch import UNVOUCHED
 from swarmbook.runner.console import Console
 from swarmbook.runner.run import run_chapters
 
-SAYS = ("the lines that matter:", "  sw1  galera: [ERROR] it was hunter2hunter2")
+LOG_LINES = ("the lines that matter:", "  sw1  galera: [ERROR] it was hunter2hunter2")
 
 
-class Why:
-    """Collects, as the command line has it done, and remembers whom it was asked about."""
+class Collector:
+    """A fake log collector that records the notebooks for which it was called."""
 
     def __init__(self, folder: Path, trouble: Exception | None = None) -> None:
         self.folder, self.trouble = folder, trouble
@@ -38,14 +38,14 @@ class Why:
         (self.folder / "logs" / "sw1.txt").write_text("all of it")
         if self.trouble:
             raise self.trouble
-        return SAYS
+        return LOG_LINES
 
 
-def run(book: Any, folder: Path, cell: str, why: Why) -> tuple[RunResult, str]:
+def run(book: Any, folder: Path, cell: str, collector: Collector) -> tuple[RunResult, str]:
     path = book.notebook("bad", "# B", "## One", "1", "## Two", cell, "## Three", "3", traced=False)
     stream = io.StringIO()
     return run_chapters(
-        [Chapter(path, {}, "07", "bad")], folder, env=book.env, console=Console(stream), on_failure=why
+        [Chapter(path, {}, "07", "bad")], folder, env=book.env, console=Console(stream), on_failure=collector
     ), stream.getvalue()
 
 
@@ -57,17 +57,17 @@ def run(book: Any, folder: Path, cell: str, why: Why) -> tuple[RunResult, str]:
         ("import os; os._exit(7)", "kernel-died", None),
     ],
 )
-def test_the_answer_stands_everywhere(
+def test_relevant_log_lines_reach_the_terminal_notebook_and_record(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cell: str, status: str, code: str | None
 ) -> None:
     monkeypatch.setattr(secrets, "_known", {"hunter2hunter2"})
     folder = tmp_path / "run"
-    why = Why(folder)
-    result, said = run(book, folder, cell, why)
-    assert [(record.number, record.status) for record in why.asked] == [("07", status)]
-    lines = tuple(line.replace("hunter2hunter2", secrets.MASK) for line in SAYS)
+    collector = Collector(folder)
+    result, output = run(book, folder, cell, collector)
+    assert [(record.number, record.status) for record in collector.asked] == [("07", status)]
+    lines = tuple(line.replace("hunter2hunter2", secrets.MASK) for line in LOG_LINES)
     assert result.chapters[0].lines == lines
-    assert "\n".join(lines) in said and said.index(lines[0]) > said.index("07 bad: ")
+    assert "\n".join(lines) in output and output.index(lines[0]) > output.index("07 bad: ")
     nb = nbformat.read(folder / "07_bad.ipynb", as_version=4)
     nbformat.validate(nb)
     assert [c.metadata.papermill.status for c in nb.cells if c.cell_type == "code"] == ["completed", status, "not-run"]
@@ -80,7 +80,7 @@ def test_the_answer_stands_everywhere(
     assert (result.chapters[0].error or {}).get("code") == code
     assert lines[1].strip().split("[")[0] in (folder / "report.html").read_text()
     assert "logs/sw1.txt" in {entry["path"] for entry in json.loads((folder / "manifest.json").read_text())["files"]}
-    assert audit(folder, tmp_path).exit_code == UNVOUCHED, "it fits, and is unsigned"
+    assert audit(folder, tmp_path).exit_code == UNVOUCHED, "the record is intact but unsigned"
     (folder / "logs" / "sw1.txt").write_text("something else")
     assert "logs/sw1.txt" in audit(folder, tmp_path).finding
     assert not any(b"hunter2hunter2" in path.read_bytes() for path in folder.rglob("*") if path.is_file())
@@ -95,21 +95,23 @@ def test_the_answer_stands_everywhere(
     ],
     ids=["no failure", "usage", "interrupted"],
 )
-def test_when_nobody_is_asked(book: Any, tmp_path: Path, cell: str, code: int) -> None:
-    why = Why(tmp_path / "run")
-    result, _ = run(book, tmp_path / "run", cell, why)
-    assert (result.exit_code, why.asked, result.chapters[0].lines) == (code, [], ())
+def test_no_logs_are_collected_after_success_usage_errors_or_interruption(
+    book: Any, tmp_path: Path, cell: str, code: int
+) -> None:
+    collector = Collector(tmp_path / "run")
+    result, _ = run(book, tmp_path / "run", cell, collector)
+    assert (result.exit_code, collector.asked, result.chapters[0].lines) == (code, [], ())
     assert not (tmp_path / "run" / "logs").exists()
 
 
-def test_its_own_failure_is_one_line(book: Any, tmp_path: Path) -> None:
-    why = Why(tmp_path / "run", OSError(28, "No space left on device"))
-    result, said = run(
-        book, tmp_path / "run", "from swarmbook.base.errors import WorldError; raise WorldError('w')", why
+def test_a_failed_log_collection_is_reported_in_one_line(book: Any, tmp_path: Path) -> None:
+    collector = Collector(tmp_path / "run", OSError(28, "No space left on device"))
+    result, output = run(
+        book, tmp_path / "run", "from swarmbook.base.errors import WorldError; raise WorldError('w')", collector
     )
     assert (result.status, result.exit_code, result.chapters[0].lines) == ("failed", 3, ())
     assert (
-        "the nodes' logs could not be collected: [Errno 28] No space left on device\n" in said
-        and "Traceback" not in said
+        "the nodes' logs could not be collected: [Errno 28] No space left on device\n" in output
+        and "Traceback" not in output
     )
-    assert audit(tmp_path / "run", tmp_path).exit_code == UNVOUCHED, "it fits, and is unsigned"
+    assert audit(tmp_path / "run", tmp_path).exit_code == UNVOUCHED, "the record is intact but unsigned"

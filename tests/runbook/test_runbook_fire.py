@@ -1,4 +1,4 @@
-"""The rooms of tests/live/test_fire.py, without a lab: its list of kills misses nothing, and its judge sees each kind of untruth."""
+"""The helpers of tests/live/test_fire.py: the kill list is complete, and the checker finds every false claim."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ LIVE = Path(fire.__file__).parent
 
 
 @pytest.mark.parametrize("seed", [0, 1, 905])
-def test_the_list_misses_nothing(seed: int) -> None:
+def test_the_kill_list_covers_every_notebook_cell_and_kind(seed: int) -> None:
     found = fire.kills(seed)
     assert found == fire.kills(seed) and found != fire.kills(seed + 1)
     assert len(found) >= 100
-    for path in sorted(fire.NOTEBOOKS.glob("[0-9]*.ipynb"))[1:]:  # 00 is part of no run
+    for path in sorted(fire.NOTEBOOKS.glob("[0-9]*.ipynb"))[1:]:  # no run includes notebook 00
         if PHASES[path.name[:2]].kind is Kind.CARE:
             continue
         mine = [kill for kill in found if kill.notebook == path.name[:2]]
@@ -47,18 +47,18 @@ def test_the_list_misses_nothing(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", [0, 1, 905])
-def test_the_sample_meets_every_victim_and_every_way(seed: int) -> None:
+def test_the_sample_covers_every_victim_and_kill_method(seed: int) -> None:
     chosen = [kill for journey in fire.sample(seed) for kill in journey.kills]
     assert set(chosen) <= set(fire.kills(seed)) and 8 <= len(chosen) <= 10
     assert {kill.victim for kill in chosen} == {victim for victim, _ in fire.KINDS}
     assert {kill.way for kill in chosen} == {way for _, way in fire.KINDS}
 
 
-# -- the judge -----------------------------------------------------------------------------------------------------------
+# -- the checker ---
 
 
 class Ran:
-    """A small run that was traced: one notebook that completes, one that fails in the middle."""
+    """A small traced run: one notebook completes, and one fails in the middle."""
 
     def __init__(self, home: Path) -> None:
         self.folder, self.trace = home / "run", Trace(home / "trace")
@@ -102,17 +102,17 @@ def ran(tmp_path_factory: pytest.TempPathFactory) -> Ran:
     return Ran(tmp_path_factory.mktemp("home"))
 
 
-def test_a_true_run(ran: Ran) -> None:
+def test_an_accurate_record_has_no_findings(ran: Ran) -> None:
     assert ran.code == 3 and ran.untruths() == [] and leftovers(ran.folder) == []
     assert [(line.word, line.place) for line in ran.trace.lines()] == [
         ("begin", "01:0"), ("end", "01:0"), ("begin", "01:1"), ("end", "01:1"), ("begin", "02:0"), ("end", "02:0"), ("begin", "02:1"),
     ]  # fmt: skip
     shown = nbformat.read(ran.folder / "01_one.ipynb", as_version=4).cells[3].outputs
-    assert [output.data["text/plain"] for output in shown] == ["2"], "the witness changes nothing of what a cell shows"
+    assert [output.data["text/plain"] for output in shown] == ["2"], "tracing does not change a cell's output"
 
 
-def test_an_end_that_nobody_saw(ran: Ran, tmp_path: Path) -> None:
-    """One cell less has ended: every place that claims it is named."""
+def test_a_completed_cell_without_a_trace_is_detected(ran: Ran, tmp_path: Path) -> None:
+    """Remove one cell's end from the trace. Every file that claims its completion must be reported."""
     less = tmp_path / "trace"
     less.write_text(
         "".join(
@@ -128,7 +128,7 @@ def test_an_end_that_nobody_saw(ran: Ran, tmp_path: Path) -> None:
         assert part in said, said
 
 
-def test_exit_codes_that_are_not_true(ran: Ran) -> None:
+def test_a_false_exit_code_is_detected(ran: Ran) -> None:
     reported = "\n".join(ran.untruths(exit_code=0))
     for part in (
         "summary.json: exit code 3, and it was 0", "ledger: its end says exit code 3, and it was 0", "the exit code is 0 and summary.json says failed",
@@ -181,7 +181,7 @@ DOCTORED: dict[str, tuple[Callable[[Path], None], str]] = {
 
 
 @pytest.mark.parametrize("case", DOCTORED)
-def test_a_doctored_run(ran: Ran, tmp_path: Path, case: str) -> None:
+def test_a_falsified_record_is_detected(ran: Ran, tmp_path: Path, case: str) -> None:
     doctor, part = DOCTORED[case]
     folder = tmp_path / "run"
     shutil.copytree(ran.folder, folder)
@@ -190,7 +190,7 @@ def test_a_doctored_run(ran: Ran, tmp_path: Path, case: str) -> None:
     assert re.search(re.escape(part), "\n".join(found)), found
 
 
-def test_what_a_save_left(ran: Ran, tmp_path: Path) -> None:
+def test_a_leftover_temporary_file_is_detected(ran: Ran, tmp_path: Path) -> None:
     folder = tmp_path / "run"
     shutil.copytree(ran.folder, folder)
     (folder / ".01_one.ipynb.abc").write_text("{")

@@ -1,4 +1,4 @@
-"""Kernels that are forked: each is a process of its own, as if it had been started."""
+"""A forked kernel behaves like a separately started process."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def server_of(pool: KernelPool) -> int:
     return pool._forks._process.pid
 
 
-def test_a_forked_kernel_says_how_it_ended(book: Any, gone: Any, until: Any) -> None:
+def test_a_forked_kernel_reports_how_it_exited(book: Any, gone: Any, until: Any) -> None:
     with KernelPool(env=book.env, notebooks=2) as pool:
         kernel: Any = pool.run(pool.take(OWN))
         pid = int(kernel.km.provisioner.pid)
@@ -33,7 +33,7 @@ def test_a_forked_kernel_says_how_it_ended(book: Any, gone: Any, until: Any) -> 
         assert pool.run(kernel.exit_text()) == "killed by SIGKILL" and gone(pid)
 
 
-def test_where_the_server_has_ended_the_next_kernel_has_a_new_one(book: Any, gone: Any, until: Any) -> None:
+def test_a_dead_fork_server_is_restarted_for_the_next_kernel(book: Any, gone: Any, until: Any) -> None:
     with KernelPool(env=book.env, notebooks=3) as pool:
         first: Any = pool.run(pool.take(OWN))
         server = server_of(pool)
@@ -44,9 +44,7 @@ def test_where_the_server_has_ended_the_next_kernel_has_a_new_one(book: Any, gon
     assert gone(int(second.km.provisioner.pid)) and gone(int(first.km.provisioner.pid))
 
 
-def test_one_that_cannot_be_forked_is_an_error_with_its_reason(
-    book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_failed_fork_is_reported_with_its_reason(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     from swarmbook.base.errors import WorldError
 
     monkeypatch.setattr("swarmbook.runner.forks._START", "raise SystemExit('no more memory')")
@@ -54,7 +52,7 @@ def test_one_that_cannot_be_forked_is_an_error_with_its_reason(
         pool.run(pool.take(OWN))
 
 
-def test_a_server_that_hangs_is_not_waited_for_without_end(book: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_hanging_fork_server_times_out(book: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     from swarmbook.base.errors import WorldError
 
     monkeypatch.setattr("swarmbook.runner.forks._START", "import time; time.sleep(600)")
@@ -64,10 +62,10 @@ def test_a_server_that_hangs_is_not_waited_for_without_end(book: Any, monkeypatc
         pool.run(pool.take(OWN))
 
 
-def test_a_kernel_that_lets_go_of_its_files_holds_up_no_other(book: Any, gone: Any) -> None:
+def test_a_kernel_that_closes_its_pipe_does_not_block_others(book: Any, gone: Any) -> None:
     with KernelPool(env=book.env, notebooks=2) as pool:
         first: Any = pool.run(pool.take(OWN))
-        # It closes the pipe by which the server notices its end.
+        # Close the pipe through which the server detects the kernel's exit.
         first.kc.execute(
             "import os, stat\nfor fd in range(3, 64):\n    try:\n        if stat.S_ISFIFO(os.fstat(fd).st_mode): os.close(fd)\n    except OSError: pass"
         )
@@ -84,14 +82,14 @@ def test_a_server_that_was_started_ahead_serves_the_first_pool(book: Any) -> Non
         assert pool.run(kernel.alive()) and server_of(pool) == ahead and not forks.is_ahead()
 
 
-def test_the_first_kernel_need_not_import_the_first_phase(book: Any) -> None:
+def test_the_first_phase_is_already_imported_in_the_first_kernel(book: Any) -> None:
     with KernelPool(env=book.env, notebooks=2) as pool:
         kernel: Any = pool.run(pool.take(OWN))
-        there = "import sys; assert {'swarmbook.phases.provision', 'fabric'} <= set(sys.modules)"
-        assert pool.run(kernel.kc.execute(there, reply=True, timeout=60))["content"]["status"] == "ok"
+        assert_imported = "import sys; assert {'swarmbook.phases.provision', 'fabric'} <= set(sys.modules)"
+        assert pool.run(kernel.kc.execute(assert_imported, reply=True, timeout=60))["content"]["status"] == "ok"
 
 
-def test_a_command_that_comes_to_no_notebook_leaves_no_server(tmp_path: Path) -> None:
+def test_a_command_that_runs_no_notebook_leaves_no_fork_server(tmp_path: Path) -> None:
     mark = f"MARK={tmp_path}"
     environment = {**os.environ, "MARK": str(tmp_path)}
     command = [sys.executable, "-m", "swarmbook", "run", "no-such.yaml"]
@@ -99,6 +97,6 @@ def test_a_command_that_comes_to_no_notebook_leaves_no_server(tmp_path: Path) ->
     assert done.returncode == 2 and "no-such.yaml" in done.stderr
     left = []
     for process in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):  # it has just ended
+        with contextlib.suppress(OSError):  # the process has just exited
             left += [process.name] if mark in (process / "environ").read_text(errors="replace").split("\0") else []
     assert not left

@@ -1,4 +1,4 @@
-"""A kernel whose runner has died ends too, also when that happens while it is still starting."""
+"""A kernel exits when its runner dies, even while the kernel is still starting."""
 
 from __future__ import annotations
 
@@ -16,8 +16,9 @@ from swarmbook.model.results import Chapter
 from swarmbook.runner.kernels import OWN, KernelPool
 from swarmbook.runner.run import run_chapters
 
-#: Takes in orphans, as systemd does for a user's session: who looks for the parent 1 waits in vain. Ends when all of them have.
-GUARDIAN = """
+#: Adopts orphans, as systemd does in a user session, so that their parent never becomes PID 1. Exits when they all
+#: have.
+SUBREAPER = """
 import ctypes, os, subprocess, sys
 PR_SET_CHILD_SUBREAPER = 36
 assert ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0
@@ -28,7 +29,7 @@ while True:
     except ChildProcessError:
         break
 """
-#: Starts a kernel, and is gone before that kernel has imported what would notice.
+#: Starts a kernel, and exits before that kernel has started to watch its parent.
 RUNNER = """
 import asyncio, os, sys
 from pathlib import Path
@@ -40,28 +41,28 @@ os._exit(0)
 """
 
 
-def ends_with_its_runner(guardian: subprocess.Popen[bytes], pid: Path, folder: Path, gone: Any) -> None:
-    """Wait until the runner is killed, and its kernel gone; whatever comes, nothing is left."""
+def assert_kernel_exits(subreaper: subprocess.Popen[bytes], pid: Path, folder: Path, gone: Any) -> None:
+    """Assert that the kernel exits after its runner, and clean up in any case."""
     try:
-        assert guardian.wait(300) == 0
+        assert subreaper.wait(300) == 0
         assert gone(int(pid.read_text()))
     finally:
-        if guardian.poll() is None:
+        if subreaper.poll() is None:
             os.kill(int(pid.read_text()), 9)
-            guardian.wait(60)
+            subreaper.wait(60)
         shutil.rmtree(folder)
 
 
-def test_a_kernel_that_lost_its_runner_while_starting_ends(book: Any, tmp_path: Path, until: Any, gone: Any) -> None:
-    folder = Path("/tmp") / f"swbt-{os.getpid()}-{tmp_path.name[-3:]}"  # a socket's path is short
+def test_a_kernel_exits_if_its_runner_dies_during_startup(book: Any, tmp_path: Path, until: Any, gone: Any) -> None:
+    folder = Path("/tmp") / f"swbt-{os.getpid()}-{tmp_path.name[-3:]}"  # socket paths must be short
     folder.mkdir()
     pid = tmp_path / "pid"
     environment = {**os.environ, **book.env}
-    guardian = subprocess.Popen([sys.executable, "-c", GUARDIAN, RUNNER, str(folder), str(pid)], env=environment)
-    ends_with_its_runner(guardian, pid, folder, gone)
+    subreaper = subprocess.Popen([sys.executable, "-c", SUBREAPER, RUNNER, str(folder), str(pid)], env=environment)
+    assert_kernel_exits(subreaper, pid, folder, gone)
 
 
-#: Lets ipykernel look for its runner only when that is gone: a moment that a busy computer can make as long as it likes.
+#: Delays ipykernel's parent watcher until the runner is gone, as a busy computer can.
 LATE = """
 import importlib.abc, importlib.util, os, sys, time
 class Late(importlib.abc.MetaPathFinder):
@@ -98,23 +99,21 @@ asyncio.run(main())
 """
 
 
-def test_a_kernel_ends_when_its_runner_is_killed_before_ipykernel_looks_for_it(
-    book: Any, tmp_path: Path, gone: Any
-) -> None:
+def test_a_kernel_exits_if_its_runner_dies_before_ipykernel_watches_it(book: Any, tmp_path: Path, gone: Any) -> None:
     folder = Path("/tmp") / f"swbt-{os.getpid()}-k{tmp_path.name[-3:]}"
     folder.mkdir()
     pid = tmp_path / "pid"
     (tmp_path / "late").mkdir()
     (tmp_path / "late" / "sitecustomize.py").write_text(LATE)
     path = os.pathsep.join([str(tmp_path / "late"), book.env["PYTHONPATH"]])
-    guardian = subprocess.Popen(
-        [sys.executable, "-c", GUARDIAN.replace("check=True", "check=False"), KILLED, str(folder), str(pid)],
+    subreaper = subprocess.Popen(
+        [sys.executable, "-c", SUBREAPER.replace("check=True", "check=False"), KILLED, str(folder), str(pid)],
         env={**os.environ, **book.env, "PYTHONPATH": path},
     )
-    ends_with_its_runner(guardian, pid, folder, gone)
+    assert_kernel_exits(subreaper, pid, folder, gone)
 
 
-def test_a_kernel_that_cannot_be_asked_to_leave_is_ended(tmp_path: Path, gone: Any) -> None:
+def test_a_kernel_is_killed_if_the_exit_request_fails(tmp_path: Path, gone: Any) -> None:
     with KernelPool() as pool:
         kernel = pool.run(pool.take(OWN))
         pid = int(kernel.km.provisioner.pid)
@@ -131,7 +130,7 @@ STRAY = '{"argv": ["/bin/false", "{connection_file}"], "display_name": "another 
 
 
 @pytest.mark.parametrize("provisioner", ["", "nowhere-at-all"])
-def test_a_run_uses_the_runners_own_interpreter_whatever_kernelspecs_lie_around(
+def test_a_run_uses_its_own_interpreter_despite_other_kernelspecs(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, provisioner: str
 ) -> None:
     stray = tmp_path / "jupyter" / "kernels" / "python3"

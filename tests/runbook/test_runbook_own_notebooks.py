@@ -84,8 +84,8 @@ def cli(line, code=0):
     return done.stdout + done.stderr
 
 
-def here(line, code=0):
-    """Run a command that executes no notebook in this process, which is faster."""
+def cli_in_process(line, code=0):
+    """Run a command in this process, which is faster. The command must not execute a notebook."""
     result = CliRunner().invoke(main, line.split())
     assert result.exit_code == code, result.output
     return result.output
@@ -135,43 +135,47 @@ def test_a_second_person_approves_a_destructive_plan(home):
         with open("signers", "a") as signers:
             signers.write(f"{name} {Path(f'{name}.pub').read_text()}")
     Path("only-olga").write_text(Path("signers").read_text().splitlines()[0])
-    assert "delete the marker" in here("run params/shop.yaml --only 40 -p level=0", 2)
-    assert "requires DESTROY" in here("plan params/shop.yaml --only 40 -p level=0 --out plan.json --signing-key olga")
-    assert "no personal key" in here("approve plan.json --yes", 2)
-    here("approve plan.json --signing-key anna", 2)
-    here("approve plan.json --signing-key anna --yes")
+    assert "delete the marker" in cli_in_process("run params/shop.yaml --only 40 -p level=0", 2)
+    assert "requires DESTROY" in cli_in_process(
+        "plan params/shop.yaml --only 40 -p level=0 --out plan.json --signing-key olga"
+    )
+    assert "no personal key" in cli_in_process("approve plan.json --yes", 2)
+    cli_in_process("approve plan.json --signing-key anna", 2)
+    cli_in_process("approve plan.json --signing-key anna --yes")
     cli("run --plan plan.json --yes --signing-key olga --reason OPS-8")
     assert not (home / "marker").exists()
 
     audit = f"audit {newest()} --require-second-approver --allowed-signers"
-    assert "approval:  by anna" in here(f"{audit} signers")
-    assert "not an allowed signer" in here(f"{audit} only-olga", 1)
+    assert "approval:  by anna" in cli_in_process(f"{audit} signers")
+    assert "not an allowed signer" in cli_in_process(f"{audit} only-olga", 1)
     opening = (newest() / "report.html").read_text().partition("<main")[0]
     assert re.search(r"Run by \S+@\S+ Reason: OPS-8. Plan sha256:\w+. Approved with a signature by SHA256:", opening)
 
     (home / "marker").write_text("2")
     next(home.glob("plan.json.approval-*")).rename("other.json.approval-1.sig")
-    here("approve plan.json --signing-key olga --yes")
+    cli_in_process("approve plan.json --signing-key olga --yes")
     cli("run --plan plan.json --yes --signing-key olga")
-    found = json.loads(here(f"audit {newest()} --require-second-approver --allowed-signers signers --json", 1))
+    found = json.loads(
+        cli_in_process(f"audit {newest()} --require-second-approver --allowed-signers signers --json", 1)
+    )
     assert found["code"] == "approval-missing" and "other than the operator, olga" in found["finding"]
-    assert "second person" in here(found["next"].removeprefix("swarmbook "))
+    assert "second person" in cli_in_process(found["next"].removeprefix("swarmbook "))
     assert found["next"] == "swarmbook explain approval-missing"
 
-    here("plan params/shop.yaml --only 40 --out other.json --signing-key olga")
-    assert "approval is for a different plan" in here("run --plan other.json", 2)
+    cli_in_process("plan params/shop.yaml --only 40 --out other.json --signing-key olga")
+    assert "approval is for a different plan" in cli_in_process("run --plan other.json", 2)
 
 
 def test_a_notebook_is_run_and_resumed_by_its_path(home):
     (home / "work").mkdir()
     path = write(home / "work/probe.ipynb", "limit: float = 1.0", OPEN, "assert open('go').read() == str(limit)")
-    said = cli("run params/shop.yaml --only work/probe.ipynb -p limit=2.5", 3)
-    assert "work/probe.ipynb, Code cell 1" in said and "Traceback" not in said
+    output = cli("run params/shop.yaml --only work/probe.ipynb -p limit=2.5", 3)
+    assert "work/probe.ipynb, Code cell 1" in output and "Traceback" not in output
     (home / "go").write_text("2.5")
     cli(f"run --resume {newest()}")
     assert read_record(newest()).notebooks == {"probe.ipynb": sha256(path)}
     assert "No plan. No approval is recorded." in (newest() / "report.html").read_text()
-    here("audit runs/shop")
+    cli_in_process("audit runs/shop")
 
 
 def test_batch_runs_it_after_approval(home):
@@ -186,11 +190,11 @@ def test_plain_papermill_leaves_a_record(home):
     record = read_record(newest())
     assert (record.status, record.changes, len(record.checks)) == ("completed", 1, 2)
     assert (home / "marker").read_text() == "3" and record.note.startswith("PAPERMILL")
-    here(f"audit {newest()}")
+    cli_in_process(f"audit {newest()}")
 
 
 def test_an_interactive_notebook_is_recorded_under_its_own_name(home):
-    """It borrows the number of a built-in notebook, and only its second step is run."""
+    """The notebook borrows a built-in notebook's number, and only its second step is run."""
     opening, check = OPEN.replace('"40"', '"05"'), STEPS[3]
     path = write(home / "notebooks/mine.ipynb", PARAMETERS, opening, *STEPS)
     env = {
@@ -214,7 +218,7 @@ def test_an_interactive_notebook_is_recorded_under_its_own_name(home):
         ("Set the marker", "not-run"),
     ]
     assert [check.seen for _, check in record.checks] == ["2"], "the value comes from the parameter file"
-    assert "of cluster shop: partial" in here(f"audit {newest()}")
+    assert "of cluster shop: partial" in cli_in_process(f"audit {newest()}")
 
 
 def test_a_plan_does_not_run_direct_commands(home):
@@ -241,9 +245,9 @@ def test_a_plan_does_not_run_direct_commands(home):
 )
 def test_a_mistake_gets_one_message(home, parameters, cells, message):
     write(home / "notebooks/40_mark.ipynb", parameters, *cells)
-    said = here("plan params/shop.yaml --only 40", 2)
-    assert message in said and "swarmbook explain notebook-invalid" in said
-    assert "Traceback" not in said and "hunter2" not in said
+    output = cli_in_process("plan params/shop.yaml --only 40", 2)
+    assert message in output and "swarmbook explain notebook-invalid" in output
+    assert "Traceback" not in output and "hunter2" not in output
 
 
 @pytest.mark.parametrize(
@@ -259,16 +263,16 @@ def test_a_mistake_gets_one_message(home, parameters, cells, message):
     ],
 )
 def test_a_wrong_option_is_refused_before_anything_runs(home, options, message):
-    assert message in here(f"run params/shop.yaml {options}", 2)
+    assert message in cli_in_process(f"run params/shop.yaml {options}", 2)
     assert not (home / "runs").exists()
 
 
 def test_new_takes_the_next_number_and_overwrites_nothing(home):
-    assert "--only 41" in here("new check_load")
-    assert "nothing to change" in here("plan params/shop.yaml --only 41 -p max_load=3")
-    here("new 41_other", 2)
-    here("new notebooks/41_check_load.ipynb", 2)
-    assert "--only work/x.ipynb" in here("new work/x.ipynb")
+    assert "--only 41" in cli_in_process("new check_load")
+    assert "nothing to change" in cli_in_process("plan params/shop.yaml --only 41 -p max_load=3")
+    cli_in_process("new 41_other", 2)
+    cli_in_process("new notebooks/41_check_load.ipynb", 2)
+    assert "--only work/x.ipynb" in cli_in_process("new work/x.ipynb")
 
 
 def test_a_saved_plan_keeps_the_order_of_its_notebooks(home):

@@ -1,4 +1,4 @@
-"""A channel that is listened to while something is sent on it behind its back."""
+"""A reply is received even if a send on a shadow socket consumes its notification."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from jupyter_client.session import Session
 from swarmbook.runner.watchdog import poll_periodically
 
 
-async def answer_while_sending(folder: str, awake: bool) -> Any:
-    """The kernel answers in the moment in which something is sent to it, by the same socket's shadow as jupyter_client does."""
+async def answer_while_sending(folder: str, polling: bool) -> Any:
+    """Deliver a reply just before a send through a shadow of the socket, as jupyter_client does."""
     context = zmq.asyncio.Context()
     kernel, ours = zmq.Socket(zmq.Context.instance(), zmq.ROUTER), context.socket(zmq.DEALER)
     kernel.linger = ours.linger = 0
@@ -27,13 +27,13 @@ async def answer_while_sending(folder: str, awake: bool) -> Any:
         kernel.bind(address)
         ours.connect(address)
         channel = AsyncZMQSocketChannel(ours, session, None)
-        if awake:
+        if polling:
             poll_periodically(channel)
         shadow = zmq.Socket.shadow(ours.underlying)
         session.send(shadow, "execute_request", {})
         identities, _ = session.feed_identities(kernel.recv_multipart())
         waiting = asyncio.ensure_future(channel.get_msg())
-        await asyncio.sleep(0.05)  # it has checked, and waits for the test
+        await asyncio.sleep(0.05)  # let the channel poll once and start waiting
         session.send(kernel, "execute_reply", {"status": "ok"}, ident=identities)
         assert shadow.poll(5000, zmq.POLLIN), "the answer is there"
         session.send(shadow, "comm_msg", {})
@@ -47,23 +47,23 @@ async def answer_while_sending(folder: str, awake: bool) -> Any:
         context.term()
 
 
-def test_an_answer_that_nobody_is_told_of_is_seen() -> None:
+def test_polling_receives_a_reply_whose_notification_was_lost() -> None:
     with tempfile.TemporaryDirectory(prefix="swbt-") as folder:  # a path short enough for a unix socket
-        assert asyncio.run(answer_while_sending(folder, awake=False)) is None, (
-            "the trap that this guards against is gone: so may the guard be"
+        assert asyncio.run(answer_while_sending(folder, polling=False)) is None, (
+            "the lost wake-up no longer occurs, so polling may be unnecessary"
         )
-        message = asyncio.run(answer_while_sending(folder, awake=True))
+        message = asyncio.run(answer_while_sending(folder, polling=True))
     assert message["msg_type"] == "execute_reply"
 
 
-def test_a_limit_is_kept() -> None:
-    class Silent:
+def test_polling_respects_the_timeout() -> None:
+    class EmptyChannel:
         async def get_msg(self, timeout: float | None = None) -> Any:
             assert timeout is not None
             await asyncio.sleep(timeout)
             raise Empty
 
-    channel = Silent()
+    channel = EmptyChannel()
     poll_periodically(channel)
     with pytest.raises(Empty):
         asyncio.run(channel.get_msg(timeout=0.6))

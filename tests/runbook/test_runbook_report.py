@@ -1,4 +1,4 @@
-"""The report: of a recorded run, of one that is damaged, and of one that is very long."""
+"""Reports of normal, damaged and very long runs."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def utc(moment: float) -> str:
 def recorded(
     parent: Path, stamp: str, *, steps: int = 4, seen: str = "Synced", failed: bool = False, commands: int = 2
 ) -> Path:
-    """A run's folder as a run of one notebook leaves it; the last step fails if asked to."""
+    """Create the folder of a run of one notebook. With ``failed``, its last step fails."""
     folder = parent / stamp
     folder.mkdir(parents=True)
     began = datetime.strptime(stamp[:20], "%Y-%m-%dT%H-%M-%SZ").replace(tzinfo=timezone.utc).timestamp() + 1
@@ -128,7 +128,7 @@ def recorded(
 
 
 class Strict(HTMLParser):
-    """Every tag closed in its order, nothing that loads anything, every anchor there."""
+    """Asserts that tags are balanced, nothing is loaded from elsewhere, and every anchor exists."""
 
     VOID = ("meta", "br", "hr", "wbr")
 
@@ -158,7 +158,7 @@ class Strict(HTMLParser):
         assert self.open.pop() == tag
 
 
-def test_the_report_of_a_run(tmp_path: Path) -> None:
+def test_the_report_shows_checks_commands_and_the_comparison(tmp_path: Path) -> None:
     first = recorded(tmp_path / "lab", "2026-11-23T15-00-00Z", failed=True)
     second = recorded(tmp_path / "lab", "2026-11-23T16-00-00Z")
     record = read_record(second)
@@ -193,7 +193,7 @@ def test_the_report_of_a_run(tmp_path: Path) -> None:
     assert "There is no earlier run" in page
 
 
-def test_what_changed_alike_on_several_hosts_is_one_row(tmp_path: Path) -> None:
+def test_identical_changes_on_several_hosts_share_one_row(tmp_path: Path) -> None:
     first = recorded(tmp_path / "lab", "2026-11-23T15-00-00Z", steps=1, seen="70 GiB")
     second = recorded(tmp_path / "lab", "2026-11-23T16-00-00Z", steps=1, seen="66 GiB")
     page = report_html(read_record(second), before=read_record(first))
@@ -203,10 +203,10 @@ def test_what_changed_alike_on_several_hosts_is_one_row(tmp_path: Path) -> None:
 
 def test_a_long_value_breaks_between_its_parts() -> None:
     assert code("rw,noatime,discard=async") == "<code>rw,<wbr>noatime,<wbr>discard=<wbr>async</code>"
-    assert code("10.200.0.0/24 <b>") == "<code>10.200.0.0/24 &lt;b&gt;</code>", "a short one has nothing to break at"
+    assert code("10.200.0.0/24 <b>") == "<code>10.200.0.0/24 &lt;b&gt;</code>", "a short value needs no breaks"
 
 
-def test_the_ledger_is_believed(tmp_path: Path) -> None:
+def test_the_report_is_built_from_the_ledger_if_the_summary_is_missing(tmp_path: Path) -> None:
     folder = recorded(tmp_path / "lab", "2026-11-23T16-00-00Z")
     (folder / "summary.json").unlink()
     when = "2026-11-23T16:00:0{}Z".format
@@ -284,7 +284,7 @@ def test_the_index_lists_the_runs(tmp_path: Path) -> None:
     assert "0 runs" in index_html(tmp_path / "none")
 
 
-def test_one_index_over_all_clusters(tmp_path: Path) -> None:
+def test_the_overview_lists_the_latest_run_of_each_cluster(tmp_path: Path) -> None:
     recorded(tmp_path / "lab", "2026-11-23T15-00-00Z", failed=True)
     recorded(tmp_path / "lab", "2026-11-23T16-00-00Z")
     recorded(tmp_path / "shop", "2026-11-23T14-00-00Z", failed=True)
@@ -297,7 +297,7 @@ def test_one_index_over_all_clusters(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("summary", [None, "", "[]", '{"chapters": [{}]}', '{"chapters": 3, "seconds": "x"}'])
-def test_what_is_no_run_is_refused(tmp_path: Path, summary: str | None) -> None:
+def test_a_folder_without_a_valid_run_is_refused(tmp_path: Path, summary: str | None) -> None:
     if summary is not None:
         (tmp_path / "summary.json").write_text(summary)
     reported = CliRunner().invoke(main, ["report", str(tmp_path)])
@@ -311,13 +311,13 @@ def test_a_run_of_a_newer_swarmbook_is_refused(tmp_path: Path) -> None:
     assert reported.exit_code == 2 and "newer swarmbook" in reported.output and "format 99" in reported.output
 
 
-def test_the_command_writes_both(tmp_path: Path) -> None:
+def test_the_report_command_writes_the_report_and_the_index(tmp_path: Path) -> None:
     folder = recorded(tmp_path / "lab", "2026-11-23T16-00-00Z")
     reported = CliRunner().invoke(main, ["report", str(folder)])
     assert reported.exit_code == 0 and (folder / "report.html").exists() and (tmp_path / "lab" / "index.html").exists()
 
 
-def test_a_run_reports_itself_and_outlives_a_report_that_fails(
+def test_a_run_writes_its_report_and_survives_a_report_failure(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     chapter = Chapter(book.notebook("a", "# A", "## Step", "1"), {}, "01", "a")

@@ -1,4 +1,4 @@
-"""The run over several chapters: records, exit codes, parameters, summary, and what the terminal sees."""
+"""A run of several notebooks: records, exit codes, parameters, the summary and the terminal output."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ SHOW = (
 )
 
 
-def test_a_run_that_passes(book: Any, tmp_path: Path, summary: Any) -> None:
+def test_a_successful_run_writes_its_records_and_output(book: Any, tmp_path: Path, summary: Any) -> None:
     first = book.notebook(
         "first",
         "# First\n\n## Not a step\n",
@@ -113,16 +113,16 @@ def test_the_first_failure_ends_the_run(
     assert summary(tmp_path / "run")["exit_code"] == code
     report = audit(tmp_path / "run", tmp_path)
     assert (report.exit_code, report.status) == (UNVOUCHED, status)
-    said = stream.getvalue()
+    output = stream.getvalue()
     error = result.chapters[0].error
-    assert error is not None and error["evalue"] in said and "1 step did not run" in said
-    assert str(tmp_path / "run" / "01_bad.ipynb") in said and "not run" in said.splitlines()[-4]
+    assert error is not None and error["evalue"] in output and "1 step did not run" in output
+    assert str(tmp_path / "run" / "01_bad.ipynb") in output and "not run" in output.splitlines()[-4]
     if code == 1:
-        assert "CheckFailed: two of three\n  next:     look" in said
+        assert "CheckFailed: two of three\n  next:     look" in output
 
 
 @pytest.mark.parametrize(("ends", "code"), [("raise CheckFailed('three')", 1), ("pass", 1)])
-def test_what_only_looks_goes_on_and_the_first_failure_is_the_runs(
+def test_go_on_continues_after_a_failure_and_reports_the_first(
     book: Any, tmp_path: Path, summary: Any, ends: str, code: int
 ) -> None:
     imported = "from swarmbook.base.errors import CheckFailed"
@@ -140,7 +140,7 @@ def test_what_only_looks_goes_on_and_the_first_failure_is_the_runs(
     assert summary(tmp_path / "run")["exit_code"] == code
 
 
-def test_where_no_one_lets_us_in_nothing_goes_on(book: Any, tmp_path: Path) -> None:
+def test_go_on_stops_after_a_refused_login(book: Any, tmp_path: Path) -> None:
     imported = "from swarmbook.base.errors import LoginRefused"
     bad = book.notebook("bad", "# B", "## Step", f"{imported}; raise LoginRefused('n1 does not accept the key')")
     then = book.notebook("then", "# T", "## Step", "1")
@@ -190,23 +190,23 @@ def test_runner_and_kernels_write_one_ledger(book: Any, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("content", [None, "{", "[1]", '{"cells": 1}'])
-def test_what_is_no_notebook(tmp_path: Path, content: str | None) -> None:
+def test_an_invalid_notebook_fails_with_a_usage_error(tmp_path: Path, content: str | None) -> None:
     path = tmp_path / "x.ipynb"
     if content is not None:
         path.write_text(content)
     result = run_chapters([Chapter(path, {}, "01", "x")], tmp_path / "run")
     assert (result.status, result.exit_code) == ("failed", 2)
-    assert audit(tmp_path / "run", tmp_path).exit_code == UNVOUCHED, "it fits, and is unsigned"
+    assert audit(tmp_path / "run", tmp_path).exit_code == UNVOUCHED, "the record is intact but unsigned"
     assert result.chapters[0].error is not None and str(path) in result.chapters[0].error["evalue"]
 
 
-def test_no_chapters(tmp_path: Path) -> None:
+def test_an_empty_run_completes(tmp_path: Path) -> None:
     result = run_chapters([], tmp_path / "run")
     assert (result.status, result.exit_code, result.chapters) == ("completed", 0, ())
     assert isinstance(result, RunResult)
 
 
-def test_titles() -> None:
+def test_step_titles_come_from_level_two_headings() -> None:
     new = nbformat.v4
     nb = new.new_notebook(
         cells=[
@@ -233,7 +233,7 @@ class Terminal(io.StringIO):
 STEP = StepRecord("04", "deploy_consul", "Servers on the managers", "completed", 1, 1, 1, 0, 2.14)
 
 
-def test_an_ascii_log(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_console_falls_back_to_ascii(monkeypatch: pytest.MonkeyPatch) -> None:
     raw = io.BytesIO()
     console = Console(io.TextIOWrapper(raw, encoding="ascii"))
     console.run_started([("04", "deploy_consul")], 2)
@@ -251,7 +251,7 @@ def test_an_ascii_log(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "1 host " in text[2] and "1 change " in text[2] and text[3] == "?"
 
 
-def test_a_terminal_has_a_bar() -> None:
+def test_a_terminal_shows_a_progress_bar() -> None:
     stream = Terminal()
     console = Console(stream)
     console.run_started([("04", "deploy_consul")], 2)
@@ -263,7 +263,7 @@ def test_a_terminal_has_a_bar() -> None:
     assert "✔" in stream.getvalue() and "still running" not in stream.getvalue()
 
 
-def test_a_closed_pipe_is_survived() -> None:
+def test_the_console_survives_a_closed_pipe() -> None:
     class Closed(io.StringIO):
         def write(self, text: str) -> int:
             raise BrokenPipeError
@@ -285,10 +285,10 @@ sys.exit(run_chapters([Chapter(here / "a.ipynb", {}, "01", "a")], here / "run", 
 
 
 @pytest.mark.parametrize(("cell", "code", "status"), [("1", 0, "completed"), ("1/0", 3, "failed")])
-def test_a_full_disk_under_the_log_changes_nothing(
+def test_a_full_disk_under_the_log_does_not_affect_the_run(
     book: Any, tmp_path: Path, summary: Any, cell: str, code: int, status: str
 ) -> None:
-    """Before, the run ended with a traceback and exit code 1 behind a summary that said completed, and without an end in its ledger."""
+    """A failed write to standard output must not change the exit code or leave the ledger unfinished."""
     book.notebook("a", "## Step", cell)
     with Path("/dev/full").open("w") as full:
         done = subprocess.run(
@@ -305,7 +305,7 @@ def test_a_full_disk_under_the_log_changes_nothing(
     assert (report.exit_code, report.status) == (UNVOUCHED, status)
 
 
-def test_what_an_earlier_run_completed_is_proven(book: Any, tmp_path: Path, summary: Any) -> None:
+def test_resumed_notebooks_are_marked_verified_or_drifted(book: Any, tmp_path: Path, summary: Any) -> None:
     nothing = SHOW.replace("'changes': 2", "'changes': 0")
     same = book.notebook("same", "# A", "## Step", nothing)
     drifted = book.notebook("drifted", "# B", "## Step", SHOW)

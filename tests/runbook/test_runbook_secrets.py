@@ -1,4 +1,4 @@
-"""Canaries: secrets that come out of a notebook in every way there is, and a search of every byte that is kept."""
+"""Leak canary secrets from a notebook in every possible way, and search all stored bytes for them."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ FAILURE = "def deep(value):\n    raise ValueError('it was ' + value + ' ' + base
 
 
 @pytest.mark.parametrize("masked", [True, False])
-def test_no_canary_gets_into_a_run_s_folder(
+def test_no_canary_reaches_the_run_folder(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, masked: bool
 ) -> None:
     pytest.importorskip("ipywidgets")
@@ -87,9 +87,9 @@ def test_no_canary_gets_into_a_run_s_folder(
         "CANARY_FILE": str(tmp_path / "by-file"),
         "SWARMBOOK_RUN_DIR": str(folder),
     }
-    said = []
+    terminal_output = []
     for number in range(len(CANARIES) if masked else 1):
-        # The notebook itself does not hold the canary that it makes: a source is no output.
+        # Keep the canary out of the notebook's source, because this test is about outputs.
         leaks = LEAKS.replace(repr(LATE), "chr(34).join(['canary ', 'late', ' <42>'])")
         path = book.notebook("leak", "# L", "@parameters pw: str = ''\nother: str = ''", "## Leak", leaks, "## Widget", WIDGET,
                              "## Fail", FAILURE.replace("NUMBER", str(number)), traced=False)  # fmt: skip
@@ -98,7 +98,7 @@ def test_no_canary_gets_into_a_run_s_folder(
         with stream:
             result = run_chapters([chapter], folder, env=env, console=Console(stream), cwd=tmp_path, cluster=cluster)
             stream.seek(0)
-            said.append(stream.read())
+            terminal_output.append(stream.read())
         assert (result.status, [step.status for step in result.chapters[0].steps]) == (
             "failed",
             ["completed", "completed", "failed"],
@@ -110,13 +110,15 @@ def test_no_canary_gets_into_a_run_s_folder(
         found = search(CANARIES, files_below(folder))
         if masked:
             assert found == set()
-            assert not any(form in said[-1] for canary in CANARIES for form in clothes(canary))
+            assert not any(form in terminal_output[-1] for canary in CANARIES for form in clothes(canary))
         else:
             assert {canary for canary, _ in found} == set(CANARIES)
             assert {"04_leak.ipynb", "summary.json"} <= {name for _, name in found}
 
 
-def test_text_keeps_its_order_and_loses_nothing(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_masking_preserves_the_order_and_content_of_output(
+    book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(secrets, "_known", {"hunter2hunter2"})
     cell = "import sys\nprint('one hunt'); print('two', end=' hun', flush=True); display(3); print('four', flush=True); print('five hunter', end='', flush=True)"
     result = run_chapters(
@@ -128,14 +130,14 @@ def test_text_keeps_its_order_and_loses_nothing(book: Any, tmp_path: Path, monke
     assert text == "one hunt\ntwo hunfour\nfive hunter"
 
 
-#: What an earlier version took for secrets, and what stands in a run's structure: names, words and keys of the files.
+#: Words that an earlier version accepted as secrets, and that also occur as names and keys in a run's files.
 WORDS = (
     "galera", "bootstrap", "bootstrap_galera", "completed", "metadata", "papermill", "execution_count", "provision", "notebook", "chapter", "parameters",
     "summary", "sw1-north", "source", "outputs",
 )  # fmt: skip
 
 
-def test_a_record_stays_true_though_a_secret_of_an_earlier_version_is_a_word_of_its_structure(
+def test_a_record_stays_valid_if_an_old_secret_equals_a_built_in_name(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name, value in (("_known", set()), ("_watched", {}), ("_seen", {}), ("_structure", set())):

@@ -1,4 +1,4 @@
-"""Signals to the process that runs the book."""
+"""Signals to the runner process."""
 
 from __future__ import annotations
 
@@ -59,15 +59,17 @@ def start(book: Any, tmp_path: Path, until: Any) -> tuple[subprocess.Popen[str],
 
 
 @pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM])
-def test_interrupted(book: Any, tmp_path: Path, until: Any, gone: Any, summary: Any, signum: signal.Signals) -> None:
+def test_an_interrupted_run_cleans_up_and_seals_its_record(
+    book: Any, tmp_path: Path, until: Any, gone: Any, summary: Any, signum: signal.Signals
+) -> None:
     process, pid, temp = start(book, tmp_path, until)
     process.send_signal(signum)
-    until((tmp_path / "interrupted").exists)  # the cell is putting things right, and goes on only when the test says so
+    until((tmp_path / "interrupted").exists)  # the cell is cleaning up, and continues only when the test allows it
     assert process.poll() is None
-    process.send_signal(signal.SIGTERM)  # impatience changes nothing
+    process.send_signal(signal.SIGTERM)  # a second signal changes nothing
     (tmp_path / "go").touch()
-    said, _ = process.communicate(timeout=300)
-    assert process.returncode == 130, said
+    output, _ = process.communicate(timeout=300)
+    assert process.returncode == 130, output
     assert gone(pid) and (tmp_path / "fixed").exists() and list(temp.iterdir()) == []
     temp.rmdir()
     notebook = tmp_path / "run" / "01_one.ipynb"
@@ -87,10 +89,12 @@ def test_interrupted(book: Any, tmp_path: Path, until: Any, gone: Any, summary: 
     assert [event["event"] for event in reported] == ["interruption", "chapter", "end"] and reported[0][
         "signal"
     ] == signum.name
-    assert f"interrupted by {signum.name}" in said and str(notebook) in said and "Traceback" not in said
+    assert f"interrupted by {signum.name}" in output and str(notebook) in output and "Traceback" not in output
 
 
-def test_killed(book: Any, tmp_path: Path, until: Any, gone: Any, summary: Any) -> None:
+def test_a_killed_run_leaves_an_accurate_unfinished_record(
+    book: Any, tmp_path: Path, until: Any, gone: Any, summary: Any
+) -> None:
     process, pid, temp = start(book, tmp_path, until)
     process.kill()
     process.communicate(timeout=300)
@@ -108,7 +112,7 @@ def test_killed(book: Any, tmp_path: Path, until: Any, gone: Any, summary: Any) 
     ]  # fmt: skip
     report = audit(tmp_path / "run", tmp_path)
     assert report.exit_code == 1 and "the run is unfinished" in report.finding
-    until(lambda: gone(pid))  # ipykernel looks once a second whether its parent is still there
+    until(lambda: gone(pid))  # ipykernel checks its parent once a second
     for left in temp.rglob("k.json"):
         assert left.stat().st_mode & 0o077 == 0
     subprocess.run(["rm", "-rf", str(temp)], check=True)

@@ -1,4 +1,4 @@
-"""The calls of a run, as a profile gets them."""
+"""The call log for profiling."""
 
 from __future__ import annotations
 
@@ -12,32 +12,32 @@ from swarmbook.ssh.fleet import fan_out
 
 
 @pytest.fixture
-def noted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def log_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv(FILE, str(tmp_path / "calls"))
     return tmp_path / "calls"
 
 
-def test_none_is_lost_where_many_end_at_once(noted: Path) -> None:
+def test_concurrent_calls_are_all_logged(log_file: Path) -> None:
     hosts = {f"h{at}": f"h{at}" for at in range(200)}
     fan_out(lambda host: note(Kind.SSH, host, 0.1), hosts)
-    assert sorted(call.host for call in read_calls(noted.read_text())) == sorted(hosts)
+    assert sorted(call.host for call in read_calls(log_file.read_text())) == sorted(hosts)
 
 
-def test_one_that_fails_counts_and_its_words_stay_out(noted: Path) -> None:
+def test_a_failed_call_is_logged_without_its_error_message(log_file: Path) -> None:
     with pytest.raises(EOFError), calling(Kind.LOGIN, "sw1"):
         raise EOFError("hunter2")
-    assert [call.kind for call in read_calls(noted.read_text())] == [Kind.LOGIN]
-    assert "hunter2" not in noted.read_text()
+    assert [call.kind for call in read_calls(log_file.read_text())] == [Kind.LOGIN]
+    assert "hunter2" not in log_file.read_text()
 
 
-def test_a_file_that_cannot_be_written_stops_nothing(noted: Path) -> None:
-    noted.mkdir()
+def test_an_unwritable_log_is_ignored(log_file: Path) -> None:
+    log_file.mkdir()
     note(Kind.SSH, "sw1", 0.1)
 
 
-def test_a_wait_says_how_late_it_may_have_ended(noted: Path) -> None:
+def test_a_wait_logs_its_last_pause(log_file: Path) -> None:
     answers = iter([True, False, False, True])
     for _ in range(2):
         wait_for("x", lambda: (next(answers), ""), timeout_s=9, clock=lambda: 0.0, sleep=lambda _: None)
-    (call,) = read_calls(noted.read_text())
+    (call,) = read_calls(log_file.read_text())
     assert (call.kind, call.seconds) == (Kind.LAST_PAUSE, pytest.approx(0.075))

@@ -1,4 +1,4 @@
-"""Known failures: enough of them, each made to happen by a test that looks for its section, and found by the codes of errors."""
+"""The error catalogue: its entries are well-formed, reproduced by a test, and found by error code."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from swarmbook.cli import main
 FAILURES = {failure.name: failure for failure in known()}
 
 
-def test_there_are_enough_of_them_in_good_shape() -> None:
+def test_the_catalogue_has_at_least_25_well_formed_entries() -> None:
     assert len(FAILURES) >= 25
     for failure in known():
         assert re.fullmatch(r"[a-z][a-z-]+[a-z]", failure.name)
@@ -37,14 +37,14 @@ def test_there_are_enough_of_them_in_good_shape() -> None:
 
 
 @pytest.mark.parametrize("failure", known(), ids=FAILURES)
-def test_each_is_made_to_happen_by_a_test_that_sees_its_section_named(failure: CatalogEntry, root: Path) -> None:
+def test_each_entry_names_a_test_that_expects_its_explain_command(failure: CatalogEntry, root: Path) -> None:
     path, _, name = failure.test.partition("::")
     source = (root / path).read_text()
     function = next(node for node in ast.parse(source).body if isinstance(node, ast.FunctionDef) and node.name == name)
     assert f"swarmbook explain {failure.name}" in ast.get_source_segment(source, function)  # type: ignore[operator]
 
 
-def test_an_error_says_what_is_known_of_it() -> None:
+def test_an_error_message_includes_its_catalogue_entry() -> None:
     error = HostUnreachable(
         "n1 does not answer over SSH", where="n1 (root@10.0.0.1:22)", seen="timed out", next="swarmbook status PARAMS"
     )
@@ -54,7 +54,7 @@ def test_an_error_says_what_is_known_of_it() -> None:
     assert "means" not in str(WorldError("the moon is in the way"))
 
 
-def test_a_code_belongs_to_one_of_them() -> None:
+def test_no_code_belongs_to_two_entries() -> None:
     codes = [code for failure in known() for code in failure.codes]
     assert len(codes) == len(set(codes)) and all(isinstance(code, Code) for code in codes)
 
@@ -74,18 +74,18 @@ def test_a_code_belongs_to_one_of_them() -> None:
         (WorldError("our own sentence: no space left on device"), ""),
     ],
 )
-def test_it_is_found_by_its_code_and_never_by_our_words(error: SwarmbookError, name: str) -> None:
+def test_an_entry_is_found_by_code_and_not_by_swarmbooks_own_message(error: SwarmbookError, name: str) -> None:
     found = find(error.code, error.seen)
     assert (found.name if found else "") == name
 
 
-def test_foreign_words_become_a_code() -> None:
+def test_engine_messages_are_mapped_to_codes() -> None:
     assert recognise("ApplyLayer exit status 1: write /x: No space left on device") is Code.DISK_FULL
     assert recognise("invalid pool request: Pool overlaps with other one on this address space") is Code.SUBNET_TAKEN
     assert recognise("") is None and recognise("all is well") is None
 
 
-def test_a_section_is_printed() -> None:
+def test_explain_prints_an_entry_and_suggests_a_close_name() -> None:
     run = CliRunner().invoke
     assert all(name in run(main, ["explain"]).output for name in FAILURES)
     done = run(main, ["explain", "disk-not-empty"])

@@ -1,4 +1,4 @@
-"""Codes: each is raised somewhere, and nothing decides by the words of our own errors."""
+"""Every error code is used, and no code branches on the wording of an error."""
 
 from __future__ import annotations
 
@@ -15,20 +15,20 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError
 from swarmbook.model.checks import Check, CheckTable
 
-#: How an error is called where it is caught.
+#: Variable names for caught errors.
 CAUGHT = {"error", "failure", "caught", "trouble"}
 
 
 def modules(root: Path) -> Iterator[tuple[Path, ast.Module]]:
     for path in sorted((root / "swarmbook").rglob("*.py")):
-        if "testing" in path.parts:  # a test may look whether a node is named
+        if "testing" in path.parts:  # test helpers may check whether a message names a node
             continue
         yield path, ast.parse(path.read_text())
 
 
 # Only the records of earlier releases contain NAME_DIFFERS.
 @pytest.mark.parametrize("code", [code for code in Code if code is not Code.NAME_DIFFERS])
-def test_every_code_is_given_to_an_error(root: Path, code: Code) -> None:
+def test_every_code_is_used(root: Path, code: Code) -> None:
     classes = [
         value for value in vars(errors).values() if isinstance(value, type) and issubclass(value, SwarmbookError)
     ]
@@ -37,8 +37,8 @@ def test_every_code_is_given_to_an_error(root: Path, code: Code) -> None:
     assert re.fullmatch(r"[a-z]+(-[a-z]+)*", code) and code.name == code.value.upper().replace("-", "_")
 
 
-def _words_of_an_error(node: ast.AST) -> bool:
-    """``error.what`` and ``str(error)`` are words; what a host reported (``seen``) is not ours."""
+def _reads_error_message(node: ast.AST) -> bool:
+    """Tell whether an expression reads swarmbook's own message. ``seen`` is a host's message, so it does not count."""
     for part in ast.walk(node):
         if isinstance(part, ast.Attribute) and part.attr == "what" and getattr(part.value, "id", "") in CAUGHT:
             return True
@@ -47,21 +47,21 @@ def _words_of_an_error(node: ast.AST) -> bool:
     return False
 
 
-def test_nothing_decides_by_the_words_of_our_errors(root: Path) -> None:
+def test_no_code_branches_on_an_error_message(root: Path) -> None:
     found = []
     for path, tree in modules(root):
         for node in ast.walk(tree):
-            if isinstance(node, ast.Compare) and _words_of_an_error(node):
+            if isinstance(node, ast.Compare) and _reads_error_message(node):
                 found.append(f"{path.relative_to(root)}:{node.lineno}")
             if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute):
                 searching = isinstance(node.func.value, ast.Name) and node.func.value.id == "re"
-                asking = node.func.attr in ("startswith", "endswith", "find", "index", "match", "search", "fullmatch")
-                if (searching or asking) and _words_of_an_error(node):
+                matching = node.func.attr in ("startswith", "endswith", "find", "index", "match", "search", "fullmatch")
+                if (searching or matching) and _reads_error_message(node):
                     found.append(f"{path.relative_to(root)}:{node.lineno}")
     assert found == []
 
 
-def test_a_failed_row_gives_its_code_to_the_error() -> None:
+def test_a_failed_check_passes_its_code_to_the_error() -> None:
     plain = Check("n1", "kernel", "overlay", "none", False)
     clock = Check("n1", "clock", "within 2 s", "9 s behind", False, Code.CLOCKS_DIFFER)
     for rows, code in (([plain], Code.CHECK_FAILED), ([plain, clock], Code.CLOCKS_DIFFER)):

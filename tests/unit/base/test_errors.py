@@ -1,4 +1,4 @@
-"""One tree of errors: as printed, as coded, across process borders."""
+"""The error hierarchy: its documentation, exit codes, messages and pickling."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from swarmbook.base.errors import CommandFailed, SwarmbookError, exit_code_for
 CLASSES = [value for value in vars(errors).values() if isinstance(value, type) and issubclass(value, SwarmbookError)]
 
 
-def test_the_printed_tree_is_the_real_one() -> None:
+def test_the_documented_hierarchy_matches_the_classes() -> None:
     printed: dict[str, str] = {}
     stack: list[tuple[int, str]] = []
     for line in (errors.__doc__ or "").splitlines():
@@ -33,7 +33,7 @@ def test_the_printed_tree_is_the_real_one() -> None:
     assert printed == real
 
 
-def test_all_are_exported() -> None:
+def test_all_error_classes_are_exported() -> None:
     assert set(errors.__all__) == {cls.__name__ for cls in CLASSES} | {"ERROR_MIME", "exit_code_for"}
     assert errors.__all__ == ["ERROR_MIME", *sorted(set(errors.__all__) - {"ERROR_MIME"})]
 
@@ -46,7 +46,7 @@ def test_exit_codes_by_name(name: str, code: int) -> None:
 
 
 @pytest.mark.parametrize("cls", CLASSES)
-def test_an_error_is_whole_after_a_process_border(cls: type[SwarmbookError]) -> None:
+def test_an_error_keeps_all_fields_when_pickled(cls: type[SwarmbookError]) -> None:
     error = cls("what", where="sw1", wanted="a", seen="b\nc", next="do", code=Code.DISK_FULL)
     again = pickle.loads(pickle.dumps(error))
     assert type(again) is cls
@@ -55,7 +55,7 @@ def test_an_error_is_whole_after_a_process_border(cls: type[SwarmbookError]) -> 
     assert again.code is Code.DISK_FULL and pickle.loads(pickle.dumps(cls("what"))).code is cls.code
 
 
-def test_a_class_has_a_code_of_its_own_and_a_misspelt_one_cannot_be_raised() -> None:
+def test_each_class_has_a_unique_code_and_unknown_codes_are_rejected() -> None:
     assert len({cls.code for cls in CLASSES}) == len(CLASSES) and all(isinstance(cls.code, Code) for cls in CLASSES)
     assert (
         CommandFailed("what", code=Code.DISK_FULL).code is Code.DISK_FULL and CommandFailed.code is Code.COMMAND_FAILED
@@ -64,7 +64,7 @@ def test_a_class_has_a_code_of_its_own_and_a_misspelt_one_cannot_be_raised() -> 
         CommandFailed("what", code="disk-ful")  # type: ignore[arg-type]
 
 
-def test_the_message() -> None:
+def test_the_message_lists_the_fields_with_labels() -> None:
     error = CommandFailed("it failed", where="sw1", seen="exit 1\nno space\n", next="look")
     assert str(error) == "it failed\n  where:    sw1\n  actual:   exit 1\n            no space\n  next:     look"
     assert str(CommandFailed("it failed")) == "it failed"

@@ -1,4 +1,4 @@
-"""Files are written aside and renamed, with their mode from the start."""
+"""Files are written atomically, and have their mode from the start."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from swarmbook.record.notebooks import read_notebook
 
 
 @pytest.mark.parametrize("content", ["grüße\n", b"\x00\xff"])
-def test_content(tmp_path: Path, content: str | bytes) -> None:
+def test_write_atomic_writes_text_and_bytes_and_creates_folders(tmp_path: Path, content: str | bytes) -> None:
     file = tmp_path / "a" / "b" / "file"
     write_atomic(file, content)
     assert file.read_bytes() == (content.encode() if isinstance(content, str) else content)
@@ -22,14 +22,14 @@ def test_content(tmp_path: Path, content: str | bytes) -> None:
     assert os.listdir(file.parent) == ["file"]
 
 
-def test_private(tmp_path: Path) -> None:
+def test_write_private_restricts_the_file_and_its_folder(tmp_path: Path) -> None:
     file = tmp_path / "s" / "key"
     write_private(file, "k")
     assert file.stat().st_mode & 0o777 == 0o600
     assert file.parent.stat().st_mode & 0o777 == 0o700
 
 
-def test_a_mode_is_tightened(tmp_path: Path) -> None:
+def test_write_private_tightens_an_existing_mode(tmp_path: Path) -> None:
     file = tmp_path / "key"
     file.write_text("old")
     file.chmod(0o644)
@@ -37,7 +37,9 @@ def test_a_mode_is_tightened(tmp_path: Path) -> None:
     assert file.stat().st_mode & 0o777 == 0o600
 
 
-def test_a_failure_keeps_the_old_file_and_leaves_nothing_aside(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failed_write_keeps_the_old_file_and_removes_the_temporary_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     file = tmp_path / "f"
     write_atomic(file, "old")
 
@@ -51,7 +53,7 @@ def test_a_failure_keeps_the_old_file_and_leaves_nothing_aside(tmp_path: Path, m
     assert os.listdir(tmp_path) == ["f"]
 
 
-def test_a_reader_sees_the_old_or_the_new(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_old_content_is_readable_until_the_rename(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     file = tmp_path / "f"
     write_atomic(file, "old")
     seen, replace = [], os.replace
@@ -66,8 +68,8 @@ def test_a_reader_sees_the_old_or_the_new(tmp_path: Path, monkeypatch: pytest.Mo
     assert (seen, file.read_text()) == (["old"], "new")
 
 
-def test_the_name_is_on_the_disk_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A rename lies in the folder: where that is not synced, a power cut takes it back."""
+def test_the_folder_is_synced_after_the_rename(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A power cut undoes a rename unless the folder is synced."""
     synced, order, fsync, replace = [], [], os.fsync, os.replace
 
     def watched(handle: int) -> None:
@@ -81,8 +83,8 @@ def test_the_name_is_on_the_disk_too(tmp_path: Path, monkeypatch: pytest.MonkeyP
     assert order == [f"sync {tmp_path.name}", "sync a", "sync file", "rename", "sync b"]
 
 
-def test_a_notebook_that_is_being_saved_is_read_whole(tmp_path: Path) -> None:
-    """Jupyter empties the file, and writes it then."""
+def test_a_notebook_that_is_being_saved_is_read_completely(tmp_path: Path) -> None:
+    """Jupyter truncates the file before writing it."""
     file, text = tmp_path / "n.ipynb", '{"cells": [], "metadata": {}, "nbformat": 4, "nbformat_minor": 5}'
 
     def save() -> None:
@@ -100,7 +102,7 @@ def test_a_notebook_that_is_being_saved_is_read_whole(tmp_path: Path) -> None:
         editor.join()
 
 
-def test_a_file_that_stays_damaged_is_given_as_it_is(tmp_path: Path) -> None:
+def test_a_file_that_stays_invalid_is_returned_unchanged(tmp_path: Path) -> None:
     file = tmp_path / "n.ipynb"
     file.write_text("{")
     assert read_settled(file) == "{"

@@ -1,4 +1,4 @@
-"""HTML that escapes by default, counts with their nouns, and the formats' one rule."""
+"""HTML escaping, format versions, and the run's folder."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ def test_text_is_escaped_and_markup_is_not() -> None:
 
 
 @given(st.text())
-def test_no_text_makes_an_element(text: str) -> None:
+def test_no_text_can_inject_an_element(text: str) -> None:
     page = tag("p", text, title=text)
     assert page.count("<") == 2 and page.count(">") == 2 and page.count('"') == 2
 
 
-def test_what_has_nothing_in_it() -> None:
+def test_empty_elements_and_boolean_attributes() -> None:
     assert tag("rect", x=1, text_anchor=None, open=False) == '<rect x="1"/>'
     assert tag("rect", tag("title", "t")) == "<rect><title>t</title></rect>"
     assert tag("span") == "<span></span>" and tag("details", open=True) == "<details open></details>"
@@ -41,7 +41,7 @@ def test_what_has_nothing_in_it() -> None:
     ("found", "age"),
     [(2, ""), (3, ""), (None, ""), (4, "newer"), (1, "older"), (True, "invalid format"), ("2", "invalid format")],
 )
-def test_one_rule_for_formats(found: object, age: str) -> None:
+def test_only_supported_format_versions_are_accepted(found: object, age: str) -> None:
     form = Format("the thing", 3, oldest=2, next="do that")
     assert (age in form.refusal(found)) if age else not form.refusal(found)
     if not age:
@@ -58,7 +58,7 @@ def test_one_rule_for_formats(found: object, age: str) -> None:
     )
 
 
-def test_the_runs_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_run_folder_is_found_through_the_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert RunFolder.of_this_process() is None
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", "")
     assert RunFolder.of_this_process() is None

@@ -1,4 +1,4 @@
-"""Answers that the kernels of a run share: for a moment, and until something is changed."""
+"""The kernels of a run share probe results briefly, until something changes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ COUNT = Probe(sh("nproc | as cores"), lambda facts: number(facts["cores"][0]))
 
 
 class Node:
-    """A node that counts how often it is asked."""
+    """A node that counts its probes."""
 
     name = "sw1"
 
@@ -33,9 +33,9 @@ class Node:
 
 
 def book(phase: str) -> tuple[Book, list[str]]:
-    typed: list[str] = []
-    transcript = SimpleNamespace(record=lambda host, text, *_: typed.append(text))
-    return cast(Book, SimpleNamespace(phase=phase, transcript=transcript)), typed
+    commands: list[str] = []
+    transcript = SimpleNamespace(record=lambda host, text, *_: commands.append(text))
+    return cast(Book, SimpleNamespace(phase=phase, transcript=transcript)), commands
 
 
 @pytest.fixture
@@ -45,19 +45,19 @@ def shared(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def ask(phase: str, node: Node) -> tuple[int, list[str]]:
-    opened, typed = book(phase)
-    return ask_lately(opened, cast(Host, node), COUNT), typed
+    opened, commands = book(phase)
+    return ask_lately(opened, cast(Host, node), COUNT), commands
 
 
-def test_the_next_notebook_does_not_ask_again_and_says_so(shared: Path) -> None:
+def test_the_next_notebook_reuses_a_result_and_records_that(shared: Path) -> None:
     node = Node()
     assert ask("03", node) == (1, [])
-    answer, typed = ask("05", node)
+    answer, commands = ask("05", node)
     assert answer == 1 and node.asked == 1
-    assert typed == [f"{COUNT.command}\n# Not run again: a recent result was reused."]
+    assert commands == [f"{COUNT.command}\n# Not run again: a recent result was reused."]
 
 
-def test_what_was_changed_since_is_asked_again(shared: Path) -> None:
+def test_a_change_invalidates_cached_results(shared: Path) -> None:
     node = Node()
     ask("03", node)
     probe_cache.forget()
@@ -65,7 +65,7 @@ def test_what_was_changed_since_is_asked_again(shared: Path) -> None:
     assert ask("05", node)[0] == 2
 
 
-def test_an_answer_that_was_on_its_way_while_something_changed_does_not_hold(shared: Path) -> None:
+def test_a_probe_that_started_before_a_change_is_not_reused(shared: Path) -> None:
     node = Node()
     asked = time.monotonic()
     probe_cache.forget()
@@ -73,14 +73,16 @@ def test_an_answer_that_was_on_its_way_while_something_changed_does_not_hold(sha
     assert ask("05", node)[0] == 1
 
 
-def test_it_holds_for_a_moment_only(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_result_expires(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     node = Node()
     ask("03", node)
     monkeypatch.setattr(probe_cache, "_TTL_S", 0.0)
     assert ask("05", node)[0] == 2
 
 
-def test_care_and_persons_ask_each_time(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_maintenance_and_interactive_notebooks_do_not_use_the_cache(
+    shared: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     node = Node()
     ask("03", node)
     assert ask("25", node)[0] == 2
@@ -88,22 +90,22 @@ def test_care_and_persons_ask_each_time(shared: Path, monkeypatch: pytest.Monkey
     assert ask("05", node)[0] == 3 and ask("05", node)[0] == 4
 
 
-def test_one_node_does_not_answer_for_another(shared: Path) -> None:
+def test_results_are_cached_per_node(shared: Path) -> None:
     node, other = Node(), Node()
     other.name = "sw2"
     ask("03", node)
     assert ask("05", other) == (1, []) and other.asked == 1
 
 
-def test_an_answer_that_is_refused_is_not_kept(shared: Path) -> None:
+def test_an_invalid_result_is_not_cached(shared: Path) -> None:
     opened, _ = book("03")
-    lying = Probe(COUNT.script, lambda facts: number(facts["none"][0]))
+    invalid = Probe(COUNT.script, lambda facts: number(facts["none"][0]))
     with pytest.raises(Refused):
-        ask_lately(opened, cast(Host, Node()), lying)
+        ask_lately(opened, cast(Host, Node()), invalid)
     assert not list(shared.iterdir())
 
 
-def test_on_a_full_disk_nothing_fails_and_nothing_old_holds(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_disk_disables_the_cache_without_an_error(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     node = Node()
     ask("03", node)
 

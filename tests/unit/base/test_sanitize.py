@@ -1,4 +1,4 @@
-"""Text of others is plain wherever it comes in, and once more where it goes out."""
+"""Untrusted text is sanitized on input and again on output."""
 
 from __future__ import annotations
 
@@ -19,7 +19,8 @@ from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.transcript import Transcript
 from swarmbook.runner.console import Console
 
-#: The clipboard, the title, the screen, what a terminal answers as if it were typed, a bell, a line overwritten, words turned around.
+#: Sequences that set the clipboard or title, clear the screen, inject input, ring the bell, overwrite a line or reverse
+#: text.
 PAYLOADS = [
     "\x1b]52;c;cm0gLXJmIC8=\x07",
     "\x1b]0;root@sw1\x1b\\",
@@ -45,27 +46,27 @@ def harmless(text: str) -> bool:
 
 
 @pytest.mark.parametrize("payload", PAYLOADS)
-def test_payloads(payload: str) -> None:
+def test_control_sequences_are_neutralized(payload: str) -> None:
     assert not harmless(payload)
     assert harmless(plain(payload))
     assert plain(plain(payload)) == plain(payload)
 
 
 @given(st.text())
-def test_any_text(text: str) -> None:
+def test_any_text_becomes_harmless(text: str) -> None:
     assert harmless(plain(text))
-    assert not harmless(text) or plain(text) == text, "what was plain stays as it is"
+    assert not harmless(text) or plain(text) == text, "harmless text is unchanged"
 
 
-def test_what_people_write_stays() -> None:
+def test_ordinary_unicode_is_kept_and_colours_are_removed() -> None:
     text = "grüße ✔ … 👩\u200d🔬\n\tdone"
     assert plain(text) == text
-    assert plain("\x1b[1;31mred\x1b[0m\r\nnext") == "red\nnext", "a colour is for the eyes, and is left out"
+    assert plain("\x1b[1;31mred\x1b[0m\r\nnext") == "red\nnext", "colours are removed"
     assert plain_data({"a\x07": ["b\x1b[2J", 1, None]}) == {"a\\x07": ["b\\x1b[2J", 1, None]}
 
 
 @pytest.mark.parametrize("payload", PAYLOADS)
-def test_nothing_of_it_gets_out(payload: str) -> None:
+def test_no_output_path_emits_control_sequences(payload: str) -> None:
     error = WorldError(payload, where=payload, wanted=payload, seen=payload, next=payload)
     table = CheckTable([Check(payload, payload, payload, payload, False)])
     transcript = Transcript()
@@ -74,7 +75,7 @@ def test_nothing_of_it_gets_out(payload: str) -> None:
     console = Console(stream, tty=True)
     console.note(payload)
     (command,) = transcript.since(0)
-    error.seen = payload  # some errors get more words on their way
+    error.seen = payload  # some errors are amended after they are created
     with pytest.raises(WorldError) as caught:
         raise error
     for shown in (
@@ -84,19 +85,19 @@ def test_nothing_of_it_gets_out(payload: str) -> None:
         assert harmless(shown or ""), shown
 
 
-def test_a_secret_that_a_colour_divides_is_masked() -> None:
+def test_a_secret_split_by_a_colour_sequence_is_masked() -> None:
     register("s3cr3t-value-of-sw1")
     transcript = Transcript()
     transcript.record("sw1", "cat", 1, 0.0, "s3cr3t-\x1b[31mvalue-of-sw1")
     assert transcript.since(0)[0].tail == MASK
 
 
-def test_one_function_writes_to_the_terminal(root: Path) -> None:
-    """The command line prints by way of ``say``, which makes plain what it prints."""
+def test_all_terminal_output_goes_through_say(root: Path) -> None:
+    """``say`` sanitizes what it prints."""
     wrong = []
     for file in sorted((root / "swarmbook").rglob("*.py")):
         if file in (root / "swarmbook" / "base" / "terminal.py", root / "swarmbook" / "__main__.py"):
-            continue  # the latter says why nothing can be imported, `say` neither
+            continue  # __main__ reports import errors, so it cannot import `say`
         if file.parent.name == "agent":  # it runs in a member's container, where there is no command line
             continue
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):

@@ -1,4 +1,4 @@
-"""Secrets: where they come from, and that they do not show."""
+"""Resolving, validating and masking secrets."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ from swarmbook.state.pki import CertificateAuthority, KeyUsage
 from swarmbook.testing.errors import raises
 
 
-def test_a_secret_does_not_show_itself() -> None:
+def test_a_secret_hides_its_value() -> None:
     secret = Secret("pw", "hunter2hunter2")
     shown = f"{secret} {secret!r} {[secret]} {secret!s}"
     assert "hunter2" not in shown
@@ -69,14 +69,14 @@ def test_secrets_compare_by_value() -> None:
     assert Secret("a", "schlüssel") == Secret("b", "schlüssel")
 
 
-def test_generated_once_and_kept(tmp_path: Path) -> None:
+def test_a_generated_secret_is_stored_privately_and_reused(tmp_path: Path) -> None:
     first = resolve("pw", "generate", tmp_path / "secrets")
     assert resolve("pw", "generate", tmp_path / "secrets") == first
     assert (tmp_path / "secrets" / "pw").stat().st_mode & 0o777 == 0o600
     assert (tmp_path / "secrets").stat().st_mode & 0o777 == 0o700
 
 
-def test_from_the_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_secret_is_read_from_the_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MY_PW", "from-the-environment")
     assert resolve("pw", "env:MY_PW", tmp_path).reveal() == "from-the-environment"
     assert not list(tmp_path.iterdir())
@@ -85,7 +85,7 @@ def test_from_the_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
         resolve("pw", "env:MY_PW", tmp_path)
 
 
-def test_from_a_file(tmp_path: Path) -> None:
+def test_a_secret_is_read_from_the_first_line_of_a_file(tmp_path: Path) -> None:
     file = tmp_path / "pw"
     file.write_text("from-a-file \nsecond line\n")
     assert resolve("pw", f"file:{file}", tmp_path / "s").reveal() == "from-a-file "
@@ -105,7 +105,7 @@ def test_a_file_without_a_secret_is_refused(tmp_path: Path, content: bytes | Non
     assert str(file) in str(caught.value)
 
 
-def test_generators() -> None:
+def test_generated_secrets_have_the_right_format() -> None:
     assert len(password()) == 32
     assert password().isalnum()
     assert password() != password()
@@ -132,13 +132,13 @@ def test_masked_text_holds_no_secret(values: list[str], before: str, after: str)
     assert mask(masked) == masked
 
 
-def test_the_longest_is_masked_first() -> None:
+def test_the_longest_matching_secret_is_masked() -> None:
     register("abcdef")
     register("abcdef-and-more")
     assert mask("x abcdef-and-more y") == f"x {MASK} y"
 
 
-def test_a_cluster_makes_its_secrets_known(home: Path) -> None:
+def test_a_cluster_registers_its_stored_secrets(home: Path) -> None:
     folder = home / "clusters" / "lab" / "secrets"
     folder.mkdir(parents=True)
     (folder / "kept").write_text("kept-from-an-earlier-run\n")
@@ -147,8 +147,8 @@ def test_a_cluster_makes_its_secrets_known(home: Path) -> None:
     assert mask("kept-from-an-earlier-run") == MASK
 
 
-def test_a_secret_that_was_written_in_the_same_tick_is_known(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A clock may tick so slowly that a folder's time does not show that it has changed again."""
+def test_a_secret_written_within_the_same_mtime_tick_is_masked(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """With a coarse clock, a folder's mtime may not reveal a second change."""
     folder = home / "clusters" / "lab" / "secrets"
     folder.mkdir(parents=True)
     (folder / "first").write_text("first-of-two-secrets")
@@ -159,12 +159,12 @@ def test_a_secret_that_was_written_in_the_same_tick_is_known(home: Path, monkeyp
     (folder / "second").write_text("second-of-two-secrets")
     os.utime(folder, ns=(tick, tick))
     assert mask("second-of-two-secrets") == MASK
-    # When it has not changed for a while, it is not read again for every text.
+    # A folder that has not changed for a while is not scanned again for every text.
     monkeypatch.setattr(secrets.time, "time_ns", lambda: tick + 60 * 10**9)
     mask("anything")
     scandir = os.scandir
 
-    def once(path: Any = ".") -> Any:  # pathlib goes this way from 3.13 on, for other folders
+    def once(path: Any = ".") -> Any:  # since Python 3.13, pathlib also calls this for other folders
         assert Path(path) != folder, f"{path} was read again"
         return scandir(path)
 
@@ -186,17 +186,17 @@ def test_nested_data_is_masked_in_keys_and_values() -> None:
     }
 
 
-def test_a_cluster_s_later_secrets_and_keys_are_known(home: Path) -> None:
+def test_secrets_and_keys_created_later_are_masked(home: Path) -> None:
     cluster = Cluster("lab")
     cluster.register_secrets()
     resolve("late", "generate", cluster.folder / "secrets", lambda: "made-by-a-kernel")
-    secrets._known.clear()  # another process made it
+    secrets._known.clear()  # as if another process had created it
     authority = CertificateAuthority(cluster.folder / "pki" / "consul", "test CA")
     leaf = authority.leaf("sw1", ["sw1"], KeyUsage.PEER, life=timedelta(days=3), renew=timedelta(days=1))
     private = "".join(line for line in leaf.key.decode().splitlines() if "---" not in line)[:92]
     assert mask("x made-by-a-kernel y") == f"x {MASK} y"
     assert mask(leaf.certificate.decode()) == leaf.certificate.decode()
-    # Whatever stands before it in a certificate shifts how the public key reads.
+    # The preceding bytes in a certificate change the public key's base64 alignment.
     point = (
         load_pem_x509_certificate(leaf.certificate)
         .public_key()
@@ -211,7 +211,7 @@ def test_a_cluster_s_later_secrets_and_keys_are_known(home: Path) -> None:
     assert private[:40] not in mask(leaf.key.decode().replace("\n", "\\n"))
 
 
-def test_what_references_lead_to_is_known(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_referenced_secrets_are_registered(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PW", "from-the-environment")
     (tmp_path / "pw").write_text("from-a-file\nrest\n")
     register_references(
@@ -227,9 +227,9 @@ def test_a_reference_is_read_from_the_working_directory(tmp_path: Path, monkeypa
     assert mask("from-a-file-here") == MASK
 
 
-def test_a_folder_among_the_secrets_hides_none_of_them(tmp_path: Path) -> None:
+def test_a_subfolder_does_not_stop_the_scan_for_secrets(tmp_path: Path) -> None:
     secrets_folder = tmp_path / "secrets"
-    names = [f"{number}" for number in range(8)]  # in whatever order the file system lists them
+    names = [f"{number}" for number in range(8)]  # several, because the listing order is arbitrary
     for name in names:
         (secrets_folder / f"folder-{name}").mkdir(parents=True)
         (secrets_folder / name).write_text(f"secret-number-{name}")
@@ -237,19 +237,19 @@ def test_a_folder_among_the_secrets_hides_none_of_them(tmp_path: Path) -> None:
     assert mask(" ".join(f"secret-number-{name}" for name in names)) == " ".join([MASK] * 8)
 
 
-def test_a_key_in_base64_is_known_in_other_clothes() -> None:
+def test_a_base64_key_is_masked_in_other_encodings() -> None:
     key = base64.b64encode(bytes(range(200, 232))).decode()
     register(key)
-    for worn in (
+    for encoded in (
         key,
         key.rstrip("="),
         base64.urlsafe_b64encode(bytes(range(200, 232))).decode(),
         bytes(range(200, 232)).hex(),
     ):
-        assert mask(worn).startswith(MASK) and len(mask(worn)) <= len(MASK) + 1
+        assert mask(encoded).startswith(MASK) and len(mask(encoded)) <= len(MASK) + 1
 
 
-def test_a_file_that_is_no_text_hides_no_secret(home: Path) -> None:
+def test_a_binary_file_does_not_stop_the_scan_for_secrets(home: Path) -> None:
     folder = home / "clusters" / "lab" / "secrets"
     folder.mkdir(parents=True)
     for name, content in (("a", b"\xff\xfe"), ("b", b"second-secret"), (".c.tmp", b"half-a-file")):
@@ -258,7 +258,7 @@ def test_a_file_that_is_no_text_hides_no_secret(home: Path) -> None:
     assert mask("second-secret half-a-file") == f"{MASK} half-a-file"
 
 
-def test_secrets_by_their_shape() -> None:
+def test_join_tokens_and_private_keys_are_masked_without_registration() -> None:
     token = f"SWMTKN-1-{'a1' * 25}-{'b' * 25}"
     assert mask(f"join {token} now") == f"join {MASK} now"
     stream = StreamMask()
@@ -277,7 +277,7 @@ _printable = st.text(st.characters(min_codepoint=32, max_codepoint=0x17F), min_s
     lambda v: len(set(v)) > 4
 )
 _around = st.text(max_size=12)
-CLOTHES: dict[str, Callable[[str], str]] = {
+ENCODINGS: dict[str, Callable[[str], str]] = {
     "plain": lambda v: v,
     "base64": lambda v: base64.b64encode(v.encode()).decode(),
     "url-safe base64": lambda v: base64.urlsafe_b64encode(v.encode()).decode().rstrip("="),
@@ -295,15 +295,17 @@ CLOTHES: dict[str, Callable[[str], str]] = {
 }
 
 
-@pytest.mark.parametrize("wear", CLOTHES.values(), ids=list(CLOTHES))
+@pytest.mark.parametrize("encode", ENCODINGS.values(), ids=list(ENCODINGS))
 @given(value=_printable, before=_around, after=_around)
-def test_a_secret_is_found_in_any_clothes(wear: Callable[[str], str], value: str, before: str, after: str) -> None:
+def test_a_secret_is_masked_in_every_encoding(
+    encode: Callable[[str], str], value: str, before: str, after: str
+) -> None:
     secrets._known.clear()
     register(value)
-    worn = wear(value)
-    masked = mask(f"{before}\n{worn}\n{after}")
+    encoded = encode(value)
+    masked = mask(f"{before}\n{encoded}\n{after}")
     assert MASK in masked
-    assert worn not in masked.replace(MASK, "") or len(worn) < 6
+    assert encoded not in masked.replace(MASK, "") or len(encoded) < 6
 
 
 @given(value=_printable, before=st.binary(max_size=9), after=st.binary(max_size=9))
@@ -314,17 +316,17 @@ def test_a_secret_within_a_longer_base64_text_is_found(value: str, before: bytes
     for encode in (base64.b64encode, base64.urlsafe_b64encode):
         left = mask(encode(data).decode()).split(MASK)
         assert len(left) >= 2
-        # What is left of it is at most the characters that it shares with its neighbours.
+        # Only characters that also encode neighbouring bytes may remain.
         assert sum(map(len, left)) <= len(encode(before)) + len(encode(after)) + 4
 
 
 @given(values=st.lists(_printable, min_size=1, max_size=3), data=st.data())
-def test_a_secret_in_pieces_is_masked(values: list[str], data: st.DataObject) -> None:
+def test_a_secret_split_across_stream_chunks_is_masked(values: list[str], data: st.DataObject) -> None:
     secrets._known.clear()
     for value in values:
         register(value)
-    wear = data.draw(st.sampled_from([CLOTHES[name] for name in ("plain", "base64", "hex", "json")]))
-    text = data.draw(_around) + "\n" + "\n".join(map(wear, values)) + data.draw(_around)
+    encode = data.draw(st.sampled_from([ENCODINGS[name] for name in ("plain", "base64", "hex", "json")]))
+    text = data.draw(_around) + "\n" + "\n".join(map(encode, values)) + data.draw(_around)
     cuts = sorted(data.draw(st.lists(st.integers(0, len(text)), max_size=8)))
     pieces = [text[a:b] for a, b in zip([0, *cuts], [*cuts, len(text)])]
     stream = StreamMask()
@@ -332,9 +334,9 @@ def test_a_secret_in_pieces_is_masked(values: list[str], data: st.DataObject) ->
     assert shown == mask(text)
 
 
-# -- one encoding, from the reference to the login ---------------------------------------------------------------------
+# -- encoding, from the reference to the login ---
 
-#: One of every printable class; blanks at both ends are part of it.
+#: One sample of each class of printable characters. Leading and trailing spaces are part of the value.
 PRINTABLE = {
     "quotes": "it's \"quoted\" twice", "dollar": "$HOME and ${PATH}", "backslash": "back\\slash\\n", "back tick": "`id` in ticks", "umlaut": "Grüße aus Köln",
     "euro": "12 € und 50", "emoji": "a 🐘 never forgets", "blanks": "  blank at both ends  ", "percent": "100 %s of %n", "at and colon": "user:pw@host/db?x=y",
@@ -344,7 +346,7 @@ PRINTABLE = {
 
 @pytest.mark.parametrize("kind", PRINTABLE)
 @pytest.mark.parametrize("by", ["env", "file", "file with CR", "file with BOM"])
-def test_a_password_of_any_printable_class_is_the_same_from_its_reference_to_the_login(
+def test_any_printable_password_works_unchanged_for_a_login(
     kind: str, by: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     value, plain_bytes = PRINTABLE[kind], PRINTABLE[kind].encode()
@@ -353,18 +355,18 @@ def test_a_password_of_any_printable_class_is_the_same_from_its_reference_to_the
     (tmp_path / "pw").write_bytes((b"\xef\xbb\xbf" if by == "file with BOM" else b"") + plain_bytes + ends)
     secret = resolve("pw", "env:MY_PW" if by == "env" else f"file:{tmp_path}/pw", tmp_path / "s")
     assert secret.reveal() == value
-    # What the server keeps, and what PyMySQL signs with the same bytes: that is the login.
+    # A login succeeds if the server's stored hash matches PyMySQL's response for the same bytes.
     public = base64.b64decode(password_hash(ED25519, secret) + "=")
     scramble = b"\x01" * 32
     signature = pymysql_auth.ed25519_password(plain_bytes, scramble)
     assert nacl_bindings.crypto_sign_open(signature + scramble, public) == scramble
     native = pymysql_auth.scramble_native_password(plain_bytes, scramble[:20])
-    assert _native_lets_in(password_hash("mysql_native_password", secret), native, scramble[:20])
+    assert _native_password_accepts(password_hash("mysql_native_password", secret), native, scramble[:20])
     assert value not in mask(f"x {value} y") and value.strip() not in mask(f"[{value.strip()}]")
 
 
-def _native_lets_in(kept: str, answer: bytes, scramble: bytes) -> bool:
-    """What a server does with mysql_native_password: the SHA-1 of what comes out is what it keeps."""
+def _native_password_accepts(kept: str, answer: bytes, scramble: bytes) -> bool:
+    """Verify a mysql_native_password response as the server does."""
     twice = bytes.fromhex(kept.removeprefix("*"))
     once = bytes(a ^ b for a, b in zip(answer, hashlib.sha1(scramble + twice).digest(), strict=True))
     return hashlib.sha1(once).digest() == twice
@@ -382,7 +384,7 @@ def test_the_locale_does_not_change_a_secret(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "value", [b"not\xffUTF-8", b"two\nlines-of-it", b"with a\ttab in it", b"a return\rin it", b"an escape \x1b[31m"]
 )
-def test_what_does_not_travel_is_refused_and_not_repeated(
+def test_control_characters_and_invalid_utf8_are_refused_without_being_quoted(
     value: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(os.environb, b"MY_PW", value)
@@ -403,7 +405,7 @@ BAD = {
 
 
 @pytest.mark.parametrize(("kind", "value"), [(kind, value) for kind, values in BAD.items() for value in values])
-def test_a_secret_that_is_short_or_common_or_a_name_of_ours_is_refused_before_anything_runs(
+def test_a_weak_secret_is_refused_before_anything_runs(
     kind: str, value: str, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("MY_PW", value)
@@ -415,14 +417,12 @@ def test_a_secret_that_is_short_or_common_or_a_name_of_ours_is_refused_before_an
 
 
 @pytest.mark.parametrize("value", ["Vo4ieghu8eeNgei", "correct horse battery", "x9$kQ!7z", "passwordless-future-7Q"])
-def test_a_secret_that_no_one_guesses_is_taken(value: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_strong_secret_is_accepted(value: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MY_PW", value)
     assert resolve("pw", "env:MY_PW", tmp_path).reveal() == value
 
 
-def test_what_consul_would_not_take_is_refused_before_anything_runs(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_malformed_gossip_key_or_token_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for make, good in ((gossip_key, gossip_key()), (token, token())):
         monkeypatch.setenv("MY_PW", good)
         assert resolve("it", "env:MY_PW", tmp_path, make).reveal() == good
@@ -431,11 +431,11 @@ def test_what_consul_would_not_take_is_refused_before_anything_runs(
             resolve("it", "env:MY_PW", tmp_path, make)
 
 
-# -- structure ---------------------------------------------------------------------------------------------------------
+# -- names that are never masked ---
 
 
 @pytest.mark.parametrize("word", ["galera", "bootstrap_galera", "completed", "provision", "database-1", "consul"])
-def test_names_of_ours_are_never_masked_whatever_an_earlier_version_took_for_a_secret(word: str) -> None:
+def test_built_in_names_are_not_masked_even_if_an_old_secret_equals_them(word: str) -> None:
     register(word)
     keep_names(["database-1"])
     for phase in PHASES.values():

@@ -1,4 +1,4 @@
-"""Small words: one thing or several, a text that fits."""
+"""Plurals, truncation, and subject-verb agreement in messages."""
 
 from __future__ import annotations
 
@@ -11,27 +11,27 @@ import pytest
 from swarmbook.base.text import cut, many, subject
 
 
-def test_the_verb_fits_the_number() -> None:
+def test_the_verb_agrees_with_the_number_of_names() -> None:
     assert subject(["sw2"], "is", "are") == "sw2 is"
     assert subject(iter(["sw2", "sw3"]), "is", "are") == "sw2, sw3 are"
 
 
-def test_a_number_of_things() -> None:
+def test_many_pluralizes_the_noun() -> None:
     assert [many(n, "host") for n in (0, 1, 2, 1200)] == ["0 hosts", "1 host", "2 hosts", "1,200 hosts"]
     assert many(2, "entry", "entries") == "2 entries"
 
 
-def test_a_text_that_fits() -> None:
+def test_long_text_is_truncated_with_an_ellipsis() -> None:
     assert [cut("abcdef", n) for n in (7, 6, 5)] == ["abcdef", "abcdef", "abcd…"]
     assert cut("abc def", 6, "...") == "abc..." and cut("ab cdef", 4) == "ab…"
 
 
-# A verb that fits one thing only, or several only. "cannot" and "had" fit both.
+# Verbs that are only singular or only plural. "cannot" and "had" can be both.
 VERB = re.compile(r"(is|are|was|were|has|have|does|do|carry|carries|hold|holds|run|runs|differ|differs)\b")
 
 
-def of_a_list(source: str) -> list[str]:
-    """The f-strings in which a verb follows names that were joined, so that it is wrong for one of them or for two."""
+def verbs_after_lists(source: str) -> list[str]:
+    """Find f-strings in which a fixed verb follows joined names, and so is wrong for either one name or several."""
     return [
         f"line {node.lineno}: {ast.unparse(value)} {after.value.strip()}"
         for node in ast.walk(ast.parse(source))
@@ -48,14 +48,14 @@ def of_a_list(source: str) -> list[str]:
 
 
 @pytest.mark.parametrize("verb", ["is away", "carries it", "have gone"])
-def test_a_verb_behind_a_list_is_found(verb: str) -> None:
-    assert of_a_list(f"""x = f"the engine of {{', '.join(names)}} {verb}" """)
+def test_a_fixed_verb_after_a_list_is_detected(verb: str) -> None:
+    assert verbs_after_lists(f"""x = f"the engine of {{', '.join(names)}} {verb}" """)
 
 
-def test_no_verb_stands_behind_a_list_that_may_hold_one_name_or_several(root: Path) -> None:
+def test_no_message_has_a_fixed_verb_after_a_list_of_names(root: Path) -> None:
     found = {
         str(file.relative_to(root)): lines
         for file in sorted((root / "swarmbook").rglob("*.py"))
-        if (lines := of_a_list(file.read_text(encoding="utf-8")))
+        if (lines := verbs_after_lists(file.read_text(encoding="utf-8")))
     }
-    assert not found, "swarmbook.base.text.subject joins names with the verb that fits"
+    assert not found, "use swarmbook.base.text.subject to choose the verb"

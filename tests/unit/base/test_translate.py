@@ -1,6 +1,6 @@
-"""No raw error: every exception of every library, raised at every adapter, comes out as one of ours.
+"""Every exception of every library becomes a ``SwarmbookError`` at every adapter.
 
-The adapters are the modules that import a library; a new one that is in none of the lists here fails the first test.
+An adapter is a module that imports a library. The first test fails for a new adapter that is not listed here.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ from tests.unit.sshd import Server
 
 ROOT = Path(__file__).resolve().parents[3]
 
-#: Where each library keeps its exceptions.
+#: The modules that define each library's exceptions.
 LIBRARIES = {
     "docker": ("docker.errors", "docker.credentials.errors"),
     "requests": ("requests.exceptions",),
@@ -88,7 +88,7 @@ LIBRARIES = {
     "zstandard": ("zstandard",),
     "system": ("ssl", "socket", "subprocess", "zlib", "tarfile", "zipfile", "gzip", "binascii", "tomllib", "configparser"),
 }  # fmt: skip
-_OURS_TO_HANDLE = (KeyboardInterrupt, SystemExit, GeneratorExit, Warning)
+_IGNORED = (KeyboardInterrupt, SystemExit, GeneratorExit, Warning)
 SYSTEM = [
     OSError(errno.ENOSPC, "No space left on device", "/x/y"), OSError(errno.EMFILE, "Too many open files"), FileNotFoundError(errno.ENOENT, "No such file or directory", "/x/y"),
     PermissionError(errno.EACCES, "Permission denied", "/x/y"), IsADirectoryError(errno.EISDIR, "Is a directory", "/x/y"), NotADirectoryError(errno.ENOTDIR, "Not a directory", "/x/y"),
@@ -101,10 +101,12 @@ SYSTEM = [
 ]  # fmt: skip
 
 
-def _made(cls: type[Exception]) -> Exception:
-    """Make an exception of a class whose constructor is not known: as it would come, if that can be guessed."""
-    said = types.SimpleNamespace(get_name=lambda: "ed25519", get_base64=lambda: "AAAA", explanation="", status_code=500)
-    for one in ("said", 7, ["said"], {("127.0.0.1", 9): OSError(111, "refused")}, said):
+def _instantiate(cls: type[Exception]) -> Exception:
+    """Instantiate an exception class by guessing its constructor's arguments."""
+    sample = types.SimpleNamespace(
+        get_name=lambda: "ed25519", get_base64=lambda: "AAAA", explanation="", status_code=500
+    )
+    for one in ("said", 7, ["said"], {("127.0.0.1", 9): OSError(111, "refused")}, sample):
         with contextlib.suppress(Exception):
             made = cls("said", "a text", 0)
             str(made), repr(made)
@@ -114,13 +116,13 @@ def _made(cls: type[Exception]) -> Exception:
                 made = cls(*[one] * count)
                 str(made), repr(made)
                 return made
-    as_it_comes = {
+    attributes = {
         "__module__": cls.__module__,
         "__init__": lambda self: Exception.__init__(self, "said"),
         "original": None,
     }
     words = dict.fromkeys(("__str__", "__repr__"), lambda self: "said")
-    return type(cls.__name__, (cls,), {**as_it_comes, **words})()
+    return type(cls.__name__, (cls,), {**attributes, **words})()
 
 
 def _foreign() -> Iterator[Exception]:
@@ -128,16 +130,16 @@ def _foreign() -> Iterator[Exception]:
         for name in modules:
             try:
                 module = importlib.import_module(name)
-            except ModuleNotFoundError:  # tomllib is there from Python 3.11 on
+            except ModuleNotFoundError:  # tomllib exists since Python 3.11
                 continue
             for found in vars(module).values():
                 if (
                     isinstance(found, type)
                     and issubclass(found, Exception)
-                    and not issubclass(found, (*_OURS_TO_HANDLE, SwarmbookError))
+                    and not issubclass(found, (*_IGNORED, SwarmbookError))
                     and found.__module__.partition(".")[0] == name.partition(".")[0]
                 ):
-                    yield _made(found)
+                    yield _instantiate(found)
     yield json.JSONDecodeError("Expecting value", "a secret text", 0)
     yield yaml.MarkedYAMLError(problem="found 'a secret text'", problem_mark=yaml.Mark("x", 0, 3, 0, None, None))
     yield subprocess.CalledProcessError(7, ["apt-get"])
@@ -146,12 +148,12 @@ def _foreign() -> Iterator[Exception]:
 
 
 FOREIGN = list(_foreign())
-#: Said by what a step meets, and as much about itself as a step does.
+#: The fields that every converted error must have.
 FIELDS = ("what", "where", "seen", "next")
 
 
 class Broken:
-    """Whatever it is asked for, it gives; as soon as it is used, it raises."""
+    """A mock that has every attribute, and raises the error as soon as it is used."""
 
     def __init__(self, error: Exception) -> None:
         self.__dict__["_error"] = error
@@ -170,15 +172,15 @@ class Broken:
 
 
 def _fresh(error: Exception) -> Exception:
-    """Return an error as it is raised for the first time."""
+    """Clear an exception's traceback and context, so that it can be raised again."""
     error.__traceback__ = error.__cause__ = error.__context__ = None
     if isinstance(error, SwarmbookError):
         raise TypeError("one of ours")
     return error
 
 
-class Gone:
-    """A transport that has died."""
+class DeadConnection:
+    """A dead SSH connection."""
 
     def __init__(self, error: Exception) -> None:
         self.transport, self.sftp = Broken(error), Broken(error)
@@ -186,22 +188,22 @@ class Gone:
     def close(self) -> None: ...
 
 
-# -- who imports a library ---------------------------------------------------------------------------------------------
+# -- modules that import a library ---
 
-_LOOKED_FOR = {
+_LIBRARY_PACKAGES = {
     "docker", "requests", "urllib3", "paramiko", "fabric", "invoke", "pymysql", "SoftLayer", "libcloud", "yaml", "filelock", "nbformat",
     "nbclient", "papermill", "jupyter_client", "zmq", "cryptography", "zstandard",
 }  # fmt: skip
 
-#: Modules that ask a service, a host or an engine by a library: broken one by one below.
+#: Modules that call a service, a host or an engine through a library. Each is tested with every exception below.
 ADAPTERS = {
     "swarmbook.docker.api", "swarmbook.docker.containers", "swarmbook.docker.images", "swarmbook.docker.credentials", "swarmbook.ssh.hosts", "swarmbook.ssh.identities", "swarmbook.ssh.lease",
     "swarmbook.ssh.keys", "swarmbook.images.releases", "swarmbook.providers.softlayer.api", "swarmbook.providers.ec2.api", "swarmbook.params.flat",
     "swarmbook.components.consul.api", "swarmbook.components.galera.sql", "swarmbook.workload.session", "swarmbook.components.monitoring.api",
 }  # fmt: skip
 
-#: Modules that use one on files and values of this computer, or in here only: what they raise meets the border of who called them
-#: (a step, a book that is opened, a notebook that is executed, a command), which is tried with every error as well.
+#: Modules that use a library only on local files and values. Their exceptions are converted by the caller (a step,
+#: open_book, the notebook runner or a command), which is also tested with every exception.
 WITHIN = {
     "swarmbook.net.http": "called by the adapters",
     "swarmbook.net.tls": "called by the adapters",
@@ -254,28 +256,30 @@ def _importers() -> set[str]:
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
             names = [node.module or ""] if isinstance(node, ast.ImportFrom) and not node.level else []
             names += [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
-            if {name.partition(".")[0] for name in names} & _LOOKED_FOR and not module.startswith("swarmbook.testing"):
+            if {name.partition(".")[0] for name in names} & _LIBRARY_PACKAGES and not module.startswith(
+                "swarmbook.testing"
+            ):
                 found.add(module)
-    # They have no library of their own, and use what hosts gives them.
+    # These import no library, but use a client from another adapter.
     return found | {"swarmbook.ssh.lease", "swarmbook.docker.images"}
 
 
-def test_every_module_that_uses_a_library_is_broken_here_or_stands_within_a_border() -> None:
+def test_every_module_that_imports_a_library_is_listed() -> None:
     known = ADAPTERS | WITHIN.keys()
-    assert _importers() - known == set(), "break it below, and name it in ADAPTERS; or say in WITHIN who calls it"
+    assert _importers() - known == set(), "add it to ADAPTERS with a test case below, or to WITHIN with its caller"
     assert known - _importers() == set(), "it uses no library any more"
 
 
-def test_the_border_knows_every_library_that_is_installed_for_a_run() -> None:
+def test_translation_covers_every_library_in_use() -> None:
     named = set().union(*(kind.packages for kind in KINDS))
-    assert named >= _LOOKED_FOR and LIBRARIES.keys() - {"system"} <= named
+    assert named >= _LIBRARY_PACKAGES and LIBRARIES.keys() - {"system"} <= named
 
 
 # -- adapters, method by method ----------------------------------------------------------------------------------------
 
 
 def _value(kind: Any, name: str) -> Any:
-    """Make an argument of a type, as an introspected signature wants it."""
+    """Create a sample argument of a type."""
     if kind in (int, float):
         return 7
     if kind is bool:
@@ -325,7 +329,7 @@ def _methods(cls: type, *without: str) -> list[str]:
 
 
 Trial = Callable[[Exception, pytest.MonkeyPatch, Any], Any]
-#: Answers that a method may give when nothing answers: it is made to ask whether something does.
+#: Methods that test availability, each with the value that it may return instead of raising.
 TOLERANT = {"pull_image": False, "reachable": False, "leader": "", "has_image": False, "image_content": ""}
 
 
@@ -356,7 +360,7 @@ def _ec2(error: Exception, patch: pytest.MonkeyPatch, _: Any) -> Any:
 
 def _host(error: Exception, _: pytest.MonkeyPatch, book: Book) -> Any:
     host = book.fleet["sw1"]
-    host._connection = Gone(error)
+    host._connection = DeadConnection(error)
     return host
 
 
@@ -470,7 +474,7 @@ TRIALS = dict(_trials())
 
 
 @pytest.mark.parametrize("name", TRIALS)
-def test_an_adapter_makes_every_foreign_error_ours(
+def test_an_adapter_converts_every_library_exception(
     name: str, open_book: Callable[..., Book], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     book = open_book("08")
@@ -479,7 +483,7 @@ def test_an_adapter_makes_every_foreign_error_ours(
         with monkeypatch.context() as patch:
             try:
                 answer = TRIALS[name](error, patch, book)
-                if inspect.isgenerator(answer):  # it asks nothing until it is read
+                if inspect.isgenerator(answer):  # a generator does nothing until it is consumed
                     answer = list(answer)
             except SwarmbookError as caught:
                 named += 1
@@ -496,7 +500,7 @@ def test_an_adapter_makes_every_foreign_error_ours(
     assert named or name.rpartition(".")[2] in TOLERANT
 
 
-def test_a_fault_in_our_own_code_is_not_taken_for_the_worlds() -> None:
+def test_a_bug_in_swarmbook_is_not_converted() -> None:
     for fault in (KeyError("x"), TypeError("x"), AttributeError("x"), ZeroDivisionError("x"), AssertionError("x")):
         with pytest.raises(type(fault)), border("asked"):
             raise fault
@@ -504,15 +508,15 @@ def test_a_fault_in_our_own_code_is_not_taken_for_the_worlds() -> None:
             fan_out(lambda _, fault=fault: (_ for _ in ()).throw(fault), {"sw1": 1})
 
 
-# -- the borders that all else meets -----------------------------------------------------------------------------------
+# -- conversion outside the adapters ---
 
 
 def _step(error: Exception, open_book: Callable[..., Book]) -> None:
     @look()
-    def meets(book: Book) -> list[Check]:
+    def raising_step(book: Book) -> list[Check]:
         raise _fresh(error)
 
-    meets(open_book("08"))
+    raising_step(open_book("08"))
 
 
 def _opened(error: Exception, patch: pytest.MonkeyPatch) -> None:
@@ -537,7 +541,7 @@ def _within(error: Exception) -> None:
 
 
 @pytest.mark.parametrize("name", BORDERS)
-def test_what_no_adapter_has_met_becomes_ours_at_the_border(
+def test_steps_and_parallel_calls_convert_every_library_exception(
     name: str, open_book: Callable[..., Book], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for error in FOREIGN:
@@ -550,7 +554,7 @@ def test_what_no_adapter_has_met_becomes_ours_at_the_border(
 def test_a_command_ends_with_one_message_whatever_was_raised() -> None:
     for error in [*FOREIGN, KeyError("x"), RecursionError("deep"), MemoryError()]:
         if isinstance(error, (BrokenPipeError, click.ClickException)):
-            continue  # who reads our output has gone
+            continue  # a closed pipe and click's errors are handled separately
 
         @main.command("breaks")
         def breaks(error: Exception = error) -> None:
@@ -565,10 +569,10 @@ def test_a_command_ends_with_one_message_whatever_was_raised() -> None:
             assert label in done.output, (error, done.output)
 
 
-def test_an_error_names_its_file_and_what_to_do() -> None:
+def test_a_file_error_names_the_file_and_the_next_step() -> None:
     full = ours(OSError(errno.ENOSPC, "No space left on device", "/x/y"))
     assert full.code is Code.NO_ROOM_HERE and full.where == "/x/y" and "df -h" in (full.next or "")
-    assert "explain" not in str(full), "the full disk of a node is another matter"
+    assert "explain" not in str(full), "a full local disk must not be explained as a node's full disk"
     assert ours(OSError(errno.EMFILE, "Too many open files")).code is Code.TOO_MANY_FILES
     missing = ours(FileNotFoundError(errno.ENOENT, "No such file or directory", "/x/y"))
     assert missing.code is Code.FILE_FAILED and missing.where == "/x/y"
@@ -576,7 +580,7 @@ def test_an_error_names_its_file_and_what_to_do() -> None:
     assert elsewhere.where == "sw1" and "/x/y" in (elsewhere.seen or "")
 
 
-def test_an_error_does_not_repeat_the_text_that_could_not_be_read() -> None:
+def test_an_error_does_not_quote_unparsable_input() -> None:
     for error in (
         UnicodeEncodeError("latin-1", "Hunter€2", 6, 7, "ordinal not in range(256)"),
         json.JSONDecodeError("Expecting value", "Hunter2Hunter2", 0),
@@ -585,15 +589,15 @@ def test_an_error_does_not_repeat_the_text_that_could_not_be_read() -> None:
         assert foreign(error) and "Hunter" not in str(ours(error)) and "€" not in words(error)
 
 
-def test_a_check_that_failed_stays_one_at_every_border() -> None:
+def test_a_swarmbook_error_passes_through_unchanged() -> None:
     failed = CheckFailed("no")
     assert ours(failed) is failed and named_by_the_runner(failed) is failed and not foreign(failed)
 
 
-# -- files that someone put there -------------------------------------------------------------------------------------
+# -- unusual local configuration ---
 
 
-def test_sshd_without_sftp_takes_files_all_the_same(
+def test_files_are_uploaded_to_an_sshd_without_sftp(
     fleet: Callable[..., Fleet], server: Server, tmp_path: Path
 ) -> None:
     folder = tmp_path / "without"
@@ -610,7 +614,7 @@ def test_sshd_without_sftp_takes_files_all_the_same(
 
 
 @pytest.mark.parametrize("settings", [{"credsStore": "nowhere-at-all"}, {"credHelpers": {"ghcr.io": "nowhere-at-all"}}])
-def test_credentials_whose_helper_is_not_here_are_left_out(
+def test_missing_credential_helpers_are_ignored(
     settings: dict[str, Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     import docker
@@ -624,7 +628,7 @@ def test_credentials_whose_helper_is_not_here_are_left_out(
     assert client.api._auth_configs.get_all_credentials() == {"a.example": {}}
 
 
-def test_a_credential_helper_that_fails_is_a_named_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failing_credential_helper_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     import docker
 
     helper = tmp_path / "docker-credential-broken"
@@ -641,7 +645,7 @@ def test_a_credential_helper_that_fails_is_a_named_error(tmp_path: Path, monkeyp
         )
 
 
-def test_settings_of_docker_that_cannot_be_read_are_named_and_no_engine_that_is_off(
+def test_an_invalid_docker_config_is_reported_as_such(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, open_book: Callable[..., Book]
 ) -> None:
     (tmp_path / "config.json").write_text('{"auths": {"a.example": "not a mapping"}}')
@@ -655,12 +659,14 @@ def test_settings_of_docker_that_cannot_be_read_are_named_and_no_engine_that_is_
         api.connect("sw1", Endpoint("127.0.0.1", 9), authority.file, operator(authority))
 
 
-@pytest.mark.parametrize("leads", ["unix:///nope.sock", "tcp://host:abc", "tcp://1.2.3.4:99999", "nonsense", "fd://"])
+@pytest.mark.parametrize(
+    "docker_host", ["unix:///nope.sock", "tcp://host:abc", "tcp://1.2.3.4:99999", "nonsense", "fd://"]
+)
 @pytest.mark.parametrize("command", [["plan"], ["run"], ["prune"], ["images"]])
-def test_an_engine_that_is_named_and_does_not_answer_is_named(
-    command: list[str], leads: str, home: Path, monkeypatch: pytest.MonkeyPatch
+def test_an_unusable_docker_host_is_named_in_the_error(
+    command: list[str], docker_host: str, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("DOCKER_HOST", leads)
+    monkeypatch.setenv("DOCKER_HOST", docker_host)
     monkeypatch.setattr(host_engine, "own_environment", own_environment)
     for folder in ("notebooks", "params"):
         (home / folder).symlink_to(ROOT / folder)
@@ -668,13 +674,13 @@ def test_an_engine_that_is_named_and_does_not_answer_is_named(
     (home / "p.yaml").write_text("cluster: nowhere-at-all\n")
     given = [] if command == ["prune"] else [str(home / "p.yaml")]
     done = CliRunner().invoke(main, [*command, *given])
-    assert done.exit_code == 3 and leads in done.output and "DOCKER_HOST" in done.output, done.output
+    assert done.exit_code == 3 and docker_host in done.output and "DOCKER_HOST" in done.output, done.output
 
 
 @pytest.mark.parametrize(
     ("module", "content"), [("secrets", "open('/nowhere/at/all')"), ("random", "PIN = 7"), ("uuid", "NAMES = []")]
 )
-def test_a_file_that_shadows_a_module_of_python_is_named(module: str, content: str, tmp_path: Path) -> None:
+def test_a_file_that_shadows_the_standard_library_is_named(module: str, content: str, tmp_path: Path) -> None:
     (tmp_path / f"{module}.py").write_text(content + "\n")
     done = subprocess.run(
         [sys.executable, "-m", "swarmbook", "params"],
@@ -688,7 +694,7 @@ def test_a_file_that_shadows_a_module_of_python_is_named(module: str, content: s
     assert f"{tmp_path}/{module}.py" in done.stderr and "PYTHONPATH" in done.stderr
 
 
-def test_a_fault_that_a_shadow_may_have_caused_names_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_internal_error_names_a_shadowing_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert own_fault(AttributeError("module 'secrets' has no attribute 'token_hex'")).code is Code.OWN_FAULT
     (tmp_path / "secrets.py").write_text("PASSWORD = 7\n")
     (tmp_path / "mine.py").write_text("")
@@ -697,7 +703,7 @@ def test_a_fault_that_a_shadow_may_have_caused_names_it(tmp_path: Path, monkeypa
     assert fault.code is Code.MODULE_SHADOWED and fault.where == f"{tmp_path}/secrets.py"
 
 
-def test_yaml_of_any_form_is_a_mistake_with_its_line() -> None:
+def test_malformed_yaml_is_reported_without_an_exception() -> None:
     for text in ("a: [", "a: *b", "a: !!python/object:os.system x", "\x00", "a: &x [*x]", "? [a]\n: b", "- a"):
         values, _, mistakes = read_flat(text)
         assert mistakes or values, text

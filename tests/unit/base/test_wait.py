@@ -1,4 +1,4 @@
-"""A wait is bounded, polls fast at first, and tells the last thing it saw."""
+"""A wait has a timeout, polls quickly at first, and reports the last observed state."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def after(clock: Clock, seconds: float) -> Callable[[], tuple[bool, str]]:
     return lambda: (clock.now >= seconds, f"at {clock.now:.2f}")
 
 
-def test_at_once() -> None:
+def test_a_condition_that_already_holds_needs_no_pause() -> None:
     clock = Clock()
     assert wait_for("x", lambda: (True, 7), timeout_s=1, clock=lambda: clock.now, sleep=clock.sleep) == 7
     assert clock.pauses == []
@@ -41,10 +41,10 @@ def test_pauses_grow_to_their_limit() -> None:
 
 
 @given(st.floats(0, 50))
-def test_what_comes_is_noticed_soon(comes: float) -> None:
+def test_a_met_condition_is_noticed_promptly(ready_at: float) -> None:
     clock = Clock()
-    wait_for("x", after(clock, comes), timeout_s=60, clock=lambda: clock.now, sleep=clock.sleep)
-    assert clock.now - comes <= max(0.2, 0.01 * clock.now) + 1e-9
+    wait_for("x", after(clock, ready_at), timeout_s=60, clock=lambda: clock.now, sleep=clock.sleep)
+    assert clock.now - ready_at <= max(0.2, 0.01 * clock.now) + 1e-9
 
 
 @pytest.mark.parametrize(("rest_s", "pauses"), [(3.0, [0.05, 0.075, 3.0, 2.0]), (0, [0.05, 0.075, 0.1125, 0.16875])])
@@ -60,7 +60,7 @@ def test_a_slow_host_gets_a_rest_only_after_the_first_20_seconds(rest_s: float, 
     assert clock.pauses == pytest.approx(pauses)
 
 
-def test_it_runs_out_with_the_last_thing_seen() -> None:
+def test_a_timeout_reports_the_last_observed_state() -> None:
     clock = Clock()
     with pytest.raises(WaitTimeout, match="timed out after 3 s waiting for: sw1 is up") as caught:
         wait_for(
@@ -77,12 +77,12 @@ def test_it_runs_out_with_the_last_thing_seen() -> None:
 
 
 @given(st.floats(0.01, 100), st.floats(0, 100))
-def test_it_comes_in_time_or_it_does_not(timeout: float, comes: float) -> None:
+def test_a_wait_never_exceeds_its_timeout_or_gives_up_early(timeout: float, ready_at: float) -> None:
     clock = Clock()
     try:
-        wait_for("x", after(clock, comes), timeout_s=timeout, clock=lambda: clock.now, sleep=clock.sleep)
+        wait_for("x", after(clock, ready_at), timeout_s=timeout, clock=lambda: clock.now, sleep=clock.sleep)
     except WaitTimeout:
-        assert comes > timeout * (1 - 1e-9)
+        assert ready_at > timeout * (1 - 1e-9)
     assert clock.now <= timeout * (1 + 1e-9)
 
 

@@ -1,4 +1,4 @@
-"""One step: observe, plan, apply what differs under the lock, observe again, verify."""
+"""The step cycle: observe, plan, apply under the lock, observe again, and verify."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.unit.steps import made_step
 
 
 class Phase:
-    """A world that counts up to what is wanted, and notes the verbs in their order."""
+    """A fake step that counts up to three, and records the order of its method calls."""
 
     def __init__(self, book: Book, at: int, *, stuck: bool = False) -> None:
         self.book, self.at, self.stuck = book, at, stuck
@@ -61,7 +61,7 @@ def book() -> Iterator[Book]:
     book.close()
 
 
-def test_what_differs_is_applied_and_read_again(book: Book) -> None:
+def test_changes_are_applied_and_the_state_is_observed_again(book: Book) -> None:
     phase = Phase(book, at=1)
     result = phase.step()
     assert phase.calls == ["observe", "plan", "apply", "observe", "verify"]
@@ -70,7 +70,7 @@ def test_what_differs_is_applied_and_read_again(book: Book) -> None:
     assert [command.text for command in result.commands] == ["count"]
 
 
-def test_a_second_time_reads_once_and_changes_nothing(book: Book) -> None:
+def test_a_repeated_step_observes_once_and_changes_nothing(book: Book) -> None:
     Phase(book, at=0).step()
     phase = Phase(book, at=3)
     result = phase.step()
@@ -78,7 +78,7 @@ def test_a_second_time_reads_once_and_changes_nothing(book: Book) -> None:
     assert (result.changes, result.summary(), result.commands) == ((), "Nothing to change.", ())
 
 
-def test_a_second_time_needs_no_lock(book: Book) -> None:
+def test_a_step_without_changes_needs_no_lock(book: Book) -> None:
     with Cluster("lab").lock("another run"):
         assert Phase(book, at=3).step().changes == ()
         phase = Phase(book, at=2)
@@ -87,14 +87,14 @@ def test_a_second_time_needs_no_lock(book: Book) -> None:
     assert phase.calls == ["observe", "plan"]
 
 
-def test_what_is_still_not_as_wanted_fails_the_step(book: Book) -> None:
+def test_a_check_that_fails_after_apply_fails_the_step(book: Book) -> None:
     with pytest.raises(CheckFailed, match="the check failed") as caught:
         Phase(book, at=1, stuck=True).step()
     assert "sw1: count: expected 3, actual 1" in str(caught.value)
     assert "swarmbook run PARAMS --from 02" in str(caught.value)
 
 
-def test_the_lock_is_given_back_when_applying_fails(book: Book) -> None:
+def test_the_lock_is_released_when_apply_fails(book: Book) -> None:
     def broken(book: Book, wanted: Params, seen: int, changes: list[Change]) -> None:
         raise WorldError("broken")
 
@@ -106,7 +106,7 @@ def test_the_lock_is_given_back_when_applying_fails(book: Book) -> None:
         pass
 
 
-def test_looking(book: Book) -> None:
+def test_a_read_only_step_returns_its_table_or_fails_its_checks(book: Book) -> None:
     result = look(hosts=0)(lambda book: Table(["a"], [["b"]]))(book)
     assert result.output().counts == Counts()
     with pytest.raises(CheckFailed):
@@ -122,15 +122,15 @@ def test_looking(book: Book) -> None:
         ("03", "review the step's commands and output in 03_build_swarm; then: swarmbook run PARAMS --from 03"),
     ],
 )
-def test_what_only_checks_sends_no_one_back_to_itself(number: str, next: str) -> None:
-    """05 finds a paused node again, however often it runs."""
+def test_a_failed_verification_does_not_suggest_repeating_itself(number: str, next: str) -> None:
+    """Notebook 05 would find the same paused node at every attempt."""
     book = Book(number, Params())
     with contextlib.closing(book), pytest.raises(CheckFailed) as caught:
         look()(lambda book: [equal("sw3", "state", "ready, active", "ready, pause")])(book)
     assert caught.value.next == next
 
 
-def test_a_result_shows_itself_without_secrets(book: Book) -> None:
+def test_a_displayed_result_masks_secrets(book: Book) -> None:
     register("s3cr3t-value")
     book.transcript.record("sw1", "echo s3cr3t-value", 0, 0.1)
     result = StepResult(

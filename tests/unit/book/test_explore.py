@@ -1,4 +1,4 @@
-"""The walkthrough's cells for the reader, and its path."""
+"""The notebooks' exploration cells, and the links from one notebook to the next."""
 
 from __future__ import annotations
 
@@ -51,7 +51,9 @@ def test_the_next_links_form_one_path(root: Path) -> None:
 
 
 @pytest.mark.parametrize("number", BUILD)
-def test_the_cells_are_no_steps_and_survive_an_unreachable_node(root: Path, number: str, shown: list[str]) -> None:
+def test_exploration_cells_are_not_steps_and_survive_an_unreachable_node(
+    root: Path, number: str, shown: list[str]
+) -> None:
     def run(command: str, **_: Any) -> Output:
         subprocess.run(["sh", "-n", "-c", command], check=True)
         raise HostUnreachable("sw1 does not respond")

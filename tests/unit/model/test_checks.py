@@ -1,4 +1,4 @@
-"""Tables show themselves, and a failed check ends the step with its name."""
+"""Rendering tables, and reporting failed checks."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def test_equal_compares_as_text() -> None:
     assert Check("sw2", "nodes", "3", "2", False) == BAD
 
 
-def test_text() -> None:
+def test_a_table_renders_as_aligned_text() -> None:
     assert CheckTable([GOOD, BAD]).to_text() == (
         "host  check  expected  actual   result\n"
         "sw1   role   manager   manager  ok\n"
@@ -34,7 +34,7 @@ def test_html_is_escaped() -> None:
     assert ">a&lt;b</th>" in page
 
 
-def test_json_and_frame() -> None:
+def test_a_table_converts_to_json_and_a_data_frame() -> None:
     table = CheckTable([GOOD, BAD])
     assert table.to_json()[1] == {"host": "sw2", "name": "nodes", "wanted": "3", "seen": "2", "ok": False}
     assert Table(["a", "b"], [[1, "x"]]).to_json() == [{"a": "1", "b": "x"}]
@@ -42,7 +42,7 @@ def test_json_and_frame() -> None:
     assert list(table.frame["result"]) == ["ok", "FAILED"]
 
 
-def test_nothing_shows_a_secret() -> None:
+def test_every_rendering_masks_secrets() -> None:
     register("s3cr3t-value")
     table = CheckTable([equal("sw1", "s3cr3t-value", "s3cr3t-value", "not s3cr3t-value")])
     with pytest.raises(CheckFailed) as caught:
@@ -59,7 +59,7 @@ def test_nothing_shows_a_secret() -> None:
         assert "s3cr3t-value" not in shown
 
 
-def test_all_fine() -> None:
+def test_passed_checks_raise_no_error() -> None:
     table = CheckTable([GOOD])
     assert table.failed == []
     table.raise_for_failures("next")
@@ -74,24 +74,24 @@ def test_failures_are_named_with_the_next_command() -> None:
     assert "sw2: leaders: expected 1, actual 0" in str(error)
 
 
-def test_a_single_check_is_not_counted() -> None:
+def test_a_single_failed_check_is_reported_without_a_count() -> None:
     with pytest.raises(CheckFailed, match=r"^the check failed"):
         CheckTable([BAD]).raise_for_failures("next")
 
 
-def test_a_table_that_is_too_wide_becomes_rows_below_each_other() -> None:
+def test_a_wide_table_is_rendered_as_blocks() -> None:
     table = Table(["node", "id", "private"], [["sw1", "a1", "10.0.0.1"], ["sw2", "", "10.0.0.2"]])
     assert table.to_text(60) == table.to_text()
     assert table.to_text(12) == "sw1\n  id       a1\n  private  10.0.0.1\nsw2\n  private  10.0.0.2"
 
 
-def test_what_each_of_many_hosts_has_of_its_own_is_one_row() -> None:
-    """With fifteen hosts, an address for each would be fifteen rows."""
+def test_distinct_values_of_many_hosts_are_merged_into_one_row() -> None:
+    """Otherwise fifteen hosts would need fifteen rows for their addresses."""
     found = [equal(f"sw{n}", "address", f"10.0.0.{n}", f"10.0.0.{n}") for n in range(1, 16)]
     ((hosts, check),) = alike([*found[8:], *found[:8]])
     assert hosts == "sw1 to sw15" and check.wanted == "varies by host"
     assert check.seen.startswith("sw1: 10.0.0.1, sw2: 10.0.0.2, ") and check.seen.endswith("sw15: 10.0.0.15")
-    assert len(alike(found[:3])) == 3, "few are easier to read in a row each"
+    assert len(alike(found[:3])) == 3, "a few hosts keep one row each"
 
 
 def test_a_host_that_fails_keeps_its_row() -> None:

@@ -1,4 +1,4 @@
-"""Materials: what a run found deployed reaches its ledger as data, and its envelope as resolved dependencies."""
+"""The deployed software is recorded in a run's ledger, and as resolved dependencies in its signed envelope."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ from tests.unit.steps import made_step
 DIGEST = "sha256:" + "ab" * 32
 
 
-def test_a_package_url_names_it() -> None:
+def test_a_material_has_a_package_url_and_survives_json() -> None:
     for material, uri in (
         (found("sw1", Kind.SERVER, "consul", "1.20.6"), "pkg:generic/consul@1.20.6"),
         (found("sw1", Kind.DEB, "lvm2", "2.03.16-2", origin="debian"), "pkg:deb/debian/lvm2@2.03.16-2"),
@@ -49,7 +49,7 @@ def test_a_package_url_names_it() -> None:
 
 
 @pytest.mark.parametrize(
-    "lie",
+    "invalid",
     [
         ("consul", ""),
         ("consul", "1; reboot"),
@@ -59,15 +59,15 @@ def test_a_package_url_names_it() -> None:
         ("c", "1" * 200),
     ],
 )
-def test_what_a_host_says_of_it_is_bounded(lie: tuple[str, str]) -> None:
+def test_an_invalid_name_version_or_id_is_refused(invalid: tuple[str, str]) -> None:
     with pytest.raises(WorldError) as caught:
-        found("sw1", Kind.SERVER, *lie)
+        found("sw1", Kind.SERVER, *invalid)
     assert caught.value.code is Code.ANSWER_REFUSED and "\x1b" not in str(caught.value)
     with pytest.raises(WorldError):
         found("sw1", Kind.IMAGE, "a", "1", id="sha256:short")
 
 
-def test_images_by_their_ids() -> None:
+def test_images_are_recorded_with_their_ids() -> None:
     engines: Any = {name: SimpleNamespace(image_id=lambda tag: DIGEST) for name in ("sw1", "sw2")}
     rows = image_materials(
         engines, {"sw1": ["swarmbook/consul:1", "swarmbook/galera:2"], "sw2": ["swarmbook/consul:1"]}
@@ -79,7 +79,7 @@ def test_images_by_their_ids() -> None:
     ]
 
 
-def test_packages_by_their_versions() -> None:
+def test_packages_are_recorded_with_their_versions() -> None:
     params = Params(nodes=["sw1"], swarm_managers=1, packages=["htop"])
     seen = {"sw1": System({"ID": "debian", "VERSION_ID": "13"})}
     answer = [("htop", "3.4.1-5"), ("lvm2", "2.03.31-2")]
@@ -90,7 +90,7 @@ def test_packages_by_their_versions() -> None:
     assert "dpkg-query" in asked and "htop" in asked
 
 
-def test_the_question_for_versions_is_understood_by_this_system() -> None:
+def test_the_version_probe_works_with_the_local_dpkg() -> None:
     if subprocess.run(["sh", "-c", "command -v dpkg-query"], capture_output=True).returncode:
         pytest.skip("no dpkg here")
     probe = _versions(FAMILIES["debian"], ("dpkg", "there-is-no-such-package"))
@@ -101,7 +101,7 @@ def test_the_question_for_versions_is_understood_by_this_system() -> None:
         probe.answer("versions\n dpkg\n", "sw1")
 
 
-def test_an_engine_by_its_version() -> None:
+def test_an_engine_is_recorded_with_its_version() -> None:
     seen: Any = {"sw1": SimpleNamespace(version="26.1.5+dfsg1")}
     assert [m.uri for m in configure.materials(None, None, seen)] == [  # type: ignore[arg-type]
         "pkg:generic/docker@26.1.5%2Bdfsg1"
@@ -117,7 +117,9 @@ def folder(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
-def test_a_step_tells_what_it_found_deployed(cluster: Cluster, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_step_records_its_materials_only_if_its_checks_pass(
+    cluster: Cluster, folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     evidence = Evidence(folder, cluster, Signing(cluster))
     chapter = Chapter(cluster.root / "none.ipynb", {}, "03", "build_swarm")
     evidence.began([chapter], {"nodes": ["sw1", "sw2"]})
@@ -138,21 +140,25 @@ def test_a_step_tells_what_it_found_deployed(cluster: Cluster, folder: Path, mon
     step_with(True, "26.0")(book)
     step_with(True, "26.1")(book)
     with pytest.raises(CheckFailed):
-        step_with(False, "27")(book)  # what is not as wanted is not said to be deployed
+        step_with(False, "27")(book)  # a failed step records no materials
     record = ChapterRecord("03", "build_swarm", "completed", notebook=chapter.notebook)
     (folder / "summary.json").write_text("{}")
     evidence.chapter_ended(record)
     assert "signed by" in evidence.ended(RunResult(folder, "completed", 0, 1.0, (record,)))
     events = [e for e in read_chain((folder / FILE).read_bytes()).events if e["event"] == "material"]
     assert [(e["host"], e["version"]) for e in events] == [(n, v) for v in ("26.0", "26.1") for n in ("sw1", "sw2")]
-    assert {m.uri for m in read_record(folder).materials} == {"pkg:generic/docker@26.1"}, "as it was last"
-    said = json.loads(base64.b64decode(json.loads((folder / envelope.FILE).read_text())["payload"]))
-    things = said["predicate"]["buildDefinition"]["resolvedDependencies"]
-    assert {"name": "docker", "uri": "pkg:generic/docker@26.1", "annotations": {"hosts": ["sw1", "sw2"]}} in things
-    assert any(thing.get("uri", "").startswith("pkg:pypi/papermill@") for thing in things)
+    assert {m.uri for m in read_record(folder).materials} == {"pkg:generic/docker@26.1"}, "the last version is kept"
+    statement = json.loads(base64.b64decode(json.loads((folder / envelope.FILE).read_text())["payload"]))
+    dependencies = statement["predicate"]["buildDefinition"]["resolvedDependencies"]
+    assert {
+        "name": "docker",
+        "uri": "pkg:generic/docker@26.1",
+        "annotations": {"hosts": ["sw1", "sw2"]},
+    } in dependencies
+    assert any(thing.get("uri", "").startswith("pkg:pypi/papermill@") for thing in dependencies)
 
 
-def test_without_a_run_nothing_is_asked() -> None:
+def test_materials_are_ignored_outside_a_run() -> None:
     transcript = Transcript()
     assert not transcript.recorded
     transcript.deployed([found("sw1", Kind.SERVER, "docker", "26")])

@@ -1,4 +1,4 @@
-"""The ledger: a chain that several writers keep, that outlives kills, and that shows every change."""
+"""The ledger's hash chain supports concurrent writers, survives kills, and reveals every modification."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def write(folder: Path, count: int = 5) -> Path:
     return folder / FILE
 
 
-def test_a_line_is_canonical_and_holds_the_hash_of_the_one_before(tmp_path: Path) -> None:
+def test_a_line_is_canonical_and_holds_the_previous_lines_hash(tmp_path: Path) -> None:
     lines = write(tmp_path).read_bytes().split(b"\n")
     first, second = json.loads(lines[0]), json.loads(lines[1])
     assert lines[-1] == b"" and len(lines) == 6
@@ -40,9 +40,9 @@ def test_a_line_is_canonical_and_holds_the_hash_of_the_one_before(tmp_path: Path
     assert chain.run["run"] == "r" and chain.end is not None and (chain.lines, chain.torn) == (5, ())
 
 
-def test_everything_is_masked_and_bounded(tmp_path: Path) -> None:
+def test_events_are_masked_and_truncated(tmp_path: Path) -> None:
     register("s3cr3t-\"value'\n\\")
-    register("command")  # a secret that reads like one of our own words breaks nothing
+    register("command")  # a secret that equals an event name must not corrupt the ledger
     text = "x" * 2998 + "s3cr3t-\"value'\n\\" + "y" * 9000
     Ledger(tmp_path).append("command", host="sw1", text=text, more={"a": ["s3cr3t-\"value'\n\\"]}, path=Path("/x"))
     raw = (tmp_path / FILE).read_text()
@@ -77,9 +77,9 @@ while True:
 """
 
 
-def test_processes_and_threads_at_once_keep_the_chain(tmp_path: Path) -> None:
+def test_concurrent_processes_and_threads_keep_the_chain_intact(tmp_path: Path) -> None:
     writers = [subprocess.Popen([sys.executable, "-c", WRITERS, str(tmp_path), name]) for name in ("a", "b", "c")]
-    while len([*tmp_path.glob("ready-*")]) < 3:  # python has started in each; now all at once
+    while len([*tmp_path.glob("ready-*")]) < 3:  # wait until all have started, so that they write concurrently
         assert all(writer.poll() is None for writer in writers)
         time.sleep(0.005)
     (tmp_path / "go").touch()
@@ -96,7 +96,7 @@ def test_processes_and_threads_at_once_keep_the_chain(tmp_path: Path) -> None:
             assert reported == list(range(25))
 
 
-def test_a_writer_waits_for_the_other_one(tmp_path: Path) -> None:
+def test_a_writer_waits_for_the_file_lock(tmp_path: Path) -> None:
     path = write(tmp_path, 2)
     before = path.read_bytes()
     begun = threading.Event()
@@ -117,7 +117,9 @@ def test_a_writer_waits_for_the_other_one(tmp_path: Path) -> None:
     assert len(read_chain(path.read_bytes()).events) == 3
 
 
-def test_what_matters_is_on_the_disk_before_the_run_goes_on(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rare_events_are_synced_at_once_and_frequent_events_every_second(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     synced: list[int] = []
     moment = [100.0]
     monkeypatch.setattr(os, "fdatasync", lambda file: synced.append(os.fstat(file).st_size))
@@ -127,13 +129,13 @@ def test_what_matters_is_on_the_disk_before_the_run_goes_on(tmp_path: Path, monk
     def syncs(event: str) -> bool:
         before = len(synced)
         ledger.append(event)
-        assert synced[before:] in ([], [(tmp_path / FILE).stat().st_size]), "all of the line, once"
+        assert synced[before:] in ([], [(tmp_path / FILE).stat().st_size]), "the whole line is synced once"
         return len(synced) > before
 
     assert all(syncs(event) for event in ("run", "plan", "approval", "chapter", "failure", "interruption"))
     assert not any(syncs(event) for event in ("command", "check", "step"))
     moment[0] += 1.1
-    assert syncs("command") and not syncs("command"), "those at most once a second"
+    assert syncs("command") and not syncs("command"), "frequent events are synced at most once a second"
     assert syncs("end")
 
 
@@ -144,7 +146,7 @@ def test_a_line_longer_than_a_block_is_found_from_the_end(tmp_path: Path) -> Non
 
 
 @given(st.data())
-def test_a_torn_line_stays_and_is_told(tmp_path_factory: pytest.TempPathFactory, data: st.DataObject) -> None:
+def test_a_torn_line_is_kept_and_reported(tmp_path_factory: pytest.TempPathFactory, data: st.DataObject) -> None:
     folder = tmp_path_factory.mktemp("run")
     path = write(folder, 4)
     whole = path.read_bytes()
@@ -161,7 +163,9 @@ def test_a_torn_line_stays_and_is_told(tmp_path_factory: pytest.TempPathFactory,
 
 
 @given(st.data())
-def test_torn_again_while_telling_of_it(tmp_path_factory: pytest.TempPathFactory, data: st.DataObject) -> None:
+def test_the_report_of_a_torn_line_may_itself_be_torn(
+    tmp_path_factory: pytest.TempPathFactory, data: st.DataObject
+) -> None:
     folder = tmp_path_factory.mktemp("run")
     path = write(folder, 3)
     torn = path.read_bytes()[:-20]
@@ -175,7 +179,7 @@ def test_torn_again_while_telling_of_it(tmp_path_factory: pytest.TempPathFactory
     assert chain.events[-1]["event"] == "end" and TORN in {e.get("what") for e in chain.events}
 
 
-def test_only_a_torn_line_that_is_told_is_accepted(tmp_path: Path) -> None:
+def test_an_unreported_torn_line_breaks_the_chain(tmp_path: Path) -> None:
     path = write(tmp_path)
     lines = path.read_bytes().split(b"\n")
     lines[2] = lines[2][:-7]
@@ -185,10 +189,10 @@ def test_only_a_torn_line_that_is_told_is_accepted(tmp_path: Path) -> None:
 
 
 @given(st.data())
-def test_a_flipped_bit_is_found(tmp_path_factory: pytest.TempPathFactory, data: st.DataObject) -> None:
+def test_a_flipped_bit_is_detected(tmp_path_factory: pytest.TempPathFactory, data: st.DataObject) -> None:
     path = write(tmp_path_factory.mktemp("run"))
     raw = bytearray(path.read_bytes())
-    last = raw.rindex(b"\n", 0, -1)  # the last line's own hash stands in the manifest
+    last = raw.rindex(b"\n", 0, -1)  # the last line's hash is stored in the manifest
     at = data.draw(st.integers(0, last))
     raw[at] ^= 1 << data.draw(st.integers(0, 7))
     with pytest.raises(BrokenChain, match=r"line [1-5] "):
@@ -196,14 +200,14 @@ def test_a_flipped_bit_is_found(tmp_path_factory: pytest.TempPathFactory, data: 
 
 
 @given(st.permutations(range(5)), st.sets(st.integers(0, 4), max_size=2))
-def test_reordered_or_removed_lines_are_found(
+def test_reordered_or_removed_lines_are_detected(
     tmp_path_factory: pytest.TempPathFactory, order: list[int], removed: set[int]
 ) -> None:
     path = write(tmp_path_factory.mktemp("run"))
     lines = path.read_bytes().splitlines(keepends=True)
     chosen = [n for n in order if n not in removed]
     data = b"".join(lines[n] for n in chosen)
-    if chosen == list(range(len(chosen))):  # a shorter ledger is one as well: the manifest knows how long it was
+    if chosen == list(range(len(chosen))):  # a truncated ledger is still valid; only the manifest reveals that
         assert read_chain(data).lines == len(chosen)
     else:
         with pytest.raises(BrokenChain, match="out of order, or earlier lines are missing"):
@@ -211,17 +215,17 @@ def test_reordered_or_removed_lines_are_found(
 
 
 @pytest.mark.parametrize("line", [b"[]", b"1", b"{}", b"[" * 3000, b'{"seq":0}', b"\xff", b'{"seq": 0}'])
-def test_what_is_no_event(line: bytes) -> None:
+def test_a_malformed_line_breaks_the_chain(line: bytes) -> None:
     with pytest.raises(BrokenChain, match="line 1 was changed"):
         read_chain(line + b"\n")
 
 
-def test_a_folder_that_is_gone(tmp_path: Path) -> None:
+def test_a_missing_folder_is_reported(tmp_path: Path) -> None:
     with pytest.raises(WorldError, match=r"run's ledger could not be written[\s\S]*No such file"):
         Ledger(tmp_path / "gone").append("end")
 
 
-def test_killed_while_it_writes(tmp_path: Path) -> None:
+def test_the_chain_survives_a_writer_that_is_killed(tmp_path: Path) -> None:
     path = tmp_path / FILE
     path.touch()
     for _ in range(3):

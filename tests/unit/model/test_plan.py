@@ -1,4 +1,4 @@
-"""A plan: its one spelling, its digest, and what it allows."""
+"""A plan's canonical encoding, its digest, and the changes that it allows."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from swarmbook.model.change import WAITS, Action, Change, Todo, Word, by_host, r
 from swarmbook.model.plan import FORMAT, Cost, Plan, PlannedStep, read_plan
 from swarmbook.render.changes import _SENTENCES, plan_text, refuse, sentence
 
-SEEN = PlannedStep(
+OBSERVED = PlannedStep(
     "02",
     "second disk",
     (
@@ -27,7 +27,7 @@ SEEN = PlannedStep(
         Change("sw2", Action.WIPE_DISK, ("/dev/b", "ext4"), Word.DESTROY),
     ),
 )
-FRESH = PlannedStep(
+ASSUMED = PlannedStep(
     "03",
     "swarm",
     (
@@ -37,13 +37,13 @@ FRESH = PlannedStep(
     ),
     ("sw1", "sw2"),
 )
-DARK = PlannedStep("04", "Consul", unknown="sw1 is down")
+UNKNOWN = PlannedStep("04", "Consul", unknown="sw1 is down")
 MACHINES = PlannedStep("01", "machines", (Change("sw1", Action.ORDER, ("instance", "0.050 an hour"), Word.ORDER),))
-PLAN = Plan("lab", {"nodes": ["sw1", "sw2"], "mariadb_password": "generate"}, {"02": "ab", "03": "cd", "04": "ef"}, (MACHINES, SEEN, FRESH, DARK),
+PLAN = Plan("lab", {"nodes": ["sw1", "sw2"], "mariadb_password": "generate"}, {"02": "ab", "03": "cd", "04": "ef"}, (MACHINES, OBSERVED, ASSUMED, UNKNOWN),
             (Cost("sw1", "a box", 0.05, True), Cost("sw2", "a box", 0.05, False)), "1.0")  # fmt: skip
 
 
-def test_its_file_has_one_spelling_and_its_digest_is_the_hash_of_it(tmp_path: Path) -> None:
+def test_the_digest_is_the_hash_of_the_canonical_file(tmp_path: Path) -> None:
     path = tmp_path / "plan.json"
     PLAN.save(path)
     assert PLAN.digest == f"sha256:{hashlib.sha256(path.read_bytes()).hexdigest()}"
@@ -51,7 +51,7 @@ def test_its_file_has_one_spelling_and_its_digest_is_the_hash_of_it(tmp_path: Pa
     assert (again, again.digest) == (PLAN, PLAN.digest)
     shuffled = replace(PLAN, parameters=dict(reversed(PLAN.parameters.items())))
     assert shuffled.digest == PLAN.digest
-    # Why it is done is for a person, and no part of it.
+    # The reason is only for display, and does not affect the digest.
     reasoned = replace(MACHINES, changes=(replace(MACHINES.changes[0], because="it is new"),))
     assert replace(PLAN, steps=(reasoned, *PLAN.steps[1:])).digest == PLAN.digest
 
@@ -69,11 +69,11 @@ def test_its_file_has_one_spelling_and_its_digest_is_the_hash_of_it(tmp_path: Pa
     ],
     ids=lambda other: next(iter(other)),
 )
-def test_every_part_of_it_counts(other: dict[str, Any]) -> None:
+def test_every_field_affects_the_digest(other: dict[str, Any]) -> None:
     assert replace(PLAN, **other).digest != PLAN.digest
 
 
-def test_whose_digest_was_typed() -> None:
+def test_a_digest_or_a_prefix_of_16_characters_approves_the_plan() -> None:
     text = PLAN.digest.removeprefix("sha256:")
     for typed in (PLAN.digest, text, text.upper(), f" {text[:16]}\n"):
         assert PLAN.approved_by(typed)
@@ -81,23 +81,25 @@ def test_whose_digest_was_typed() -> None:
         assert not PLAN.approved_by(typed), typed
 
 
-def held(plan: Plan, phase: str, step: str, changes: Any) -> None:
-    """As a step holds its changes to a plan."""
+def enforce(plan: Plan, phase: str, step: str, changes: Any) -> None:
+    """Check changes against a plan, as a step does."""
     refuse(plan, phase, step, plan.mismatch(phase, step, list(changes)))
 
 
-def test_what_it_asks_for() -> None:
-    assert PLAN.words() == {Word.ORDER: [MACHINES.changes[0]], Word.DESTROY: [SEEN.changes[2]]}
+def test_a_partial_plan_covers_only_the_steps_that_need_approval() -> None:
+    assert PLAN.words() == {Word.ORDER: [MACHINES.changes[0]], Word.DESTROY: [OBSERVED.changes[2]]}
     assert sentence(MACHINES.changes[0]) == "instance ordered, 0.050 an hour"
     part = PLAN.approved_part()
-    assert (part.partial, part.steps) == (True, (MACHINES, SEEN))
-    held(part, "03", "swarm", [Change("sw9", Action.INIT_SWARM)])  # of that it does not speak
+    assert (part.partial, part.steps) == (True, (MACHINES, OBSERVED))
+    enforce(part, "03", "swarm", [Change("sw9", Action.INIT_SWARM)])  # the partial plan does not list this step
     with pytest.raises(PlanMismatch):
-        held(part, "02", "second disk", [*SEEN.changes, Change("sw1", Action.WIPE_DISK, ("/dev/b",), Word.DESTROY)])
+        enforce(
+            part, "02", "second disk", [*OBSERVED.changes, Change("sw1", Action.WIPE_DISK, ("/dev/b",), Word.DESTROY)]
+        )
 
 
 def test_less_than_what_was_approved_may_be_done_but_never_more() -> None:
-    """Seen under fire: a destroy that was killed had asked containers to stop, and they were gone before the resumed one began."""
+    """Observed in kill tests: containers that a killed destroy had started to stop were gone when it was resumed."""
     gone = (
         Change("sw1", Action.REMOVE_CONTAINERS, ("a", "b"), Word.DESTROY),
         Change("sw1", Action.REMOVE_VOLUMES, ("data",), Word.DESTROY),
@@ -105,9 +107,9 @@ def test_less_than_what_was_approved_may_be_done_but_never_more() -> None:
     plan = Plan("lab", {}, {}, (PlannedStep("90", "destroy", gone),))
     part = plan.approved_part()
     for less in (gone[1:], (), (replace(gone[0], things=("b",)), gone[1])):
-        held(part, "90", "destroy", less)
-        with pytest.raises(PlanMismatch):  # a plan of one's own is held to the letter
-            held(plan, "90", "destroy", less)
+        enforce(part, "90", "destroy", less)
+        with pytest.raises(PlanMismatch):  # a full plan must match exactly
+            enforce(plan, "90", "destroy", less)
     for more in (
         replace(gone[0], things=("a", "b", "c")),
         replace(gone[0], host="sw2"),
@@ -116,46 +118,45 @@ def test_less_than_what_was_approved_may_be_done_but_never_more() -> None:
         replace(gone[0], word=None),
     ):
         with pytest.raises(PlanMismatch, match="not planned"):
-            held(part, "90", "destroy", [*gone, more])
+            enforce(part, "90", "destroy", [*gone, more])
 
 
-def test_words_do_not_count() -> None:
-    """Whether a change was approved is decided on what it touches: a thing whose name reads like another's is another one."""
+def test_approval_compares_items_exactly_and_ignores_the_reason() -> None:
     approved = Change("sw1", Action.REMOVE_DATA, ("/srv/a b",), Word.DESTROY)
     plan = Plan("lab", {}, {}, (PlannedStep("90", "destroy", (approved,)),)).approved_part()
     for other in (("/srv/a",), ("/srv/a", "b"), ("/srv/a  b",), ("b",)):
         with pytest.raises(PlanMismatch):
-            held(plan, "90", "destroy", [replace(approved, things=other)])
-    held(plan, "90", "destroy", [replace(approved, because="another reason")])
+            enforce(plan, "90", "destroy", [replace(approved, things=other)])
+    enforce(plan, "90", "destroy", [replace(approved, because="another reason")])
 
 
-def test_what_was_observed_has_to_be_just_so() -> None:
-    held(PLAN, "02", "second disk", [replace(change, because="x") for change in reversed(SEEN.changes)])
+def test_changes_on_observed_hosts_must_match_exactly() -> None:
+    enforce(PLAN, "02", "second disk", [replace(change, because="x") for change in reversed(OBSERVED.changes)])
     elsewhere = Change("sw1", Action.MOUNT, ("/dev/b", "/elsewhere"))
     with pytest.raises(PlanMismatch) as caught:
-        held(PLAN, "02", "second disk", [SEEN.changes[0], elsewhere, SEEN.changes[2]])
+        enforce(PLAN, "02", "second disk", [OBSERVED.changes[0], elsewhere, OBSERVED.changes[2]])
     assert "not planned: sw1: mounted at /elsewhere" in str(caught.value)
     assert "no longer needed: sw1: mounted at /data" in str(caught.value)
     assert PLAN.digest[:20] in str(caught.value) and "swarmbook plan PARAMS" in str(caught.value)
-    another_disk = replace(SEEN.changes[2], things=("/dev/c", "ext4"))
-    unasked = replace(SEEN.changes[2], word=None)
+    another_disk = replace(OBSERVED.changes[2], things=("/dev/c", "ext4"))
+    unasked = replace(OBSERVED.changes[2], word=None)
     for changes in (
-        SEEN.changes[:2],
+        OBSERVED.changes[:2],
         (),
-        (*SEEN.changes, SEEN.changes[0]),
-        (*SEEN.changes[:2], another_disk),
-        (*SEEN.changes[:2], unasked),
+        (*OBSERVED.changes, OBSERVED.changes[0]),
+        (*OBSERVED.changes[:2], another_disk),
+        (*OBSERVED.changes[:2], unasked),
     ):
         with pytest.raises(PlanMismatch):
-            held(PLAN, "02", "second disk", changes)
+            enforce(PLAN, "02", "second disk", changes)
 
 
-def test_what_was_assumed_may_be_less_but_never_more() -> None:
-    held(PLAN, "03", "swarm", FRESH.changes[1:])
-    held(
+def test_changes_on_assumed_hosts_may_be_fewer_but_not_more() -> None:
+    enforce(PLAN, "03", "swarm", ASSUMED.changes[1:])
+    enforce(
         PLAN, "03", "swarm", [Change("sw2", Action.JOIN_SWARM, ("manager",)), Change("cluster", Action.SECRET, ("b",))]
     )
-    held(PLAN, "03", "swarm", [])
+    enforce(PLAN, "03", "swarm", [])
     for change in (
         Change("sw2", Action.INIT_SWARM),
         Change("sw1", Action.WIPE_DISK, ("/dev/b", "ext4")),
@@ -164,23 +165,23 @@ def test_what_was_assumed_may_be_less_but_never_more() -> None:
         Change("sw1", Action.INIT_SWARM, word=Word.DESTROY),
     ):
         with pytest.raises(PlanMismatch, match="has changed since"):
-            held(PLAN, "03", "swarm", [*FRESH.changes, change])
+            enforce(PLAN, "03", "swarm", [*ASSUMED.changes, change])
 
 
-def test_what_is_unknown_or_not_named_allows_nothing() -> None:
-    held(PLAN, "04", "Consul", [])
-    held(PLAN, "07", "Galera", [])
+def test_an_unknown_or_unlisted_step_may_change_nothing() -> None:
+    enforce(PLAN, "04", "Consul", [])
+    enforce(PLAN, "07", "Galera", [])
     with pytest.raises(PlanMismatch, match="the cluster has changed") as caught:
-        held(PLAN, "04", "Consul", [Change("sw1", Action.PUT_FILES, ("/etc/x",))])
+        enforce(PLAN, "04", "Consul", [Change("sw1", Action.PUT_FILES, ("/etc/x",))])
     assert "sw1 is down" in str(caught.value)
     with pytest.raises(PlanMismatch):
-        held(PLAN, "07", "Galera", [Change("sw1", Action.BOOTSTRAP)])
+        enforce(PLAN, "07", "Galera", [Change("sw1", Action.BOOTSTRAP)])
 
 
 # -- changes -----------------------------------------------------------------------------------------------------------
 
 
-def test_a_misspelt_action_is_no_change() -> None:
+def test_a_change_rejects_an_invalid_action_or_things() -> None:
     for action in ("wipe", "wipe-disk", None):
         with pytest.raises(TypeError, match="not an Action"):
             Change("sw1", action)  # type: ignore[arg-type]
@@ -193,13 +194,13 @@ def test_every_action_has_a_sentence() -> None:
     assert set(_SENTENCES) == set(Action)
 
 
-def test_nothing_that_was_planned_is_skipped_in_silence() -> None:
+def test_an_unapplied_change_is_an_error() -> None:
     changes = [Change("sw1", Action.MOUNT, ("/dev/b", "/data")), Change("sw2", Action.GUARD, ("/dev/b",))]
     with pytest.raises(AssertionError, match="planned but not applied: guard"), Todo(changes) as todo:
         assert todo.take(Action.MOUNT) == changes[:1] and todo.take(Action.MOUNT) == []
     with pytest.raises(AssertionError, match="planned, but the step cannot apply it: guard"):
         refuse_unknown(changes, {Action.MOUNT: None})
-    with pytest.raises(ZeroDivisionError), Todo(changes):  # what went wrong is what is raised
+    with pytest.raises(ZeroDivisionError), Todo(changes):  # the original error is not masked
         _ = 1 / 0
     assert by_host([*changes, changes[0]]) == {"sw1": [changes[0]] * 2, "sw2": changes[1:]}
 
@@ -218,7 +219,7 @@ changes = st.lists(
 
 
 @given(changes, changes)
-def test_nothing_is_ever_done_that_was_not_planned(planned: list[Change], made: list[Change]) -> None:
+def test_no_unplanned_change_is_ever_allowed(planned: list[Change], made: list[Change]) -> None:
     for assumed in ((), ("sw1", "sw2")):
         if PlannedStep("02", "x", tuple(planned), assumed).differs(made):
             continue
@@ -237,19 +238,19 @@ def test_nothing_is_ever_done_that_was_not_planned(planned: list[Change], made: 
 
 @pytest.mark.parametrize("step", [PlannedStep("07", "x"), PlannedStep("07", "x", unknown="the engine of sw1 is down")])
 @pytest.mark.parametrize("wait", sorted(WAITS))
-def test_waiting_needs_no_plan_and_may_be_over(step: PlannedStep, wait: Action) -> None:
+def test_waits_are_ignored_when_comparing_with_a_plan(step: PlannedStep, wait: Action) -> None:
     change, other = Change("sw1", wait, ("60",)), Change("sw1", Action.RESTART_AGENT, ("consul_server",))
     assert not step.differs([change]) and not replace(step, changes=(change,)).differs([])
     assert step.differs([change, other]).extra == (other,)
 
 
 @given(changes)
-def test_the_planned_is_always_allowed(planned: list[Change]) -> None:
+def test_the_planned_changes_are_always_allowed(planned: list[Change]) -> None:
     for assumed in ((), ("sw1",), ("sw1", "sw2")):
         assert not PlannedStep("02", "x", tuple(planned), assumed).differs(planned)
 
 
-def test_shown() -> None:
+def test_the_plan_text_lists_changes_costs_and_the_digest() -> None:
     text = plan_text(PLAN)
     for words in (
         "sw2",
@@ -268,7 +269,7 @@ def test_shown() -> None:
     assert "nothing to change" in plan_text(replace(PLAN, steps=(PlannedStep("02", "x"),)))
 
 
-def broken(path: Path, content: bytes | None, *words: str) -> None:
+def assert_refused(path: Path, content: bytes | None, *words: str) -> None:
     if content is not None:
         path.write_bytes(content)
     with pytest.raises(UsageError) as caught:
@@ -276,20 +277,20 @@ def broken(path: Path, content: bytes | None, *words: str) -> None:
     assert all(word in str(caught.value) for word in (*words, str(path), "swarmbook plan PARAMS")), str(caught.value)
 
 
-def test_files_that_are_no_plan(tmp_path: Path) -> None:
+def test_an_invalid_or_edited_plan_file_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "plan.json"
     raw = PLAN.canonical()
     data = json.loads(raw)
-    broken(path, None, "cannot be read")
+    assert_refused(path, None, "cannot be read")
     for content in (b"", b"[]", b"1", b"{}", b"\xff", raw[:-20], b'{"format": 2, "steps": 3}'):
-        broken(path, content, "not a plan")
+        assert_refused(path, content, "not a plan")
     for other in (1, FORMAT + 1):
         age = "newer" if other > FORMAT else "older"
-        broken(path, json.dumps({**data, "format": other}).encode(), f"{age} swarmbook", f"format {other}")
+        assert_refused(path, json.dumps({**data, "format": other}).encode(), f"{age} swarmbook", f"format {other}")
     unknown = json.dumps(data).replace('"action": "mount"', '"action": "mout"')
-    broken(path, unknown.encode(), "not a plan")
-    broken(path, json.dumps(data).encode(), "modified after swarmbook wrote it")
-    broken(path, raw.replace(b'"word": "ORDER"', b'"word":"ORDER"'), "modified after swarmbook wrote it")
+    assert_refused(path, unknown.encode(), "not a plan")
+    assert_refused(path, json.dumps(data).encode(), "modified after swarmbook wrote it")
+    assert_refused(path, raw.replace(b'"word": "ORDER"', b'"word":"ORDER"'), "modified after swarmbook wrote it")
 
 
 def test_an_image_that_an_earlier_step_has_sent_does_not_invalidate_the_plan() -> None:

@@ -1,4 +1,4 @@
-"""Bills of materials, held against CycloneDX's own schema by its own library."""
+"""Bills of materials, validated against the CycloneDX schema by the official library."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def faults(text: str) -> Any:
     return JsonStrictValidator(SchemaVersion.V1_6).validate_str(text)
 
 
-def test_an_images_bill_is_as_the_schema_wants_it() -> None:
+def test_an_images_sbom_is_valid() -> None:
     labels = {PACKAGES: pack(PURLS), BASE: "debian@sha256:" + "0" * 64}
     text = image_sbom("swarmbook/consul:0123456789ab-abababababab", "ab" * 32, labels)
     assert faults(text) is None
@@ -38,10 +38,10 @@ def test_an_images_bill_is_as_the_schema_wants_it() -> None:
         ("libzstd1", "1:1.5.7+dfsg-1", PURLS[0]),
         ("consul", "1.22.5", PURLS[1]),
     ]
-    assert image_sbom("swarmbook/consul:1-2", "", {}) == "", "an image without a list has no bill"
+    assert image_sbom("swarmbook/consul:1-2", "", {}) == "", "an image without a package list has no SBOM"
 
 
-def test_the_environments_bill_names_every_distribution_with_its_version() -> None:
+def test_the_python_sbom_lists_every_distribution_with_its_version() -> None:
     text = python_sbom()
     assert faults(text) is None
     found = {c["purl"] for c in json.loads(text)["components"]}
@@ -50,14 +50,14 @@ def test_the_environments_bill_names_every_distribution_with_its_version() -> No
     assert len(found) == len({d.metadata["Name"].lower().replace("_", "-").replace(".", "-") for d in metadata.distributions()} - {"swarmbook"})  # fmt: skip
 
 
-def test_the_validator_finds_what_is_wrong() -> None:
+def test_the_validator_rejects_an_invalid_sbom() -> None:
     bill = cyclonedx(Subject("container", "a", "1"), [])
     assert faults(json.dumps(bill)) is None
     assert faults(json.dumps({**bill, "serialNumber": "urn:uuid:x"})) is not None
     assert faults(json.dumps({**bill, "invented": 1})) is not None
 
 
-def test_the_same_things_are_the_same_bill() -> None:
+def test_the_same_components_give_the_same_sbom() -> None:
     a, b = Component.from_purl(PURLS[0]), Component.python("ruamel.yaml_x", "1.0+local")
     assert b.purl == "pkg:pypi/ruamel-yaml-x@1.0%2Blocal"
     subject = Subject("application", "swarmbook", "1")
@@ -66,6 +66,6 @@ def test_the_same_things_are_the_same_bill() -> None:
 
 
 @pytest.mark.parametrize("purl", ["", "consul", "pkg:deb/debian/consul", "pkg:deb/@1"])
-def test_what_is_no_package_url_is_refused(purl: str) -> None:
+def test_an_invalid_package_url_is_refused(purl: str) -> None:
     with pytest.raises(ValueError, match="not a package URL"):
         Component.from_purl(purl)

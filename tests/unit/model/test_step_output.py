@@ -1,4 +1,4 @@
-"""A step's data in its notebook: whole, small, masked, and the same again where a step only looks."""
+"""A step's structured output is complete, small and masked. A read-only step's output is reproducible."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def bundle(result: StepResult) -> dict[str, Any]:
 
 
 @given(OUTPUTS)
-def test_what_is_written_is_read(output: StepOutput) -> None:
+def test_the_output_survives_a_json_round_trip(output: StepOutput) -> None:
     data = json.loads(json.dumps(output.to_json()))
     found = StepOutput.from_json(data)
     assert data["format"] == FORMAT.newest
@@ -47,7 +47,7 @@ def test_what_is_written_is_read(output: StepOutput) -> None:
     assert (found.counts.changes, found.counts.checks) == (len(output.changes), len(output.checks))
 
 
-def test_a_command_on_several_hosts_stands_there_once() -> None:
+def test_a_command_on_several_hosts_is_stored_once() -> None:
     commands = tuple(Command(f"sw{n}", "apt-get install x", 0, 0.5 + n, "", 100.0 + n) for n in range(7))
     data = StepOutput(commands=(*commands, Command("sw1", "other", 1, 0.1, "end", 99.0))).to_json()
     assert [(c["text"], c["exit"], len(c["ran"])) for c in data["commands"]] == [
@@ -59,17 +59,17 @@ def test_a_command_on_several_hosts_stands_there_once() -> None:
     assert [(c.host, c.text, c.seconds, c.began) for c in found[1:]] == [
         (c.host, c.text, c.seconds, c.began) for c in commands
     ]
-    assert found[0].text == "other", "in the order in which they began"
+    assert found[0].text == "other", "commands are sorted by start time"
 
 
-def test_a_long_command_is_cut_after_it_was_masked() -> None:
+def test_a_long_command_is_masked_before_it_is_truncated() -> None:
     register("s3cr3t-value")
     text = "x" * 595 + "s3cr3t-value" + "y" * 9000
     (command,) = StepOutput(commands=(Command("sw1", text, 0, 0.1),)).to_json()["commands"]
     assert len(command["text"]) < 650 and "more characters" in command["text"] and "s3cr3" not in command["text"]
 
 
-def test_the_data_of_a_step_is_smaller_than_its_page() -> None:
+def test_the_structured_output_is_much_smaller_than_the_html() -> None:
     checks = [equal(f"sw{n}", f"check {c}", "yes", "yes") for n in range(7) for c in range(10)]
     script = "set -e\n" + "\n".join(f"echo line {n} > /etc/file-{n}" for n in range(400))
     commands = tuple(Command(f"sw{n}", script, 0, 0.5, "", 1.0) for n in range(7))
@@ -77,7 +77,7 @@ def test_the_data_of_a_step_is_smaller_than_its_page() -> None:
     assert len(json.dumps(shown[STEP_MIME])) < len(shown["text/html"]) / 5
 
 
-def test_a_step_that_only_looks_says_the_same_again() -> None:
+def test_a_read_only_step_has_reproducible_output() -> None:
     def looked(seconds: float, probe: str) -> dict[str, Any]:
         ran = (Command("sw1", f"docker run --name {probe}", 0, seconds, "", seconds),)
         table = Table(["host", "state"], [["sw1", "up"]])
@@ -88,7 +88,7 @@ def test_a_step_that_only_looks_says_the_same_again() -> None:
     assert looked(0.1, "x")["table"] == {"columns": ["host", "state"], "rows": [["sw1", "up"]]}
 
 
-def test_everything_in_it_is_masked() -> None:
+def test_all_fields_are_masked() -> None:
     register("s3cr3t-value")
     result = StepResult(
         (Change("sw1", Action.LABEL, ("s3cr3t-value",)),),
@@ -103,19 +103,19 @@ def test_everything_in_it_is_masked() -> None:
     assert "s3cr3t" not in json.dumps(bundle(table))
 
 
-def test_format_1_held_counts() -> None:
+def test_format_1_is_read_as_counts() -> None:
     old = {"data": {STEP_MIME: {"hosts": 3, "changes": 2, "checks": 4, "failed": 1}}}
     assert read_outputs([old]) == StepOutput(counts=Counts(3, 2, 4, 1))
     assert read_outputs([old, {"name": "stdout"}, old]).counts == Counts(6, 4, 8, 2)
 
 
 @pytest.mark.parametrize("data", [{"format": 99, "hosts": 3}, {"format": "x"}, {}])
-def test_what_it_cannot_read_counts_nothing(data: dict[str, Any]) -> None:
+def test_unsupported_data_gives_an_empty_output(data: dict[str, Any]) -> None:
     assert read_outputs([{"data": {STEP_MIME: data}}]) == StepOutput()
     assert read_outputs([]) == read_outputs([{"data": {STEP_MIME: "text"}}]) == StepOutput()
 
 
-def test_a_failed_step_and_what_it_showed_before_are_one() -> None:
+def test_several_outputs_of_one_cell_are_combined() -> None:
     first = StepResult((Change("sw1", Action.LABEL, ("a",)),), Table([], []), (), 3, 1.0)
     second = StepResult((), CheckTable([equal("sw1", "x", 1, 2)]), (), 3, 1.0, stopped=True)
     found = read_outputs([bundle(first), bundle(second)])

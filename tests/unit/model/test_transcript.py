@@ -1,4 +1,4 @@
-"""The transcript: masked, folded, and a shell can read it."""
+"""The transcript is masked, and renders as collapsed HTML and as a valid shell script."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ COMMANDS = [
 ]
 
 
-def test_host_by_host_as_a_script() -> None:
+def test_the_script_groups_commands_by_host() -> None:
     assert as_script(COMMANDS) == (
         "# --- sw1 ---\n# 1.25 s, exit 0\ncat <<END\na\nEND\n# 0.10 s, exit 2\nls /none\n#   ls: no such file\n#   `$(' \"\n"
         "# --- sw2 ---\n# 0.50 s, exit 0\ntrue"
     )  # fmt: skip
 
 
-def test_a_shell_runs_it() -> None:
+def test_the_script_runs_in_a_shell() -> None:
     done = subprocess.run(["sh", "-c", as_script(COMMANDS[:2])], capture_output=True, text=True, check=True)
     assert (done.stdout, done.stderr) == ("a\n", "")
 
@@ -45,14 +45,14 @@ def test_no_output_breaks_out_of_its_comment(output: str) -> None:
     subprocess.run([shutil.which("sh") or "sh", "-n"], input=text.encode(), check=True)
 
 
-def test_folded_html() -> None:
+def test_the_html_is_collapsed_and_escaped() -> None:
     page = as_html(COMMANDS)
     assert page.startswith("<details><summary>3 commands on 2 hosts, 1.9 s in total</summary><pre>")
     assert "&lt;&lt;END" in page
     assert as_html([]) == ""
 
 
-def test_recording_masks_and_keeps_the_end_of_failures_only() -> None:
+def test_commands_are_masked_and_only_failures_keep_their_output() -> None:
     register("s3cr3t-value")
     transcript = Transcript()
     transcript.record("sw1", "login s3cr3t-value", 0, 0.12345, "all\nfine")
@@ -63,7 +63,7 @@ def test_recording_masks_and_keeps_the_end_of_failures_only() -> None:
     assert len(transcript.since(1)) == 1
 
 
-def test_a_run_keeps_it_in_its_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_commands_are_written_to_the_runs_ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     register("s3cr3t-value")
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(tmp_path))
     Transcript().record("sw1", "x s3cr3t-value\ny", 1, 0.1, "s3cr3t-value")
@@ -73,7 +73,7 @@ def test_a_run_keeps_it_in_its_folder(tmp_path: Path, monkeypatch: pytest.Monkey
     assert "s3cr3t" not in (tmp_path / "ledger.jsonl").read_text()
 
 
-def test_many_threads(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_concurrent_threads_lose_no_commands(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(tmp_path))
     transcript = Transcript()
     threads = [

@@ -1,4 +1,4 @@
-"""How long certificates have left, for a person."""
+"""Reporting the remaining validity of certificates."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from swarmbook.phases.certificates import checks, summary
 from swarmbook.state.pki import KeyUsage, Purpose
 
 
-def test_what_has_ended_is_said_so(open_book: Callable[..., Book]) -> None:
+def test_the_summary_reports_expired_certificates(open_book: Callable[..., Book]) -> None:
     book = open_book("05")
     authority = book.authority(Purpose.CONSUL)
     assert summary(book.cluster) == "consul its CA 1,824 days"
@@ -22,7 +22,7 @@ def test_what_has_ended_is_said_so(open_book: Callable[..., Book]) -> None:
     )
 
 
-def test_what_a_run_should_have_renewed_fails(open_book: Callable[..., Book]) -> None:
+def test_a_certificate_that_is_overdue_for_renewal_fails_its_check(open_book: Callable[..., Book]) -> None:
     book = open_book("05", nodes=["sw1", "sw2", "sw3"])
     authority = book.authority(Purpose.CONSUL)
     for name, days in {"sw1": 20, "sw2": 10, "sw3": 0, "gone": 0}.items():
@@ -34,7 +34,7 @@ def test_what_a_run_should_have_renewed_fails(open_book: Callable[..., Book]) ->
             renew=timedelta(days=-99),
         )
     found = {check.host: check for check in checks(book, [Purpose.CONSUL], book.params.nodes)}
-    assert list(found) == ["cluster", "sw1", "sw2", "sw3"], "what is left of a node that is no more is in no one's way"
+    assert list(found) == ["cluster", "sw1", "sw2", "sw3"], "a removed node's certificate is ignored"
     assert [check.ok for check in found.values()] == [True, True, False, False]
     assert found["sw2"].wanted == "at least 14 days"
     assert found["sw2"].seen.startswith("10 days, until ")

@@ -1,4 +1,4 @@
-"""What drills conclude from what members said, and the page that is made of it."""
+"""The measurements that drills derive from member samples, and the generated documentation page."""
 
 from __future__ import annotations
 
@@ -27,63 +27,67 @@ ROOT = Path(__file__).resolve().parents[3]
 MACHINE = {"cores": 2, "memory_gib": 23.5, "kernel": "6.18"}
 
 
-def fine(*moments: float, size: int = 3) -> list[Sample]:
-    return [Sample(at, "Synced", size) for at in moments]
+def synced(*times: float, size: int = 3) -> list[Sample]:
+    return [Sample(at, "Synced", size) for at in times]
 
 
-def test_the_first_other_member_that_sees_it_detects_it() -> None:
-    looks = {
-        "sw1": [*fine(0, 1), Sample(2.5), *fine(9)],
-        "sw2": [*fine(0, 1, 2), *fine(4, size=2)],
-        "sw3": [*fine(0, 1), *fine(3.5, size=2)],
+def test_detection_time_is_that_of_the_first_unaffected_member() -> None:
+    samples = {
+        "sw1": [*synced(0, 1), Sample(2.5), *synced(9)],
+        "sw2": [*synced(0, 1, 2), *synced(4, size=2)],
+        "sw3": [*synced(0, 1), *synced(3.5, size=2)],
     }
-    assert detection_time(looks, ["sw1"], 1.5) == 2.0
-    assert detection_time(looks, ["sw1", "sw3"], 1.5) == 2.5
-    assert detection_time({name: fine(0, 1, 2) for name in looks}, ["sw1"], 0.5) is None
+    assert detection_time(samples, ["sw1"], 1.5) == 2.0
+    assert detection_time(samples, ["sw1", "sw3"], 1.5) == 2.5
+    assert detection_time({name: synced(0, 1, 2) for name in samples}, ["sw1"], 0.5) is None
 
 
-def test_where_all_were_hit_any_of_them_detects_it() -> None:
-    looks = {"sw1": [*fine(0), Sample(2)], "sw2": [*fine(0), Sample(1), Sample(3, "Initialized", 0)]}
-    assert detection_time(looks, ["sw1", "sw2"], 0.5) == 2.5
+def test_any_member_counts_for_detection_if_all_were_hit() -> None:
+    samples = {"sw1": [*synced(0), Sample(2)], "sw2": [*synced(0), Sample(1), Sample(3, "Initialized", 0)]}
+    assert detection_time(samples, ["sw1", "sw2"], 0.5) == 2.5
 
 
-def test_whole_is_the_last_time_that_it_became_so() -> None:
-    looks = {
-        "sw1": [*fine(1, 2), Sample(3), *fine(4, 5), Sample(6, "Joined", 3), *fine(7, 8)],
-        "sw2": fine(1, 2, 3, 4, 5, 6, 7, 8),
-        "sw3": [*fine(1, 2), Sample(3, "Synced", 2), *fine(4, 5, 6, 7)],
+def test_recovery_time_is_that_of_the_last_recovery() -> None:
+    samples = {
+        "sw1": [*synced(1, 2), Sample(3), *synced(4, 5), Sample(6, "Joined", 3), *synced(7, 8)],
+        "sw2": synced(1, 2, 3, 4, 5, 6, 7, 8),
+        "sw3": [*synced(1, 2), Sample(3, "Synced", 2), *synced(4, 5, 6, 7)],
     }
-    assert recovery_time(looks, 2.0) == 5.0
-    assert recovery_time(looks, 7.0) == 0.0
-    assert recovery_time({**looks, "sw2": [*looks["sw2"], Sample(9)]}, 2.0) is None
-    assert recovery_time({**looks, "sw2": fine(1)}, 2.0) is None, "no word since the fault is no good word"
+    assert recovery_time(samples, 2.0) == 5.0
+    assert recovery_time(samples, 7.0) == 0.0
+    assert recovery_time({**samples, "sw2": [*samples["sw2"], Sample(9)]}, 2.0) is None
+    assert recovery_time({**samples, "sw2": synced(1)}, 2.0) is None, (
+        "a member without samples since the fault has not recovered"
+    )
 
 
 @given(
     st.lists(st.tuples(st.sampled_from(["Synced", "Joined", ""]), st.integers(0, 3)), min_size=1, max_size=12),
     st.integers(0, 12),
 )
-def test_after_whole_nothing_was_otherwise(said: list[tuple[str, int]], at: int) -> None:
-    looks = {"sw1": [Sample(number, *one) for number, one in enumerate(said)]}
-    found = recovery_time(looks, at)
-    after = [look for look in looks["sw1"] if look.at >= at]
+def test_all_samples_after_the_recovery_time_are_healthy(states: list[tuple[str, int]], at: int) -> None:
+    samples = {"sw1": [Sample(number, *one) for number, one in enumerate(states)]}
+    found = recovery_time(samples, at)
+    after = [sample for sample in samples["sw1"] if sample.at >= at]
     if found is None:
         assert not after or not after[-1].is_whole(1)
     else:
-        assert all(look.is_whole(1) for look in after if look.at >= at + found)
+        assert all(sample.is_whole(1) for sample in after if sample.at >= at + found)
 
 
-def by(member: str, *moments: float) -> list[Commit]:
-    return [Commit(at, 0.01, member=member) for at in moments]
+def commits_by(member: str, *times: float) -> list[Commit]:
+    return [Commit(at, 0.01, member=member) for at in times]
 
 
-def test_a_handover_is_no_overlap_and_two_writers_are() -> None:
-    old = by("sw1", 0.1, 0.5, 1.2)
-    assert overlap([*old, *by("sw2", 1.6, 2.0, 2.4)]) == 0.0
-    assert overlap([*by("sw2", 0.9, 1.6, 2.0), *old]) == pytest.approx(0.29)
-    late = Commit(1.7, 0.3, member="sw1")
-    assert overlap([*old, late, *by("sw2", 1.6, 2.0)]) == 0.0, "it was acknowledged late, and begun before"
-    assert overlap([*old, *by("sw2", 2.0, 3.0), *by("sw1", 4.0, 5.0)]) == 0.0, (
+def test_two_writers_overlap_but_a_handover_does_not() -> None:
+    old = commits_by("sw1", 0.1, 0.5, 1.2)
+    assert overlap([*old, *commits_by("sw2", 1.6, 2.0, 2.4)]) == 0.0
+    assert overlap([*commits_by("sw2", 0.9, 1.6, 2.0), *old]) == pytest.approx(0.29)
+    missing = Commit(1.7, 0.3, member="sw1")
+    assert overlap([*old, missing, *commits_by("sw2", 1.6, 2.0)]) == 0.0, (
+        "it started before the handover, and was acknowledged late"
+    )
+    assert overlap([*old, *commits_by("sw2", 2.0, 3.0), *commits_by("sw1", 4.0, 5.0)]) == 0.0, (
         "it was the writer twice, with another in between"
     )
     assert overlap(old) == 0.0 == overlap([])
@@ -92,7 +96,7 @@ def test_a_handover_is_no_overlap_and_two_writers_are() -> None:
 RESULT = Result("kill", 1, "sw1", 2.1, 2.5, 2.7, 9.0, 1000, 4, 0, 1, 3, 500, 0.0, True)
 
 
-def test_what_is_lost_cannot_be_overlooked() -> None:
+def test_data_loss_is_prominent_on_the_page() -> None:
     good, bad = (
         RESULT,
         replace(
@@ -105,7 +109,7 @@ def test_what_is_lost_cannot_be_overlooked() -> None:
     assert "Data lost" not in page([good], MACHINE, "2026-11-28")
 
 
-def test_a_cluster_that_never_became_whole_is_said_to_be_so() -> None:
+def test_the_page_counts_drills_that_never_recovered() -> None:
     row = rows([RESULT, replace(RESULT, seed=2, whole_s=None), replace(RESULT, seed=3, whole_s=11.0)])[1]
     assert "10.0 / 11.0 s, 1 never" in row and "2.1 / 2.1 s" in row
 
@@ -114,23 +118,23 @@ def test_the_schema_knows_each_fault() -> None:
     assert set(get_args(Params.model_fields["drill_fault"].annotation)) == set(FAULTS)
 
 
-def test_rows_of_a_drill_fail_where_the_cluster_is_not_whole_by_itself() -> None:
+def test_a_drill_fails_if_the_cluster_does_not_recover() -> None:
     assert all(row.ok for row in result_checks(RESULT))
     bad = [row for row in result_checks(replace(RESULT, whole_s=None, wrong=("sw2: no answer",))) if not row.ok]
     assert [row.seen for row in bad] == ["no: sw2: no answer"]
 
 
-def test_a_fault_that_could_not_be_done_fails_though_the_cluster_is_whole() -> None:
+def test_a_drill_fails_if_the_fault_was_not_injected() -> None:
     bad = [row for row in result_checks(replace(RESULT, not_done="no iptables: sh: not found")) if not row.ok]
     assert [(row.name, row.seen) for row in bad] == [("the fault was done", "no iptables: sh: not found")]
 
 
-def test_a_drill_fails_where_members_serve_and_consul_lacks_a_server() -> None:
+def test_a_drill_fails_if_consul_lacks_a_server() -> None:
     bad = [row for row in result_checks(replace(RESULT, unhealed="voters: sw2, sw3")) if not row.ok]
     assert [row.seen for row in bad] == ["voters: sw2, sw3"]
 
 
-def test_only_labs_are_broken() -> None:
+def test_drills_run_only_on_labs() -> None:
     book: Any = SimpleNamespace(
         params=SimpleNamespace(provider="softlayer", cluster="shop"), cluster=SimpleNamespace(name="shop")
     )
@@ -139,11 +143,11 @@ def test_only_labs_are_broken() -> None:
     assert "provider: softlayer" in str(caught.value) and "swarmbook drill params/lab.yaml" in str(caught.value)
 
 
-def test_the_page_is_what_its_figures_make() -> None:
+def test_the_page_matches_the_recorded_results() -> None:
     data = json.loads((ROOT / "docs" / "drills.json").read_text())
     results = [Result(**{**one, "wrong": tuple(one["wrong"])}) for one in data["drills"]]
     assert (ROOT / "docs" / "what-happens-when.md").read_text() == page(results, data["machine"], data["date"])
     assert {one.fault for one in results} <= set(FAULTS) and all(one.kept for one in results)
-    late = {fault.what for name, fault in FAULTS.items() if name not in {one.fault for one in results}}
-    assert all(f"- {what}. Not yet" in page(results, data["machine"], data["date"]) for what in late)
+    missing = {fault.what for name, fault in FAULTS.items() if name not in {one.fault for one in results}}
+    assert all(f"- {what}. Not yet" in page(results, data["machine"], data["date"]) for what in missing)
     assert asdict(results[0]) == {**data["drills"][0], "wrong": tuple(data["drills"][0]["wrong"])}

@@ -1,4 +1,4 @@
-"""Who worked when: read from a run's ledger while the run still writes it, or from the notebook that is open."""
+"""The timeline of a run in progress, or of an interactive notebook."""
 
 from __future__ import annotations
 
@@ -39,27 +39,27 @@ def run(home: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def test_of_a_run_it_is_the_whole_run(run: Path, shown: list[str]) -> None:
+def test_a_runs_timeline_covers_the_whole_run(run: Path, shown: list[str]) -> None:
     result = history.course(Book("08", Params(), cluster=Cluster("lab")))
     assert result.table.rows == [["sw1", "1", "0.2"], ["sw2", "2", "1.5"]]
     assert "Timeline of this run: sw1" in shown[0] and result.looked and not result.commands
     assert history.of_run(run) == [("sw2", 3.0, 3.0), ("sw1", 3.75, 4.0), ("sw2", 7.5, 9.0)]
 
 
-def test_a_line_that_is_being_written_is_not_there_yet(run: Path) -> None:
+def test_an_unfinished_ledger_line_is_ignored(run: Path) -> None:
     with (run / FILE).open("ab") as file:
         file.write(b'{"event":"command","ho')
     assert len(history.of_run(run)) == 3
 
 
-def test_a_ledger_that_was_changed_is_not_drawn(run: Path, shown: list[str]) -> None:
+def test_a_modified_ledger_is_refused(run: Path, shown: list[str]) -> None:
     (run / FILE).write_bytes((run / FILE).read_bytes().replace(b"sw1", b"sw9"))
     with pytest.raises(WorldError, match="hash chain of this run's ledger is broken"):
         history.course(Book("08", Params(), cluster=Cluster("lab")))
     assert not shown
 
 
-def test_by_hand_it_is_this_notebook(home: Path, shown: list[str]) -> None:
+def test_an_interactive_timeline_covers_only_the_notebook(home: Path, shown: list[str]) -> None:
     book = Book("08", Params(), cluster=Cluster("lab"))
     assert history.course(book).table.rows == [] and not shown, "nothing was done yet"
     book.transcript.record("sw3", "true", 0, 0.0)

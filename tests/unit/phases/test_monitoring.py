@@ -1,4 +1,4 @@
-"""Phase 24: the rules by promtool, Prometheus's settings, what the swarm is given, what the API's answers are read as, and the numbers."""
+"""Phase 24: alert rules, Prometheus's configuration, the stack, API responses and exported metrics."""
 
 from __future__ import annotations
 
@@ -52,19 +52,19 @@ def alerts(params: Params) -> list[dict[str, Any]]:
     return [rule for group in groups for rule in group["rules"] if "alert" in rule]
 
 
-def test_the_rules_are_rules(tmp_path: Path) -> None:
+def test_promtool_accepts_the_rules(tmp_path: Path) -> None:
     (tmp_path / "rules.yaml").write_text(rules_yaml(Params()))
     assert "SUCCESS" in promtool("check", "rules", "--lint=all", "--lint-fatal", "rules.yaml", folder=tmp_path)
 
 
 @pytest.mark.parametrize("file", sorted(RULES.glob("*.yaml")), ids=lambda file: file.stem)
-def test_what_fires_and_goes_out(file: Path, tmp_path: Path) -> None:
+def test_alerts_fire_and_resolve_as_specified(file: Path, tmp_path: Path) -> None:
     (tmp_path / "rules.yaml").write_text(rules_yaml(Params()))
     shutil.copy(file, tmp_path)
     assert "SUCCESS" in promtool("test", "rules", file.name, folder=tmp_path)
 
 
-def test_each_alert_has_a_case_and_says_what_to_do() -> None:
+def test_each_alert_has_a_test_case_and_a_next_command() -> None:
     cases = "".join(file.read_text() for file in RULES.glob("*.yaml"))
     for rule in alerts(Params()):
         assert f"alertname: {rule['alert']}\n        exp_alerts" in cases, f"no case in which {rule['alert']} fires"
@@ -82,7 +82,7 @@ def test_the_rules_follow_the_parameters() -> None:
     assert alarm_days(SHOP.model_copy(update={"certificate_renew_days": 0})) == 0
 
 
-def test_prometheus_is_told_whom_to_ask() -> None:
+def test_prometheus_is_configured_with_all_scrape_jobs() -> None:
     found = yaml.safe_load(prometheus_yml(SHOP))
     jobs = {job["job_name"]: job for job in found["scrape_configs"]}
     assert list(jobs) == ["node", "member", "mysqld", "consul"]
@@ -114,20 +114,20 @@ def test_nothing_is_published_and_no_container_is_root() -> None:
         for volume in service.get("volumes", ())
         if volume["type"] == "bind" and not volume.get("read_only")
     ]
-    assert not writable, "nothing of a node's is written to"
+    assert not writable, "no bind mount is writable"
     assert made["volumes"] == {"data": {"name": "shop-watch_data", "labels": {"swarmbook.cluster": "lab"}}}
     for image in ("prometheus", "exporters"):
         text = files("swarmbook.images").joinpath(image, "Dockerfile").read_text()
         assert "USER 65534" in text and "-perm /6000 -exec chmod a-s" in text
 
 
-def test_the_login_may_do_nothing() -> None:
+def test_the_monitoring_account_has_no_privileges() -> None:
     text = statements("*0123456789ABCDEF0123456789ABCDEF01234567")
     assert "REQUIRE SSL" in text and "GRANT " not in text.replace("GRANT OPTION", "")
     assert "REVOKE ALL PRIVILEGES, GRANT OPTION FROM 'swarmbook_watch'@'%'" in text
 
 
-def test_who_is_let_in_already_is_not_let_in_again() -> None:
+def test_the_account_is_changed_only_if_its_password_differs() -> None:
     wanted = DesiredAccess("*A", ())
     assert admit.plan(wanted, AccessState(AccountState("c", "*A"))) == []
     (change,) = admit.plan(wanted, AccessState(AccountState("c", "*B")))
@@ -136,7 +136,7 @@ def test_who_is_let_in_already_is_not_let_in_again() -> None:
     assert [check.ok for check in admit.verify(wanted, AccessState(AccountState("c", "*B")))] == [False]
 
 
-def test_what_does_not_run_yet() -> None:
+def test_services_that_are_not_running_are_listed() -> None:
     def seen(**nodes: NodeServices) -> MonitoringState:
         return MonitoringState(nodes)
 
@@ -149,7 +149,7 @@ def test_what_does_not_run_yet() -> None:
     ]  # type: ignore[arg-type]
 
 
-def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
+def test_with_watch_adds_notebook_24_to_a_run() -> None:
     assert selected(Params(with_watch=True), None, None, None)[-2:] == ["08", "24"]
     assert selected(Params(with_watch=True, with_endpoint=True), "07", None, None) == ["07", "08", "20", "24"]
     assert selected(Params(), None, None, "24") == ["24"]
@@ -165,13 +165,13 @@ def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
         ("overlay_subnet: 10.200.0.0/28\nwith_watch: true", "three for each node"),
     ],
 )
-def test_what_is_refused(line: str, said: str, tmp_path: Path) -> None:
+def test_invalid_monitoring_parameters_are_refused(line: str, said: str, tmp_path: Path) -> None:
     (tmp_path / "lab.yaml").write_text(line + "\n")
     with raises(Code.PARAMETERS_WRONG, said):
         load_params(str(tmp_path / "lab.yaml"))
 
 
-def test_what_a_prometheus_says_is_cut_to_a_line() -> None:
+def test_prometheus_responses_are_sanitized_and_truncated() -> None:
     said = _alert({
         "labels": {"alertname": "Evil\x1b[2J", "severity": "page"}, "annotations": {"what": "a\nb", "next": "x" * 999}, "state": "firing", "activeAt": "now",
     })  # fmt: skip
@@ -179,7 +179,7 @@ def test_what_a_prometheus_says_is_cut_to_a_line() -> None:
     assert _series({"metric": {"node": "n1"}}, [[1, "2.5"]]).points == [(1.0, 2.5)]
 
 
-def test_the_agent_says_it_for_prometheus(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_agent_exports_its_status_as_metrics(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "ends").write_text('swarmbook_certificate_end_seconds{purpose="database"} 1800000000\n')
     monkeypatch.setattr("swarmbook.agent.status.CERTIFICATES", str(tmp_path / "ends"))
     word = Status(writer=200, reader=200, read_only=False, primary=True, term=7)
@@ -199,7 +199,7 @@ def test_the_agent_says_it_for_prometheus(tmp_path: Path, monkeypatch: pytest.Mo
     }  # fmt: skip
     old = read(metrics(word, False, False, False))
     assert old["swarmbook_member_primary"] == old["swarmbook_member_open"] == old["swarmbook_member_fresh"] == 0, (
-        "what is too old says nothing"
+        "a stale status is reported as unhealthy"
     )
 
 
@@ -211,7 +211,7 @@ def row(node: str, **more: Any) -> Row:
     return Row(node, **{**fine, **more})
 
 
-def test_numbers_are_read_by_prometheus_s_own_client(tmp_path: Path) -> None:
+def test_the_prometheus_client_parses_the_status_metrics(tmp_path: Path) -> None:
     rows = [
         row("n1", part="writer"),
         row("n2", galera=GaleraState.NOT_WANTED),
@@ -225,8 +225,8 @@ def test_numbers_are_read_by_prometheus_s_own_client(tmp_path: Path) -> None:
         for sample in family.samples
     }
     assert found["swarmbook_node_up", "n3"] == 0
-    assert ("swarmbook_engine_up", "n3") not in found, "of a node that does not answer nothing else is known"
-    assert ("swarmbook_member_up", "n2") not in found, "where no member is wanted, none is missed"
+    assert ("swarmbook_engine_up", "n3") not in found, "an unreachable node has no other metrics"
+    assert ("swarmbook_member_up", "n2") not in found, "a node without a member has no member metric"
     assert found["swarmbook_member_writer", "n1"] == 1 and found["swarmbook_member_open", "n4"] == 0
     assert found["swarmbook_members_wanted", ""] == 2 and found["swarmbook_managers_wanted", ""] == 3
     labels = next(iter(text_string_to_metric_families(text))).samples[0].labels
@@ -236,7 +236,7 @@ def test_numbers_are_read_by_prometheus_s_own_client(tmp_path: Path) -> None:
         assert done.returncode == 0 and not done.stderr, done.stdout + done.stderr
 
 
-def test_the_dashboard_is_one() -> None:
+def test_the_dashboard_is_well_formed() -> None:
     board = json.loads(files("swarmbook.components.monitoring").joinpath("dashboard.json").read_text())
     assert board["uid"] == "swarmbook" and board["schemaVersion"] >= 36
     ids = [panel["id"] for panel in board["panels"]]
@@ -248,7 +248,7 @@ def test_the_dashboard_is_one() -> None:
     assert any(panel["targets"][0]["expr"] == query for _, query, _, _ in PICTURES for panel in board["panels"])
 
 
-def test_curves_say_in_words_what_they_show() -> None:
+def test_charts_have_a_text_summary() -> None:
     drawn = curves(
         [Curve("n1", [(-60, 3), (-30, float("nan")), (0, 2)]), Curve("n<2", [(-60, 3), (0, 3)])], "Members", ""
     )
@@ -258,5 +258,5 @@ def test_curves_say_in_words_what_they_show() -> None:
     assert "Members" in curves([], "Members")
 
 
-def test_the_names_in_consul() -> None:
+def test_the_node_exporters_consul_service_is_named_after_the_database() -> None:
     assert node_targets(SHOP) == "shop-watch-node"

@@ -1,4 +1,4 @@
-"""Making a plan: steps that are asked and do nothing, a cluster's folder that stays as it is, and a whole book planned from nothing."""
+"""Planning applies nothing, leaves the cluster's folder unchanged, and works before any machine exists."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ def forbidden(*_: Any) -> Any:
     raise AssertionError("a plan only looks")
 
 
-def making(seen: Any = 0, **other: Any) -> Step[Any, Any]:
-    """A step that wants one change on each node that it has not seen."""
+def creating_step(seen: Any = 0, **other: Any) -> Step[Any, Any]:
+    """Create a step that plans one change on each node that is missing from its observed state."""
 
     def plan(wanted: Params, seen: Any) -> list[Change]:
         return [Change(name, MAKE) for name in wanted.nodes if name not in (seen or ())]
@@ -49,16 +49,16 @@ def book(cluster: Cluster) -> PlannedBook:
     return PlannedBook("02", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster)
 
 
-def test_a_step_ends_with_its_plan(book: PlannedBook) -> None:
-    foresee(book, making(("sw1",)))
+def test_planning_a_step_does_not_apply_it(book: PlannedBook) -> None:
+    foresee(book, creating_step(("sw1",)))
     assert book.ahead.steps == [PlannedStep("02", "making", (Change("sw2", MAKE),))]
 
 
-def test_nodes_to_come_are_supposed(book: PlannedBook) -> None:
+def test_absent_nodes_are_assumed(book: PlannedBook) -> None:
     book.ahead.absent = {"sw2"}
     assert [node.name for node in book.nodes] == ["sw1", "sw2"]
     assert (book.ready(), list(book.fleet.hosts)) == (["sw1"], ["sw1"])
-    foresee(book, making(("sw1",), assume=as_seen))
+    foresee(book, creating_step(("sw1",), assume=as_seen))
     assert book.ahead.steps[-1].assumed == ("sw2",)
     book.ahead.absent = {"sw1", "sw2"}
 
@@ -66,69 +66,69 @@ def test_nodes_to_come_are_supposed(book: PlannedBook) -> None:
         assert seen is None
         return ("none",)
 
-    foresee(book, making(assume=empty, observe=forbidden))
+    foresee(book, creating_step(assume=empty, observe=forbidden))
     changes = (Change("sw1", MAKE), Change("sw2", MAKE))
     assert book.ahead.steps[-1] == PlannedStep("02", "making", changes, ("sw1", "sw2"))
 
 
-def test_a_step_on_what_an_earlier_one_makes(book: PlannedBook) -> None:
-    def nothing_there(book: Book) -> Any:
+def test_a_missing_prerequisite_is_accepted_only_if_an_earlier_step_has_changes(book: PlannedBook) -> None:
+    def missing_prerequisite(book: Book) -> Any:
         raise OutOfOrder("run 03 first")
 
-    with pytest.raises(OutOfOrder):  # no one makes it: the run would stop here too
-        foresee(book, making(observe=nothing_there, assume=as_seen))
-    foresee(book, making(("sw1",)))
-    foresee(book, making(observe=nothing_there, assume=as_seen))
+    with pytest.raises(OutOfOrder):  # no earlier step creates it, so the run would stop here too
+        foresee(book, creating_step(observe=missing_prerequisite, assume=as_seen))
+    foresee(book, creating_step(("sw1",)))
+    foresee(book, creating_step(observe=missing_prerequisite, assume=as_seen))
     assert book.ahead.steps[-1].assumed == ("sw1", "sw2")
 
 
-def test_what_cannot_be_known(book: PlannedBook) -> None:
-    def dark(ahead: Forecast, seen: Any, changes: list[Change]) -> None:
+def test_steps_after_an_unknown_outcome_are_not_planned(book: PlannedBook) -> None:
+    def make_unknown(ahead: Forecast, seen: Any, changes: list[Change]) -> None:
         ahead.unknown = "sw2 is down"
 
-    foresee(book, making(forecast=dark))
-    foresee(book, making(observe=forbidden, plan=forbidden, assume=forbidden))
+    foresee(book, creating_step(forecast=make_unknown))
+    foresee(book, creating_step(observe=forbidden, plan=forbidden, assume=forbidden))
     assert book.ahead.steps[-1] == PlannedStep("02", "making", unknown="sw2 is down")
 
 
-def test_nodes_that_nobody_will_make(book: PlannedBook) -> None:
+def test_a_node_that_no_step_creates_is_an_error(book: PlannedBook) -> None:
     book.cluster.save_nodes(book.cluster.nodes[:1], "lab")
     with pytest.raises(OutOfOrder, match="no machine exists for sw2; run notebook 01 first"):
         _ = book.nodes
 
 
-def test_a_step_is_held_to_the_plan_of_its_run(
+def test_a_step_must_match_the_plan_of_its_run(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(tmp_path))
     book = Book("02", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
     Plan("lab", {}, {}, (PlannedStep("02", "making", (Change("sw1", MAKE),)),)).save(tmp_path / "plan.json")
     with pytest.raises(PlanMismatch, match="this step was not started"):
-        making()(book)
+        creating_step()(book)
     applied = []
-    making(("sw2",), apply=lambda book, wanted, seen, changes: applied.extend(changes), verify=lambda wanted, seen: [])(
-        book
-    )
+    creating_step(
+        ("sw2",), apply=lambda book, wanted, seen, changes: applied.extend(changes), verify=lambda wanted, seen: []
+    )(book)
     assert applied == [Change("sw1", MAKE)]
 
 
-def test_a_word_is_wanted_for_what_costs(cluster: Cluster) -> None:
+def test_an_order_requires_its_confirmation_word(cluster: Cluster) -> None:
     def order(wanted: Any, seen: Any) -> list[Change]:
         return [Change("sw1", Action.ORDER, ("a machine",), Word.ORDER)]
 
     for word in ("", "DESTROY", "order"):
         with pytest.raises(ConfirmationMissing, match="1 item would be ordered") as caught:
-            making(plan=order)(Book("01", Params(confirm=word), cluster=cluster))
+            creating_step(plan=order)(Book("01", Params(confirm=word), cluster=cluster))
         assert "sw1: a machine ordered" in str(caught.value)
     applied = []
-    making(plan=order, apply=lambda book, wanted, seen, changes: applied.append(1), verify=lambda wanted, seen: [])(
-        Book("01", Params(confirm="ORDER"), cluster=cluster)
-    )
+    creating_step(
+        plan=order, apply=lambda book, wanted, seen, changes: applied.append(1), verify=lambda wanted, seen: []
+    )(Book("01", Params(confirm="ORDER"), cluster=cluster))
     assert applied == [1]
 
 
-def test_what_is_wanted_is_kept_only_when_it_is_applied(cluster: Cluster) -> None:
-    """Keys and secrets that a step wants are made aside: a refusal leaves the cluster's folder as it was."""
+def test_generated_secrets_are_stored_only_when_a_change_is_applied(cluster: Cluster) -> None:
+    """New keys and secrets are staged, so a refusal leaves the cluster's folder unchanged."""
     before = {path: path.read_bytes() for path in cluster.folder.rglob("*") if path.is_file()}
 
     def secret(book: Book, seen: Any) -> str:
@@ -139,10 +139,10 @@ def test_what_is_wanted_is_kept_only_when_it_is_applied(cluster: Cluster) -> Non
 
     book = Book("02", Params(), cluster=cluster)
     with pytest.raises(ConfirmationMissing):
-        making(want=secret, plan=refused)(book)
+        creating_step(want=secret, plan=refused)(book)
     assert {path: path.read_bytes() for path in cluster.folder.rglob("*") if path.is_file()} == before
     given = []
-    making(
+    creating_step(
         want=secret,
         plan=lambda wanted, seen: [Change("sw1", MAKE)],
         apply=lambda book, wanted, seen, changes: given.append(wanted),
@@ -156,13 +156,13 @@ def test_what_is_wanted_is_kept_only_when_it_is_applied(cluster: Cluster) -> Non
 # -- the whole book ------------------------------------------------------------------------------------------------------
 
 
-def test_from_nothing(from_nothing: Callable[..., Plan], home: Path) -> None:
+def test_a_whole_build_is_planned_before_anything_exists(from_nothing: Callable[..., Plan], home: Path) -> None:
     plan = from_nothing()
     reported = {f"{s.phase} {s.step}": [f"{c.host}: {c.action}: {sentence(c)}" for c in s.changes] for s in plan.steps}
     wanted = yaml.safe_load(NOTHING.read_text(encoding="utf-8"))
     assert list(reported) == list(wanted)
     for name, lines in wanted.items():
-        # Hashes of images and settings follow their content; that they are there is enough.
+        # The hashes of images and settings depend on their content, so ignore their values.
         seen = [
             line.partition("localhost:1/swarmbook/")[0]
             if "swarmbook/consul:" in line
@@ -177,23 +177,23 @@ def test_from_nothing(from_nothing: Callable[..., Plan], home: Path) -> None:
     assert from_nothing().digest == plan.digest
 
 
-def test_what_costs_asks_for_the_order(from_nothing: Callable[..., Plan]) -> None:
+def test_paid_machines_require_the_order_confirmation(from_nothing: Callable[..., Plan]) -> None:
     plan = from_nothing(lab_hourly_cost=0.25)
     assert list(plan.words()) == ["ORDER"] and len(plan.words()["ORDER"]) == 3
     assert sum(cost.hourly for cost in plan.costs) == 0.75
     assert "0.750" in plan_text(plan)
 
 
-def test_part_of_the_book_needs_what_comes_before(from_nothing: Callable[..., Plan]) -> None:
+def test_a_partial_plan_requires_the_earlier_notebooks(from_nothing: Callable[..., Plan]) -> None:
     with pytest.raises(OutOfOrder, match="run notebook 01 first"):
         from_nothing(["03"])
     assert from_nothing(["91"]).changes == []
 
 
-def test_no_engine_where_there_were_machines(
+def test_lab_machines_are_started_and_not_recreated_if_the_local_engine_is_down(
     from_nothing: Callable[..., Plan], home: Path, node: Callable[..., Node]
 ) -> None:
-    """No one could look at them, so they are neither made again nor taken for gone."""
+    """The machines cannot be inspected, so they must not be treated as missing."""
     Cluster("lab", home).save_nodes([node(f"sw{n}") for n in (1, 2, 3)], "lab")
     generate_key(Cluster("lab", home).key_file, "x")
     plan = from_nothing()
@@ -206,13 +206,13 @@ def test_no_engine_where_there_were_machines(
     assert not any(c.action in NEW_NODE for _, c in plan.changes)
 
 
-def test_a_notebook_that_is_not_there(from_nothing: Callable[..., Plan], home: Path) -> None:
+def test_a_missing_notebook_is_reported(from_nothing: Callable[..., Plan], home: Path) -> None:
     (home / "notebooks").unlink()
     with pytest.raises(UsageError, match="a notebook was not found"):
         from_nothing()
 
 
-def test_the_folder_is_left_as_it_is(cluster: Cluster) -> None:
+def test_untouched_discards_new_secrets_and_certificates(cluster: Cluster) -> None:
     kept = cluster.secret("one").reveal()
     before = {path: path.read_bytes() for path in cluster.folder.rglob("*") if path.is_file()}
     with cluster.untouched():
@@ -221,8 +221,8 @@ def test_the_folder_is_left_as_it_is(cluster: Cluster) -> None:
         Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster).leaf(
             Purpose.CONSUL, "sw1", ["x"], KeyUsage.PEER
         )
-        aside = cluster.pki_folder.parent
-        assert (aside / "pki" / "consul" / "sw1.key").exists() and aside.stat().st_mode & 0o077 == 0
-    assert not aside.exists()
+        staging = cluster.pki_folder.parent
+        assert (staging / "pki" / "consul" / "sw1.key").exists() and staging.stat().st_mode & 0o077 == 0
+    assert not staging.exists()
     assert {path: path.read_bytes() for path in cluster.folder.rglob("*") if path.is_file()} == before
     assert cluster.secret("two").reveal() != other

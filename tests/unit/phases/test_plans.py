@@ -1,6 +1,7 @@
-"""Plans as data: each file in plans/PHASE/ is parameters and an observed state, and the exact changes that follow.
+"""Data-driven plan tests: each file in plans/PHASE/ has parameters, an observed state, and the exact changes.
 
-``wanted`` in a file stands for what would be wanted there by the parameters, ``{but: ...}`` for that with differences.
+In a file, ``wanted`` stands for the desired value according to the parameters, and ``{but: ...}`` for that value with
+modifications.
 """
 
 from __future__ import annotations
@@ -66,7 +67,7 @@ def cases(phase: str) -> list[Any]:
 
 
 def as_case(change: Change) -> dict[str, Any]:
-    """A change as a case writes it: what is empty is left out."""
+    """Convert a change to its form in a case file, omitting empty fields."""
     whole = {
         "host": change.host,
         "action": change.action.value,
@@ -78,7 +79,7 @@ def as_case(change: Change) -> dict[str, Any]:
 
 
 def check(file: Path, phase: str, prepare: Callable[[Params, Any], Plan]) -> None:
-    """Plan one case and compare all of it: the things and the word, too. A plan is pure, and the same each time."""
+    """Plan one case, compare every field of its changes, and check that planning is pure and repeatable."""
     case = yaml.safe_load(file.read_text(encoding="utf-8"))
     assert set(case) <= {"case", "params", "observed", "changes", "error", "says"}, "a key that no test reads"
     plan = prepare(cast("Params", Params(**case.get("params", {})).view(phase)), case)
@@ -96,7 +97,7 @@ def check(file: Path, phase: str, prepare: Callable[[Params, Any], Plan]) -> Non
     assert all(sentence(change) for change in changes)
 
 
-def test_every_phase_is_read() -> None:
+def test_every_case_folder_has_a_test() -> None:
     assert {folder.name for folder in PLANS.iterdir() if folder.is_dir()} == {
         "storage",
         "packages",
@@ -114,12 +115,12 @@ def test_every_phase_is_read() -> None:
     }
 
 
-# Words for what cases often hold; `kernel` and `content` are lists of them.
+# Shorthand for common disk contents. `kernel` and `content` are lists of such words.
 LVM = ["gpt:swarmbook-docker", "LVM2_member", "vg:docker"]
 
 
 def disk(raw: Mapping[str, Any]) -> Disk:
-    """A disk as a case tells it: 10 GiB in a machine with everything in its kernel; `done` stands for mounted as wanted."""
+    """Build a case's disk. The default is 10 GiB with full kernel support; `done` means correctly mounted."""
     fields = {"device": "/dev/disk/second", "size": 10 * 2**30, "kernel": ["btrfs", "xfs", "dm", "thin"], **raw}
     if (options := fields.pop("done", "")) and isinstance(options, str):
         fields |= {
@@ -142,7 +143,7 @@ def disk(raw: Mapping[str, Any]) -> Disk:
 
 
 @pytest.mark.parametrize("file", cases("storage"))
-def test_storage(file: Path) -> None:
+def test_storage_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         seen = {name: disk(raw) for name, raw in case["observed"].items()}
         return lambda: disks.lay_out.plan(disks.wanted_disks(params, seen), seen)
@@ -151,7 +152,7 @@ def test_storage(file: Path) -> None:
 
 
 @pytest.mark.parametrize("file", cases("packages"))
-def test_packages(file: Path) -> None:
+def test_package_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         systems = {
             name: software.System(
@@ -170,7 +171,7 @@ def test_packages(file: Path) -> None:
 
 @pytest.fixture(scope="session")
 def pki(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., tuple[CertificateAuthority, Leaf]]:
-    """An authority by name, and a leaf of it for a node's engine."""
+    """Return a function that creates a named CA and a certificate for a node's engine."""
     folder = tmp_path_factory.mktemp("pki")
 
     def make(
@@ -189,7 +190,9 @@ def pki(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., tuple[Certifi
 
 
 @pytest.mark.parametrize("file", cases("engine"))
-def test_engine(file: Path, node: MakeNode, pki: Callable[..., tuple[CertificateAuthority, Leaf]]) -> None:
+def test_engine_plans_match_their_cases(
+    file: Path, node: MakeNode, pki: Callable[..., tuple[CertificateAuthority, Leaf]]
+) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         leaves, seen = {}, {}
         for name, raw in case["observed"].items():
@@ -215,7 +218,7 @@ def test_engine(file: Path, node: MakeNode, pki: Callable[..., tuple[Certificate
             start_line = raw.get("start_line", "")
             api = Endpoint(machine.private_address, params.docker_api_port)
             drop_in = drop_in_for(start_line, api) if raw.get("drop_in") == "wanted" else raw.get("drop_in", "")
-            beside = (
+            key_and_ca = (
                 {"authority": authority.certificate.decode(), "key": hashlib.sha256(leaf.key).hexdigest()}
                 if raw.get("certificate")
                 else {}
@@ -225,7 +228,7 @@ def test_engine(file: Path, node: MakeNode, pki: Callable[..., tuple[Certificate
                 "drop_in": drop_in,
                 "certificate": certificates[raw.get("certificate")],
                 "nameservers": nameservers,
-                **beside,
+                **key_and_ca,
             }
             changed |= {key: raw[key] for key in ("authority", "key") if key in raw}
             changed["swarm"] = SwarmState.read(raw.get("swarm", "active" if raw.get("drop_in") else "inactive"))
@@ -245,7 +248,7 @@ def test_engine(file: Path, node: MakeNode, pki: Callable[..., tuple[Certificate
 
 
 @pytest.mark.parametrize("file", cases("swarm"))
-def test_swarm(file: Path) -> None:
+def test_swarm_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         seen = case["observed"]
         defaults = {"state": "ready", "availability": "active", "manager": "", "engine": "26.1"}
@@ -269,7 +272,7 @@ def test_swarm(file: Path) -> None:
 
 
 @pytest.mark.parametrize("file", cases("consul"))
-def test_consul(file: Path, node: MakeNode) -> None:
+def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = case["observed"]
         roles = {name: state.get("role", "server") for name, state in observed["nodes"].items()}
@@ -327,26 +330,26 @@ def test_consul(file: Path, node: MakeNode) -> None:
 
 
 @pytest.mark.parametrize("file", cases("overlay"))
-def test_overlay(file: Path) -> None:
+def test_overlay_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = dict(case["observed"])
-        there = overlay.Network(params.overlay_network, **observed.pop("network")) if "network" in observed else None
+        existing = overlay.Network(params.overlay_network, **observed.pop("network")) if "network" in observed else None
         routes = {name: Networks(remote=tuple(found)) for name, found in observed.pop("routes").items()}
-        seen = overlay.Overlay(routes, **observed, network=there)
+        seen = overlay.Overlay(routes, **observed, network=existing)
         return lambda: overlay.create.plan(overlay.desired_network(params, seen), seen)
 
     check(file, "06", prepare)
 
 
 @pytest.mark.parametrize("file", cases("walls"))
-def test_walls(file: Path, node: MakeNode) -> None:
+def test_firewall_plans_match_their_cases(file: Path, node: MakeNode) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         nodes = [node(name) for name in params.nodes]
-        there = {
+        existing = {
             name: FirewallState(databases={port: tuple(of) for port, of in raw.pop("databases", {}).items()})
             for name, raw in case["observed"].items()
         }
-        wanted = walls.desired_firewalls(params, nodes, there)
+        wanted = walls.desired_firewalls(params, nodes, existing)
         seen = {}
         for name, raw in case["observed"].items():
             state = dict(raw)
@@ -371,7 +374,7 @@ SYNCED = Wsrep("Synced", "Primary", ready=True)
 
 
 @pytest.mark.parametrize("file", cases("galera"))
-def test_galera(file: Path) -> None:
+def test_galera_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = case["observed"]
         services = {name: stack.stamp("lab", {"image": name}) for name in observed["members"]}
@@ -399,13 +402,13 @@ def test_galera(file: Path) -> None:
                 uuid, _, seqno = state["position"].partition(":")
                 state["position"] = Position(uuid, int(seqno))
             members[name] = Member(**state)
-        there = observed.get("there", True)
-        have = [*(made.secrets if there else ()), *observed.get("more_secrets", ())]
+        existing = observed.get("there", True)
+        have = [*(made.secrets if existing else ()), *observed.get("more_secrets", ())]
         seen = Galera(
             members,
             frozenset(have),
-            frozenset(made.settings if there else ()),
-            there,
+            frozenset(made.settings if existing else ()),
+            existing,
             left_out=tuple(observed.get("left_out", ())),
             served=observed.get("served", False),
         )
@@ -415,7 +418,7 @@ def test_galera(file: Path) -> None:
 
 
 @pytest.mark.parametrize("file", cases("election"))
-def test_election(file: Path) -> None:
+def test_election_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         seen = {name: AgentStatus(f"c{name}", **raw) for name, raw in case["observed"].items()}
         return partial(endpoint.elect.plan, params, seen)
@@ -424,7 +427,7 @@ def test_election(file: Path) -> None:
 
 
 @pytest.mark.parametrize("file", cases("endpoint"))
-def test_endpoint(file: Path) -> None:
+def test_endpoint_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = dict(case["observed"])
         wanted = front.wanted_endpoint(params, "lab", "swarmbook/haproxy:x")
@@ -445,7 +448,7 @@ def test_endpoint(file: Path) -> None:
 
 
 @pytest.mark.parametrize("file", cases("watch"))
-def test_watch(file: Path) -> None:
+def test_monitoring_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = dict(case["observed"])
         tags = {name: f"swarmbook/{name}:1-2" for name in ("exporters", "prometheus")}
@@ -470,7 +473,7 @@ def test_watch(file: Path) -> None:
             line = wanted.lines[node] if raw.get("line") == "wanted" else raw.get("line", "")
             nodes[node] = watching.NodeServices(line, frozenset(raw.get("running", ())), raw.get("healthy", False))
         observed["prepared"] = frozenset(observed.get("prepared", params.nodes))
-        lacking = {node: tuple(those) for node, those in observed.get("lacking", {}).items()}
+        lacking = {node: tuple(node_tags) for node, node_tags in observed.get("lacking", {}).items()}
         return partial(
             monitoring.deploy.plan, wanted, watching.MonitoringState(**{**observed, "nodes": nodes, "lacking": lacking})
         )
@@ -479,7 +482,7 @@ def test_watch(file: Path) -> None:
 
 
 @pytest.mark.parametrize("file", cases("destroy"))
-def test_destroy(file: Path) -> None:
+def test_destroy_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         remains = {
             name: Installation(
@@ -495,8 +498,8 @@ def test_destroy(file: Path) -> None:
     check(file, "90", prepare)
 
 
-def extent(raw: Mapping[str, Any]) -> Topology:
-    """What there is as a case tells it: `swarm` gives a node's role and its Consul agent, `members` a member's state."""
+def topology_of(raw: Mapping[str, Any]) -> Topology:
+    """Build a case's topology. `swarm` gives each node's role and Consul agent, and `members` each member's state."""
     nodes = {}
     for name, words in raw["swarm"].items():
         role, _, agent = words.partition(" ")
@@ -515,9 +518,9 @@ def extent(raw: Mapping[str, Any]) -> Topology:
 
 
 @pytest.mark.parametrize("file", cases("scale"))
-def test_scale(file: Path) -> None:
+def test_scale_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
-        seen = extent(case["observed"])
+        seen = topology_of(case["observed"])
         return lambda: plan_scale(params, seen)
 
     check(file, "21", prepare)

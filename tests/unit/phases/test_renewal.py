@@ -1,4 +1,4 @@
-"""Certificates that have ended are renewed where they are: who gets which, and what a node's word is worth there."""
+"""Expired certificates are renewed in place, and a node receives only its own."""
 
 from __future__ import annotations
 
@@ -24,21 +24,21 @@ NOW = datetime.now(timezone.utc)
 
 @pytest.fixture
 def book(open_book: Callable[..., Book]) -> Book:
-    """A cluster of three, whose certificates have all ended."""
+    """A cluster whose certificates have all expired."""
     book = open_book("03", nodes=["sw1", "sw2", "sw4", "b-sw4"])
-    ended, never = timedelta(minutes=-5), timedelta(days=-99)
+    expired, never = timedelta(minutes=-5), timedelta(days=-99)
     for node in book.params.nodes:
-        book.authority(Purpose.CONSUL).leaf(node, [node, "consul"], KeyUsage.PEER, life=ended, renew=never)
+        book.authority(Purpose.CONSUL).leaf(node, [node, "consul"], KeyUsage.PEER, life=expired, renew=never)
         book.authority(Purpose.REPLICATION).leaf(
-            f"galera-{node}", [f"galera-{node}"], KeyUsage.PEER, life=ended, renew=never
+            f"galera-{node}", [f"galera-{node}"], KeyUsage.PEER, life=expired, renew=never
         )
-        book.authority(Purpose.DATABASE).leaf(f"galera-{node}", ["galera"], KeyUsage.SERVER, life=ended, renew=never)
+        book.authority(Purpose.DATABASE).leaf(f"galera-{node}", ["galera"], KeyUsage.SERVER, life=expired, renew=never)
     return book
 
 
-def test_each_gets_its_own_again(book: Book) -> None:
-    ended, fine = NOW - timedelta(minutes=5), NOW + timedelta(days=300)
-    seen = {"sw1": {AGENT: ended, MEMBER: ended}, "sw2": {AGENT: fine, MEMBER: fine}}
+def test_each_expired_holder_gets_its_own_new_certificate(book: Book) -> None:
+    expired, valid = NOW - timedelta(minutes=5), NOW + timedelta(days=300)
+    seen = {"sw1": {AGENT: expired, MEMBER: expired}, "sw2": {AGENT: valid, MEMBER: valid}}
     wanted = renew.want(book, seen)
     assert [(c.host, c.things) for c in renew.plan(wanted, seen)] == [
         ("sw1", ("consul agent",)),
@@ -48,12 +48,12 @@ def test_each_gets_its_own_again(book: Book) -> None:
     assert agent.keys() == {"cert.pem", "key.pem"}
     assert member.keys() == {"cert.pem", "key.pem", "server_cert.pem", "server_key.pem"}
     assert end_of(agent["cert.pem"]) > NOW + timedelta(days=360)
-    # 04 and 07 find the same ones in the cluster's folder, and have nothing to replace.
+    # Notebooks 04 and 07 find the same certificates in the cluster's folder, and have nothing to replace.
     leaf = book.leaf(Purpose.CONSUL, "sw1", ["sw1", "consul"], KeyUsage.PEER)
     assert leaf.certificate == agent["cert.pem"]
 
 
-def test_nothing_has_ended_nothing_is_done(book: Book) -> None:
+def test_valid_certificates_are_not_renewed(book: Book) -> None:
     seen = {"sw1": {AGENT: NOW + timedelta(days=300)}, "sw2": {}}
     wanted = renew.want(book, seen)
     assert renew.plan(wanted, seen) == []
@@ -61,17 +61,17 @@ def test_nothing_has_ended_nothing_is_done(book: Book) -> None:
 
 
 @pytest.mark.parametrize("cluster", ["galera-b", "other"])
-def test_a_node_gets_no_other_nodes_certificate_whatever_it_says(book: Book, cluster: str) -> None:
+def test_a_node_cannot_obtain_another_nodes_certificate(book: Book, cluster: str) -> None:
     """``galera-b`` on ``sw4`` would have the name of ``galera`` on ``b-sw4``."""
-    lied = Holder(f"/var/lib/docker/volumes/{cluster}-data/_data", cluster)
-    assert renew.want(book, {"sw4": {lied: NOW - timedelta(days=1)}}).files == {"sw4": {}}
+    spoofed = Holder(f"/var/lib/docker/volumes/{cluster}-data/_data", cluster)
+    assert renew.want(book, {"sw4": {spoofed: NOW - timedelta(days=1)}}).files == {"sw4": {}}
 
 
 def _answer(agent: bytes = b"", members: str = "") -> str:
     return f"agent\n {base64.b64encode(agent).decode()}\nmembers\n {members}\n"
 
 
-def test_what_lies_beside_the_data_counts(book: Book) -> None:
+def test_a_renewed_certificate_beside_the_data_counts_as_current(book: Book) -> None:
     probe = renewal._ends("")
     leaf = book.authority(Purpose.REPLICATION).sign("x", ["x"], KeyUsage.PEER, timedelta(days=9))
     assert probe.answer(_answer(), "sw1") == {}
@@ -82,12 +82,12 @@ def test_what_lies_beside_the_data_counts(book: Book) -> None:
 
 
 @pytest.mark.parametrize("folder", ["/etc", "/var/lib/docker/volumes/../../x-data/_data", "/srv/db/../galera"])
-def test_another_folder_is_refused(folder: str) -> None:
+def test_a_folder_outside_the_data_path_is_refused(folder: str) -> None:
     with pytest.raises(Refused):
         renewal._ends("/srv/db").answer(_answer(members=f"{folder} 1700000000 "), "sw1")
 
 
-def test_other_peoples_files_are_passed_over(tmp_path: Path) -> None:
+def test_unrelated_files_are_ignored(tmp_path: Path) -> None:
     for name, content in {
         "galera": 'swarmbook_certificate_end_seconds{purpose="database"} 1700000000\n',
         "shop": "mine 1\n",
@@ -96,11 +96,11 @@ def test_other_peoples_files_are_passed_over(tmp_path: Path) -> None:
         (tmp_path / name / "certificates").write_text(content)
     (tmp_path / "with a blank").mkdir()
     probe = renewal._ends(str(tmp_path))
-    said = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=True).stdout
-    assert probe.answer(said, "sw1") == {
+    output = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=True).stdout
+    assert probe.answer(output, "sw1") == {
         Holder(f"{tmp_path}/galera", "galera"): datetime.fromtimestamp(1700000000, timezone.utc)
     }
 
 
-def test_the_member_means_the_same_by_ended() -> None:
+def test_the_member_uses_the_same_expiry_margin() -> None:
     assert LATE.total_seconds() == EXPIRING_S

@@ -1,4 +1,4 @@
-"""A node's reboot is waited for, whatever is seen of the machine on its way down."""
+"""Waiting for a node's reboot tolerates errors while the machine shuts down."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from swarmbook.model.change import Action, Change
 from swarmbook.phases.rolling import turn
 
 DOWN = HostUnreachable("sw1 does not answer", seen="connection refused")
-AWAY = ProviderError("the provider does not answer", seen="503")
+PROVIDER_DOWN = ProviderError("the provider does not answer", seen="503")
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def reboot(answers: Any, timeout_s: float = 20) -> None:
     turn._reboot(book, Mock(ask=Mock(side_effect=answers)))
 
 
-def test_a_machine_that_stops_while_its_provider_looks_into_it_is_started(provider: Mock) -> None:
+def test_a_machine_that_stays_stopped_is_started_despite_a_provider_error(provider: Mock) -> None:
     start = [Change("sw1", Action.START_MACHINE)]
     provider.machines.side_effect = [WorldError("docker exec failed", seen="is not running"), []]
     provider.plan.return_value = start
@@ -40,13 +40,13 @@ def test_a_machine_that_stops_while_its_provider_looks_into_it_is_started(provid
 
 
 def test_a_machine_that_comes_back_by_itself_needs_no_provider(provider: Mock) -> None:
-    provider.machines.side_effect = AWAY
+    provider.machines.side_effect = PROVIDER_DOWN
     reboot(["this boot", DOWN, "the next boot", True])
     provider.provision.assert_not_called()
 
 
-def test_of_one_that_stays_down_the_error_says_what_both_said(provider: Mock) -> None:
-    provider.machines.side_effect = AWAY
+def test_a_reboot_timeout_reports_the_ssh_and_provider_errors(provider: Mock) -> None:
+    provider.machines.side_effect = PROVIDER_DOWN
     with pytest.raises(WaitTimeout) as caught:
         reboot(chain(["this boot"], repeat(DOWN)), timeout_s=0.1)
     assert caught.value.seen == "connection refused; provider error: 503"

@@ -1,4 +1,4 @@
-"""What a rotation replaces, what it passes over, and what it keeps beside the new one; nothing of it reaches a node here."""
+"""Which credentials a rotation replaces, skips, or keeps during an overlap. No node is contacted."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from swarmbook.state.pki import Purpose, Stage
 
 
 @pytest.fixture
-def there(open_book: Callable[..., Book]) -> Callable[..., Book]:
-    """Opens a book on a cluster that has all its secrets and authorities."""
+def open_cluster(open_book: Callable[..., Book]) -> Callable[..., Book]:
+    """Return a function that opens a book on a cluster with all of its secrets and CAs."""
 
     def make(*names: str, **params: Any) -> Book:
         book = open_book("29", rotate=list(names), **{"swarm_autolock": True, "with_watch": True, **params})
@@ -51,51 +51,51 @@ def secrets_of(book: Book) -> dict[str, str]:
 
 
 def planned(book: Book) -> list[tuple[Action, str]]:
-    """What it would do, having made in the folder what it would make aside."""
+    """Plan the rotation. There is no staging here, so new secrets are written to the cluster's folder."""
     seen = frozenset[str]()
     return [(change.action, change.things[0]) for change in begin.plan(begin.want(book, seen), seen)]
 
 
-def test_only_what_is_named_is_replaced(there: Callable[..., Book]) -> None:
-    book = there("gossip-key")
+def test_only_the_named_credential_is_rotated(open_cluster: Callable[..., Book]) -> None:
+    book = open_cluster("gossip-key")
     before = secrets_of(book)
     assert planned(book) == [(Action.ROTATE, "gossip-key")]
     assert {name for name, value in secrets_of(book).items() if before[name] != value} == {"consul-gossip-key"}
     assert {book.authority(purpose).generations for purpose in Purpose} == {(1,)}
 
 
-def test_nothing_named_is_nothing_done(there: Callable[..., Book]) -> None:
-    book = there()
+def test_nothing_is_rotated_by_default(open_cluster: Callable[..., Book]) -> None:
+    book = open_cluster()
     before = secrets_of(book)
     assert planned(book) == [] and secrets_of(book) == before
 
 
-def test_every_token_is_replaced(there: Callable[..., Book]) -> None:
-    book = there("consul-tokens")
+def test_every_token_is_replaced(open_cluster: Callable[..., Book]) -> None:
+    book = open_cluster("consul-tokens")
     before = secrets_of(book)
     planned(book)
     changed = {name for name, value in secrets_of(book).items() if before[name] != value}
     assert changed == {name for name in before if name.endswith("-token")} and len(changed) == 9
 
 
-def test_a_token_of_the_operators_own_stays(there: Callable[..., Book], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_user_supplied_token_is_kept(open_cluster: Callable[..., Book], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MY_TOKEN", "0a3cbbf5-2f2f-4f2f-8f2f-2f2f2f2f2f2f")
-    book = there("consul-tokens", consul_management_token="env:MY_TOKEN")
+    book = open_cluster("consul-tokens", consul_management_token="env:MY_TOKEN")
     before = secrets_of(book)["consul-management-token"]
     planned(book)
     assert secrets_of(book)["consul-management-token"] == before
 
 
-def test_the_exporters_password_is_theirs_alone(there: Callable[..., Book]) -> None:
-    book = there("watch-password")
+def test_rotating_the_monitoring_password_changes_no_other_secret(open_cluster: Callable[..., Book]) -> None:
+    book = open_cluster("watch-password")
     before = secrets_of(book)
     assert planned(book) == [(Action.ROTATE, "watch-password")]
     assert {name for name, value in secrets_of(book).items() if before[name] != value} == {"galera-watch-password"}
     assert password_of(book).reveal() == secrets_of(book)["galera-watch-password"].strip()
 
 
-def test_a_password_goes_in_two_stages(there: Callable[..., Book]) -> None:
-    book = there("password")
+def test_a_password_rotates_in_two_stages(open_cluster: Callable[..., Book]) -> None:
+    book = open_cluster("password")
     first = book.cluster.secret("galera-password").reveal()
     assert planned(book) == [(Action.ROTATE, "password")]
     second = book.cluster.secret("galera-password").reveal()
@@ -105,8 +105,8 @@ def test_a_password_goes_in_two_stages(there: Callable[..., Book]) -> None:
     assert book.cluster.secret("galera-password").reveal() == second and two_stages(book) == []
 
 
-def test_authorities_overlap_but_for_the_engines(there: Callable[..., Book]) -> None:
-    book = there("engine", "consul", "replication", "database")
+def test_all_cas_overlap_except_the_engines_ca(open_cluster: Callable[..., Book]) -> None:
+    book = open_cluster("engine", "consul", "replication", "database")
     assert [name for _, name in planned(book)] == ["engine", "consul", "replication", "database"]
     stages = {purpose: book.authority(purpose).stage for purpose in Purpose}
     assert stages.pop(Purpose.ENGINE) is Stage.STEADY and set(stages.values()) == {Stage.INTRODUCED}
@@ -115,11 +115,11 @@ def test_authorities_overlap_but_for_the_engines(there: Callable[..., Book]) -> 
     again = {name: action for action, name in planned(book)}
     assert again["database"] is Action.END_OVERLAP and again["consul"] is Action.ROTATE
     assert book.authority(Purpose.DATABASE).stage is Stage.ISSUING
-    assert book.authority(Purpose.CONSUL).stage is Stage.INTRODUCED, "one that is being replaced goes on"
+    assert book.authority(Purpose.CONSUL).stage is Stage.INTRODUCED, "a rotation in progress continues"
 
 
-def test_what_has_been_replaced_is_not_replaced_again_when_it_is_looked_at(there: Callable[..., Book]) -> None:
-    book = there("gossip-key")
+def test_observing_again_does_not_rotate_again(open_cluster: Callable[..., Book]) -> None:
+    book = open_cluster("gossip-key")
     made = begin.want(book, frozenset())
     before = secrets_of(book)
     assert begin.plan(made, frozenset({"gossip-key"})) == []
@@ -140,18 +140,18 @@ def test_what_has_been_replaced_is_not_replaced_again_when_it_is_looked_at(there
         ("gossip-key", {"without": ["sw9"]}, "these nodes are skipped: sw9"),
     ],
 )
-def test_what_cannot_be_replaced_is_refused_by_name_and_passed_over_in_all(
-    there: Callable[..., Book], name: str, params: dict[str, Any], why: str
+def test_an_unrotatable_credential_is_refused_by_name_and_skipped_by_all(
+    open_cluster: Callable[..., Book], name: str, params: dict[str, Any], why: str
 ) -> None:
-    book = there(name, **params)
+    book = open_cluster(name, **params)
     before = secrets_of(book)
     with pytest.raises(UsageError, match=why):
         begin.want(book, frozenset())
     assert secrets_of(book) == before
-    assert {due.name for due in begin.want(there("all", **params), frozenset())} == ROTATIONS.keys() - {name}
+    assert {due.name for due in begin.want(open_cluster("all", **params), frozenset())} == ROTATIONS.keys() - {name}
 
 
-def test_the_chapters_that_bring_it(there: Callable[..., Book]) -> None:
+def test_a_rotation_selects_the_notebooks_that_deploy_it(open_cluster: Callable[..., Book]) -> None:
     assert rotation_chapters(["join-tokens", "swarm"]) == ["29"]
     assert rotation_chapters(["watch-password"]) == ["29", "24"]
     assert rotation_chapters(["consul-tokens", "engine"]) == ["29", "03", "04", "07"]
@@ -170,12 +170,12 @@ FIVE = Params(nodes=["sw1", "sw2", "sw3", "sw4", "sw5"], swarm_managers=3)
         (["sw1", "sw4"], ["sw2", "sw3"], ["sw2", "sw3", "sw5"]),
     ],
 )
-def test_who_is_left_keeps_its_part(gone: list[str], managers: list[str], members: list[str]) -> None:
+def test_remaining_nodes_keep_their_roles(gone: list[str], managers: list[str], members: list[str]) -> None:
     left = left_out(FIVE, gone)
     assert (left.managers(), left.members(), left.without) == (managers, members, gone)
 
 
-def test_a_notebook_takes_what_is_left_of_an_odd_number() -> None:
+def test_a_notebook_accepts_an_even_number_of_remaining_managers() -> None:
     left = left_out(FIVE, ["sw1"])
     given = params_from_namespace("03", left.model_dump())
     assert given.managers() == ["sw2", "sw3"] and given.without == ["sw1"]
@@ -185,12 +185,12 @@ def test_a_notebook_takes_what_is_left_of_an_odd_number() -> None:
     ("gone", "why"),
     [(["sw9"], "sw9 is not in the cluster"), (["sw1", "sw2", "sw3"], "no manager would be left")],
 )
-def test_what_cannot_be_left_out(gone: list[str], why: str) -> None:
+def test_excluding_an_unknown_node_or_all_managers_is_refused(gone: list[str], why: str) -> None:
     with pytest.raises(UsageError, match=why):
         left_out(FIVE, gone)
 
 
-def test_no_member_would_be_left() -> None:
+def test_excluding_the_last_member_is_refused() -> None:
     with pytest.raises(UsageError, match="no member would be left"):
         left_out(FIVE.model_copy(update={"galera_nodes": ["sw4"]}), ["sw4"])
 
@@ -201,17 +201,19 @@ def test_no_member_would_be_left() -> None:
         (["01", "02", "03", "04"], ["02", "03", "04"]),
         (["07", "08"], ["03", "07", "08"]),
         (["29", "04"], ["29", "03", "04"]),
-        (["05", "08"], ["05", "08"]),  # what only looks changes nothing
+        (["05", "08"], ["05", "08"]),  # read-only notebooks do not need 03
         (["05"], ["05"]),
     ],
 )
-def test_the_swarm_is_told_before_anything_is_replaced(numbers: list[str], run: list[str], tmp_path: Path) -> None:
+def test_excluding_a_node_runs_notebook_03_before_other_changes(
+    numbers: list[str], run: list[str], tmp_path: Path
+) -> None:
     assert with_03(numbers, FIVE) == numbers
     assert with_03(numbers, left_out(FIVE, ["sw5"])) == run
 
 
-def test_a_declared_users_password_rotates_alone_in_two_stages(there: Callable[..., Book]) -> None:
-    book = there("password", mariadb_users=["report", "etl"], rotate_users=["report"])
+def test_a_declared_users_password_rotates_alone_in_two_stages(open_cluster: Callable[..., Book]) -> None:
+    book = open_cluster("password", mariadb_users=["report", "etl"], rotate_users=["report"])
     for user in ("report", "etl"):
         book.cluster.secret(f"galera.{user}-password")
     before = secrets_of(book)
@@ -224,12 +226,12 @@ def test_a_declared_users_password_rotates_alone_in_two_stages(there: Callable[.
     assert secrets_of(book) == after
 
 
-def test_all_includes_the_generated_passwords_of_declared_users(there: Callable[..., Book]) -> None:
-    book = there("all", mariadb_users=["report", "etl=env:ETL"])
+def test_all_includes_the_generated_passwords_of_declared_users(open_cluster: Callable[..., Book]) -> None:
+    book = open_cluster("all", mariadb_users=["report", "etl=env:ETL"])
     assert {name for _, name in planned(book)} - ROTATIONS.keys() == {"password of report"}
 
 
 @pytest.mark.parametrize(("user", "why"), [("etl", "you supply its value"), ("nobody", "not in mariadb_users")])
-def test_a_supplied_or_unknown_password_is_not_rotated(there: Callable[..., Book], user: str, why: str) -> None:
+def test_a_supplied_or_unknown_password_is_not_rotated(open_cluster: Callable[..., Book], user: str, why: str) -> None:
     with pytest.raises(UsageError, match=why):
-        planned(there("password", mariadb_users=["etl=env:ETL"], rotate_users=[user]))
+        planned(open_cluster("password", mariadb_users=["etl=env:ETL"], rotate_users=[user]))

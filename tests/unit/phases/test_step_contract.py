@@ -1,4 +1,4 @@
-"""The verbs of a step may do what their names say: held by what they are given, and by what hosts let them do."""
+"""Only ``apply`` can make changes: the other methods get no book, or only read-only hosts."""
 
 from __future__ import annotations
 
@@ -27,22 +27,22 @@ STEPS = [param for param in ALL if isinstance(param.values[0], Step)]
 
 
 @pytest.mark.parametrize("step", ALL)
-def test_what_a_cell_calls_is_a_step_or_only_looks(step: object) -> None:
+def test_every_notebook_entry_is_a_documented_step_or_look(step: object) -> None:
     assert isinstance(step, (Step, Look))
     assert type(step).__doc__ if isinstance(step, Step) else step.__doc__
 
 
-def test_names_are_told_apart_within_a_phase() -> None:
+def test_step_names_are_unique_within_a_phase() -> None:
     for number in PHASES:
         names = [step.name for step in steps_of(number) if isinstance(step, Step)]
         assert len(set(names)) == len(names), number
 
 
 @pytest.mark.parametrize("step", STEPS)
-def test_plan_and_verify_are_given_nothing_that_could_act(step: Step[Any, Any]) -> None:
+def test_plan_and_verify_have_no_access_to_the_book(step: Step[Any, Any]) -> None:
     for verb in ("plan", "verify"):
         assert list(inspect.signature(getattr(step, verb)).parameters) == ["wanted", "seen"], verb
-    # Nor do they reach for it: the module's book-takers are not called from there.
+    # They must not use the book or any I/O module indirectly either.
     for verb in ("plan", "verify"):
         tree = ast.parse(textwrap.dedent(inspect.getsource(type(step))))
         for function in ast.walk(tree):
@@ -51,7 +51,7 @@ def test_plan_and_verify_are_given_nothing_that_could_act(step: Step[Any, Any]) 
                 assert not names & {"book", "api", "open", "os", "time", "subprocess", "socket"}, verb
 
 
-def test_a_step_that_observes_changes_nothing(cluster: Cluster) -> None:
+def test_observe_cannot_run_commands_or_upload_files(cluster: Cluster) -> None:
     def runs(book: Book) -> None:
         book.fleet["sw1"].run(sh("true"))
 

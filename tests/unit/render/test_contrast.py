@@ -1,4 +1,4 @@
-"""People who see little can read it too: 4.5 to 1 between words and what they stand on (WCAG 2, AA), in each theme and on paper."""
+"""Text has a contrast ratio of at least 4.5:1 (WCAG 2, AA) in each theme and in print."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from swarmbook.model.checks import FAILED_STYLE
 from swarmbook.render import drawing
 
-ENOUGH = 4.5
+MIN_CONTRAST = 4.5
 
 
 def luminance(colour: str) -> float:
@@ -26,13 +26,13 @@ def contrast(one: str, other: str) -> float:
     return (light + 0.05) / (dark + 0.05)
 
 
-def test_the_measure_is_the_standards() -> None:
+def test_the_contrast_formula_matches_wcag() -> None:
     assert contrast("#000", "#ffffff") == pytest.approx(21)
     assert contrast("#777777", "#fff") == pytest.approx(4.48, abs=0.01)
 
 
 def report_colours() -> dict[str, dict[str, str]]:
-    """The colours of the pages of a record, by theme; what a theme does not name is as in the light one."""
+    """Return the report's colours by theme. A theme inherits missing colours from the light theme."""
     css = files("swarmbook.record").joinpath("report.css").read_text()
     light, dark, paper = (
         dict(re.findall(r"--([\w-]+): (#\w+)", block)) for block in re.findall(r":root \{(.*?)\}", css, re.DOTALL)
@@ -41,19 +41,21 @@ def report_colours() -> dict[str, dict[str, str]]:
 
 
 @pytest.mark.parametrize("theme", ["light", "dark", "paper"])
-def test_words_of_a_report(theme: str) -> None:
+def test_report_text_has_enough_contrast(theme: str) -> None:
     colours = report_colours()[theme]
     pairs = [
-        (words, ground) for words in ("ink", "muted", "good", "bad", "warn", "bar") for ground in ("paper", "soft")
+        (text, background)
+        for text in ("ink", "muted", "good", "bad", "warn", "bar")
+        for background in ("paper", "soft")
     ]
-    pairs += [(words, f"{kind}-soft") for kind in ("good", "bad", "warn") for words in (kind, "ink", "muted")]
+    pairs += [(text, f"{kind}-soft") for kind in ("good", "bad", "warn") for text in (kind, "ink", "muted")]
     found = {pair: contrast(colours[pair[0]], colours[pair[1]]) for pair in pairs}
-    assert not {pair: round(value, 2) for pair, value in found.items() if value < ENOUGH}
+    assert not {pair: round(value, 2) for pair, value in found.items() if value < MIN_CONTRAST}
 
 
 @pytest.mark.parametrize("theme", ["light", "dark", "paper"])
-def test_bars_of_a_report(theme: str) -> None:
-    """What is no word wants 3 to 1 (WCAG 2.1, 1.4.11): each bar on its lane, and neighbours differ."""
+def test_report_bars_have_enough_contrast(theme: str) -> None:
+    """Graphics need 3:1 against their background (WCAG 2.1, 1.4.11), and adjacent bars must differ."""
     colours = report_colours()[theme]
     found = {bar: contrast(colours[bar], colours["soft"]) for bar in ("bar1", "bar2", "bad")}
     assert min(found.values()) >= 3, found
@@ -61,7 +63,7 @@ def test_bars_of_a_report(theme: str) -> None:
 
 
 def picture_colours() -> dict[str, dict[str, str]]:
-    """What the pictures' classes are filled with, by theme."""
+    """Return the fill colour of each picture class, by theme."""
     light, _, dark = drawing._STYLE.partition("@media (prefers-color-scheme: dark)")
     found = {
         name: dict(re.findall(r"\.sb \.([\w-]+) \{ fill: (#\w+)", part))
@@ -71,14 +73,16 @@ def picture_colours() -> dict[str, dict[str, str]]:
 
 
 @pytest.mark.parametrize("theme", ["light", "dark"])
-def test_words_of_a_picture(theme: str) -> None:
+def test_picture_text_has_enough_contrast(theme: str) -> None:
     colours = picture_colours()[theme]
-    pairs = [(words, ground) for words in ("ink", "faint", "ok", "bad", "wait", "none") for ground in ("page", "card")]
-    pairs += [("bar", ground) for ground in ("ok", "bad", "wait", "none", "work")]
+    pairs = [
+        (text, background) for text in ("ink", "faint", "ok", "bad", "wait", "none") for background in ("page", "card")
+    ]
+    pairs += [("bar", background) for background in ("ok", "bad", "wait", "none", "work")]
     found = {pair: contrast(colours[pair[0]], colours[pair[1]]) for pair in pairs}
-    assert not {pair: round(value, 2) for pair, value in found.items() if value < ENOUGH}
+    assert not {pair: round(value, 2) for pair, value in found.items() if value < MIN_CONTRAST}
 
 
-def test_a_failed_check_in_a_notebook_brings_its_own_ground() -> None:
-    words, ground = re.findall(r"#\w{6}", FAILED_STYLE)
-    assert contrast(words, ground) >= ENOUGH
+def test_the_failed_check_style_has_enough_contrast() -> None:
+    text, background = re.findall(r"#\w{6}", FAILED_STYLE)
+    assert contrast(text, background) >= MIN_CONTRAST

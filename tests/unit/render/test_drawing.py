@@ -1,4 +1,4 @@
-"""Pictures: well-formed, the same for the same data, and saying in words what they show."""
+"""Pictures are well-formed and deterministic, and have a text summary."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def texts(svg: str) -> list[str]:
 
 
 def inside(svg: str) -> bool:
-    """No rectangle stands out of the picture."""
+    """Tell whether all rectangles lie inside the picture."""
     root = ET.fromstring(svg)
     wide, high = float(root.attrib["width"]), float(root.attrib["height"])
     boxes = [e.attrib for e in root.iter() if e.tag.endswith("}rect")]
@@ -34,14 +34,14 @@ def inside(svg: str) -> bool:
 
 
 @given(CARDS)
-def test_a_topology_of_anything(cards: list[Card]) -> None:
+def test_any_topology_fits_and_is_summarized(cards: list[Card]) -> None:
     svg = topology(cards)
     assert inside(svg) and svg == topology(cards) and "id=" not in svg
     reported = ET.fromstring(svg).attrib["aria-label"]
     assert all(card.name in reported and all(part.word.rstrip() in reported for part in card.parts) for card in cards)
 
 
-def test_what_is_broken_is_told_by_a_sign_and_a_word_as_well() -> None:
+def test_a_broken_component_has_a_symbol_and_a_label() -> None:
     svg = topology(
         [
             Card("sw1", (Part("engine", "active", "ok"), Part("Galera", "gone", "bad"))),
@@ -49,7 +49,7 @@ def test_what_is_broken_is_told_by_a_sign_and_a_word_as_well() -> None:
         ]
     )
     assert "sw1 ✘" in texts(svg) and "✘ gone" in texts(svg) and "✔ active" in texts(svg) and "sw2" in texts(svg)
-    assert svg.count("edge-bad") == 3, "once in use, twice in the style"
+    assert svg.count("edge-bad") == 3, "used once, and defined twice in the style"
 
 
 @given(
@@ -60,13 +60,13 @@ def test_what_is_broken_is_told_by_a_sign_and_a_word_as_well() -> None:
         max_size=40,
     )
 )
-def test_states_of_anything(samples: list[tuple[float, str, str]]) -> None:
+def test_any_state_chart_fits_and_names_its_members(samples: list[tuple[float, str, str]]) -> None:
     samples.sort()
     svg = states(samples)
     assert inside(svg) and all(any(member in text for text in texts(svg)) for _, member, _ in samples)
 
 
-def test_states_from_when_to_when() -> None:
+def test_the_state_chart_summarizes_when_each_state_began() -> None:
     svg = states(
         [
             (0, "sw1", "starting"),
@@ -88,29 +88,29 @@ def test_states_from_when_to_when() -> None:
 
 
 @given(st.lists(st.tuples(st.sampled_from(["here", "sw1", "sw<2>"]), st.floats(0, 100), st.floats(0, 50)), max_size=60))
-def test_a_timeline_of_anything(work: list[tuple[str, float, float]]) -> None:
+def test_any_timeline_fits_and_stays_small(work: list[tuple[str, float, float]]) -> None:
     svg = timeline([(host, begin, begin + took) for host, begin, took in work])
     assert inside(svg) and len(svg) < 100_000
 
 
-def test_stretches_that_the_eye_cannot_tell_apart_are_one_bar() -> None:
+def test_spans_closer_than_a_pixel_are_merged_into_one_bar() -> None:
     work = [("sw1", at / 1000, at / 1000 + 0.0005) for at in range(5000)] + [("sw1", 9.0, 10.0)]
     assert timeline(work).count('class="work"') == 2
 
 
-def test_what_runs_at_the_same_time_counts_once() -> None:
+def test_overlapping_spans_count_once() -> None:
     assert busy([(0, 2), (1, 3), (5, 6)]) == 4 and busy([]) == 0
     assert "sw1 4.0 s, of 6.0 s" in timeline([("sw1", 0, 2), ("sw1", 1, 3), ("sw1", 5, 6)])
 
 
-def test_what_this_computer_did_has_a_lane_of_its_own() -> None:
-    """It builds images for half of a first run, and no host runs a command meanwhile."""
+def test_local_work_has_its_own_lane() -> None:
+    """Building images takes half of a first run, and no host runs a command during that time."""
     work = with_here([(0, 5), (7, 9)], [("sw10", 2, 3), ("sw9", 2.5, 4)])
     assert work[:3] == [("this computer", 0, 2), ("this computer", 4, 5), ("this computer", 7, 9)]
     assert "this computer 5.0 s, sw9 1.5 s, sw10 1.0 s" in timeline(work)
 
 
-def test_as_an_image_it_is_whole_and_says_the_same_words() -> None:
+def test_an_embedded_image_contains_the_svg_and_its_summary() -> None:
     svg = topology([Card('a"<&', (Part("engine", "é ✔", "ok"),))])
     (image,) = ET.fromstring(f"<p>{as_image(svg)}</p>")
     assert image.attrib["alt"] == ET.fromstring(svg).attrib["aria-label"]
@@ -128,7 +128,7 @@ COLUMN = st.tuples(st.floats(0, 5000), st.one_of(st.none(), st.tuples(st.floats(
     st.lists(st.tuples(st.floats(0, 4000), st.floats(0, 60)), max_size=5),
     st.lists(st.tuples(st.floats(0, 4000), st.sampled_from(["a", "b<", "c" * 60])), max_size=5),
 )
-def test_a_load_of_anything(
+def test_any_load_chart_fits_and_is_summarized(
     begin: float,
     wide: float,
     rows: list[tuple[float, tuple[float, float] | None]],
@@ -148,7 +148,7 @@ def _shown(at: float, long: float, columns: list[tuple[float, ...]], wide: float
     return at < max(columns[-1][0] + wide if columns else 1.0, begin + 1.0) and at + long > begin
 
 
-def test_a_load_says_what_it_shows() -> None:
+def test_the_load_chart_labels_gaps_and_writers() -> None:
     drawn = load([(0.0, 190.0, 0.01, 0.05), (1.0, 0.0, None, None)], 1.0, [(1.0, 2.0)], [(0.0, "galera-sw1")], "A load")
     assert (
         "no commit for 1.0 s" in texts(drawn) and "galera-sw1 is the writer" in texts(drawn) and "200" in texts(drawn)
@@ -161,8 +161,8 @@ def _luminance(colour: str) -> float:
     return 0.2126 * red + 0.7152 * green + 0.0722 * blue
 
 
-def test_words_of_a_load_can_be_read_on_light_and_dark_ground() -> None:
-    """WCAG 2: 4.5 for words, 3 for what is drawn."""
+def test_the_load_chart_has_enough_contrast_in_both_themes() -> None:
+    """WCAG 2 requires 4.5:1 for text and 3:1 for graphics."""
     light, dark = load([], 1.0, [], [], "A load").partition("@media")[::2]
     for style in (light, dark):
         ground = re.search(r"\.page { fill: (#\w+)", style)[1]
@@ -172,7 +172,7 @@ def test_words_of_a_load_can_be_read_on_light_and_dark_ground() -> None:
             assert (high + 0.05) / (low + 0.05) >= least, (name, ground, colour)
 
 
-def test_a_curve_of_one_look_is_seen_and_its_time_is_said() -> None:
+def test_a_single_point_is_visible_and_the_time_axis_is_labelled() -> None:
     drawn = curves([Curve("sw1", [(0.0, 3.0)])], "Members")
     assert " h3" in drawn and "now" in drawn and "-60 s" in drawn and "-0" not in drawn
     kept = curves([Curve("sw1", [(-600.0, 3.0), (0.0, 3.0)])], "Members", now=datetime(2030, 1, 2, 3, 4))

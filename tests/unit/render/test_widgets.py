@@ -1,4 +1,4 @@
-"""The box in which a word is typed: for just what it shows, once, and only where someone may be."""
+"""The confirmation prompt approves exactly the listed changes, once, and appears only in interactive notebooks."""
 
 from __future__ import annotations
 
@@ -17,25 +17,25 @@ from swarmbook.state.cluster import Cluster
 from tests.unit.steps import made_step
 
 
-def test_the_word_and_only_the_word() -> None:
-    said: list[int] = []
-    box = confirm_box("DESTROY", ["sw1: <everything>"], lambda: said.append(1))
+def test_only_the_exact_word_confirms() -> None:
+    confirmations: list[int] = []
+    box = confirm_box("DESTROY", ["sw1: <everything>"], lambda: confirmations.append(1))
     assert box.button.disabled and "&lt;everything&gt;" in box.children[0].value
     for wrong in ("destroy", "DESTROY ", "CANCEL"):
         box.word.value = wrong
         assert box.button.disabled
         box.button.click()
-    assert not said
+    assert not confirmations
     box.word.value = "DESTROY"
     assert not box.button.disabled
     box.button.click()
     box.button.click()
-    assert said == [1] and box.word.disabled and "Run the cell again" in box.status.value
+    assert confirmations == [1] and box.word.disabled and "Run the cell again" in box.status.value
 
 
 @pytest.fixture
 def shown(home: Path, monkeypatch: pytest.MonkeyPatch) -> list[Any]:
-    """Boxes, where someone watches."""
+    """Simulate an interactive notebook, and collect the displayed prompts."""
     found: list[Any] = []
     monkeypatch.setattr(books, "somebody_watches", lambda: True)
     monkeypatch.setattr(books, "display", lambda what, **how: found.append(what))
@@ -52,7 +52,7 @@ def step(book: Book, things: list[str], done: list[str]) -> Any:
     )(book)
 
 
-def test_what_was_granted_is_done_once_and_nothing_else(shown: list[Any]) -> None:
+def test_a_confirmation_is_valid_once_and_only_for_the_listed_changes(shown: list[Any]) -> None:
     book, done = Book("90", Params(), cluster=Cluster("lab")), []
     with pytest.raises(ConfirmationMissing, match="1 item would be removed"):
         step(book, ["data"], done)
@@ -60,7 +60,7 @@ def test_what_was_granted_is_done_once_and_nothing_else(shown: list[Any]) -> Non
     shown[-1].button.click()
     with pytest.raises(ConfirmationMissing, match="2 items"):
         step(book, ["data", "more data"], done)
-    assert not done, "another thing had come meanwhile"
+    assert not done, "the list of changes has grown since the confirmation"
     step(book, ["data"], done)
     assert done == ["data"]
     done.clear()
@@ -68,5 +68,5 @@ def test_what_was_granted_is_done_once_and_nothing_else(shown: list[Any]) -> Non
         step(book, ["data"], done)
 
 
-def test_nobody_watches_here() -> None:
+def test_a_test_process_is_not_interactive() -> None:
     assert not somebody_watches()

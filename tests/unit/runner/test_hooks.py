@@ -1,4 +1,4 @@
-"""Hooks: who hears how a run ended, what they are given, and that they cannot change it."""
+"""Which hooks are called, what they receive, and that they cannot change a run's result."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from swarmbook.runner.repeated import report
 
 
 class Listener:
-    """A webhook on the loopback that gives the answers it was set to, and keeps what it is sent."""
+    """A local webhook that returns preset status codes and records the request bodies."""
 
     def __init__(self) -> None:
         self.answers: list[int] = [204]
@@ -88,27 +88,27 @@ def test_a_program_reads_the_summary(home: Path) -> None:
     ended = result(home)
     os.chdir(home)
     assert call(hooks, ended, "lab", "verify", 30) == []
-    heard = json.loads((home / "heard").read_text())
-    assert heard == json.loads(json.dumps(summary(ended, "lab", "verify")))
-    assert heard["failed_checks"] == [
+    received = json.loads((home / "heard").read_text())
+    assert received == json.loads(json.dumps(summary(ended, "lab", "verify")))
+    assert received["failed_checks"] == [
         {"chapter": "08", "host": "sw2", "name": "state", "wanted": "Synced", "seen": "Donor"}
     ]
     assert (
-        heard["text"].startswith("verify: lab: NOT FINE: 2 checks, 1 failed; 08 verify_galera failed")
-        and heard["exit_code"] == 1
+        received["text"].startswith("verify: lab: NOT FINE: 2 checks, 1 failed; 08 verify_galera failed")
+        and received["exit_code"] == 1
     )
-    assert str(home) not in json.dumps(heard)
+    assert str(home) not in json.dumps(received)
     assert (home / "with").read_text() == f"lab 1 {ended.folder}\n"
 
 
-def test_a_webhook_gets_it_and_secrets_are_masked(home: Path, listener: Listener) -> None:
+def test_a_webhook_receives_the_masked_summary(home: Path, listener: Listener) -> None:
     Secret("x", "Xq8-secret-of-ours")
     hooks = hooks_of(Params(on_finish=listener.url), home)
     assert call(hooks, result(home, seen="pw Xq8-secret-of-ours"), "lab", "run", 30) == []
     assert listener.bodies[0]["failed_checks"][0]["seen"] == f"pw {MASK}" and len(listener.bodies) == 1
 
 
-def test_a_failure_is_reported_to_both_and_a_success_to_one(home: Path, listener: Listener) -> None:
+def test_on_failure_is_called_only_for_a_failed_run(home: Path, listener: Listener) -> None:
     name = program(home, "echo x >> failures")
     hooks = hooks_of(Params(on_finish=listener.url, on_failure=name), home)
     os.chdir(home)
@@ -117,26 +117,26 @@ def test_a_failure_is_reported_to_both_and_a_success_to_one(home: Path, listener
     assert [body["exit_code"] for body in listener.bodies] == [0, 130]
 
 
-def test_what_may_pass_is_tried_again(home: Path, listener: Listener) -> None:
+def test_transient_http_errors_are_retried(home: Path, listener: Listener) -> None:
     listener.answers = [503, 429, 500, 204]
     assert call(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 30) == []
     assert len(listener.bodies) == 4
 
 
-def test_an_answer_without_end_is_no_answer(home: Path, listener: Listener) -> None:
+def test_an_endless_response_counts_as_a_failure(home: Path, listener: Listener) -> None:
     listener.endless, listener.answers = True, [200]
     lines = call(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 0.2)
     assert lines == ["on_finish: ConnectionError"]
 
 
 @pytest.mark.parametrize(("answer", "tries"), [(404, 1), (302, 1), (403, 1)])
-def test_what_will_not_pass_is_said_once(home: Path, listener: Listener, answer: int, tries: int) -> None:
+def test_permanent_http_errors_are_not_retried(home: Path, listener: Listener, answer: int, tries: int) -> None:
     listener.answers = [answer]
     lines = call(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 30)
     assert lines == [f"on_finish: the webhook returned HTTP {answer}"] and len(listener.bodies) == tries
 
 
-def test_no_one_listens(home: Path, listener: Listener) -> None:
+def test_an_unreachable_webhook_is_reported_without_its_url(home: Path, listener: Listener) -> None:
     listener.server.server_close()
     (home / "url").write_text(listener.url + "/T0KEN-of-the-webhook\n")
     lines = call(hooks_of(Params(on_failure="file:url"), home), result(home), "lab", "run", 0.3)
@@ -144,7 +144,7 @@ def test_no_one_listens(home: Path, listener: Listener) -> None:
     assert MASK in str(Secret("y", listener.url)) and "T0KEN" not in repr(hooks_of(Params(on_failure="file:url"), home))
 
 
-def test_a_program_that_fails_or_hangs_is_said_and_leaves_nothing(home: Path) -> None:
+def test_a_failing_or_hanging_program_is_reported_and_killed(home: Path) -> None:
     ended, failing = result(home), program(home, "echo first >&2; echo why >&2; exit 3")
     lines = call(hooks_of(Params(on_finish=failing), home), ended, "lab", "run", 30)
     assert lines == [f"on_finish: {home / 'tell me'} exited with code 3: why"]
@@ -166,7 +166,9 @@ def test_a_program_that_fails_or_hangs_is_said_and_leaves_nothing(home: Path) ->
     "error",
     [requests.exceptions.InvalidURL("x"), urllib3.exceptions.LocationParseError("x"), OSError(7, "too long"), UnicodeError("x"), ValueError("embedded null byte")],
 )  # fmt: skip
-def test_whatever_a_hook_raises_is_a_line(home: Path, monkeypatch: pytest.MonkeyPatch, error: Exception) -> None:
+def test_a_hooks_exception_is_reported_in_one_line(
+    home: Path, monkeypatch: pytest.MonkeyPatch, error: Exception
+) -> None:
     def fails(*_: Any, **__: Any) -> Any:
         raise error
 
@@ -174,14 +176,14 @@ def test_whatever_a_hook_raises_is_a_line(home: Path, monkeypatch: pytest.Monkey
     monkeypatch.setattr("swarmbook.runner.hooks.subprocess.Popen", fails)
     hooks = hooks_of(Params(on_finish=program(home, "exit 0"), on_failure="https://hooks.example/x"), home)
     if type(error) is ValueError:
-        with pytest.raises(ValueError):  # a fault of our own is not hidden
+        with pytest.raises(ValueError):  # a bug in swarmbook is not hidden
             call(hooks, result(home), "lab", "run", 0.2)
         return
     first, second = call(hooks, result(home), "lab", "run", 0.2)
     assert first.startswith("on_finish: ") and second.startswith("on_failure: ")
 
 
-def test_one_that_does_not_read_is_no_trouble(home: Path) -> None:
+def test_a_program_may_ignore_its_input(home: Path) -> None:
     assert call(hooks_of(Params(on_finish=program(home, "exit 0")), home), result(home), "lab", "run", 30) == []
 
 
@@ -203,14 +205,14 @@ def test_a_hook_that_cannot_be_called_is_refused_before_anything_runs(home: Path
 
 
 @pytest.mark.parametrize("given", ["rm -rf /; true", "ftp://host/x", "https://user:pass@host/x?y=$(id)", "-x", "a\nb"])
-def test_what_is_no_hook_is_refused_by_the_schema(tmp_path: Path, given: str) -> None:
+def test_the_schema_rejects_an_invalid_hook(tmp_path: Path, given: str) -> None:
     file = tmp_path / "p.yaml"
     file.write_text(f"on_failure: {json.dumps(given)}\n")
     with pytest.raises(ParameterError, match="on_failure"):
         load_params(file)
 
 
-def test_what_runs_every_minute_reports_a_trouble_once_and_its_end(tmp_path: Path, listener: Listener) -> None:
+def test_a_recurring_problem_is_reported_once_and_again_when_it_ends(tmp_path: Path, listener: Listener) -> None:
     hooks = hooks_of(Params(on_finish=listener.url, on_failure=listener.url), tmp_path)
 
     def calls(trouble: str, database: str = "galera") -> list[int]:
@@ -220,9 +222,9 @@ def test_what_runs_every_minute_reports_a_trouble_once_and_its_end(tmp_path: Pat
 
     assert calls("") == [], "nothing was ever wrong"
     assert calls("repository-not-there") == [1, 1]
-    assert calls("repository-not-there") == [] == calls("", "shop"), "another database is well, and ends nothing"
+    assert calls("repository-not-there") == [] == calls("", "shop"), "each database is tracked separately"
     assert calls("repository-not-there") == []
-    assert calls("gaps since the last backup") == [1, 1], "another trouble"
-    assert calls("") == [0], "only on_finish hears that it is over"
+    assert calls("gaps since the last backup") == [1, 1], "a different problem is reported"
+    assert calls("") == [0], "only on_finish is notified of the recovery"
     assert calls("") == []
     assert listener.bodies[0]["text"] == f"archive: cluster {tmp_path.name}, database galera: repository-not-there"
