@@ -81,7 +81,7 @@ def test_a_secret_is_read_from_the_environment(tmp_path: Path, monkeypatch: pyte
     assert resolve("pw", "env:MY_PW", tmp_path).reveal() == "from-the-environment"
     assert not list(tmp_path.iterdir())
     monkeypatch.setenv("MY_PW", "")
-    with pytest.raises(UsageError, match="export MY_PW="):
+    with raises(Code.SECRET_NOT_THERE, "export MY_PW="):
         resolve("pw", "env:MY_PW", tmp_path)
 
 

@@ -8,8 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import wait_for
+from swarmbook.testing.errors import raises
 
 
 class Clock:
@@ -62,7 +64,7 @@ def test_a_slow_host_gets_a_rest_only_after_the_first_20_seconds(rest_s: float, 
 
 def test_a_timeout_reports_the_last_observed_state() -> None:
     clock = Clock()
-    with pytest.raises(WaitTimeout, match="timed out after 3 s waiting for: sw1 is up") as caught:
+    with raises(Code.WAIT_TIMEOUT, "3 s", "sw1 is up") as caught:
         wait_for(
             "sw1 is up",
             after(clock, 99),

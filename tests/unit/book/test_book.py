@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, LockHeld, WorldError
 from swarmbook.base.secrets import MASK, mask, register
 from swarmbook.book.book import Book
@@ -19,6 +20,7 @@ from swarmbook.model.results import Counts
 from swarmbook.model.step_output import STEP_MIME
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
 from tests.unit.steps import made_step
 
 
@@ -88,7 +90,7 @@ def test_a_step_without_changes_needs_no_lock(book: Book) -> None:
 
 
 def test_a_check_that_fails_after_apply_fails_the_step(book: Book) -> None:
-    with pytest.raises(CheckFailed, match="the check failed") as caught:
+    with raises(Code.CHECK_FAILED) as caught:
         Phase(book, at=1, stuck=True).step()
     assert "sw1: count: expected 3, actual 1" in str(caught.value)
     assert "swarmbook run PARAMS --from 02" in str(caught.value)

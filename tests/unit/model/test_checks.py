@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed
 from swarmbook.base.secrets import MASK, register
 from swarmbook.model.checks import Check, CheckTable, Table, alike, equal
+from swarmbook.testing.errors import raises
 
 GOOD = equal("sw1", "role", "manager", "manager")
 BAD = equal("sw2", "nodes", 3, 2)
@@ -66,7 +68,7 @@ def test_passed_checks_raise_no_error() -> None:
 
 
 def test_failures_are_named_with_the_next_command() -> None:
-    with pytest.raises(CheckFailed, match="2 of 3 checks failed") as caught:
+    with raises(Code.CHECK_FAILED, "2 of 3") as caught:
         CheckTable([GOOD, BAD, equal("sw2", "leaders", 1, 0)]).raise_for_failures("swarmbook run PARAMS --from 03")
     error = caught.value
     assert (error.exit_code, error.where, error.next) == (1, "sw2", "swarmbook run PARAMS --from 03")

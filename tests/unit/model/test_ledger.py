@@ -15,9 +15,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.base.errors import WorldError
+from swarmbook.base.codes import Code
 from swarmbook.base.secrets import MASK, register
 from swarmbook.model.ledger import FILE, START, TORN, BrokenChain, Ledger, read_chain
+from swarmbook.testing.errors import raises
 
 
 def write(folder: Path, count: int = 5) -> Path:
@@ -221,7 +222,7 @@ def test_a_malformed_line_breaks_the_chain(line: bytes) -> None:
 
 
 def test_a_missing_folder_is_reported(tmp_path: Path) -> None:
-    with pytest.raises(WorldError, match=r"run's ledger could not be written[\s\S]*No such file"):
+    with raises(Code.UNEXPECTED, str(tmp_path / "gone" / FILE), "No such file"):
         Ledger(tmp_path / "gone").append("end")
 
 

@@ -13,10 +13,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import PlanMismatch, UsageError
 from swarmbook.model.change import WAITS, Action, Change, Todo, Word, by_host, refuse_unknown
 from swarmbook.model.plan import FORMAT, Cost, Plan, PlannedStep, read_plan
 from swarmbook.render.changes import _SENTENCES, plan_text, refuse, sentence
+from swarmbook.testing.errors import raises
 
 OBSERVED = PlannedStep(
     "02",
@@ -117,7 +119,7 @@ def test_less_than_what_was_approved_may_be_done_but_never_more() -> None:
         replace(gone[0], word=Word.CANCEL),
         replace(gone[0], word=None),
     ):
-        with pytest.raises(PlanMismatch, match="not planned"):
+        with raises(Code.PLAN_MISMATCH, sentence(more)):
             enforce(part, "90", "destroy", [*gone, more])
 
 
@@ -164,14 +166,14 @@ def test_changes_on_assumed_hosts_may_be_fewer_but_not_more() -> None:
         Change("sw3", Action.JOIN_SWARM, ("worker",)),
         Change("sw1", Action.INIT_SWARM, word=Word.DESTROY),
     ):
-        with pytest.raises(PlanMismatch, match="has changed since"):
+        with raises(Code.PLAN_MISMATCH, sentence(change)):
             enforce(PLAN, "03", "swarm", [*ASSUMED.changes, change])
 
 
 def test_an_unknown_or_unlisted_step_may_change_nothing() -> None:
     enforce(PLAN, "04", "Consul", [])
     enforce(PLAN, "07", "Galera", [])
-    with pytest.raises(PlanMismatch, match="the cluster has changed") as caught:
+    with raises(Code.PLAN_MISMATCH) as caught:
         enforce(PLAN, "04", "Consul", [Change("sw1", Action.PUT_FILES, ("/etc/x",))])
     assert "sw1 is down" in str(caught.value)
     with pytest.raises(PlanMismatch):

@@ -13,13 +13,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.base.errors import UsageError
+from swarmbook.base.codes import Code
 from swarmbook.params import Params
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
 from swarmbook.phases.drill.run import Result
 from swarmbook.phases.drill.step import result_checks
 from swarmbook.phases.drill.timeline import Sample, detection_time, overlap, recovery_time
+from swarmbook.testing.errors import raises
 from swarmbook.workload.tally import Commit
 from tools.drills.page import page, rows
 
@@ -138,7 +139,7 @@ def test_drills_run_only_on_labs() -> None:
     book: Any = SimpleNamespace(
         params=SimpleNamespace(provider="softlayer", cluster="shop"), cluster=SimpleNamespace(name="shop")
     )
-    with pytest.raises(UsageError, match="only on lab clusters") as caught:
+    with raises(Code.DRILL_NEEDS_LAB) as caught:
         DrillLab(book, random.Random(1))
     assert "provider: softlayer" in str(caught.value) and "swarmbook drill params/lab.yaml" in str(caught.value)
 

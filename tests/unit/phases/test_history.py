@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmbook.base.errors import WorldError
+from swarmbook.base.codes import Code
 from swarmbook.book import display as displays
 from swarmbook.book.book import Book
 from swarmbook.model import ledger as ledgers
@@ -16,6 +16,7 @@ from swarmbook.model.ledger import FILE, Ledger
 from swarmbook.params import Params
 from swarmbook.phases import history
 from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
 
 
 @pytest.fixture
@@ -54,7 +55,7 @@ def test_an_unfinished_ledger_line_is_ignored(run: Path) -> None:
 
 def test_a_modified_ledger_is_refused(run: Path, shown: list[str]) -> None:
     (run / FILE).write_bytes((run / FILE).read_bytes().replace(b"sw1", b"sw9"))
-    with pytest.raises(WorldError, match="hash chain of this run's ledger is broken"):
+    with raises(Code.UNEXPECTED, str(run / FILE), "swarmbook audit"):
         history.course(Book("08", Params(), cluster=Cluster("lab")))
     assert not shown
 

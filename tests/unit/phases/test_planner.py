@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 import yaml
 
-from swarmbook.base.errors import ConfirmationMissing, OutOfOrder, PlanMismatch, UsageError
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import ConfirmationMissing, OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast, PlannedBook, foresee
 from swarmbook.book.step import Step
@@ -21,6 +22,7 @@ from swarmbook.render.changes import plan_text, sentence
 from swarmbook.ssh.keys import generate_key
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.pki import KeyUsage, Purpose
+from swarmbook.testing.errors import raises
 from tests.unit.steps import MAKE, made_step
 
 NOTHING = Path(__file__).parents[1] / "plans-from-nothing.yaml"
@@ -93,7 +95,7 @@ def test_steps_after_an_unknown_outcome_are_not_planned(book: PlannedBook) -> No
 
 def test_a_node_that_no_step_creates_is_an_error(book: PlannedBook) -> None:
     book.cluster.save_nodes(book.cluster.nodes[:1], "lab")
-    with pytest.raises(OutOfOrder, match="no machine exists for sw2; run notebook 01 first"):
+    with raises(Code.OUT_OF_ORDER, "sw2", "01"):
         _ = book.nodes
 
 
@@ -103,7 +105,7 @@ def test_a_step_must_match_the_plan_of_its_run(
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(tmp_path))
     book = Book("02", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
     Plan("lab", {}, {}, (PlannedStep("02", "making", (Change("sw1", MAKE),)),)).save(tmp_path / "plan.json")
-    with pytest.raises(PlanMismatch, match="this step was not started"):
+    with raises(Code.PLAN_MISMATCH, "sw2"):
         creating_step()(book)
     applied = []
     creating_step(
@@ -117,7 +119,7 @@ def test_an_order_requires_its_confirmation_word(cluster: Cluster) -> None:
         return [Change("sw1", Action.ORDER, ("a machine",), Word.ORDER)]
 
     for word in ("", "DESTROY", "order"):
-        with pytest.raises(ConfirmationMissing, match="1 item would be ordered") as caught:
+        with raises(Code.NOT_CONFIRMED, "1 item", "ORDER") as caught:
             creating_step(plan=order)(Book("01", Params(confirm=word), cluster=cluster))
         assert "sw1: a machine ordered" in str(caught.value)
     applied = []
@@ -208,7 +210,7 @@ def test_lab_machines_are_started_and_not_recreated_if_the_local_engine_is_down(
 
 def test_a_missing_notebook_is_reported(from_nothing: Callable[..., Plan], home: Path) -> None:
     (home / "notebooks").unlink()
-    with pytest.raises(UsageError, match="a notebook was not found"):
+    with raises(Code.BOOK_NOT_HERE, str(home / "notebooks")):
         from_nothing()
 
 

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing
 from swarmbook.book import book as books
 from swarmbook.book.book import Book
@@ -14,6 +15,7 @@ from swarmbook.model.change import Action, Change, Word
 from swarmbook.params import Params
 from swarmbook.render.widgets import confirm_box, somebody_watches
 from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
 from tests.unit.steps import made_step
 
 
@@ -54,7 +56,7 @@ def step(book: Book, things: list[str], done: list[str]) -> Any:
 
 def test_a_confirmation_is_valid_once_and_only_for_the_listed_changes(shown: list[Any]) -> None:
     book, done = Book("90", Params(), cluster=Cluster("lab")), []
-    with pytest.raises(ConfirmationMissing, match="1 item would be removed"):
+    with raises(Code.NOT_CONFIRMED, "1 item", "DESTROY"):
         step(book, ["data"], done)
     shown[-1].word.value = "DESTROY"
     shown[-1].button.click()
