@@ -12,7 +12,7 @@ from types import MappingProxyType
 
 
 class Kind(Enum):
-    """What a phase is for."""
+    """The purpose of a phase."""
 
     START = "start"  # shows what would be built, and changes nothing
     BUILD = "build"  # `swarmbook run` runs these, in order

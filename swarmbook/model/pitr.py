@@ -99,12 +99,12 @@ class Part:
 
 @dataclass(frozen=True)
 class RestorePlan:
-    """How a target is reached.
+    """The backup and segments that reach a target.
 
     Args:
         base: The backup.
         source: Domain and server of the GTIDs.
-        parts: What is replayed, in order.
+            parts: The transactions to replay, in order.
         before: Set only if the archive has no index for the target time. The replay then stops at the first
             transaction that *started* at this time or later, which is approximate.
     """
@@ -152,7 +152,7 @@ class Refusal:
 
 @dataclass(frozen=True)
 class Coverage:
-    """How far the archive leads from one backup.
+    """The transactions that can be restored from one backup and the archive.
 
     Args:
         base: The backup.

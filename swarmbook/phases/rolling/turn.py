@@ -177,7 +177,7 @@ def _reboot(book: Book, host: Host) -> None:
     unlock_manager(book, host.name)
 
 
-#: What is done in a node's turn, by what rolls.
+#: The function that processes one node, for each kind of rolling change.
 TURNS: Mapping[str, Callable[[Book, str], None]] = {
     "members": restart_member,
     "engines": restart_engine,
