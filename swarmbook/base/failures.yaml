@@ -561,7 +561,7 @@ lab-port-taken:
   means: A lab machine keeps the same published ports across restarts, so that its addresses stay valid. Another program on the control host is now using one of those ports.
   fix: |
     Find the program with `ss -ltnp` and stop it. Alternatively, recreate the machine with `swarmbook replace PARAMS NODE`, which requires a Synced member on another node.
-  test: tests/unit/providers/lab/test_machines.py::test_a_port_that_is_taken_is_left_to_its_owner
+  test: tests/unit/providers/lab/test_machines.py::test_a_port_conflict_is_retried_only_for_random_ports
 
 member-port-taken:
   title: A database port is in use

@@ -1,4 +1,4 @@
-"""An account of EC2's on this computer: moto's server, which speaks the real protocol to the real client."""
+"""A mock EC2 account, served by moto so that the tests can use the real client."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from swarmbook.providers.ec2.provider import Ec2Provider
 from swarmbook.ssh.keys import generate_key
 from swarmbook.state.cluster import Cluster
 
-#: One that moto brings along; its first disk is /dev/sda1.
+#: An image that ships with moto. Its root device is /dev/sda1.
 IMAGE = "ami-785db401"
 REGION = "eu-central-1"
 
@@ -48,11 +48,11 @@ def report_interface_groups(patch):
 
 
 class Account:
-    """An account, and providers that order in it.
+    """A mock account, with factories for providers that use it.
 
     Args:
-        url: Where it is served.
-        root: The book's folder.
+        url: The URL of the moto server.
+        root: The project folder.
     """
 
     def __init__(self, url: str, root: Path) -> None:
@@ -60,35 +60,35 @@ class Account:
         self.root = root
         self.ec2 = boto3.client("ec2", endpoint_url=url, region_name=REGION)
 
-    def params(self, cluster: str = "one", **other: Any) -> Params:
+    def params(self, cluster: str = "one", **overrides: Any) -> Params:
         letter = {"one": "n", "two": "m"}.get(cluster, "x")
-        given = {
+        defaults = {
             "cluster": cluster,
             "nodes": [f"{letter}{number}" for number in (1, 2, 3)],
             "provider": "ec2",
         }
-        return Params(**{**given, "ec2_endpoint": self.url, "ec2_region": REGION, "ec2_image": IMAGE, **other})
+        return Params(**{**defaults, "ec2_endpoint": self.url, "ec2_region": REGION, "ec2_image": IMAGE, **overrides})
 
     def provider(
-        self, cluster: str = "one", *, scan: Callable[[Endpoint], str] | None = None, **other: Any
+        self, cluster: str = "one", *, scan: Callable[[Endpoint], str] | None = None, **overrides: Any
     ) -> Ec2Provider:
-        """A new provider, as a new process would make it; its machines' host keys follow from their private addresses."""
-        timing = {name: other.pop(name) for name in ("settle_s", "console_s") if name in other}
-        patience = {"wait_timeout": other.pop("wait_timeout", 60)}  # less than parameters allow, for what does not come
+        """Create a provider as a new process would. Its fake host keys are derived from the hosts' addresses."""
+        timing = {name: overrides.pop(name) for name in ("settle_s", "console_s") if name in overrides}
+        timeout = {"wait_timeout": overrides.pop("wait_timeout", 60)}  # may be below the parameter's minimum
         folder = Cluster(cluster, self.root)
         folder.folder.mkdir(parents=True, exist_ok=True)
         generate_key(folder.key_file, cluster)
-        book = Book("01", self.params(cluster, **other).model_copy(update=patience), cluster=folder)
+        book = Book("01", self.params(cluster, **overrides).model_copy(update=timeout), cluster=folder)
         pauses: dict[str, Any] = {"settle_s": 0.2, "console_s": 0, "first_s": 0.01, "slowest_s": 0.05, **timing}
-        return Ec2Provider(book, scan=scan or (lambda end: f"ssh-ed25519 KEY-OF-{end.host}"), **pauses)
+        return Ec2Provider(book, scan=scan or (lambda endpoint: f"ssh-ed25519 KEY-OF-{endpoint.host}"), **pauses)
 
     def instances(self, *states: str) -> list[dict[str, Any]]:
-        """All that were ever ordered, or those in these states."""
+        """Return the instances in the given states, or by default all instances, including terminated ones."""
         found = [each for r in self.ec2.describe_instances()["Reservations"] for each in r["Instances"]]
         return [each for each in found if not states or each["State"]["Name"] in states]
 
     def id_of(self, node: str) -> str:
-        """The id of a node's instance, which has not ended."""
+        """Return the ID of the node's instance, ignoring terminated instances."""
         tag = {"Key": "swarmbook-node", "Value": node}
         (found,) = [
             each["InstanceId"] for each in self.instances("pending", "running", "stopped") if tag in each["Tags"]

@@ -1,4 +1,4 @@
-"""Released import paths and notebooks keep working, and older notebooks say how to upgrade."""
+"""Released import paths and notebooks keep working, and older notebooks report how to upgrade."""
 
 from __future__ import annotations
 
@@ -74,7 +74,9 @@ def test_the_released_notebooks_import_and_call_existing_steps(old_project: Call
             inspect.signature(step).bind(*call.args, **{str(each.arg): each.value for each in call.keywords})
 
 
-def test_every_older_notebook_names_the_upgrade_and_imports_after_it(old_project: Callable[[str], Path]) -> None:
+def test_every_older_notebook_suggests_the_upgrade_and_imports_once_upgraded(
+    old_project: Callable[[str], Path],
+) -> None:
     project = old_project("b696059")
     notebooks = sorted(project.glob("notebooks/*.ipynb"))
     assert len(notebooks) == 11
@@ -86,7 +88,7 @@ def test_every_older_notebook_names_the_upgrade_and_imports_after_it(old_project
         exec(imports(path), {})
 
 
-def test_a_run_and_papermill_name_the_upgrade(
+def test_run_and_papermill_suggest_the_upgrade_for_an_older_notebook(
     old_project: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     project = old_project("b696059")

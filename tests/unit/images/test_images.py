@@ -1,4 +1,4 @@
-"""An image's name is the hash of what goes into it, and of what came out."""
+"""Image tags, which hash the build inputs and the built content, and the delivery of images to nodes."""
 
 from __future__ import annotations
 
@@ -34,15 +34,15 @@ CONTENT = "ab" * 32
 
 
 @pytest.mark.parametrize("name", IMAGES)
-def test_a_recipe_is_the_same_each_time(name: str) -> None:
+def test_a_recipe_has_a_stable_tag(name: str) -> None:
     recipe = Recipe(name, "debian:trixie-slim")
     assert recipe.tag == Recipe(name, "debian:trixie-slim").tag
-    assert recipe.tag.startswith(f"localhost:1/swarmbook/{name}:"), "an engine asks the registry in a name first"
+    assert recipe.tag.startswith(f"localhost:1/swarmbook/{name}:"), "an engine contacts the registry in the name first"
     assert recipe.made(f"{recipe.tag}-abababababab")
-    assert not recipe.made(recipe.tag), "that names no content"
+    assert not recipe.made(recipe.tag), "the recipe's tag has no content hash"
 
 
-def test_it_changes_with_base_source_content_and_names(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_tag_changes_with_base_source_content_and_file_names(monkeypatch: pytest.MonkeyPatch) -> None:
     tags = {Recipe("consul", "a").tag, Recipe("consul", "b").tag, Recipe("consul", "a", "debian").tag}
     for context in (
         {"Dockerfile": b"1"},
@@ -56,7 +56,9 @@ def test_it_changes_with_base_source_content_and_names(monkeypatch: pytest.Monke
     assert len(tags) == 8
 
 
-def test_modes_and_times_do_not_count(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, root: Path) -> None:
+def test_file_modes_and_times_do_not_affect_the_tag(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, root: Path
+) -> None:
     before = Recipe("galera", "a").tag
     shutil.copytree(root / "swarmbook" / "images", tmp_path / "images")
     for file in (tmp_path / "images" / "galera").iterdir():
@@ -74,7 +76,7 @@ def _native_nodes(monkeypatch):
 
 
 class FakeEngine:
-    """An engine as far as images go: their content by tag."""
+    """Fake engine that maps image tags to content hashes."""
 
     def __init__(self, name: str, content: Mapping[str, str] | None = None) -> None:
         self.name = name
@@ -84,16 +86,16 @@ class FakeEngine:
         return self.content.get(tag, "")
 
 
-def test_a_tag_is_held_against_the_content_that_it_names() -> None:
+def test_a_tag_is_verified_against_the_image_content() -> None:
     tag = f"swarmbook/consul:0123456789ab-{CONTENT[:12]}"
     assert carries(FakeEngine("sw1", {tag: CONTENT}), tag)  # type: ignore[arg-type]
     assert not carries(FakeEngine("sw1", {tag: "cd" * 32}), tag), "other bytes under the same tag"  # type: ignore[arg-type]
     assert not carries(FakeEngine("sw1"), tag)  # type: ignore[arg-type]
     bare = "swarmbook/consul:0123456789ab"
-    assert not carries(FakeEngine("sw1", {bare: CONTENT}), bare), "of an earlier swarmbook"  # type: ignore[arg-type]
+    assert not carries(FakeEngine("sw1", {bare: CONTENT}), bare), "no content hash in the tag"  # type: ignore[arg-type]
 
 
-def test_the_newest_of_a_recipe_is_taken_and_nothing_that_was_tampered_with(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_newest_untampered_image_of_a_recipe_is_used(monkeypatch: pytest.MonkeyPatch) -> None:
     recipe = Recipe("consul", "a")
     new, old, wrong = (f"{recipe.tag}-{digits}" for digits in ("ab" * 6, "cd" * 6, "ef" * 6))
     listed = [Image("3", (wrong,)), Image("2", ("other:1", new)), Image("1", (old,))]
@@ -137,7 +139,7 @@ def test_a_cluster_keeps_its_image_until_the_recipe_changes(tmp_path: Path) -> N
 
 @pytest.fixture
 def synced(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """The nodes that were asked to sync their images."""
+    """Record the nodes that are told to sync their images."""
     nodes: list[str] = []
     monkeypatch.setattr(delivery, "_sync", lambda _, names: nodes.extend(names))
     return nodes
@@ -145,7 +147,7 @@ def synced(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 @pytest.fixture
 def sent(monkeypatch: pytest.MonkeyPatch, synced: list[str]) -> list[tuple[str, tuple[str, ...], list[str]]]:
-    """What was sent from where to whom; it arrives there."""
+    """Record each transfer's source, tags and targets, and copy the images to the targets."""
     calls: list[tuple[str, tuple[str, ...], list[str]]] = []
 
     def send(source: Any, tags: list[str], targets: Mapping[str, Any], packed: bool) -> None:
@@ -157,18 +159,18 @@ def sent(monkeypatch: pytest.MonkeyPatch, synced: list[str]) -> list[tuple[str, 
     return calls
 
 
-def passed_on(book: Any, tags: list[str], giver: str, takers: list[str]) -> list[str]:
+def relay_to_all(book: Any, tags: list[str], source_node: str, target_nodes: list[str]) -> list[str]:
     """A relay that reaches every node."""
     engines = book.engines()
-    for name in takers:
-        engines[name].content |= {tag: engines[giver].content[tag] for tag in tags}
+    for name in target_nodes:
+        engines[name].content |= {tag: engines[source_node].content[tag] for tag in tags}
     return []
 
 
 def test_another_computer_takes_the_image_from_a_node_and_builds_none(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any]
 ) -> None:
-    """Its build would be another image, and the services would be changed to it."""
+    """A local build would produce a different image, and every service would be updated to it."""
     book = Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
     tag = f"{image_of(book, 'consul')}-{CONTENT[:12]}"
     pin(cluster.folder, {"consul": tag})
@@ -190,19 +192,19 @@ def test_a_cluster_from_an_earlier_release_keeps_its_consul_until_the_parameter_
     book = Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1, consul_version=parameter), cluster=cluster)
     old = f"localhost:1/swarmbook/consul:bee21f12a5dd-{CONTENT[:12]}"
     pin(cluster.folder, {"consul": old})
-    here, node = FakeEngine("this computer"), FakeEngine("sw1", {old: CONTENT})
+    local, node = FakeEngine("this computer"), FakeEngine("sw1", {old: CONTENT})
     builds = []
 
     def build(engine: Any, tag: str, context: bytes, dockerfile: str, **options: Any) -> None:
         builds.append(options["arguments"].get("CONSUL_VERSION"))
-        here.content[tag] = "cd" * 32
+        local.content[tag] = "cd" * 32
 
     monkeypatch.setattr(node, "image_labels", {old: {CONSUL_VERSION: "1.22.5"}}.get, raising=False)
     monkeypatch.setattr(book, "engines", lambda names=None: {"sw1": node})
-    monkeypatch.setattr(delivery, "local_engine", lambda: here)
+    monkeypatch.setattr(delivery, "local_engine", lambda: local)
     monkeypatch.setattr(images, "build_image", build)
     monkeypatch.setattr(images, "find_base", lambda *_, **__: Base("base", True))
-    monkeypatch.setattr(images, "tag_image", lambda _, tag, new: here.content.update({new: here.content[tag]}))
+    monkeypatch.setattr(images, "tag_image", lambda _, tag, new: local.content.update({new: local.content[tag]}))
     for name in ("labelled_images", "read_contents", "untag_image"):
         monkeypatch.setattr(images, name, lambda *_: "")
     ensure_images(book, {"sw1": ["consul"]})
@@ -210,20 +212,20 @@ def test_a_cluster_from_an_earlier_release_keeps_its_consul_until_the_parameter_
     assert sent == [("this computer", (image_of(book, "consul"),), ["sw1"])] and image_of(book, "consul") != old
 
 
-def test_an_image_that_nobody_has_any_more_is_built_and_named_as_the_clusters(
+def test_an_image_that_no_engine_has_is_rebuilt_and_pinned(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any]
 ) -> None:
-    """One node is sent it from here, and passes it on."""
+    """One node receives the image from this computer and relays it."""
     book = Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
     bare = image_of(book, "consul")
     pin(cluster.folder, {"consul": f"{bare}-{'0' * 12}"})
-    here = FakeEngine("this computer", {f"{bare}-{CONTENT[:12]}": CONTENT})
+    local = FakeEngine("this computer", {f"{bare}-{CONTENT[:12]}": CONTENT})
     engines: Any = {"sw1": FakeEngine("sw1"), "sw2": FakeEngine("sw2")}
     monkeypatch.setattr(book, "engines", lambda names=None: engines)
     monkeypatch.setattr(delivery, "local_engine", lambda: None)
-    monkeypatch.setattr(delivery, "ensure_engine", lambda: here)
+    monkeypatch.setattr(delivery, "ensure_engine", lambda: local)
     monkeypatch.setattr(delivery, "ensure_image", lambda engine, recipe: (f"{recipe.tag}-{CONTENT[:12]}", True))
-    monkeypatch.setattr(delivery, "relay", passed_on)
+    monkeypatch.setattr(delivery, "relay", relay_to_all)
     monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
     ensure_images(book, {"sw1": ["consul"], "sw2": ["consul"]})
     assert sent == [("this computer", (f"{bare}-{CONTENT[:12]}",), ["sw1"])]
@@ -236,10 +238,10 @@ def test_an_image_that_nobody_has_any_more_is_built_and_named_as_the_clusters(
         pytest.param(True, ["sw2", "sw3"], [], id="new nodes"),
         pytest.param(True, ["sw3"], [], id="one new node"),
         pytest.param(False, ["sw1", "sw2", "sw3"], ["sw1"], id="a new cluster"),
-        pytest.param(False, ["sw3"], ["sw3"], id="one node alone runs it"),
+        pytest.param(False, ["sw3"], ["sw3"], id="only one node runs it"),
     ],
 )
-def test_an_image_leaves_this_computer_once_at_most(
+def test_an_image_is_uploaded_at_most_once(
     monkeypatch: pytest.MonkeyPatch,
     sent: list[Any],
     synced: list[str],
@@ -260,22 +262,22 @@ def test_an_image_leaves_this_computer_once_at_most(
     )
     monkeypatch.setattr(delivery, "_sources", lambda *_: {"galera": (tag, FakeEngine("this computer", {tag: CONTENT}))})
     monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
-    monkeypatch.setattr(delivery, "relay", passed_on)
+    monkeypatch.setattr(delivery, "relay", relay_to_all)
     ensure_images(book, {name: ["galera"] for name in lacking})
     assert [node for _, _, nodes in sent for node in nodes] == sent_to
-    assert synced == lacking, "those that the manager passed it on to as well"
+    assert synced == lacking, "nodes that received the image by relay are synced too"
 
 
 def test_managers_keep_the_image_of_members_that_run_elsewhere() -> None:
     params = Params(nodes=[f"sw{at}" for at in range(1, 6)], swarm_managers=1, galera_nodes=["sw3", "sw4", "sw5"])
     nothing: Any = None
-    wanted = deliver.assume(nothing, params, None).names
-    assert [node for node in wanted if "galera" not in wanted[node].values()] == ["sw2"]
+    required = deliver.assume(nothing, params, None).names
+    assert [node for node in required if "galera" not in required[node].values()] == ["sw2"]
 
 
-@pytest.mark.parametrize("taker", ["sw1", "sw3"], ids=["a manager", "a worker"])
+@pytest.mark.parametrize("target", ["sw1", "sw3"], ids=["a manager", "a worker"])
 def test_no_node_takes_an_image_from_a_worker(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any], taker: str
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any], target: str
 ) -> None:
     book = Book("03", Params(swarm_managers=1), cluster=cluster)
     tag = f"{image_of(book, 'galera')}-{CONTENT[:12]}"
@@ -283,25 +285,25 @@ def test_no_node_takes_an_image_from_a_worker(
     engines: Any = {"sw1": FakeEngine("sw1"), "sw2": FakeEngine("sw2", {tag: CONTENT}), "sw3": FakeEngine("sw3")}
     monkeypatch.setattr(book, "engines", lambda names=None: engines)
     monkeypatch.setattr(delivery, "local_engine", lambda: None)
-    ensure_images(book, {"sw2": ["galera"]})  # it may go on with its own
+    ensure_images(book, {"sw2": ["galera"]})  # a worker may keep using its own copy
     with pytest.raises(WorldError, match="only on workers") as caught:
-        ensure_images(book, {taker: ["galera"]})
-    assert (caught.value.where, sent, image_of(book, "galera")) == (taker, [], tag)
+        ensure_images(book, {target: ["galera"]})
+    assert (caught.value.where, sent, image_of(book, "galera")) == (target, [], tag)
 
 
 def test_an_image_that_the_manager_lacks_does_not_hold_back_the_others(monkeypatch: pytest.MonkeyPatch) -> None:
     common, rare = (f"{name}:a-{CONTENT[:12]}" for name in ("exporters", "prometheus"))
     engines: Any = {"sw1": FakeEngine("sw1", {common: CONTENT}), "sw2": FakeEngine("sw2"), "sw3": FakeEngine("sw3")}
     book: Any = SimpleNamespace(params=Params(), engines=lambda: engines)
-    here: Any = FakeEngine("this computer")
+    local: Any = FakeEngine("this computer")
     monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
-    monkeypatch.setattr(delivery, "relay", passed_on)
-    left = delivery._relay_through_manager(book, here, {"sw2": (common,), "sw3": (common, rare)}, engines)
+    monkeypatch.setattr(delivery, "relay", relay_to_all)
+    left = delivery._relay_through_manager(book, local, {"sw2": (common,), "sw3": (common, rare)}, engines)
     assert left == {"sw3": (common, rare)} and common in engines["sw2"].content
 
 
 @pytest.mark.usefixtures("synced")
-def test_a_node_that_shows_other_bytes_under_the_tag_is_named(
+def test_a_node_with_the_wrong_content_under_a_tag_is_reported(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     book = Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
@@ -316,7 +318,7 @@ def test_a_node_that_shows_other_bytes_under_the_tag_is_named(
     assert f"sw1: {tag}" in str(caught.value)
 
 
-# -- what is in an image -----------------------------------------------------------------------------------------------
+# -- image contents ----------------------------------------------------------------------------------------------------
 
 STATUS = """Package: base-files
 Status: install ok installed
@@ -339,7 +341,7 @@ Version: 1:1.5.7+dfsg-1
 """
 
 
-def test_packages_are_those_that_are_installed() -> None:
+def test_only_installed_packages_are_listed() -> None:
     assert installed_packages(STATUS) == [("base-files", "13.8+deb13u1", "amd64"), ("libzstd1", "1:1.5.7+dfsg-1", "amd64")]  # fmt: skip
 
 
@@ -352,7 +354,7 @@ def archived(path: str, text: str) -> bytes:
     return stream.getvalue()
 
 
-def test_contents_name_system_packages_and_what_is_of_no_package(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_contents_list_system_packages_and_additional_software(monkeypatch: pytest.MonkeyPatch) -> None:
     files = {
         "/var/lib/dpkg/status": STATUS,
         "/usr/lib/os-release": 'ID=debian\nVERSION_ID="13"\n',
@@ -370,7 +372,7 @@ def test_contents_name_system_packages_and_what_is_of_no_package(monkeypatch: py
     ]
 
 
-def test_a_label_that_is_none_or_a_bomb_is_refused() -> None:
+def test_an_invalid_or_oversized_label_is_refused() -> None:
     assert unpack(pack(["a", "b"])) == ["a", "b"]
     assert pack(["a"]) == pack(["a"])
     for label in ("!", "aGVsbG8=", pack("x" * 100 for _ in range(100_000))):
@@ -399,19 +401,19 @@ def test_shell_scripts_parse(root: Path, script: str) -> None:
         ("10.11", "haproxy", "registry.example.com/debian:trixie"),
     ],
 )
-def test_a_series_of_mariadb_comes_from_the_debian_that_has_it(version: Any, name: str, base: str) -> None:
+def test_the_base_image_depends_on_the_mariadb_series(version: Any, name: str, base: str) -> None:
     params = Params(lab_base_image="registry.example.com/debian:trixie", mariadb_version=version)
     assert recipe_of(params, name).base == base
 
 
 @pytest.mark.parametrize(("user", "words"), [(0, "/etc/apt/sources.list"), (1001, "apt-get install uidmap")])
-def test_a_base_that_cannot_be_made_says_what_this_user_can_do(
+def test_a_failed_bootstrap_gives_advice_that_depends_on_the_user(
     user: int, words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Without root mmdebstrap needs another way to files of root's; the mirror has nothing to do with it."""
-    said = SimpleNamespace(returncode=1, stderr="E: unable to pick chroot mode automatically", stdout="")
+    """Without root, mmdebstrap needs uidmap to create root-owned files, so the mirror is not the cause."""
+    failure = SimpleNamespace(returncode=1, stderr="E: unable to pick chroot mode automatically", stdout="")
     monkeypatch.setattr(bases.shutil, "which", lambda name: f"/usr/bin/{name}")
-    monkeypatch.setattr(bases.subprocess, "run", lambda *_, **__: said)
+    monkeypatch.setattr(bases.subprocess, "run", lambda *_, **__: failure)
     monkeypatch.setattr(bases.os, "geteuid", lambda: user)
     with pytest.raises(WorldError) as caught:
         bases._bootstrap(SimpleNamespace(), "trixie", "swarmbook/base:trixie")  # type: ignore[arg-type]

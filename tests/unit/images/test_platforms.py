@@ -23,7 +23,7 @@ from swarmbook.testing.errors import raises
 ENGINE = Info.from_json({"Architecture": "x86_64", "KernelVersion": platform.release(), "OSType": "linux"})
 
 
-def test_hosts_that_cannot_run_a_lab():
+def test_hosts_that_cannot_run_a_lab_are_detected():
     rootless = Info.from_json({"SecurityOptions": ["name=seccomp,profile=builtin", "name=rootless"]})
     assert lab_host_problem(ENGINE, "Linux", []) is None
     assert "rootless" in lab_host_problem(rootless, "Linux", [])[0]
@@ -57,11 +57,11 @@ def test_building_requires_an_engine(monkeypatch):
         ("28.5.2", "29.0.0", False),
     ],
 )
-def test_which_engines_can_share_an_encrypted_overlay(one, other, compatible):
+def test_incompatible_engines_for_an_encrypted_overlay_are_detected(one, other, compatible):
     assert (incompatible_engines({"a": one, "b": other}) == "") is compatible
 
 
-def test_an_engine_keeps_the_containerd_image_store_also_when_it_is_stopped_later(node):
+def test_the_containerd_image_store_is_kept_even_if_the_engine_is_stopped(node):
     assert driver_for("overlay2", "", "") == driver_for("overlay2", "overlay2", "{}") == "overlay2"
     driver = driver_for("overlay2", "overlayfs", "")
     written = merge_settings("sw1", '{"features": {"cdi": true}}', settings_for(Params(), node(), (), driver))
@@ -72,15 +72,15 @@ def test_an_engine_keeps_the_containerd_image_store_also_when_it_is_stopped_late
 PORTS = [Port("tcp", 2377, "swarm"), Port("udp", 53, "DNS", Users.CONTAINERS)]
 
 
-def test_a_ufw_rule_of_the_owner_is_neither_replaced_nor_removed():
-    theirs = "ufw allow from 10.0.0.2 to 10.0.0.1 proto esp comment 'vpn'"
-    ours = "ufw allow from 10.0.0.2 to 10.0.0.1 port 2377 proto tcp comment 'swarmbook'"
-    firewall = HostFirewall("ufw", (theirs, ours))
+def test_a_ufw_rule_of_the_user_is_neither_replaced_nor_removed():
+    user_rule = "ufw allow from 10.0.0.2 to 10.0.0.1 proto esp comment 'vpn'"
+    managed_rule = "ufw allow from 10.0.0.2 to 10.0.0.1 port 2377 proto tcp comment 'swarmbook'"
+    firewall = HostFirewall("ufw", (user_rule, managed_rule))
     assert firewall.missing(required_rules(firewall, "10.0.0.1", ["10.0.0.2"], PORTS)) == [
         f"ufw allow in on {bridge} to 10.0.0.1 port 53 proto udp comment 'swarmbook'"
         for bridge in ("docker0", "docker_gwbridge")
     ]
-    assert firewall.ours == (ours,)
+    assert firewall.ours == (managed_rule,)
     assert "ufw delete allow from 10.0.0.2 to 10.0.0.1 port 2377 proto tcp" in remove_rules(firewall.ours)
 
 

@@ -1,4 +1,4 @@
-"""HashiCorp's release is installed only where HashiCorp has signed it: real gpg, a key of the test's, a server on loopback."""
+"""A Consul release is installed only with a valid signature. Uses real gpg, test keys and a loopback server."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ BINARY = b"#!/bin/sh\necho Consul v1.22.5\n"
 Install = Callable[..., "subprocess.CompletedProcess[str]"]
 
 
-class Quiet(SimpleHTTPRequestHandler):
+class QuietHandler(SimpleHTTPRequestHandler):
     def log_message(self, format: str, *args: object) -> None:
         pass
 
 
 @contextlib.contextmanager
-def served(folder: Path) -> Iterator[str]:
-    server = ThreadingHTTPServer(("127.0.0.1", 0), partial(Quiet, directory=str(folder)))
+def serve(folder: Path) -> Iterator[str]:
+    server = ThreadingHTTPServer(("127.0.0.1", 0), partial(QuietHandler, directory=str(folder)))
     threading.Thread(target=server.serve_forever, daemon=True).start()
     try:
         yield f"http://127.0.0.1:{server.server_port}"
@@ -45,7 +45,7 @@ def served(folder: Path) -> Iterator[str]:
 
 
 class Signer:
-    """A key of its own, in a keyring of its own."""
+    """A signing key in a separate keyring."""
 
     def __init__(self, home: Path, name: str) -> None:
         home.mkdir(mode=0o700)
@@ -73,7 +73,7 @@ def signers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Signer, 
 
 @pytest.fixture
 def site(tmp_path: Path, signers: tuple[Signer, Signer]) -> Path:
-    """A server's files: the release, its list of hashes, the list's signature, the key."""
+    """Create the server's files: the release, its checksum list, the list's signature and the public key."""
     folder = tmp_path / "site"
     release = folder / "consul" / VERSION
     release.mkdir(parents=True)
@@ -97,76 +97,78 @@ def sign(signer: Signer, release: Path) -> None:
 def install(site: Path, root: Path, tmp_path: Path, signers: tuple[Signer, Signer]) -> Iterator[Install]:
     script = root / "swarmbook" / "images" / "consul" / "consul-release"
     (tmp_path / "bin").mkdir()
-    with served(site) as address:
+    with serve(site) as address:
 
         def run(version: str = VERSION, keys: tuple[str, ...] = ("key",)) -> subprocess.CompletedProcess[str]:
-            own = {"CONSUL_RELEASES": address, "CONSUL_KEY": " ".join(f"{address}/{key}" for key in keys), "CONSUL_FINGERPRINT": signers[0].fingerprint}  # fmt: skip
-            environment = {"PATH": os.environ["PATH"], "no_proxy": "127.0.0.1", "TMPDIR": str(tmp_path), **own}
+            overrides = {"CONSUL_RELEASES": address, "CONSUL_KEY": " ".join(f"{address}/{key}" for key in keys), "CONSUL_FINGERPRINT": signers[0].fingerprint}  # fmt: skip
+            environment = {"PATH": os.environ["PATH"], "no_proxy": "127.0.0.1", "TMPDIR": str(tmp_path), **overrides}
             command = ["bash", str(script), version, str(tmp_path / "bin")]
             return subprocess.run(command, env=environment, capture_output=True, text=True, check=False, timeout=60)
 
         yield run
 
 
-def refused(done: subprocess.CompletedProcess[str], tmp_path: Path, *words: str) -> None:
-    assert done.returncode == 1, done.stdout
-    assert all(word in done.stderr for word in [*words, "nothing was installed"]), done.stderr
+def assert_refused(result: subprocess.CompletedProcess[str], tmp_path: Path, *words: str) -> None:
+    assert result.returncode == 1, result.stdout
+    assert all(word in result.stderr for word in [*words, "nothing was installed"]), result.stderr
     assert not list((tmp_path / "bin").iterdir())
 
 
-def test_what_is_signed_is_installed(install: Install, tmp_path: Path, signers: tuple[Signer, Signer]) -> None:
-    done = install()
-    assert done.returncode == 0, done.stderr
+def test_a_signed_release_is_installed(install: Install, tmp_path: Path, signers: tuple[Signer, Signer]) -> None:
+    result = install()
+    assert result.returncode == 0, result.stderr
     assert (tmp_path / "bin" / "consul").read_bytes() == BINARY
     assert os.access(tmp_path / "bin" / "consul", os.X_OK)
-    assert signers[0].fingerprint in done.stdout
+    assert signers[0].fingerprint in result.stdout
 
 
-def test_another_archive_than_the_list_names(install: Install, site: Path, tmp_path: Path) -> None:
+def test_an_archive_with_the_wrong_checksum_is_refused(install: Install, site: Path, tmp_path: Path) -> None:
     (archive,) = (site / "consul" / VERSION).glob("*linux*.zip")
     archive.write_bytes(archive.read_bytes() + b"more")
-    refused(install(), tmp_path, "is not the file that HashiCorp signed")
+    assert_refused(install(), tmp_path, "is not the file that HashiCorp signed")
 
 
-def test_a_list_that_was_changed_after_it_was_signed(install: Install, site: Path, tmp_path: Path) -> None:
+def test_a_checksum_list_changed_after_signing_is_refused(install: Install, site: Path, tmp_path: Path) -> None:
     (archive,) = (site / "consul" / VERSION).glob("*linux*.zip")
     archive.write_bytes(b"another")
     digest = hashlib.sha256(b"another").hexdigest()
     (site / "consul" / VERSION / SUMS).write_text(f"{digest}  {archive.name}\n")
-    refused(install(), tmp_path, f"{SUMS} is not signed by HashiCorp")
+    assert_refused(install(), tmp_path, f"{SUMS} is not signed by HashiCorp")
 
 
-def test_a_strangers_signature(install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]) -> None:
-    sign(signers[1], site / "consul" / VERSION)
-    refused(install(), tmp_path, f"{SUMS} is not signed by HashiCorp")
-
-
-def test_a_strangers_key_with_the_strangers_signature(
+def test_a_signature_from_another_key_is_refused(
     install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]
 ) -> None:
-    """The one who holds the server can replace both."""
+    sign(signers[1], site / "consul" / VERSION)
+    assert_refused(install(), tmp_path, f"{SUMS} is not signed by HashiCorp")
+
+
+def test_a_replaced_key_and_signature_are_refused(
+    install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]
+) -> None:
+    """Whoever controls the server can replace both."""
     sign(signers[1], site / "consul" / VERSION)
     (site / "key").write_text(signers[1].gpg("--armor", "--export"))
-    refused(install(), tmp_path, "is not HashiCorp's", signers[0].fingerprint, signers[1].fingerprint)
+    assert_refused(install(), tmp_path, "is not HashiCorp's", signers[0].fingerprint, signers[1].fingerprint)
 
 
-def test_a_strangers_key_beside_the_right_one(
+def test_an_extra_key_next_to_the_pinned_key_is_refused(
     install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]
 ) -> None:
     sign(signers[1], site / "consul" / VERSION)
     (site / "key").write_text(signers[0].gpg("--armor", "--export") + signers[1].gpg("--armor", "--export"))
-    refused(install(), tmp_path, "is not HashiCorp's", signers[1].fingerprint)
+    assert_refused(install(), tmp_path, "is not HashiCorp's", signers[1].fingerprint)
 
 
-def test_a_list_without_our_archive_and_a_release_that_is_not_there(
+def test_a_missing_release_or_checksum_is_refused(
     install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]
 ) -> None:
     release = site / "consul" / VERSION
-    refused(install("9.9.9"), tmp_path, "consul_9.9.9_SHA256SUMS cannot be fetched")
-    refused(install("../1.2.3"), tmp_path, "is not a valid version")
+    assert_refused(install("9.9.9"), tmp_path, "consul_9.9.9_SHA256SUMS cannot be fetched")
+    assert_refused(install("../1.2.3"), tmp_path, "is not a valid version")
     (release / SUMS).write_text(f"{'0' * 64}  consul_{VERSION}_darwin_amd64.zip\n")
     sign(signers[0], release)
-    refused(install(), tmp_path, "has no checksum for consul_")
+    assert_refused(install(), tmp_path, "has no checksum for consul_")
 
 
 @pytest.mark.parametrize("first", ["missing", "challenge", "stranger"])
@@ -175,10 +177,10 @@ def test_the_key_comes_from_the_second_source_if_the_first_fails(
 ) -> None:
     (site / "challenge").write_text("<html>Are you a robot?</html>")
     (site / "stranger").write_text(signers[1].gpg("--armor", "--export"))
-    refused(install(keys=(first, "stranger")), tmp_path, f"/{first} ", signers[1].fingerprint)
-    done = install(keys=(first, "key"))
+    assert_refused(install(keys=(first, "stranger")), tmp_path, f"/{first} ", signers[1].fingerprint)
+    result = install(keys=(first, "key"))
     assert (tmp_path / "bin" / "LICENSE.txt").read_text() == "the licence"
-    assert done.returncode == 0, done.stderr
+    assert result.returncode == 0, result.stderr
     assert (tmp_path / "bin" / "consul").read_bytes() == BINARY
 
 
@@ -187,7 +189,7 @@ def test_the_pinned_key_is_hashicorps(root: Path) -> None:
     assert "C874011F0AB405110D02105534365D9472D7468F" in text
 
 
-# -- where it comes from -----------------------------------------------------------------------------------------------
+# -- choosing the source -----------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -198,7 +200,7 @@ def test_the_pinned_key_is_hashicorps(root: Path) -> None:
         ("debian", "", None, ""),
     ],
 )  # fmt: skip
-def test_which_consul_is_built(
+def test_the_consul_build_depends_on_source_version_and_connectivity(
     monkeypatch: pytest.MonkeyPatch, source: str, version: str, online: bool | None, release: str
 ) -> None:
     monkeypatch.setattr(releases, "reachable", lambda _: pytest.fail("no probe needed") if online is None else online)
@@ -221,10 +223,10 @@ def test_the_parameter_names_the_default_version() -> None:
 
 def test_a_server_is_reachable_while_it_serves_releases(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("no_proxy", "127.0.0.1")
-    with served(site) as address:
+    with serve(site) as address:
         assert reachable(address, timeout_s=60)
         assert not reachable(f"{address}/nowhere", timeout_s=60)
-    assert not reachable(address), "nothing listens there any more"
+    assert not reachable(address), "the server has stopped"
 
 
 @pytest.mark.parametrize(
@@ -291,7 +293,7 @@ def test_the_package_comes_from_the_archive_once_it_has_left_the_mirror(
     (tmp_path / "key.asc").write_text(signers[0].gpg("--armor", "--export"))
     (tmp_path / "apt.conf").write_text('APT::Sandbox::User "root";\nDir::Etc::parts "/nonexistent";\n')
     script = root / "swarmbook" / "images" / "consul" / "consul-package"
-    with served(tmp_path) as address:
+    with serve(tmp_path) as address:
         environment = {
             "PATH": os.environ["PATH"],
             "APT_CONFIG": str(tmp_path / "apt.conf"),
@@ -299,13 +301,13 @@ def test_the_package_comes_from_the_archive_once_it_has_left_the_mirror(
             "CONSUL_KEYRING": str(tmp_path / "key.asc"),
         }
         command = ["bash", str(script), str(tmp_path)]
-        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        result = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     if archive == "signed":
-        assert (done.returncode, done.stdout) == (0, "1.8.7\n"), done.stderr
+        assert (result.returncode, result.stdout) == (0, "1.8.7\n"), result.stderr
         assert (tmp_path / "consul").read_bytes() == BINARY
         assert (tmp_path / "LICENSE.txt").read_text() == "the licence"
     else:
-        assert done.returncode == 1 and "set consul_source: hashicorp" in done.stderr
+        assert result.returncode == 1 and "set consul_source: hashicorp" in result.stderr
         assert not (tmp_path / "consul").exists()
 
 
@@ -328,7 +330,7 @@ def test_a_server_starts_with_its_data_after_weeks_off(root: Path, tmp_path: Pat
     script = (root / "swarmbook" / "images" / "consul" / "consul-entrypoint").read_text()
     script = re.sub(r" /(etc|run|consul)/", r" ./\1/", script).replace("exec setpriv", "echo")
     command = ["bash", "-c", f"install() {{ :; }}; chown() {{ :; }}\n{script}"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
-    assert "consul agent" in done.stdout
+    result = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert "consul agent" in result.stdout
     left = {file.name: file.read_text() for file in (tmp_path / "consul").rglob("*") if file.is_file()}
     assert left == {"node-id": "the-id", "raft.db": "the-data"}

@@ -1,4 +1,4 @@
-"""What takes the room in an image."""
+"""The size of an image, broken down by package."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ MIB = 1 << 20
 READER = "0123456789ab"
 
 
-def test_files_that_are_there_count_for_their_package_and_every_byte_counts_once() -> None:
+def test_existing_files_are_counted_once_under_their_package() -> None:
     files = {
         "usr/lib/libc.so": bytes(MIB),
         "usr/lib/libm.so": bytes(MIB),
@@ -51,7 +51,7 @@ def test_a_full_temporary_folder_is_named_and_no_container_is_left(monkeypatch: 
     client.api.remove_container.assert_called_once_with(READER, v=True, force=True)
 
 
-def test_prune_removes_the_container_of_a_reader_that_never_finished() -> None:
+def test_prune_removes_the_container_of_an_unfinished_export() -> None:
     client = Mock()
     client.api.create_container.return_value = {"Id": READER}
     client.api.export.return_value, client.api.images.return_value = [b"begun"], []

@@ -1,6 +1,7 @@
-"""A notebook declares every parameter that its steps can read, also on a path that no quick test takes.
+"""A notebook declares every parameter that its steps can read, even on code paths that no quick test covers.
 
-The walk follows names from the notebook's cells through ``swarmbook.phases``. It does not see what the book reads for a step.
+A static walk follows names from the notebook's cells through ``swarmbook.phases``. It does not see parameters that
+the book reads on behalf of a step.
 """
 
 from __future__ import annotations
@@ -21,8 +22,8 @@ FILES = {
     for folder in ("phases", "components")
     for path in (ROOT / "swarmbook" / folder).rglob("*.py")
 }
-#: The first two read another cluster's parameters, the last reads the port only where its caller asks for that.
-EXCUSED = {
+#: The first two read another cluster's parameters. The last reads the port only if its caller requests it.
+EXEMPT = {
     "Source": {"mariadb_port"},
     "source_of": {"mariadb_binlog_days", "mariadb_port", "with_endpoint"},
     "found_on": {"mariadb_port"},
@@ -30,7 +31,7 @@ EXCUSED = {
 #: This function creates a book with parameters of its own.
 OWN_PARAMETERS = "swarmbook.components.consul.self_test.ensure_tested"
 
-#: For each name of a module: its definition, or the full name of what was imported under it.
+#: Maps each name in a module to its definition, or to the full name that it imports.
 Scope = Mapping[str, ast.AST | str]
 
 
@@ -52,25 +53,25 @@ def module(name: str) -> Scope:
     return scope_of(ast.parse(FILES[name].read_text())) if name in FILES else {}
 
 
-def reads(code: ast.AST | str | None, scope: Scope, seen: set[ast.AST | str]) -> Iterator[str]:
-    """Yield what this code, and all that it names, takes from something called ``params``."""
-    if code is None or code in seen:
+def reads(code: ast.AST | str | None, scope: Scope, visited: set[ast.AST | str]) -> Iterator[str]:
+    """Yield the attributes of ``params`` that this code reads, directly or through the names that it uses."""
+    if code is None or code in visited:
         return
     if code == OWN_PARAMETERS:
         return
-    seen.add(code)
+    visited.add(code)
     if isinstance(code, str):
-        home, _, name = code.rpartition(".")
-        yield from reads(module(home).get(name), module(home), seen)
+        module_name, _, name = code.rpartition(".")
+        yield from reads(module(module_name).get(name), module(module_name), visited)
         return
     for node in ast.walk(code):
         if isinstance(node, ast.Name):
-            yield from reads(scope.get(node.id), scope, seen)
+            yield from reads(scope.get(node.id), scope, visited)
         elif isinstance(node, ast.Attribute):
             owner = ast.unparse(node.value)
             if isinstance(imported := scope.get(owner), str):
-                yield from reads(f"{imported}.{node.attr}", scope, seen)
-            elif owner.endswith("params") and node.attr not in EXCUSED.get(getattr(code, "name", ""), ()):
+                yield from reads(f"{imported}.{node.attr}", scope, visited)
+            elif owner.endswith("params") and node.attr not in EXEMPT.get(getattr(code, "name", ""), ()):
                 yield node.attr
 
 
@@ -86,5 +87,5 @@ def test_a_notebook_declares_what_its_steps_read(notebook: Path) -> None:
     assert {name for name in read_by(notebook) if not hasattr(view, name)} == set()
 
 
-def test_the_walk_finds_what_only_one_fault_of_a_drill_reads() -> None:
+def test_the_walk_finds_a_parameter_that_only_one_drill_fault_reads() -> None:
     assert "consul_management_token" in read_by(ROOT / "notebooks" / "30_drill.ipynb")

@@ -1,6 +1,6 @@
-"""Payloads of shell, SQL, YAML and terminal at every text among the parameters: refused, or no more than a text.
+"""String parameters reject shell, SQL, YAML and terminal payloads, or accept only harmless text.
 
-The parameters are found by introspection, so that a new one is thrown at as well.
+The parameters are found by introspection, so new parameters are covered too.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ from swarmbook.base.sanitize import plain
 from swarmbook.params import Params, load_params, params_from_namespace
 from swarmbook.params.kinds import DESCRIPTIONS
 
-#: A text that each takes, for the payloads to be put into; and what goes with it.
-GOOD: dict[str, str] = {
+#: A valid value for each string parameter, into which the payloads are inserted.
+VALID: dict[str, str] = {
     "cluster": "lab", "nodes": "sw1", "without": "sw3", "lab_base_image": "registry.example:5000/debian/base:trixie-slim", "ssh_key_file": "~/.ssh/id_ed25519",
     "hosts": "sw1=root@[fd00::1]:2222", "private_addresses": "sw1=10.0.0.1", "ssh_jump": "me@jump.example:22",
     "ssh_config": "~/.ssh/config", "ssh_agent": "SSH_AUTH_SOCK",
@@ -51,12 +51,12 @@ PAYLOADS = [
     "/../../etc", "..", "%0a", "\uff1b", "\ufeff",
 ]  # fmt: skip
 
-#: What a shell, SQL or a terminal takes for more than itself, in any place; brackets stand in IPv6 addresses.
-_ACTIVE = set(";&|<>$`\"'\\(){}*?!#^\n\r\t\x00")
+#: Characters that are special to a shell, SQL or a terminal. Brackets are allowed because IPv6 addresses use them.
+_SPECIAL = set(";&|<>$`\"'\\(){}*?!#^\n\r\t\x00")
 
 
-def _texts() -> dict[str, bool]:
-    """Each parameter that is a text, or a list of texts; and whether it is a list."""
+def _string_parameters() -> dict[str, bool]:
+    """Map each string or list-of-strings parameter to whether it is a list."""
     found = {}
     for name, annotation in typing.get_type_hints(Params, include_extras=False).items():
         if name not in Params.model_fields or get_origin(annotation) is Literal:
@@ -68,11 +68,11 @@ def _texts() -> dict[str, bool]:
     return found
 
 
-TEXTS = _texts()
+STRING_PARAMETERS = _string_parameters()
 
 
-def test_every_text_is_thrown_at() -> None:
-    assert set(GOOD) == set(TEXTS)
+def test_every_string_parameter_has_a_sample_value() -> None:
+    assert set(VALID) == set(STRING_PARAMETERS)
 
 
 def _patterns(name: str) -> list[str]:
@@ -80,22 +80,22 @@ def _patterns(name: str) -> list[str]:
     return [part["pattern"] for part in (schema, schema.get("items", {})) if "pattern" in part]
 
 
-def _longest(name: str) -> list[int]:
+def _max_lengths(name: str) -> list[int]:
     schema = Params.model_json_schema()["properties"][name]
     return [part["maxLength"] for part in (schema, schema.get("items", {})) if "maxLength" in part]
 
 
-@pytest.mark.parametrize("name", TEXTS)
-def test_every_text_has_a_pattern_words_for_it_and_an_end(name: str) -> None:
+@pytest.mark.parametrize("name", STRING_PARAMETERS)
+def test_every_string_parameter_has_a_described_pattern_and_a_maximum_length(name: str) -> None:
     (pattern,) = _patterns(name)
     assert pattern.startswith("^") and pattern.endswith("$") and pattern in DESCRIPTIONS
-    assert _longest(name), "any length"
+    assert _max_lengths(name), "the length is unlimited"
 
 
 def accepted(name: str, value: str) -> bool:
-    """Whether the schema takes a text; cross checks are left aside, since they only refuse more."""
+    """Return whether the schema accepts the value. Cross-field checks are skipped, since they only reject more."""
     try:
-        Params(**{name: [value] if TEXTS[name] else value})
+        Params(**{name: [value] if STRING_PARAMETERS[name] else value})
     except ValidationError as error:
         assert {item["loc"][0] for item in error.errors()} == {name}
         return False
@@ -104,55 +104,55 @@ def accepted(name: str, value: str) -> bool:
 
 def check(name: str, value: str) -> None:
     if accepted(name, value):
-        assert not _ACTIVE & set(value), f"{name} takes {value!r}"
+        assert not _SPECIAL & set(value), f"{name} takes {value!r}"
         assert not value.startswith("-"), f"{name} takes an option: {value!r}"
         assert plain(value) == value and len(value.splitlines()) <= 1, f"{name} takes {value!r}"
         if name in ("mariadb_data_path", "docker_disk"):
             assert ".." not in value.split("/"), f"{name} takes {value!r}"
 
 
-@pytest.mark.parametrize("name", TEXTS)
-def test_what_is_good_is_taken(name: str) -> None:
-    assert accepted(name, GOOD[name])
+@pytest.mark.parametrize("name", STRING_PARAMETERS)
+def test_sample_values_are_accepted(name: str) -> None:
+    assert accepted(name, VALID[name])
 
 
-@pytest.mark.parametrize("name", TEXTS)
-def test_payloads(name: str) -> None:
-    good = GOOD[name]
+@pytest.mark.parametrize("name", STRING_PARAMETERS)
+def test_payloads_are_rejected_or_harmless(name: str) -> None:
+    valid = VALID[name]
     for payload in PAYLOADS:
-        for value in (payload, good + payload, payload + good, good[:2] + payload + good[2:]):
+        for value in (payload, valid + payload, payload + valid, valid[:2] + payload + valid[2:]):
             check(name, value)
 
 
-@pytest.mark.parametrize("name", TEXTS)
+@pytest.mark.parametrize("name", STRING_PARAMETERS)
 @given(data=st.data())
-def test_any_text_at_any_place(name: str, data: st.DataObject) -> None:
-    good = GOOD[name]
-    at = data.draw(st.integers(0, len(good)))
-    put = data.draw(st.one_of(st.text(max_size=4), st.sampled_from(PAYLOADS)))
-    check(name, good[:at] + put + good[at:])
+def test_any_text_inserted_at_any_position_is_rejected_or_harmless(name: str, data: st.DataObject) -> None:
+    valid = VALID[name]
+    at = data.draw(st.integers(0, len(valid)))
+    inserted = data.draw(st.one_of(st.text(max_size=4), st.sampled_from(PAYLOADS)))
+    check(name, valid[:at] + inserted + valid[at:])
 
 
-@pytest.mark.parametrize("name", TEXTS)
+@pytest.mark.parametrize("name", STRING_PARAMETERS)
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r", "\u2028", "\x85"])
-def test_a_newline_passes_nowhere(name: str, end: str, tmp_path: Path) -> None:
-    """Not at the end either, where Python's ``$`` would let it in; from a file, and from a notebook's cell."""
-    value: Any = GOOD[name] + end
-    assert not accepted(name, value) and not accepted(name, end) and not accepted(name, end + GOOD[name])
+def test_a_newline_is_always_rejected(name: str, end: str, tmp_path: Path) -> None:
+    """This includes a trailing newline, which Python's ``$`` would allow, in files and in notebook cells."""
+    value: Any = VALID[name] + end
+    assert not accepted(name, value) and not accepted(name, end) and not accepted(name, end + VALID[name])
     file = tmp_path / "p.yaml"
     file.write_text(
-        f'{name}: {"[" if TEXTS[name] else ""}"{value.encode("unicode_escape").decode()}"{"]" if TEXTS[name] else ""}\n'
+        f'{name}: {"[" if STRING_PARAMETERS[name] else ""}"{value.encode("unicode_escape").decode()}"{"]" if STRING_PARAMETERS[name] else ""}\n'
     )
     with pytest.raises(ParameterError, match=name):
         load_params(file)
-    # Those of the command alone stand in no notebook.
+    # Parameters that only the CLI uses belong to no notebook.
     for phase in Params.model_fields[name].json_schema_extra["phases"][:1]:  # type: ignore[index,call-overload]
         with pytest.raises(ParameterError, match=name):
-            params_from_namespace(phase, {name: [value] if TEXTS[name] else value})
+            params_from_namespace(phase, {name: [value] if STRING_PARAMETERS[name] else value})
 
 
-def test_pythons_dollar_lets_in_no_newline(root: Path) -> None:
-    """``re.match("...$")`` takes "a\\n" for "a": what checks a text uses ``fullmatch``, or looks for a line on purpose."""
+def test_no_pattern_ends_in_a_dollar_that_would_match_before_a_newline(root: Path) -> None:
+    """``re.match("a$", "a\\n")`` matches, so validation must use ``fullmatch``."""
     wrong = []
     for file in sorted((root / "swarmbook").rglob("*.py")):
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
@@ -163,8 +163,8 @@ def test_pythons_dollar_lets_in_no_newline(root: Path) -> None:
     assert not wrong, "\n".join(wrong)
 
 
-def test_apt_is_given_names_and_no_options(root: Path) -> None:
-    """``-oDPkg::Pre-Invoke::=...`` among the packages ran as root; and ``name-`` would have apt remove it."""
+def test_package_names_cannot_be_apt_options(root: Path) -> None:
+    """As a package name, ``-oDPkg::Pre-Invoke::=...`` would run a command as root, and ``name-`` removes a package."""
     for value in (
         "-oDPkg::Pre-Invoke::=touch",
         "--allow-downgrades",

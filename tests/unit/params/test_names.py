@@ -1,4 +1,4 @@
-"""Commands in an executed notebook are those of its cluster."""
+"""The commands shown in an executed notebook use the names of its cluster."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ SHOP = {"cluster": "shop", "nodes": ["db-a", "db-b"], "mariadb_cluster_name": "o
 
 
 @pytest.mark.parametrize(
-    ("written", "said"),
+    ("written", "expected"),
     [
         ("`swarmbook status params/lab.yaml`", "`swarmbook status params/prod.yaml`"),
         ("`docker kill swarmbook-lab-sw3`", "`docker kill swarmbook-shop-db-b`"),
@@ -34,16 +34,16 @@ SHOP = {"cluster": "shop", "nodes": ["db-a", "db-b"], "mariadb_cluster_name": "o
         ),
     ],
 )
-def test_names_in_commands_and_no_others(written: str, said: str) -> None:
-    assert for_cluster(written, SHOP, "params/prod.yaml") == said
+def test_names_are_replaced_only_in_commands(written: str, expected: str) -> None:
+    assert for_cluster(written, SHOP, "params/prod.yaml") == expected
 
 
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem[:2])
-def test_no_command_of_a_notebook_names_the_lab_then(path: Path) -> None:
+def test_no_notebook_command_keeps_a_lab_name_after_replacement(path: Path) -> None:
     for cell in json.loads(path.read_text("utf-8"))["cells"]:
         if cell["cell_type"] == "markdown":
             text = "".join(cell["source"])
             assert for_cluster(text, Params().model_dump(), FILE) == text
-            for box in re.findall(r"```sh\n(.*?)```", for_cluster(text, SHOP, "params/prod.yaml"), re.DOTALL):
-                left = re.findall(r"\S*(?:\bsw[123]\b|(?<![\w-])lab\b|galera_sw)\S*", box)
-                assert not [each for each in left if "lab-second-disk" not in each], box
+            for block in re.findall(r"```sh\n(.*?)```", for_cluster(text, SHOP, "params/prod.yaml"), re.DOTALL):
+                left = re.findall(r"\S*(?:\bsw[123]\b|(?<![\w-])lab\b|galera_sw)\S*", block)
+                assert not [each for each in left if "lab-second-disk" not in each], block

@@ -1,4 +1,4 @@
-"""Parameters: every mistake at once, each with its line and its fix, and never a secret repeated."""
+"""Parameter errors are reported together, each with its line and fix, and never echo a secret."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from swarmbook.testing.errors import raises
 SECRETS = ["consul_gossip_key", "consul_management_token", "mariadb_password"]
 
 
-def reported(tmp_path: Path, text: str) -> str:
+def error_for(tmp_path: Path, text: str) -> str:
     file = tmp_path / "params.yaml"
     file.write_text(text)
     with pytest.raises(ParameterError) as caught:
@@ -31,7 +31,7 @@ def reported(tmp_path: Path, text: str) -> str:
     return str(caught.value)
 
 
-def test_a_file_that_names_the_cluster_alone_gives_the_defaults(tmp_path: Path) -> None:
+def test_a_file_with_only_the_cluster_name_gives_the_defaults(tmp_path: Path) -> None:
     file = tmp_path / "p.yaml"
     file.write_text("cluster: lab\n")
     assert load_params(file) == Params()
@@ -52,7 +52,7 @@ def test_values_are_read(tmp_path: Path) -> None:
     assert (params.cluster, params.nodes, params.wipe_disks) == ("shop", ["a1", "b1", "c1"], ["b1"])
 
 
-OWN = "provider: generic\nssh_key_file: key"
+GENERIC = "provider: generic\nssh_key_file: key"
 MISTAKES = {
     "unknown key": ("clutser: x", 1, "clutser", "did you mean cluster?"),
     "unknown key, nothing near": ("zzzzzz: 1", 1, "no such parameter", "swarmbook params"),
@@ -76,8 +76,8 @@ MISTAKES = {
     "a link-local subnet": ("overlay_subnet: 169.254.7.0/24", 1, "overlaps the link-local range", "a private range"),
     "a multicast DNS server": ("dns_primary: 224.0.0.251", 1, "is a multicast address", "a DNS server"),
     "a tiny MTU": ("overlay_mtu: 15", 1, "at least 68 bytes", "use 0"),
-    "a loopback private address": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=127.0.0.1]", 4, "other nodes cannot connect", "network interfaces"),
-    "an SSH port out of range": (f"{OWN}\nhosts: [sw1=a:0, sw2=b, sw3=c]", 3, "the port is out of range", "1 to 65535"),
+    "a loopback private address": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=127.0.0.1]", 4, "other nodes cannot connect", "network interfaces"),
+    "an SSH port out of range": (f"{GENERIC}\nhosts: [sw1=a:0, sw2=b, sw3=c]", 3, "the port is out of range", "1 to 65535"),
     "an octal number": ("wait_timeout: 0600", 1, "as octal", "remove the leading zero"),
     "a base-60 number": ("wait_timeout: 5:00", 1, "base-60", "in quotes"),
     "a base-60 setting": ("mariadb_settings:\n  default_time_zone: +10:00", 2, "base-60", "in quotes"),
@@ -85,44 +85,44 @@ MISTAKES = {
     "host bits": ("overlay_subnet: 10.200.0.5/24", 1, "has host bits set", "an IPv4 network such as"),
     "not IPv4": ("overlay_subnet: fd00::/64", 1, "overlay_subnet", "an IPv4 network such as"),
     "a small subnet": ("overlay_subnet: 10.200.0.0/29", 1, "has 6 addresses, but 10 are required", "a /28 or larger"),
-    "a subnet for one": ("nodes: [sw1]\nswarm_managers: 1\noverlay_subnet: 10.200.0.0/30", 3, "has 2 addresses, but 4 are required", "a /29 or larger"),
-    "one port for two": ("mariadb_port: 8501", 1, "8501 is already used by consul_https_port", "an unused port"),
-    "a port of the swarm's": ("docker_api_port: 2377", 1, "2377 is already used by the swarm's managers", "an unused port"),
-    "a port of Consul's": ("consul_https_port: 8301", 1, "8301 is already used by Consul's gossip", "an unused port"),
+    "a small subnet for one node": ("nodes: [sw1]\nswarm_managers: 1\noverlay_subnet: 10.200.0.0/30", 3, "has 2 addresses, but 4 are required", "a /29 or larger"),
+    "a port used twice": ("mariadb_port: 8501", 1, "8501 is already used by consul_https_port", "an unused port"),
+    "a swarm port": ("docker_api_port: 2377", 1, "2377 is already used by the swarm's managers", "an unused port"),
+    "a Consul port": ("consul_https_port: 8301", 1, "8301 is already used by Consul's gossip", "an unused port"),
     "root for an application": ("mariadb_user: root", 1, "root is an account name", "such as app"),
-    "the book's own login": ("mariadb_admin: swarmbook", 1, "account name that MariaDB or swarmbook reserves", "such as app"),
-    "an application that administrates": ("mariadb_admin: app", 1, "the same as mariadb_user", "separate accounts"),
-    "a database that is dropped": ("mariadb_database: Test", 1, "Test is a database name that MariaDB or swarmbook reserves", "such as app"),
+    "a reserved account": ("mariadb_admin: swarmbook", 1, "account name that MariaDB or swarmbook reserves", "such as app"),
+    "the application user as admin": ("mariadb_admin: app", 1, "the same as mariadb_user", "separate accounts"),
+    "a reserved database": ("mariadb_database: Test", 1, "Test is a database name that MariaDB or swarmbook reserves", "such as app"),
     "small pool": ("swarm_address_pool: 10.201.0.0/26", 1, "smaller than the /24", "a /16"),
     "no address": ("dns_primary: 9.9.9", 1, "'9.9.9' is not an address", "9.9.9.9"),
-    "a stranger for a member": ("galera_nodes: [sw9]", 1, "sw9 is not in nodes (sw1, sw2, sw3)", "use a name from nodes"),
-    "a stranger to be wiped": ("wipe_disks: [sw9]", 1, "sw9 is not in nodes", "use a name from nodes"),
-    "renewed for ever": ("certificate_days: 20", 1, "renewed on every run", "below certificate_days (20)"),
+    "an unknown node as member": ("galera_nodes: [sw9]", 1, "sw9 is not in nodes (sw1, sw2, sw3)", "use a name from nodes"),
+    "an unknown node to wipe": ("wipe_disks: [sw9]", 1, "sw9 is not in nodes", "use a name from nodes"),
+    "renewal on every run": ("certificate_days: 20", 1, "renewed on every run", "below certificate_days (20)"),
     "a certificate for two years": ("certificate_days: 730", 1, "certificate_days", "365"),
     "a relative path": ("mariadb_data_path: data", 1, "not an absolute path", "/srv/mariadb"),
-    "half a user": ("mariadb_user: ''", 1, "must be set together", "set both"),
+    "a database without a user": ("mariadb_user: ''", 1, "must be set together", "set both"),
     "a size": ("mariadb_buffer_pool: lots", 1, "mariadb_buffer_pool", "innodb_buffer_pool_size"),
-    "rented machines without a domain": ("provider: softlayer", 1, "requires a domain for its instances", "example.com"),
+    "SoftLayer without a domain": ("provider: softlayer", 1, "requires a domain for its instances", "example.com"),
     "EC2 without an image": ("provider: ec2", 1, "ec2_image", "debian-13"),
-    "EC2's groups without their network": (
+    "security groups without a subnet": (
         "provider: ec2\nec2_image: ami-0123456789abcdef0\nec2_security_groups: [sg-0123456789abcdef0]", 3, "security groups require a subnet", "describe-subnets",
     ),
-    "a domain that is none": ("sl_domain: Example", 1, "sl_domain", "such as example.com"),
+    "an invalid domain": ("sl_domain: Example", 1, "sl_domain", "such as example.com"),
     "CentOS": ("sl_os: CENTOS_LATEST", 1, "CentOS is discontinued", "UBUNTU_24_64"),
     "one VLAN for both": ("sl_public_vlan: 5\nsl_private_vlan: 5", 2, "are the same", "slcli vlan list"),
-    "hosts that are not named": ("provider: generic\nssh_key_file: key", 1, "no host for sw1, sw2, sw3", "add sw1=USER@ADDRESS"),
-    "a host too few": ("provider: generic\nssh_key_file: key\nhosts: [sw1=a.example, sw3=root@10.0.0.3:22]", 3, "no host for sw2", "add sw2=USER@ADDRESS"),
-    "a host too many": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c, sw4=d]", 3, "sw4 is not in nodes (sw1, sw2, sw3)", "use a name from nodes"),
-    "a host for two": (f"{OWN}\nhosts: [sw1=a, sw2=a, sw3=c]", 3, "sw1 and sw2 are both a", "a separate host"),
-    "two hosts for one": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c, sw3=d]", 3, "sw3 is listed twice", "one entry for each"),
-    "a host without its name": (f"{OWN}\nhosts: [10.0.0.1, sw2=b, sw3=c]", 3, "hosts: [0] not NAME=", "NAME=[USER@]ADDRESS[:PORT]"),
-    "a host with a path": (f"{OWN}\nhosts: [sw1=a/b, sw2=b, sw3=c]", 3, "hosts: [0] not NAME=", "NAME=[USER@]ADDRESS[:PORT]"),
+    "no hosts": ("provider: generic\nssh_key_file: key", 1, "no host for sw1, sw2, sw3", "add sw1=USER@ADDRESS"),
+    "a missing host": ("provider: generic\nssh_key_file: key\nhosts: [sw1=a.example, sw3=root@10.0.0.3:22]", 3, "no host for sw2", "add sw2=USER@ADDRESS"),
+    "a host too many": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c, sw4=d]", 3, "sw4 is not in nodes (sw1, sw2, sw3)", "use a name from nodes"),
+    "one host for two nodes": (f"{GENERIC}\nhosts: [sw1=a, sw2=a, sw3=c]", 3, "sw1 and sw2 are both a", "a separate host"),
+    "two hosts for one node": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c, sw3=d]", 3, "sw3 is listed twice", "one entry for each"),
+    "a host without its name": (f"{GENERIC}\nhosts: [10.0.0.1, sw2=b, sw3=c]", 3, "hosts: [0] not NAME=", "NAME=[USER@]ADDRESS[:PORT]"),
+    "a host with a path": (f"{GENERIC}\nhosts: [sw1=a/b, sw2=b, sw3=c]", 3, "hosts: [0] not NAME=", "NAME=[USER@]ADDRESS[:PORT]"),
     "no key for the hosts": ("provider: generic\nhosts: [sw1=a, sw2=b, sw3=c]", 1, "requires an SSH key", "~/.ssh/id_ed25519"),
-    "a private address that is none": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0]", 4, "not an IPv4 address", "sw1=10.0.0.11"),
-    "one private address for two": (
-        f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0.1, sw2=10.0.0.1]", 4, "sw1 and sw2 are both 10.0.0.1", "a separate host",
+    "an invalid private address": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0]", 4, "not an IPv4 address", "sw1=10.0.0.11"),
+    "one private address for two nodes": (
+        f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0.1, sw2=10.0.0.1]", 4, "sw1 and sw2 are both 10.0.0.1", "a separate host",
     ),
-    "a jump host with a shell in it": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c]\nssh_jump: \"a;b\"", 4, "ssh_jump", "[USER@]ADDRESS[:PORT]"),
+    "a jump host with a shell in it": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nssh_jump: \"a;b\"", 4, "ssh_jump", "[USER@]ADDRESS[:PORT]"),
     "another provider": ("provider: aws", 1, "provider", "source of the machines"),
     "a list": ("- a\n- b", 1, "not a mapping", "'name: value'"),
     "not YAML": ("cluster: lab\nnodes: [sw1\n", 3, "not YAML", "'name: value'"),
@@ -132,14 +132,14 @@ MISTAKES = {
 
 
 @pytest.mark.parametrize(("text", "line", "what", "fix"), MISTAKES.values(), ids=MISTAKES)
-def test_a_mistake_is_told_with_line_and_fix(tmp_path: Path, text: str, line: int, what: str, fix: str) -> None:
-    message = reported(tmp_path, text)
+def test_a_mistake_is_reported_with_line_and_fix(tmp_path: Path, text: str, line: int, what: str, fix: str) -> None:
+    message = error_for(tmp_path, text)
     assert what in message
     assert fix in message
     if not any(
         words in what
         for words in ("renewed", "must be set together", "requires a domain", "no host for sw1", "requires an SSH key")
-    ):  # those lines are about a default that is in no line
+    ):  # these errors concern a default value, which has no line in the file
         assert re.search(rf"^ +(actual: +)?line {line}: ", message, re.MULTILINE), message
 
 
@@ -155,20 +155,20 @@ def test_a_mistake_is_told_with_line_and_fix(tmp_path: Path, text: str, line: in
         ("private_addresses", "DB1=10.0.0.1", "db1=10.0.0.1"),
     ],
 )
-def test_a_name_as_people_have_it_is_refused_with_one_that_can_be_used(
+def test_an_invalid_node_name_is_refused_with_a_valid_suggestion(
     tmp_path: Path, key: str, given: str, near: str
 ) -> None:
-    """The name of a node is the book's own: what the host calls itself may stay."""
+    """The node name is internal to swarmbook, so the host can keep its hostname."""
     file = tmp_path / "x.yaml"
     file.write_text(f"cluster: lab\n{key}: ['{given}']\n")
     with pytest.raises(ParameterError) as caught:
         load_params(file)
-    said = str(caught.value)
-    assert f"fix: {near}; this name is used only by swarmbook" in said and given in said and "^[" not in said
+    message = str(caught.value)
+    assert f"fix: {near}; this name is used only by swarmbook" in message and given in message and "^[" not in message
 
 
-def test_a_bad_default_combination_is_told_at_line_one(tmp_path: Path) -> None:
-    assert "line 1: certificate_renew_days" in reported(tmp_path, "\n\ncertificate_days: 20")
+def test_a_conflict_with_a_default_is_reported_at_line_one(tmp_path: Path) -> None:
+    assert "line 1: certificate_renew_days" in error_for(tmp_path, "\n\ncertificate_days: 20")
 
 
 @pytest.mark.parametrize(
@@ -187,20 +187,20 @@ def test_a_bad_default_combination_is_told_at_line_one(tmp_path: Path) -> None:
         "//etc",
     ],
 )
-def test_no_data_lies_in_a_folder_of_the_system(tmp_path: Path, path: str) -> None:
-    assert "line 1: mariadb_data_path" in reported(tmp_path, f"mariadb_data_path: {path}\n")
+def test_a_system_folder_is_refused_as_data_path(tmp_path: Path, path: str) -> None:
+    assert "line 1: mariadb_data_path" in error_for(tmp_path, f"mariadb_data_path: {path}\n")
 
 
 @pytest.mark.parametrize(
     "path", ["/srv", "/srv/db", "/home/db", "/mnt/disk", "/opt/db", "/var/lib/mariadb", "/data", "/etcetera"]
 )
-def test_where_data_may_lie(tmp_path: Path, path: str) -> None:
+def test_other_folders_are_accepted_as_data_path(tmp_path: Path, path: str) -> None:
     (tmp_path / "own.yaml").write_text(f"mariadb_data_path: {path}\n")
     assert load_params(tmp_path / "own.yaml").mariadb_data_path == path
 
 
-def test_all_mistakes_are_told_at_once_in_order(tmp_path: Path) -> None:
-    message = reported(
+def test_all_mistakes_are_reported_at_once_in_order(tmp_path: Path) -> None:
+    message = error_for(
         tmp_path,
         "clutser: x\nnodes: [sw1, sw1, sw2]\nwait_timeout: soon\nswarm_managers: 2\nwait_timeout: 5\noverlay_subnet: 10.201.0.0/24\nmariadb_port: -1\n",
     )
@@ -209,8 +209,8 @@ def test_all_mistakes_are_told_at_once_in_order(tmp_path: Path) -> None:
     assert message.count("fix:") == 7
 
 
-def test_a_mistake_brings_no_second_one_with_it(tmp_path: Path) -> None:
-    message = reported(tmp_path, "nodes: sw1 sw2 sw3 sw4 sw5\nswarm_managers: 5\ngalera_nodes: [sw4, sw5]\n")
+def test_a_mistake_causes_no_follow_up_errors(tmp_path: Path) -> None:
+    message = error_for(tmp_path, "nodes: sw1 sw2 sw3 sw4 sw5\nswarm_managers: 5\ngalera_nodes: [sw4, sw5]\n")
     assert "1 mistake " in message, message
 
 
@@ -218,25 +218,25 @@ def test_a_mistake_brings_no_second_one_with_it(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "value", ["Tr0ub4dor&3xyz", "'Tr0ub4dor&3xyz'", "[Tr0ub4dor3xyz]", "{a: Tr0ub4dor3xyz}", "!Tr0ub4dor3xyz", "*Tr0ub4dor3xyz", "&Tr0ub4dor3xyz", "Tr0ub4dor3xyz: b"]
 )  # fmt: skip
-def test_what_looks_like_a_secret_is_not_repeated(tmp_path: Path, name: str, value: str) -> None:
-    message = reported(tmp_path, f"{name}: {value}\n")
+def test_a_possible_secret_is_not_echoed(tmp_path: Path, name: str, value: str) -> None:
+    message = error_for(tmp_path, f"{name}: {value}\n")
     assert "Tr0ub4dor" not in message
     assert name in message or "not YAML" in message
 
 
 @pytest.mark.parametrize("name", SECRETS)
 @pytest.mark.parametrize("value", ["generate", "env:MY_PW", "file:/run/secrets/pw", "file:~/pw file"])
-def test_references_are_taken(name: str, value: str) -> None:
+def test_secret_references_are_accepted(name: str, value: str) -> None:
     assert getattr(Params(**{name: value}), name) == value
 
 
-def test_a_file_that_is_not_there(tmp_path: Path) -> None:
+def test_a_missing_file_is_reported(tmp_path: Path) -> None:
     with raises(Code.PARAMETERS_NOT_READ) as caught:
         load_params(tmp_path / "none.yaml")
     assert caught.value.next is not None
 
 
-def test_a_file_that_is_not_text(tmp_path: Path) -> None:
+def test_a_binary_file_is_refused(tmp_path: Path) -> None:
     file = tmp_path / "p.yaml"
     file.write_bytes(b"cluster: \xff\xfe\n")
     with pytest.raises(ParameterError):
@@ -283,17 +283,17 @@ def test_any_values_give_parameters_or_a_parameter_error(tmp_path: Path, values:
     "value",
     ["2026-13-45", "!!int abc", "!!bool maybe", "!!timestamp x", "!!float x", "[1, [2, !!int z]]", "!!binary /"],
 )
-def test_values_that_yaml_itself_stumbles_over(tmp_path: Path, value: str) -> None:
-    assert "line 2: cluster" in reported(tmp_path, f"\ncluster: {value}\n")
+def test_values_that_yaml_cannot_construct_are_reported_with_their_line(tmp_path: Path, value: str) -> None:
+    assert "line 2: cluster" in error_for(tmp_path, f"\ncluster: {value}\n")
 
 
-def test_a_view_gives_what_its_notebook_declares() -> None:
+def test_a_view_exposes_the_declared_parameters() -> None:
     view = Params(overlay_subnet="10.0.0.0/24").view("06")
     assert view.overlay_subnet == "10.0.0.0/24"
     assert view.nodes == ["sw1", "sw2", "sw3"]
 
 
-def test_a_view_refuses_foreign_names() -> None:
+def test_a_view_refuses_undeclared_parameters() -> None:
     view = Params().view("02")
     for name in set(Params.model_fields) - set(phase_params("02")):
         with pytest.raises(AttributeError, match=f"phase 02 reads the parameter '{name}'"):
@@ -303,20 +303,20 @@ def test_a_view_refuses_foreign_names() -> None:
 
 
 @pytest.mark.parametrize(("phase", "method"), [("02", "managers"), ("05", "members")])
-def test_a_view_refuses_what_is_computed_from_a_foreign_name(phase: str, method: str) -> None:
+def test_a_view_refuses_values_derived_from_undeclared_parameters(phase: str, method: str) -> None:
     needed = {"managers": "swarm_managers", "members": "galera_nodes"}[method]
     assert needed not in phase_params(phase), "choose a phase that does not declare it"
     with pytest.raises(AttributeError):
         getattr(Params().view(phase), method)()
 
 
-def test_managers_and_members() -> None:
+def test_managers_and_members_follow_the_node_lists() -> None:
     params = Params(nodes=["a1", "b1", "c1", "d1"], swarm_managers=3, galera_nodes=["d1", "b1"])
     assert (params.managers(), params.members()) == (["a1", "b1", "c1"], ["d1", "b1"])
     assert Params().members() == ["sw1", "sw2", "sw3"]
 
 
-def test_namespace_of_a_notebook() -> None:
+def test_a_notebook_namespace_supplies_only_declared_parameters() -> None:
     params = params_from_namespace("06", {"overlay_subnet": "10.1.0.0/24", "certificate_days": 0, "anything": object()})
     assert params.overlay_subnet == "10.1.0.0/24"
     assert params.certificate_days == 365
@@ -330,11 +330,11 @@ def test_namespace_of_a_notebook() -> None:
         ("08", {"nodes": ["a1", "b1", "c1"], "galera_nodes": ["b1"]}),
     ],
 )
-def test_a_notebook_is_not_told_of_defaults_that_it_does_not_declare(phase: str, namespace: dict[str, Any]) -> None:
+def test_undeclared_defaults_cause_no_errors_in_a_notebook(phase: str, namespace: dict[str, Any]) -> None:
     assert all(getattr(params_from_namespace(phase, namespace), name) == value for name, value in namespace.items())
 
 
-def test_namespace_names_the_notebook() -> None:
+def test_a_namespace_error_names_the_notebook() -> None:
     with pytest.raises(ParameterError, match=r"the parameters cell of 06_create_overlay") as caught:
         params_from_namespace("06", {"overlay_subnet": "all"})
     assert "overlay_subnet" in str(caught.value)
@@ -351,15 +351,15 @@ def test_no_default_is_a_secret() -> None:
     assert all(Params.model_fields[name].default == "generate" for name in SECRETS)
 
 
-#: Which notebook calls into a folder or file of phases.
+#: The notebooks that call each package or module in swarmbook.phases.
 READERS = {
     "start": "00", "provision/step": "01 91", "provision/preflight_checks": "01", "post_provision/disks": "02", "post_provision/software": "02",
     "engine": "03", "swarm": "03 05", "firewalls": "03", "consul": "04", "dns": "05", "certificates": "05 08", "overlay": "06", "galera": "07 08", "history": "08",
-    # Where the writer is asked for by others, too, which say as whom they log in.
+    # Other phases also look up the writer, but pass their own login.
     "workload": "09", "endpoint": "20 09", "scale": "21", "rolling": "22", "replacement": "23", "monitoring": "24", "recovery": "25", "backup": "26", "restore": "27 12 13", "scheduled_backups": "11",
     "standby": "28", "rotation": "29", "renewal": "03", "drill": "30", "destroy": "90", "explore": "01",
 }  # fmt: skip
-#: Of them, those that no notebook calls.
+#: The modules that no notebook calls directly.
 SHARED = {"planner", "provision"}
 COMPONENTS = {"engine": "03", "consul": "04", "galera": "07 08 20", "endpoint": "20 09", "monitoring": "24", "backup": "26 27 11", "workload": "09"}  # fmt: skip
 
@@ -380,16 +380,16 @@ def test_a_phase_declares_what_its_module_reads(root: Path, place: str, phases: 
         if any(
             isinstance(n, ast.Attribute) and ast.unparse(n) in ("book.engine", "book.engines") for n in ast.walk(tree)
         ):
-            read.add("docker_api_port")  # the book reads it to get there
+            read.add("docker_api_port")  # the book reads the port to connect to the engine
         assert read & set(Params.model_fields) <= declared, file
 
 
-def test_every_phase_is_held_to_that(root: Path) -> None:
-    there = {path.stem for path in (root / "swarmbook" / "phases").iterdir() if not path.name.startswith("__")}
-    assert there == {place.partition("/")[0] for place in READERS} | SHARED
+def test_readers_lists_every_phase_module(root: Path) -> None:
+    modules = {path.stem for path in (root / "swarmbook" / "phases").iterdir() if not path.name.startswith("__")}
+    assert modules == {place.partition("/")[0] for place in READERS} | SHARED
 
 
-def test_the_files_that_ship(root: Path) -> None:
+def test_the_shipped_parameter_files_load(root: Path) -> None:
     assert load_params(root / "params" / "lab.yaml").provider == "lab"
     assert load_params(root / "params" / "softlayer.yaml").provider == "softlayer"
     assert load_params(root / "params" / "generic.yaml").provider == "generic"

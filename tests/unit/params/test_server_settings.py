@@ -1,4 +1,4 @@
-"""Settings of one's own for the servers: what is taken, and what would break the cluster."""
+"""Custom MariaDB settings: which are accepted, and which are refused because they would break the cluster."""
 
 from __future__ import annotations
 
@@ -30,18 +30,18 @@ quick
 
 
 @pytest.mark.parametrize("text", ["[max_connections=500, 'sql-mode=A,B']", "{max_connections: 500, sql-mode: 'A,B'}"])
-def test_a_list_and_a_mapping_are_the_same(tmp_path: Path, text: str) -> None:
+def test_a_list_and_a_mapping_are_equivalent(tmp_path: Path, text: str) -> None:
     file = tmp_path / "lab.yaml"
     file.write_text(f"cluster: lab\nmariadb_settings: {text}\n")
     params = load_params(file)
     assert settings_of(params) == "[mariadbd]\ninnodb_buffer_pool_size=128M\nmax_connections=500\nsql-mode=A,B\n"
 
 
-def test_without_any_the_servers_settings_are_as_they_were() -> None:
+def test_the_default_settings_contain_only_the_buffer_pool_size() -> None:
     assert settings_of(Params()) == "[mariadbd]\ninnodb_buffer_pool_size=128M\n"
 
 
-def test_the_binary_log_is_alike_on_all_members_and_another_in_each_cluster() -> None:
+def test_the_binary_log_ids_are_shared_within_a_cluster_and_differ_between_clusters() -> None:
     lines = settings_of(Params(mariadb_binlog_days=3)).splitlines()[2:]
     assert {"log_bin=binlog", "log_slave_updates=ON", "sync_binlog=1", "binlog_expire_logs_seconds=259200"} < set(lines)
     (number,) = {line.partition("=")[2] for line in lines if line.startswith(("wsrep_gtid_domain_id", "server_id"))}
@@ -49,7 +49,7 @@ def test_the_binary_log_is_alike_on_all_members_and_another_in_each_cluster() ->
     assert 10_000 <= int(number) < 100_000 and f"server_id={number}" not in other
 
 
-def test_a_file_gives_what_a_server_would_read_of_it(tmp_path: Path) -> None:
+def test_only_the_server_sections_of_an_option_file_are_read(tmp_path: Path) -> None:
     (tmp_path / "my.cnf").write_text(GALERA_CNF)
     params = Params(mariadb_settings=[f"file:{tmp_path}/my.cnf", "max_connections=77"])
     assert settings_of(params).splitlines()[2:] == [
@@ -70,7 +70,7 @@ def test_a_file_gives_what_a_server_would_read_of_it(tmp_path: Path) -> None:
         "innodb_flush_log_at_trx_commit", "wsrep_ignore_apply_errors", "wsrep_OSU_method", "skip-log-bin", "wsrep_provider_gcache_size",
     ],
 )  # fmt: skip
-def test_what_would_break_the_cluster_is_refused(name: str, tmp_path: Path) -> None:
+def test_settings_that_would_break_the_cluster_are_refused(name: str, tmp_path: Path) -> None:
     assert len(refusals([f"{name}=0"])) == 1
     file = tmp_path / "lab.yaml"
     file.write_text(f"cluster: lab\nmariadb_settings:\n  {name}: 0\n")
@@ -92,7 +92,7 @@ def test_what_would_break_the_cluster_is_refused(name: str, tmp_path: Path) -> N
         'wsrep_provider_options="gcs.fc_limit=128; gcache.size=1G"',
     ],
 )  # fmt: skip
-def test_what_a_member_may_be_set_to(name: str) -> None:
+def test_safe_settings_are_accepted(name: str) -> None:
     assert refusals([name]) == []
 
 
@@ -107,7 +107,7 @@ def test_utf8mb4_is_the_default_unless_the_operator_chooses_a_character_set():
     assert "utf8mb4" not in settings_of(Params(mariadb_settings=["collation-server=latin1_bin"]), utf8mb4=True)
 
 
-def test_of_a_file_and_the_list_the_later_wins_however_it_is_written(tmp_path: Path) -> None:
+def test_the_later_setting_wins_regardless_of_spelling(tmp_path: Path) -> None:
     (tmp_path / "my.cnf").write_text("[mysqld]\nmax-connections=500\n")
     file = f"file:{tmp_path}/my.cnf"
     assert settings_of(Params(mariadb_settings=[file, "max_connections=77"])).splitlines()[2:] == ["max_connections=77"]
@@ -116,17 +116,17 @@ def test_of_a_file_and_the_list_the_later_wins_however_it_is_written(tmp_path: P
     ]
 
 
-def test_one_that_is_given_twice_is_refused() -> None:
+def test_a_duplicate_setting_is_refused() -> None:
     assert refusals(["max_connections", "max-connections"]) == ["max-connections: it is given twice"]
 
 
 @pytest.mark.parametrize("line", ["!include /etc/passwd", "!includedir /etc"])
-def test_a_file_reads_no_other(tmp_path: Path, line: str) -> None:
+def test_include_directives_are_refused(tmp_path: Path, line: str) -> None:
     (tmp_path / "my.cnf").write_text(f"[mysqld]\n{line}\n")
     with raises(Code.SETTINGS_REFUSED, "my.cnf, line 2"):
         settings_of(Params(mariadb_settings=[f"file:{tmp_path}/my.cnf"]))
 
 
-def test_a_file_that_is_not_there(tmp_path: Path) -> None:
+def test_a_missing_option_file_is_reported(tmp_path: Path) -> None:
     with raises(Code.FILE_FAILED, "nowhere.cnf"):
         settings_of(Params(mariadb_settings=[f"file:{tmp_path}/nowhere.cnf"]))

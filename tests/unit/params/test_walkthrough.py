@@ -1,4 +1,4 @@
-"""The walkthrough's swarm.conf becomes a parameter file; nothing in it is run, and no password is repeated."""
+"""Converting the walkthrough's swarm.conf to a parameter file, without executing it or echoing passwords."""
 
 from __future__ import annotations
 
@@ -44,17 +44,19 @@ export sl_cpu sl_memory \\
 """
 
 
-def test_every_setting_is_taken_or_named() -> None:
-    taken = parameters_of(CONF, "mine")
-    assert taken.values == {
+def test_every_setting_is_converted_or_noted() -> None:
+    converted = parameters_of(CONF, "mine")
+    assert converted.values == {
         "cluster": "mine", "provider": "softlayer", "nodes": ["db1", "db2", "db3"], "swarm_managers": 3, "datacenter": "ams03",
         "dns_search_domain": "staging.shop.example", "dns_primary": "192.0.2.53", "dns_secondary": "198.51.100.53",
         "sl_billing": "monthly", "sl_cpu": 2, "sl_memory": 4096, "sl_os_disk": 100, "sl_docker_disk": 100, "sl_local_disk": True,
         "sl_private_vlan": 70431, "sl_domain": "shop.example", "sl_region": "ams03", "sl_ssh_key_label": "staging-deploy",
         "mariadb_cluster_name": "shopdb", "mariadb_data_path": "/srv/galera",
     }  # fmt: skip
-    assert [note.partition(":")[0] for note in taken.notes] == ["line 4", "line 5", "line 9"]
-    assert "Hunter2" not in rendered(taken, "swarm.conf") and "Correct-Horse" not in rendered(taken, "swarm.conf")
+    assert [note.partition(":")[0] for note in converted.notes] == ["line 4", "line 5", "line 9"]
+    assert "Hunter2" not in rendered(converted, "swarm.conf") and "Correct-Horse" not in rendered(
+        converted, "swarm.conf"
+    )
 
 
 @pytest.mark.parametrize(
@@ -73,46 +75,46 @@ def test_every_setting_is_taken_or_named() -> None:
         ("d=lon02\ndatacenter='$d'", "datacenter", "$d"),
         ("sl_sshkey_name=a#b", "sl_ssh_key_label", "a#b"),
         ("sl_domain=shop.\\\nexample", "sl_domain", "shop.example"),
-        ("sl_cpu=many", "sl_cpu", "many"),  # refused as any other mistake
+        ("sl_cpu=many", "sl_cpu", "many"),  # refused later, by parameter validation
     ],
 )
-def test_as_bash_reads_it(text: str, name: str, value: object) -> None:
+def test_values_are_parsed_as_bash_parses_them(text: str, name: str, value: object) -> None:
     assert parameters_of(text, "mine").values[name] == value
 
 
 @pytest.mark.parametrize("text", ["sl_domain=$(touch here)", "sl_domain=`touch here`", "touch here", 'sl_domain="open'])
-def test_nothing_is_run(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_nothing_is_executed(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    taken = parameters_of(text, "mine")
-    assert "sl_domain" not in taken.values and taken.notes == ("line 1: not a setting; ignored",)
+    converted = parameters_of(text, "mine")
+    assert "sl_domain" not in converted.values and converted.notes == ("line 1: not a setting; ignored",)
     assert list(tmp_path.iterdir()) == []
 
 
 @pytest.mark.parametrize("text", ["sl_domain=$UNSET.example", "sl_domain=${d:-example.com}", "sl_domain = example.com"])
-def test_a_value_that_cannot_be_evaluated_is_named(text: str) -> None:
-    taken = parameters_of(f"\n{text}", "mine")
-    assert "sl_domain" not in taken.values and [note[:7] for note in taken.notes] == ["line 2:"]
+def test_a_value_that_cannot_be_evaluated_is_noted(text: str) -> None:
+    converted = parameters_of(f"\n{text}", "mine")
+    assert "sl_domain" not in converted.values and [note[:7] for note in converted.notes] == ["line 2:"]
 
 
 def test_init_writes_a_file_that_can_be_planned(tmp_path: Path) -> None:
     conf = tmp_path / "swarm.conf"
     conf.write_text(CONF)
     book = tmp_path / "book"
-    done = CliRunner().invoke(main, ["init", str(book), "--from", str(conf)])
-    assert done.exit_code == 0, done.output
-    assert f"swarmbook plan {Path('params', 'swarm.yaml')}" in done.output
+    result = CliRunner().invoke(main, ["init", str(book), "--from", str(conf)])
+    assert result.exit_code == 0, result.output
+    assert f"swarmbook plan {Path('params', 'swarm.yaml')}" in result.output
     params = load_params(book / "params" / "swarm.yaml")
     assert (params.cluster, params.provider, params.nodes) == ("swarm", "softlayer", ["db1", "db2", "db3"])
-    assert "Hunter2" not in done.output
+    assert "Hunter2" not in result.output
     written = (book / "params" / "swarm.yaml").read_text()
     assert "# swarm.conf, line 4: mysql_root_password: root cannot log in" in written and yaml.safe_load(written)
     again = CliRunner().invoke(main, ["init", str(book), "--from", str(conf)])
     assert again.exit_code == 2 and "already exists" in again.output
 
 
-def test_what_is_wrong_in_it_is_told_and_nothing_is_written(tmp_path: Path) -> None:
+def test_an_invalid_value_is_reported_and_nothing_is_written(tmp_path: Path) -> None:
     conf = tmp_path / "swarm.conf"
     conf.write_text(CONF.replace('sl_cpu="2"', "sl_cpu=many"))
-    done = CliRunner().invoke(main, ["init", str(tmp_path / "book"), "--from", str(conf)])
-    assert done.exit_code != 0 and "sl_cpu" in f"{done.output}{done.exception}"
+    result = CliRunner().invoke(main, ["init", str(tmp_path / "book"), "--from", str(conf)])
+    assert result.exit_code != 0 and "sl_cpu" in f"{result.output}{result.exception}"
     assert not (tmp_path / "book" / "params" / "swarm.yaml").exists()

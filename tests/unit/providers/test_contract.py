@@ -1,4 +1,4 @@
-"""The softlayer provider on a rehearsal, and the ec2 provider on moto, keep what every provider has to keep; the lab's is held to it in tests/live."""
+"""The provider contract for SoftLayer (simulator) and EC2 (moto). The lab provider is covered in tests/live."""
 
 from __future__ import annotations
 
@@ -48,8 +48,8 @@ class TestSoftLayer(ProviderContract):
         def stop(name: str, node: str) -> None:
             machines.halt(next(guest.id for guest in cloud.guests.values() if guest.hostname == node))
 
-        def stranger() -> Callable[[], bool]:
-            """Two, and a key: one with a tag that begins like a cluster's, one whose order kept a mark that does."""
+        def create_foreign_resources() -> Callable[[], bool]:
+            """Create a foreign key and two instances, whose tag or mark starts with a cluster's name."""
             api = make("three")._api
             spec = make("three")._spec("m1")
             for hostname, mark, tags in (
@@ -58,19 +58,22 @@ class TestSoftLayer(ProviderContract):
             ):
                 api.tag(api.order(replace(spec, hostname=hostname, mark=mark), []), tags)
             api.register_key("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAA someone", "swarmbook-one-archive", "theirs")
-            theirs = {guest.id: (guest.hostname, list(guest.tags)) for guest in cloud.guests.values()}
+            foreign = {guest.id: (guest.hostname, list(guest.tags)) for guest in cloud.guests.values()}
             keys = dict(cloud.keys)
 
-            def unharmed() -> bool:
-                there = {id: (guest.hostname, list(guest.tags)) for id, guest in cloud.guests.items() if id in theirs}
-                gone = {call.id for call in cloud.calls if call.name == "Virtual_Guest::deleteObject"}
-                return there == theirs and keys.items() <= cloud.keys.items() and not gone & theirs.keys()
+            def unchanged() -> bool:
+                actual = {id: (guest.hostname, list(guest.tags)) for id, guest in cloud.guests.items() if id in foreign}
+                deleted = {call.id for call in cloud.calls if call.name == "Virtual_Guest::deleteObject"}
+                return actual == foreign and keys.items() <= cloud.keys.items() and not deleted & foreign.keys()
 
-            return unharmed
+            return unchanged
 
         with Simulator(cloud) as rehearsal:
             yield World(
-                make, stop, lambda name, nodes: Cluster(name, tmp_path).save_nodes(nodes, "softlayer"), stranger
+                make,
+                stop,
+                lambda name, nodes: Cluster(name, tmp_path).save_nodes(nodes, "softlayer"),
+                create_foreign_resources,
             )
             for api in apis:
                 api.close()
@@ -79,8 +82,8 @@ class TestSoftLayer(ProviderContract):
 class TestEc2(ProviderContract):
     @pytest.fixture
     def world(self, account: Account) -> World:
-        def stranger() -> Callable[[], bool]:
-            """Two, and a key: one with a tag that begins like a cluster's, one that is called like a node."""
+        def create_foreign_resources() -> Callable[[], bool]:
+            """Create a foreign key and two instances: one tagged almost like a cluster, one named like a node."""
             for tags in ({"swarmbook-cluster": "one-archive", "swarmbook-node": "n1"}, {"Name": "one-n1"}):
                 tagged = [{"Key": key, "Value": value} for key, value in tags.items()]
                 account.ec2.run_instances(
@@ -90,18 +93,18 @@ class TestEc2(ProviderContract):
                     TagSpecifications=[{"ResourceType": "instance", "Tags": tagged}],
                 )
             account.ec2.create_key_pair(KeyName="swarmbook-one-archive-0123456789abcdef")
-            theirs = {each["InstanceId"]: each["Tags"] for each in account.instances()}
+            foreign = {each["InstanceId"]: each["Tags"] for each in account.instances()}
 
-            def unharmed() -> bool:
+            def unchanged() -> bool:
                 keys = [key["KeyName"] for key in account.ec2.describe_key_pairs()["KeyPairs"]]
-                there = {each["InstanceId"]: each["Tags"] for each in account.instances("running")}
-                return theirs.items() <= there.items() and "swarmbook-one-archive-0123456789abcdef" in keys
+                actual = {each["InstanceId"]: each["Tags"] for each in account.instances("running")}
+                return foreign.items() <= actual.items() and "swarmbook-one-archive-0123456789abcdef" in keys
 
-            return unharmed
+            return unchanged
 
         return World(
             account.provider,
             lambda cluster, node: account.ec2.stop_instances(InstanceIds=[account.id_of(node)]),
             lambda cluster, nodes: Cluster(cluster, account.root).save_nodes(nodes, "ec2"),
-            stranger,
+            create_foreign_resources,
         )

@@ -1,4 +1,4 @@
-"""The ec2 provider on moto's server, by way of the real client: ordering once, host keys, disks, and whatever goes wrong."""
+"""The EC2 provider with the real client and moto: ordering, host keys, disks and faults."""
 
 from __future__ import annotations
 
@@ -50,42 +50,42 @@ def no_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("swarmbook.providers.ec2.api._PAUSES_S", (0.01, 0.01))
 
 
-class Line:
-    """The line to the service: keeps the tokens of the orders that pass, and may break before or after them."""
+class FaultyLink:
+    """Records the client token of each order, and can time out before or after the order is sent."""
 
     def __init__(self, patch: pytest.MonkeyPatch) -> None:
         self.tokens: list[str] = []
-        self.breaks = ""
-        passes = LibcloudConnection.request
+        self.fail_when = ""
+        original_request = LibcloudConnection.request
 
-        def request(connection: Any, method: str, url: str, **more: Any) -> None:
+        def request(connection: Any, method: str, url: str, **kwargs: Any) -> None:
             if "Action=RunInstances" not in url:
-                return passes(connection, method, url, **more)
+                return original_request(connection, method, url, **kwargs)
             self.tokens += [each[12:] for each in url.split("&") if each.startswith("ClientToken=")]
-            if self.breaks != "before":
-                passes(connection, method, url, **more)
-            if self.breaks:
+            if self.fail_when != "before":
+                original_request(connection, method, url, **kwargs)
+            if self.fail_when:
                 raise requests.ReadTimeout("read timed out")
 
         patch.setattr(LibcloudConnection, "request", request)
 
 
 @pytest.fixture
-def line(monkeypatch: pytest.MonkeyPatch) -> Line:
-    return Line(monkeypatch)
+def link(monkeypatch: pytest.MonkeyPatch) -> FaultyLink:
+    return FaultyLink(monkeypatch)
 
 
 @pytest.fixture
-def refuses(monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
-    """Has the service answer every order with an error of this code."""
+def refuse_orders(monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
+    """Return a function that makes the service reject every order with the given error code."""
 
-    def make(code: str, words: str, status: int = 400) -> None:
+    def make(code: str, message: str, status: int = 400) -> None:
         def refuse(*_: Any, **__: Any) -> None:
-            raise ServiceException(code, words)
+            raise ServiceException(code, message)
 
         def answer(connection: Any) -> Any:
             if code in connection.response.text:
-                connection.response.status_code = status  # moto says 400 whatever it is
+                connection.response.status_code = status  # moto returns 400 for every error
             return connection.response
 
         monkeypatch.setattr(EC2Backend, "run_instances", refuse)
@@ -97,45 +97,45 @@ def refuses(monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
 # -- orders ------------------------------------------------------------------------------------------------------------
 
 
-def test_an_order_whose_answer_is_lost_is_found(account: Account, line: Line) -> None:
-    line.breaks = "after"
+def test_an_order_with_a_lost_response_is_found(account: Account, link: FaultyLink) -> None:
+    link.fail_when = "after"
     provider = account.provider()
     provider.provision(ORDER)
     assert [node.name for node in provider.wait(["n1"])] == ["n1"]
-    assert len(account.instances()) == len(line.tokens) == 1
+    assert len(account.instances()) == len(link.tokens) == 1
 
 
-def test_an_order_that_no_one_saw_arrive_is_sent_again_as_the_same_one(account: Account, line: Line) -> None:
-    """EC2 takes a token once, so whatever became of the first order, there is one instance."""
-    line.breaks = "before"
+def test_an_unconfirmed_order_is_resent_with_the_same_token(account: Account, link: FaultyLink) -> None:
+    """EC2 accepts a client token once, so there is one instance whatever happened to the first request."""
+    link.fail_when = "before"
     with pytest.raises(OrderUncertain, match="its outcome is unknown") as caught:
         account.provider().provision(ORDER)
     assert "safe to run again" in (caught.value.next or "") and account.instances() == []
-    line.breaks = ""
+    link.fail_when = ""
     account.provider().provision(ORDER)  # another process, soon after
-    first, second = line.tokens
+    first, second = link.tokens
     assert first == second and len(account.instances()) == 1
 
 
-def test_each_machine_has_an_order_of_its_own(account: Account, line: Line) -> None:
+def test_each_order_gets_a_new_token(account: Account, link: FaultyLink) -> None:
     provider = account.provider()
     provider.provision([Change(name, Action.ORDER) for name in ("n1", "n2")])
     provider.wait(["n1", "n2"])
     provider.remove(["n1"])
-    provider.provision(ORDER)  # 23 replaces it a moment later
-    assert len(set(line.tokens)) == len(line.tokens) == 3
+    provider.provision(ORDER)  # phase 23 replaces the node right away
+    assert len(set(link.tokens)) == len(link.tokens) == 3
     account.ec2.terminate_instances(InstanceIds=[account.id_of("n1")])  # by someone else
     account.provider().provision(ORDER)
-    assert len(set(line.tokens)) == 4
+    assert len(set(link.tokens)) == 4
     file = Cluster("one", account.root).folder / "orders" / "n1"
     account.ec2.terminate_instances(InstanceIds=[account.id_of("n1")])
     file.write_text("of-long-ago\n")
     os.utime(file, (time.time() - 3600,) * 2)
     account.provider().provision(ORDER)
-    assert "of-long-ago" not in line.tokens
+    assert "of-long-ago" not in link.tokens
 
 
-def test_what_an_order_says(account: Account) -> None:
+def test_an_order_sets_tags_and_volumes_and_is_recorded(account: Account) -> None:
     provider = account.provider()
     provider.provision(ORDER)
     (instance,) = account.instances()
@@ -148,14 +148,15 @@ def test_what_an_order_says(account: Account) -> None:
     }
     assert all(disk["Ebs"]["DeleteOnTermination"] for disk in instance["BlockDeviceMappings"])
     (command,) = [each for each in provider._book.transcript.since(0) if "run-instances" in each.text]
-    words = shlex.split(command.text)
+    arguments = shlex.split(command.text)
     assert (
-        words[words.index("--client-token") + 1] == instance["ClientToken"]
-        and "DeviceName=/dev/sdf,Ebs={VolumeSize=100,VolumeType=gp3,DeleteOnTermination=true,Encrypted=true}" in words
+        arguments[arguments.index("--client-token") + 1] == instance["ClientToken"]
+        and "DeviceName=/dev/sdf,Ebs={VolumeSize=100,VolumeType=gp3,DeleteOnTermination=true,Encrypted=true}"
+        in arguments
     )
 
 
-def test_network_and_groups_are_used_as_they_are(account: Account) -> None:
+def test_the_given_subnet_and_groups_are_used_unchanged(account: Account) -> None:
     subnet = account.ec2.describe_subnets()["Subnets"][0]
     group = account.ec2.create_security_group(GroupName="db", Description="db", VpcId=subnet["VpcId"])["GroupId"]
     before = account.ec2.describe_security_groups()["SecurityGroups"]
@@ -226,7 +227,7 @@ def test_a_zone_without_the_instance_type_is_skipped_or_refused(
     monkeypatch.setattr(
         EC2Backend,
         "describe_instance_type_offerings",
-        lambda *given: [each for each in offered(*given) if each["Location"] != f"{REGION}a"],
+        lambda *args: [each for each in offered(*args) if each["Location"] != f"{REGION}a"],
     )
     with pytest.raises(UsageError, match=r"zones that offer t3\.medium"):
         account.provider(ec2_subnets=subnets_in(account, "ab")).offers(["n1"])
@@ -254,7 +255,7 @@ def test_credentials_that_cannot_list_subnets_still_order(account: Account, monk
     assert len(grow(account, "n1")) == 1
 
 
-def test_the_architecture_is_the_images_and_must_suit_the_type(
+def test_the_architecture_comes_from_the_image_and_must_match_the_type(
     account: Account, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert account.provider().architecture() == "amd64"
@@ -291,40 +292,42 @@ REFUSALS = {
 
 
 @pytest.mark.parametrize("code", REFUSALS)
-def test_an_order_that_is_refused(account: Account, refuses: Callable[..., None], line: Line, code: str) -> None:
-    status, words, wanted = REFUSALS[code]
-    refuses(code, words, status)
+def test_a_refused_order_reports_the_reason_and_the_remedy(
+    account: Account, refuse_orders: Callable[..., None], link: FaultyLink, code: str
+) -> None:
+    status, message, hint = REFUSALS[code]
+    refuse_orders(code, message, status)
     with raises(Code.PROVIDER_SAYS_NO) as caught:
         account.provider().provision(ORDER)
-    assert words in (caught.value.seen or "") and wanted in (caught.value.next or "")
+    assert message in (caught.value.seen or "") and hint in (caught.value.next or "")
     with pytest.raises(ProviderError):
         account.provider().provision(ORDER)
-    assert len(set(line.tokens)) == 2, "a refused order is over"
+    assert len(set(link.tokens)) == 2, "the token of a refused order is not reused"
 
 
-def test_an_order_that_comes_too_soon_is_sent_again(
-    account: Account, refuses: Callable[..., None], line: Line, no_pauses: None
+def test_a_rate_limited_order_is_retried_with_the_same_token(
+    account: Account, refuse_orders: Callable[..., None], link: FaultyLink, no_pauses: None
 ) -> None:
-    """EC2 takes five orders at once, and then two a second."""
-    refuses("RequestLimitExceeded", "Request limit exceeded.", 503)
+    """EC2 accepts a burst of five orders, and then two per second."""
+    refuse_orders("RequestLimitExceeded", "Request limit exceeded.", 503)
     with raises(Code.RATE_LIMITED):
         account.provider().provision(ORDER)
-    assert len(line.tokens) == 3 and len(set(line.tokens)) == 1
+    assert len(link.tokens) == 3 and len(set(link.tokens)) == 1
 
 
 @pytest.mark.parametrize(
-    ("other", "wanted"),
+    ("other", "hint"),
     [({"ec2_image": "ami-00000000"}, "correct ec2_image"), ({"ec2_type": "t3.enormous"}, "correct ec2_type")],
 )
-def test_what_the_region_does_not_have_is_said_before_anything_is_ordered(
-    account: Account, other: dict[str, str], wanted: str
+def test_an_unavailable_image_or_type_is_reported_before_ordering(
+    account: Account, other: dict[str, str], hint: str
 ) -> None:
     with raises(Code.PROVIDER_SAYS_NO) as caught:
         account.provider(**other).offers(["n1"])
-    assert wanted in (caught.value.next or "")
+    assert hint in (caught.value.next or "")
 
 
-def test_a_region_that_there_is_not(account: Account, monkeypatch: pytest.MonkeyPatch, no_pauses: None) -> None:
+def test_an_unknown_region_is_reported(account: Account, monkeypatch: pytest.MonkeyPatch, no_pauses: None) -> None:
     def unknown(host: str, *_: Any, **__: Any) -> None:
         assert host == "ec2.mars-1.amazonaws.com"
         raise socket.gaierror(-2, "Name or service not known")
@@ -336,19 +339,19 @@ def test_a_region_that_there_is_not(account: Account, monkeypatch: pytest.Monkey
     assert "check ec2_region (mars-1)" in (caught.value.next or "")
 
 
-# -- what is whose -----------------------------------------------------------------------------------------------------
+# -- ownership ---------------------------------------------------------------------------------------------------------
 
 
-def test_a_cluster_of_the_same_name_is_someone_elses(account: Account, tmp_path: Path) -> None:
-    """Two people have a cluster `one` in one account, each with a key of his own."""
+def test_a_foreign_cluster_with_the_same_name_is_left_alone(account: Account, tmp_path: Path) -> None:
+    """Two users each have a cluster named `one` in the same account, with different SSH keys."""
     account.provider().provision(ORDER)
-    here = Account(account.url, tmp_path / "another")
-    for ask in (lambda p: p.machines(), lambda p: p.doomed(), lambda p: p.destroy()):
+    foreign = Account(account.url, tmp_path / "another")
+    for operation in (lambda p: p.machines(), lambda p: p.doomed(), lambda p: p.destroy()):
         with pytest.raises(ForeignData, match="created with another SSH key") as caught:
-            ask(here.provider())
+            operation(foreign.provider())
         assert "choose another name for `cluster`" in (caught.value.next or "")
-    assert here.provider().states() == {} and here.provider().parts(["n1"]) == []
-    here.provider().remove(["n1"])
+    assert foreign.provider().states() == {} and foreign.provider().parts(["n1"]) == []
+    foreign.provider().remove(["n1"])
     assert len(account.instances("running")) == 1
 
 
@@ -373,7 +376,7 @@ def test_a_copy_of_a_node_and_an_attached_volume_are_never_removed(account: Acco
     assert volume in [each["VolumeId"] for each in account.ec2.describe_volumes()["Volumes"]]
 
 
-def test_two_instances_of_one_name(account: Account) -> None:
+def test_duplicate_instances_are_refused_but_can_be_destroyed(account: Account) -> None:
     provider = account.provider()
     provider.provision(ORDER)
     provider._api.order(provider._spec("n1", "", []), "0" * 32)
@@ -382,8 +385,8 @@ def test_two_instances_of_one_name(account: Account) -> None:
     assert len(provider.doomed()) == 3 and len(provider.destroy()) == 3 and provider.doomed() == []
 
 
-def test_an_instance_that_ends_at_once(account: Account) -> None:
-    """As EC2 does where a disk cannot be had."""
+def test_an_instance_that_terminates_at_launch_is_reported(account: Account) -> None:
+    """EC2 terminates a new instance if it cannot create a volume."""
     provider = account.provider(wait_timeout=0.1)
     provider.provision(ORDER)
     id = account.id_of("n1")
@@ -392,7 +395,7 @@ def test_an_instance_that_ends_at_once(account: Account) -> None:
         provider.wait(["n1"])
 
 
-def test_an_instance_that_is_protected(account: Account) -> None:
+def test_termination_protection_is_reported(account: Account) -> None:
     provider = account.provider()
     provider.provision(ORDER)
     account.ec2.modify_instance_attribute(InstanceId=account.id_of("n1"), DisableApiTermination={"Value": True})
@@ -401,15 +404,15 @@ def test_an_instance_that_is_protected(account: Account) -> None:
     assert "termination protection" in (caught.value.next or "")
 
 
-# -- what the phases hear ------------------------------------------------------------------------------------------
+# -- node details ------------------------------------------------------------------------------------------------------
 
 
-def test_a_public_address_that_changes_changes_no_identity(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_new_public_address_keeps_the_identity_of_the_node(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
     provider = account.provider()
     provider.provision(ORDER)
     (before,) = provider.wait(["n1"])
     provider._book.cluster.save_nodes([before], "ec2")
-    address = account.ec2.allocate_address(Domain="vpc")  # what a new start does without one
+    address = account.ec2.allocate_address(Domain="vpc")  # simulates the new address after a restart
     account.ec2.associate_address(InstanceId=before.id, AllocationId=address["AllocationId"])
     (after,) = account.provider(scan=lambda end: pytest.fail("the host key was pinned")).wait(["n1"])
     assert after.ssh.host == after.public_address == address["PublicIp"] != before.public_address
@@ -419,7 +422,7 @@ def test_a_public_address_that_changes_changes_no_identity(account: Account, mon
 @pytest.mark.parametrize(
     ("kind", "disk"), [("t3.medium", "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_vol"), ("t2.medium", "/dev/xvdf")]
 )
-def test_the_second_disk_by_the_name_that_it_has_within(account: Account, kind: str, disk: str) -> None:
+def test_the_data_disk_path_depends_on_the_instance_type(account: Account, kind: str, disk: str) -> None:
     provider = account.provider(ec2_type=kind, ec2_ssh_interface="private", ec2_user="ubuntu")
     provider.provision(ORDER)
     (node,) = provider.wait(["n1"])
@@ -430,7 +433,7 @@ def test_the_second_disk_by_the_name_that_it_has_within(account: Account, kind: 
     assert (node.ssh.host, node.user, node.tunnel) == (node.private_address, "ubuntu", True)
 
 
-def _console(patch: pytest.MonkeyPatch, *keys: str) -> None:
+def _set_console_keys(patch: pytest.MonkeyPatch, *keys: str) -> None:
     lines = [
         "cloud-init: done",
         "-----BEGIN SSH HOST KEY KEYS-----",
@@ -441,19 +444,19 @@ def _console(patch: pytest.MonkeyPatch, *keys: str) -> None:
     patch.setattr("moto.ec2.responses.general.SAMPLE_CONSOLE_OUTPUT", "\r\n".join(lines))
 
 
-def test_a_host_key_is_held_against_the_console(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_host_key_is_verified_against_the_console_output(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
     provider = account.provider(console_s=5, scan=lambda _: "ssh-ed25519 AAAATHEONE")
     provider.provision(ORDER)
-    _console(monkeypatch, "ssh-rsa AAAAANOTHER root@ip", "ssh-ed25519 AAAATHEONE root@ip")
+    _set_console_keys(monkeypatch, "ssh-rsa AAAAANOTHER root@ip", "ssh-ed25519 AAAATHEONE root@ip")
     assert provider.wait(["n1"])[0].host_key == "ssh-ed25519 AAAATHEONE"
     assert "the console confirms the host key" in provider._book.transcript.since(0)[-1].text
-    _console(monkeypatch, "ssh-ed25519 AAAAOFTHEMACHINE root@ip")
+    _set_console_keys(monkeypatch, "ssh-ed25519 AAAAOFTHEMACHINE root@ip")
     with pytest.raises(HostKeyMismatch, match="address of n1 presented a host key"):
         provider.wait(["n1"])
 
 
 @pytest.mark.parametrize("older", [False, True])
-def test_a_console_without_host_keys_leaves_the_first_contact(
+def test_the_first_host_key_is_trusted_if_the_console_shows_none(
     account: Account, monkeypatch: pytest.MonkeyPatch, older: bool
 ) -> None:
     def refuse(*_: object) -> None:
@@ -469,7 +472,7 @@ def test_a_console_without_host_keys_leaves_the_first_contact(
     assert "the key from the first connection is trusted" in provider._book.transcript.since(0)[-1].text
 
 
-def test_an_instance_without_a_public_address(account: Account) -> None:
+def test_an_instance_without_a_public_address_times_out(account: Account) -> None:
     subnet = account.ec2.describe_subnets()["Subnets"][0]["SubnetId"]
     account.ec2.modify_subnet_attribute(SubnetId=subnet, MapPublicIpOnLaunch={"Value": False})
     account.provider(ec2_subnet=subnet, ec2_ssh_interface="private").provision(ORDER)
@@ -486,7 +489,7 @@ def test_the_price_is_the_list_price_or_unknown(account: Account) -> None:
     assert offer.what.startswith("t3.medium: 2 cores, 4096 MB, 20 + 100 GB gp3, ubuntu/")
 
 
-def test_order_is_asked_for_without_a_price(
+def test_confirmation_is_required_even_without_a_price(
     account: Account, home: Path, root: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (home / "notebooks").symlink_to(root / "notebooks")
@@ -496,7 +499,9 @@ def test_order_is_asked_for_without_a_price(
     plan = make_plan(params, ["01"], cluster)
     text = plan_text(plan)
     assert "203.0.113.7/32" in text
-    assert text.count("not known") == 1 + 3 + 2 and "0.000" not in text, "of the order, of each machine, and of all"
+    assert text.count("not known") == 1 + 3 + 2 and "0.000" not in text, (
+        "shown for the order, each machine and the totals"
+    )
     assert len(plan.words()["ORDER"]) == 3
     plan.save(home / "plan.json")
     assert read_plan(home / "plan.json") == plan
@@ -506,13 +511,13 @@ def test_order_is_asked_for_without_a_price(
     assert account.instances() == [] and not cluster.folder.exists()
 
 
-def test_answers_in_amazons_own_form(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Amazon names the XML's namespace with a slash at its end, and none where it refuses; moto does neither."""
+def test_responses_with_the_real_ec2_namespace_are_parsed(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Unlike moto, EC2 ends the XML namespace with a slash, and omits it from error responses."""
 
     def answer(connection: Any) -> Any:
         response, namespace = connection.response, ' xmlns="http://ec2.amazonaws.com/doc/2016-11-15'
-        amazons = response.text.replace(f'{namespace}"', f'{namespace}/"' if response.ok else "")
-        response._content = amazons.encode()
+        body = response.text.replace(f'{namespace}"', f'{namespace}/"' if response.ok else "")
+        response._content = body.encode()
         return response
 
     monkeypatch.setattr(LibcloudConnection, "getresponse", answer)
@@ -523,24 +528,24 @@ def test_answers_in_amazons_own_form(account: Account, monkeypatch: pytest.Monke
         account.provider(ec2_image="ami-00000000").offers(["n1"])
 
 
-# -- who asks ----------------------------------------------------------------------------------------------------------
+# -- credentials -------------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture
-def stranger(account: Account, monkeypatch: pytest.MonkeyPatch) -> Iterator[Account]:
+def no_credentials(account: Account, monkeypatch: pytest.MonkeyPatch) -> Iterator[Account]:
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         monkeypatch.delenv(name)
     yield account
 
 
-def _rows(provider: Ec2Provider) -> dict[str, tuple[bool, str]]:
+def _prerequisites(provider: Ec2Provider) -> dict[str, tuple[bool, str]]:
     return {check.name: (check.ok, str(check.seen)) for check in provider.prerequisites()}
 
 
-def test_credentials_that_are_missing(stranger: Account, monkeypatch: pytest.MonkeyPatch) -> None:
-    provider = stranger.provider()
-    ok, seen = _rows(provider)["credentials"]
-    assert not ok and "no credentials for EC2" in seen and "aws configure" in seen
+def test_missing_credentials_are_reported(no_credentials: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+    provider = no_credentials.provider()
+    ok, actual = _prerequisites(provider)["credentials"]
+    assert not ok and "no credentials for EC2" in actual and "aws configure" in actual
     with raises(Code.CREDENTIALS_MISSING):
         provider.machines()
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "AKIAHALF")
@@ -549,7 +554,9 @@ def test_credentials_that_are_missing(stranger: Account, monkeypatch: pytest.Mon
     assert caught.value.seen == "the secret key is missing"
 
 
-def test_credentials_of_a_profile(stranger: Account, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_credentials_are_read_from_a_profile(
+    no_credentials: Account, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     file = tmp_path / "no-credentials"
     file.write_text(
         "[default]\naws_access_key_id = A\naws_secret_access_key = 50%-of-a-secret\n[work]\naws_access_key_id = B\naws_secret_access_key = b\naws_session_token = t\n"
@@ -558,7 +565,7 @@ def test_credentials_of_a_profile(stranger: Account, monkeypatch: pytest.MonkeyP
     assert "50%" not in repr(credentials())
     monkeypatch.setenv("AWS_PROFILE", "work")
     assert (credentials().key, credentials().token) == ("B", "t")
-    assert stranger.provider().machines() == [], "with a session's token"
+    assert no_credentials.provider().machines() == [], "a session token is accepted"
     monkeypatch.setenv("AWS_PROFILE", "another")
     with raises(Code.CREDENTIALS_MISSING):
         credentials()
@@ -568,7 +575,7 @@ def test_credentials_of_a_profile(stranger: Account, monkeypatch: pytest.MonkeyP
     assert "a-secret" not in str(caught.value)
 
 
-def test_credentials_that_are_refused(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rejected_credentials_are_reported_with_their_source(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(*_: Any, **__: Any) -> None:
         raise ServiceException("AuthFailure", "AWS was not able to validate the provided access credentials")
 
@@ -578,16 +585,16 @@ def test_credentials_that_are_refused(account: Account, monkeypatch: pytest.Monk
     assert "from the environment" in (caught.value.wanted or "")
 
 
-def test_without_its_package(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_libcloud_package_is_reported(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "libcloud", None)
     provider = account.provider()
-    ok, seen = _rows(provider)["apache-libcloud"]
-    assert not ok and "pip install 'swarmbook[ec2]'" in seen
+    ok, actual = _prerequisites(provider)["apache-libcloud"]
+    assert not ok and "pip install 'swarmbook[ec2]'" in actual
     with pytest.raises(UsageError, match="not installed"):
         provider.machines()
 
 
-def test_an_endpoint_that_anyone_can_listen_to(account: Account) -> None:
+def test_a_cleartext_endpoint_is_refused(account: Account) -> None:
     with raises(Code.CLEARTEXT_REFUSED):
         Ec2Api("eu-central-1", "http://ec2.example")
     assert Ec2Api("cn-north-1").endpoint == "https://ec2.cn-north-1.amazonaws.com.cn"

@@ -81,7 +81,7 @@ def test_the_default_group_of_a_new_account_is_refused(account):
     ("source", "interface", "admitted"),
     [("192.168.1.5/32", "public", False), ("192.168.1.5/32", "private", True), ("0.0.0.0/0", "public", True)],
 )
-def test_a_private_range_cannot_reach_a_public_address_of_amazon(account, source, interface, admitted):
+def test_a_private_source_range_does_not_admit_ssh_to_a_public_address(account, source, interface, admitted):
     assert admits_ssh(ssh_rules([source]), account.params(ec2_endpoint="", ec2_ssh_interface=interface)) is admitted
 
 

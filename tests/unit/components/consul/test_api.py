@@ -1,4 +1,4 @@
-"""What is sent to Consul: the token with every request, and with none that a stranger could make."""
+"""Consul API requests: the ACL token, and retries while Consul is busy."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ if TYPE_CHECKING:
 
 BUSY = b"1 error occurred: lab1 (LAN) error: 6/7 nodes reported success"
 LEADER = (200, b'"10.0.0.1:8300"')
-#: In place of an answer: the agent closes the connection.
-HANGS_UP = (0, b"")
+#: A scripted response that makes the agent close the connection.
+DISCONNECT = (0, b"")
 
 
-def test_a_stranger_has_no_token(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_anonymous_request_carries_no_token(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     sent: list[requests.PreparedRequest] = []
 
     def send(self: requests.Session, request: requests.PreparedRequest, **_: Any) -> requests.Response:
@@ -36,8 +36,8 @@ def test_a_stranger_has_no_token(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
         return answer
 
     monkeypatch.setattr(requests.Session, "send", send)
-    authority = CertificateAuthority(tmp_path, "consul CA")
-    consul = ConsulApi("sw1", Endpoint("127.0.0.1", 8501), authority.file, Secret("token", "a-token"))
+    ca = CertificateAuthority(tmp_path, "consul CA")
+    consul = ConsulApi("sw1", Endpoint("127.0.0.1", 8501), ca.file, Secret("token", "a-token"))
     consul.request("GET", "kv/key")
     assert consul.as_stranger("kv/key") == 200
     consul.request("GET", "kv/key")
@@ -45,104 +45,96 @@ def test_a_stranger_has_no_token(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     assert {request.url for request in sent} == {"https://127.0.0.1:8501/v1/kv/key"}
 
 
-def answers(monkeypatch: pytest.MonkeyPatch, *said: tuple[int, bytes]) -> list[str]:
-    """Have Consul answer with these, one after the other, and keep what it was asked; one answer more than these fails the test."""
-    asked: list[str] = []
-    left = iter(said)
+def script_responses(monkeypatch: pytest.MonkeyPatch, *responses: tuple[int, bytes]) -> list[str]:
+    """Script Consul's responses, and return the list that records the requests. An extra request fails the test."""
+    calls: list[str] = []
+    remaining = iter(responses)
 
     def send(self: requests.Session, request: requests.PreparedRequest, **_: Any) -> requests.Response:
-        asked.append(f"{request.method} {request.path_url.removeprefix('/v1/')}")
+        calls.append(f"{request.method} {request.path_url.removeprefix('/v1/')}")
         answer = requests.Response()
-        if (given := next(left)) is HANGS_UP:
+        if (scripted := next(remaining)) is DISCONNECT:
             raise requests.ConnectionError("Remote end closed connection without response")
-        answer.status_code, answer._content = given
+        answer.status_code, answer._content = scripted
         return answer
 
     monkeypatch.setattr(requests.Session, "send", send)
-    return asked
+    return calls
 
 
 @pytest.fixture
 def consul(tmp_path: Path) -> ConsulApi:
-    end = Endpoint("127.0.0.1", 8501)
-    return ConsulApi("sw1", end, CertificateAuthority(tmp_path, "consul CA").file, Secret("token", "a-token"))
+    endpoint = Endpoint("127.0.0.1", 8501)
+    return ConsulApi("sw1", endpoint, CertificateAuthority(tmp_path, "consul CA").file, Secret("token", "a-token"))
 
 
 def book(wait_timeout: float = 20) -> Book:
     return cast("Book", SimpleNamespace(params=SimpleNamespace(wait_timeout=wait_timeout, nodes=["sw1"])))
 
 
-def test_what_consul_cannot_do_just_now_is_done_again_from_its_beginning(
-    consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Seen under load: one of seven agents had not answered yet, and 04 ended there.
+def test_a_busy_operation_is_restarted_from_its_first_read(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Under load, phase 04 failed because one of seven agents had not responded yet.
 
-    What was answered with an error may have been carried out: so it is looked again, and not asked for the same blindly.
+    A request that returned an error may still have taken effect, so the state is read again before a retry.
     """
-    two, one = b'[{"Keys": {"old": 7, "new": 7}}]', b'[{"Keys": {"new": 7}}]'
-    asked = answers(monkeypatch, (500, BUSY), (200, two), (500, BUSY), (200, one))
+    two_keys, one_key = b'[{"Keys": {"old": 7, "new": 7}}]', b'[{"Keys": {"new": 7}}]'
+    calls = script_responses(monkeypatch, (500, BUSY), (200, two_keys), (500, BUSY), (200, one_key))
     gossip.forget_others(book(), consul, Secret("key", "new"))
-    assert asked == ["GET operator/keyring", "GET operator/keyring", "DELETE operator/keyring", "GET operator/keyring"]
+    assert calls == ["GET operator/keyring", "GET operator/keyring", "DELETE operator/keyring", "GET operator/keyring"]
 
 
-def test_patience_ends_with_what_was_seen_and_a_refusal_ends_it_at_once(
+def test_a_timeout_reports_the_last_error_and_a_refusal_is_not_retried(
     consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    answers(monkeypatch, *[(500, BUSY)] * 20)
-    with pytest.raises(WaitTimeout, match=r"after 0\.1 s waiting for: it does") as late:
+    script_responses(monkeypatch, *[(500, BUSY)] * 20)
+    with pytest.raises(WaitTimeout, match=r"after 0\.1 s waiting for: it does") as timeout:
         patiently(book(0.1), "it does", lambda: consul.put("acl/token", {}))
-    assert "6/7 nodes" in str(late.value)
-    asked = answers(monkeypatch, (403, b"Permission denied"))
+    assert "6/7 nodes" in str(timeout.value)
+    calls = script_responses(monkeypatch, (403, b"Permission denied"))
     with pytest.raises(WorldError, match="refused PUT acl/token") as refused:
         patiently(book(), "it does", lambda: consul.put("acl/token", {}))
-    assert len(asked) == 1 and not isinstance(refused.value, ConsulBusy)
+    assert len(calls) == 1 and not isinstance(refused.value, ConsulBusy)
 
 
-def test_a_look_waits_where_there_is_a_leader_and_says_so_where_there_is_none(
-    consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_read_is_retried_only_if_there_is_a_leader(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
     listed = b'[{"Description": "swarmbook one"}, {"Description": "another\'s"}]'
 
-    def look() -> frozenset[str]:
+    def read_tokens() -> frozenset[str]:
         return known_tokens(consul)
 
-    answers(monkeypatch, LEADER, (500, BUSY), (200, listed))
-    assert steadily(book(), consul, "it lists them", look) == {"one"}
-    answers(monkeypatch, (200, b'""'), (500, b"No cluster leader"))
+    script_responses(monkeypatch, LEADER, (500, BUSY), (200, listed))
+    assert steadily(book(), consul, "it lists them", read_tokens) == {"one"}
+    script_responses(monkeypatch, (200, b'""'), (500, b"No cluster leader"))
     with pytest.raises(ConsulBusy):
-        steadily(book(), consul, "it lists them", look)
-    answers(monkeypatch, (403, b"Permission denied"))
-    assert look() == frozenset()
+        steadily(book(), consul, "it lists them", read_tokens)
+    script_responses(monkeypatch, (403, b"Permission denied"))
+    assert read_tokens() == frozenset()
 
 
-def test_keys_are_unknown_where_not_all_agents_have_answered(
-    consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    asked = answers(monkeypatch, (500, BUSY))
-    assert gossip.known_keys(consul) == frozenset() and len(asked) == 1
-    asked = answers(monkeypatch, (200, b'[{"Keys": {"one": 7}}]'))
-    assert len(gossip.known_keys(consul)) == 1 and len(asked) == 1
+def test_keys_are_unknown_unless_all_agents_respond(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
+    calls = script_responses(monkeypatch, (500, BUSY))
+    assert gossip.known_keys(consul) == frozenset() and len(calls) == 1
+    calls = script_responses(monkeypatch, (200, b'[{"Keys": {"one": 7}}]'))
+    assert len(gossip.known_keys(consul)) == 1 and len(calls) == 1
 
 
-def test_an_agent_that_is_replaced_in_the_middle_of_a_poll_is_waited_for(
-    consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Seen when workers became managers: a client named the leader, and was gone at the next question."""
+def test_an_agent_replaced_during_a_poll_is_awaited(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
+    """When workers were promoted, a client reported the leader and was gone by the next request."""
     members, raft = b'[{"Name": "sw1", "Status": 1}]', b'{"Servers": [{"Node": "sw1", "Voter": true}]}'
-    whole = [LEADER, (200, members), (200, b"[]"), (200, raft), (200, b'[{"Node": "sw1"}]')]
-    asked = answers(monkeypatch, *whole[:2], HANGS_UP, *whole)
+    full_poll = [LEADER, (200, members), (200, b"[]"), (200, raft), (200, b'[{"Node": "sw1"}]')]
+    calls = script_responses(monkeypatch, *full_poll[:2], DISCONNECT, *full_poll)
     agents.wait_for_agents(book(), {"sw1": consul})
-    assert len(asked) == 8
-    answers(monkeypatch, LEADER, HANGS_UP)
+    assert len(calls) == 8
+    script_responses(monkeypatch, LEADER, DISCONNECT)
     with pytest.raises(WaitTimeout, match=r"Consul on sw1 does not respond: .*Remote end closed"):
         agents.wait_for_agents(book(0), {"sw1": consul})
 
 
-def test_access_control_waits_for_a_leader_that_hangs_up(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
-    one: Any = book()
-    one.nodes, one.params.consul_management_token = [], "generate"
-    one.cluster = SimpleNamespace(secret=lambda *_: Secret("token", "a-token"))
+def test_acl_setup_survives_a_closed_connection(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
+    fake_book: Any = book()
+    fake_book.nodes, fake_book.params.consul_management_token = [], "generate"
+    fake_book.cluster = SimpleNamespace(secret=lambda *_: Secret("token", "a-token"))
     monkeypatch.setattr(acl, "api", lambda *_: consul)
     own = (200, b'{"AccessorID": "ours"}')
-    answers(monkeypatch, LEADER, HANGS_UP, LEADER, own, own, (200, b"[]"))
-    assert acl.begin(one, "sw1") == "sw1"
+    script_responses(monkeypatch, LEADER, DISCONNECT, LEADER, own, own, (200, b"[]"))
+    assert acl.begin(fake_book, "sw1") == "sw1"

@@ -1,4 +1,4 @@
-"""Who is in Consul's way, from real lines of ``ss -Hltunp``."""
+"""Detection of listeners that conflict with Consul, from real output of ``ss -Hltunp``."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ CONFIG = {"ports": {"dns": 53, "https": 8501}, "addresses": {"dns": "10.0.0.5", 
 
 
 @pytest.mark.parametrize(
-    ("line", "wanted"),
+    ("line", "expected"),
     [
         ('tcp LISTEN 0 128 0.0.0.0:8501 0.0.0.0:* users:(("sshd",pid=812,fd=6))', True),
         ("tcp LISTEN 0 128 [::]:8501 [::]:*", True),
@@ -22,5 +22,5 @@ CONFIG = {"ports": {"dns": 53, "https": 8501}, "addresses": {"dns": "10.0.0.5", 
         ("tcp LISTEN 0 128 10.0.0.9:8501 0.0.0.0:*", False),
     ],
 )
-def test_in_the_way(line: str, wanted: bool) -> None:
-    assert Listener.read(line).in_the_way_of(CONFIG) is wanted
+def test_a_listener_conflicts_only_on_a_consul_address_and_port(line: str, expected: bool) -> None:
+    assert Listener.read(line).in_the_way_of(CONFIG) is expected

@@ -1,4 +1,4 @@
-"""Who may write Consul's raft: servers alone, or whom the parameters accept by name."""
+"""Consul versions: which allow clients to write to Raft, and which version changes are supported."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ WITH_CLIENT = {**SERVERS, "sw4": {"server": False}}
 
 
 @pytest.mark.parametrize(
-    ("version", "takes"),
+    ("version", "vulnerable"),
     [
         ((1, 8, 7), True), ((1, 8, 15), False), ((1, 9, 8), True), ((1, 9, 9), False), ((1, 10, 1), True), ((1, 10, 2), False), ((1, 7, 14), True),
         ((1, 12, 0), False), ((1, 22, 5), False), ((1, 8), True), ((), False),
     ],
 )  # fmt: skip
-def test_the_versions_that_took_raft_from_all(version: tuple[int, ...], takes: bool) -> None:
-    assert clients_can_write_raft(version) is takes
+def test_vulnerable_versions_allow_clients_to_write_raft(version: tuple[int, ...], vulnerable: bool) -> None:
+    assert clients_can_write_raft(version) is vulnerable
 
 
 @pytest.mark.parametrize(
-    ("version", "configs", "accepted", "ok", "seen"),
+    ("version", "configs", "accepted", "ok", "actual"),
     [
         ((1, 8, 7), SERVERS, False, True, "servers alone"),
         ((1, 8, 7), WITH_CLIENT, False, False, "servers, and clients on sw4"),
@@ -37,14 +37,14 @@ def test_the_versions_that_took_raft_from_all(version: tuple[int, ...], takes: b
         ((1, 22, 5), WITH_CLIENT, False, True, "servers alone"),
     ],
 )
-def test_what_04_says_of_it(
-    version: tuple[int, ...], configs: dict[str, dict[str, bool]], accepted: bool, ok: bool, seen: str
+def test_the_raft_check_fails_for_clients_unless_the_risk_is_accepted(
+    version: tuple[int, ...], configs: dict[str, dict[str, bool]], accepted: bool, ok: bool, actual: str
 ) -> None:
     (check,) = raft_check(version, configs, accepted)
-    assert (check.ok, check.seen) == (ok, seen)
+    assert (check.ok, check.seen) == (ok, actual)
 
 
-def test_an_unknown_version_says_nothing() -> None:
+def test_an_unknown_version_skips_the_raft_check() -> None:
     assert raft_check((), WITH_CLIENT, False) == []
 
 
@@ -64,7 +64,7 @@ def refusal(deployed: str, version: str, requested: bool) -> str:
         ("1.22.5", "1.22.7", True), ("1.22.5", "2.0.4", True), ("1.22.5", "2.1.0", True), ("2.0.4", "2.2.0", True),
     ],
 )  # fmt: skip
-def test_supported_version_changes(deployed: str, version: str, requested: bool) -> None:
+def test_supported_version_changes_are_accepted(deployed: str, version: str, requested: bool) -> None:
     assert refusal(deployed, version, requested) == ""
 
 
@@ -79,7 +79,9 @@ def test_supported_version_changes(deployed: str, version: str, requested: bool)
         ("1.22.5", "2.0.4", False, ["is not set", "consul_version: 1.22.5", "consul_version: 2.0.4"]),
     ],
 )
-def test_refused_version_changes(deployed: str, version: str, requested: bool, words: list[str]) -> None:
+def test_unsupported_version_changes_are_refused(
+    deployed: str, version: str, requested: bool, words: list[str]
+) -> None:
     message = refusal(deployed, version, requested)
     assert all(each in message for each in words), message
 

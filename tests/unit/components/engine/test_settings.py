@@ -1,4 +1,4 @@
-"""daemon.json is merged: what is not ours stays, and a second merge changes nothing."""
+"""Merging daemon.json keeps the user's keys and is idempotent."""
 
 from __future__ import annotations
 
@@ -40,11 +40,11 @@ daemon = st.fixed_dictionaries(
 
 
 @pytest.fixture
-def ours(node: MakeNode) -> dict[str, Any]:
+def managed(node: MakeNode) -> dict[str, Any]:
     return settings_for(Params(datacenter="ams3").view("03"), node(), ("192.0.2.53",))
 
 
-def test_what_is_wanted(node: MakeNode) -> None:
+def test_settings_follow_the_parameters(node: MakeNode) -> None:
     params = Params(dns_primary="9.9.9.9", log_max_size="5m", storage_driver="btrfs").view("03")
     settings = settings_for(params, node(), ("192.0.2.53",))
     assert settings["dns"] == ["10.9.0.1", "9.9.9.9"]
@@ -54,7 +54,7 @@ def test_what_is_wanted(node: MakeNode) -> None:
     assert settings["tlsverify"] is True
 
 
-def test_the_nodes_own_name_servers_are_taken_when_none_is_given(node: MakeNode) -> None:
+def test_name_servers_default_to_those_of_the_node(node: MakeNode) -> None:
     params = Params(dns_search_domain="").view("03")
     settings = settings_for(params, node(), ("127.0.0.53", "::1", "192.0.2.53", "10.9.0.1"))
     assert settings["dns"] == ["10.9.0.1", "192.0.2.53"]
@@ -62,56 +62,60 @@ def test_the_nodes_own_name_servers_are_taken_when_none_is_given(node: MakeNode)
 
 
 @given(daemon)
-def test_foreign_keys_survive(ours: dict[str, Any], existing: dict[str, Any]) -> None:
-    merged = json.loads(merge_settings("sw1", json.dumps(existing), ours))
-    assert {k: v for k, v in merged.items() if k not in ours} == {k: v for k, v in existing.items() if k not in ours}
-    assert all(merged[k] == v for k, v in ours.items() if k not in ("labels", "log-opts"))
+def test_foreign_keys_survive(managed: dict[str, Any], existing: dict[str, Any]) -> None:
+    merged = json.loads(merge_settings("sw1", json.dumps(existing), managed))
+    assert {k: v for k, v in merged.items() if k not in managed} == {
+        k: v for k, v in existing.items() if k not in managed
+    }
+    assert all(merged[k] == v for k, v in managed.items() if k not in ("labels", "log-opts"))
     kept = [label for label in existing.get("labels", []) if label.partition("=")[0] not in ("dc", "instance_type")]
     assert merged["labels"] == [*kept, "dc=ams3", "instance_type=lab"]
-    assert ours["log-opts"].items() <= merged["log-opts"].items()
+    assert managed["log-opts"].items() <= merged["log-opts"].items()
     if existing.get("log-driver") != "json-file":
-        assert merged["log-opts"] == ours["log-opts"]  # another driver's options would keep the engine from starting
+        assert merged["log-opts"] == managed["log-opts"]  # another driver's options would keep the engine from starting
     else:
         assert existing.get("log-opts", {}).keys() <= merged["log-opts"].keys()
 
 
 @given(daemon)
-def test_a_second_merge_changes_nothing(ours: dict[str, Any], existing: dict[str, Any]) -> None:
-    once = merge_settings("sw1", json.dumps(existing), ours)
-    assert merge_settings("sw1", once, ours) == once
-    assert merge_settings("sw1", json.dumps(json.loads(once)), ours) == once
+def test_a_second_merge_changes_nothing(managed: dict[str, Any], existing: dict[str, Any]) -> None:
+    once = merge_settings("sw1", json.dumps(existing), managed)
+    assert merge_settings("sw1", once, managed) == once
+    assert merge_settings("sw1", json.dumps(json.loads(once)), managed) == once
 
 
 @pytest.mark.parametrize("text", ["", "  \n", "{}"])
-def test_nothing_there(ours: dict[str, Any], text: str) -> None:
-    assert json.loads(merge_settings("sw1", text, ours)) == ours
+def test_an_empty_file_gets_only_the_managed_settings(managed: dict[str, Any], text: str) -> None:
+    assert json.loads(merge_settings("sw1", text, managed)) == managed
 
 
 @pytest.mark.parametrize("text", ["{", "[]", "null", "7", "{'a': 1}"])
-def test_what_cannot_be_merged_into(ours: dict[str, Any], text: str) -> None:
+def test_an_invalid_file_is_refused(managed: dict[str, Any], text: str) -> None:
     with pytest.raises(WorldError, match="configuration file is invalid; it was not changed"):
-        merge_settings("sw1", text, ours)
+        merge_settings("sw1", text, managed)
 
 
 @pytest.mark.parametrize("key", ["labels", "log-opts"])
 @pytest.mark.parametrize("value", [None, "text", 7, [1]])
-def test_our_own_keys_holding_nonsense(ours: dict[str, Any], key: str, value: Any) -> None:
-    """Replaced or refused; the engine would not have started with it."""
+def test_an_invalid_value_of_a_managed_key_is_replaced_or_refused(
+    managed: dict[str, Any], key: str, value: Any
+) -> None:
+    """Either outcome is acceptable, because the engine would not have started with that value."""
     existing = json.dumps({"log-driver": "json-file", key: value})
     try:
-        merged = json.loads(merge_settings("sw1", existing, ours))
+        merged = json.loads(merge_settings("sw1", existing, managed))
     except WorldError:
         return
-    assert merged[key] == ours[key]
+    assert merged[key] == managed[key]
 
 
-def test_addresses_in_the_file_cannot_stand_beside_those_on_the_command_line(ours: dict[str, Any]) -> None:
+def test_hosts_in_daemon_json_is_refused(managed: dict[str, Any]) -> None:
     """dockerd refuses `hosts` in daemon.json together with the unit's -H; the API's address is in the unit."""
     with pytest.raises(WorldError, match="hosts"):
-        merge_settings("sw1", '{"hosts": ["unix:///var/run/docker.sock"]}', ours)
+        merge_settings("sw1", '{"hosts": ["unix:///var/run/docker.sock"]}', managed)
 
 
-def test_the_drop_in_empties_the_start_line_first() -> None:
+def test_the_drop_in_resets_exec_start_first() -> None:
     text = drop_in_for("/usr/sbin/dockerd -H fd:// $DOCKER_OPTS", Endpoint("10.9.0.1", 2376))
     assert text.splitlines() == [
         "[Service]",
@@ -120,19 +124,19 @@ def test_the_drop_in_empties_the_start_line_first() -> None:
     ]
 
 
-def test_names_of_the_certificate(node: MakeNode) -> None:
-    """Not the loopback, where tunnels to every node end, nor the public address, where it does not listen."""
+def test_the_certificate_names_only_the_node_and_its_private_address(node: MakeNode) -> None:
+    """Loopback would match the tunnel to every node, and the engine does not listen on the public address."""
     assert api_names(node()) == ["sw1", "10.9.0.1"]
 
 
-def test_where_an_engine_listens(node: MakeNode) -> None:
-    """Never on all addresses: the private one of a lab machine, else the loopback alone."""
+def test_the_engine_listens_on_the_private_address_or_loopback(node: MakeNode) -> None:
+    """The engine never listens on all addresses. Only lab machines use the private address."""
     assert api_address(node(), 2376) == "10.9.0.1"
     assert api_address(node(tunnel=True), 2376) == "127.0.0.1"
 
 
 @pytest.mark.parametrize(
-    ("engine", "file", "was"),
+    ("engine", "file", "state"),
     [
         (Engine(), "", "absent"),
         (Engine(version="26.1"), "", "stopped"),
@@ -144,8 +148,8 @@ def test_where_an_engine_listens(node: MakeNode) -> None:
         (Engine(version="26.1", active=True), "volumes/theirs/_data/x", "running"),
     ],
 )
-def test_the_record_says_what_the_engine_was(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, engine: Engine, file: str, was: str
+def test_the_original_engine_state_is_recorded_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, engine: Engine, file: str, state: str
 ) -> None:
     record = tmp_path / "etc" / "engine-before"
     for name, path in {
@@ -157,15 +161,15 @@ def test_the_record_says_what_the_engine_was(
         (tmp_path / "data" / file).write_text("")
     (tmp_path / "daemon.json").write_text("theirs")
     subprocess.run(["sh", "-c", step._keep_record(engine)], check=True)
-    assert record.read_text().strip() == was and (tmp_path / "before").read_text() == "theirs"
-    # A second run finds an engine that the book has set up: the first word stands.
+    assert record.read_text().strip() == state and (tmp_path / "before").read_text() == "theirs"
+    # A second run finds the engine that swarmbook set up, and must keep the first record.
     (tmp_path / "daemon.json").write_text("ours")
     subprocess.run(["sh", "-c", step._keep_record(Engine(version="26.1", active=True))], check=True)
-    assert record.read_text().strip() == was and (tmp_path / "before").read_text() == "theirs"
+    assert record.read_text().strip() == state and (tmp_path / "before").read_text() == "theirs"
 
 
 @pytest.mark.parametrize(
-    ("status", "well"),
+    ("status", "healthy"),
     [
         ("Up 3 seconds", True),
         ("Up 5 days (healthy)", True),
@@ -176,5 +180,5 @@ def test_the_record_says_what_the_engine_was(
         ("Created", False),
     ],
 )
-def test_only_a_task_that_was_well_is_waited_for_when_its_engine_restarts(status: str, well: bool) -> None:
-    assert restart.is_well(status) is well
+def test_only_healthy_tasks_are_awaited_after_an_engine_restart(status: str, healthy: bool) -> None:
+    assert restart.is_well(status) is healthy

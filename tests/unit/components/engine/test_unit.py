@@ -1,4 +1,4 @@
-"""An engine's start line, as systemd reads it; the options in it; and what was there before our own is put back byte for byte."""
+"""Parsing the engine's ExecStart line and its options, and restoring the original settings."""
 
 from __future__ import annotations
 
@@ -34,11 +34,11 @@ PACKAGED = "[Unit]\nExecStart=/not/this\n[Service]\nType=notify\nExecStart=/usr/
         ([], ""),
     ],
 )  # fmt: skip
-def test_the_start_line_that_counts(files: list[str], line: str) -> None:
+def test_the_effective_exec_start_line_is_found(files: list[str], line: str) -> None:
     assert start_line(files) == line
 
 
-def test_a_start_line_that_no_one_writes_is_refused_and_not_cut() -> None:
+def test_an_overlong_exec_start_line_is_refused() -> None:
     with pytest.raises(ValueError, match="5008 characters"):
         start_line([f"[Service]\nExecStart=dockerd {'x' * 5000}"])
 
@@ -52,17 +52,17 @@ def test_a_start_line_that_no_one_writes_is_refused_and_not_cut() -> None:
         (["/usr/bin/dockerd", "--live-restore", "--log-opt=max-size=1m"], "dockerd $OPTIONS", {"live-restore", "log-opts"}),
     ],
 )  # fmt: skip
-def test_options_by_the_names_that_the_file_has_for_them(argv: list[str], line: str, options: set[str]) -> None:
+def test_options_are_mapped_to_their_daemon_json_keys(argv: list[str], line: str, options: set[str]) -> None:
     assert options_of(argv, line) == options
 
 
-OURS: dict[str, Any] = {
+MANAGED: dict[str, Any] = {
     "dns": [], "log-driver": "json-file", "log-opts": {}, "labels": [], "storage-driver": "overlay2", "tlsverify": True,
 }  # fmt: skip
 
 
 @pytest.mark.parametrize(
-    ("settings", "options", "said"),
+    ("settings", "options", "detail"),
     [
         ({"live-restore": True}, (), "live-restore: true"),
         ({"userns-remap": "default"}, (), 'userns-remap: "default"'),
@@ -71,25 +71,27 @@ OURS: dict[str, Any] = {
         ({}, ("storage-driver", "tlsverify"), "--storage-driver --tlsverify"),
     ],
 )
-def test_what_rules_a_swarm_out_is_refused_before_the_engine_is_touched(
-    settings: dict[str, Any], options: tuple[str, ...], said: str
+def test_settings_incompatible_with_swarm_are_refused(
+    settings: dict[str, Any], options: tuple[str, ...], detail: str
 ) -> None:
-    with raises(Code.ENGINE_SETTINGS_RULE_OUT, "sw1", said, "not changed"):
-        merge_settings("sw1", json.dumps(settings), OURS, options)
+    with raises(Code.ENGINE_SETTINGS_RULE_OUT, "sw1", detail, "not changed"):
+        merge_settings("sw1", json.dumps(settings), MANAGED, options)
 
 
 @pytest.mark.parametrize("settings", [{"live-restore": False}, {"userns-remap": ""}, {"data-root": "/srv/docker"}])
-def test_what_rules_nothing_out_stays(settings: dict[str, Any]) -> None:
-    assert settings.items() <= json.loads(merge_settings("sw1", json.dumps(settings), OURS, ("hosts", "debug"))).items()
+def test_compatible_settings_are_kept(settings: dict[str, Any]) -> None:
+    assert (
+        settings.items() <= json.loads(merge_settings("sw1", json.dumps(settings), MANAGED, ("hosts", "debug"))).items()
+    )
 
 
 @pytest.mark.parametrize("settings", [None, b"", b'{"theirs":\t1}  \n'])
 @pytest.mark.parametrize("drop_in", [None, b"[Service]\n"])
-def test_what_was_there_before_is_put_back_byte_for_byte(
+def test_the_original_files_are_restored_byte_for_byte(
     tmp_path: Path, settings: bytes | None, drop_in: bytes | None
 ) -> None:
-    at = {"folder": tmp_path / "undo", "settings": tmp_path / "daemon.json", "drop_in": tmp_path / "drop-in"}
-    for file, content in ((at["settings"], settings), (at["drop_in"], drop_in)):
+    paths = {"folder": tmp_path / "undo", "settings": tmp_path / "daemon.json", "drop_in": tmp_path / "drop-in"}
+    for file, content in ((paths["settings"], settings), (paths["drop_in"], drop_in)):
         if content is not None:
             file.write_bytes(content)
             file.chmod(0o640)
@@ -97,14 +99,14 @@ def test_what_was_there_before_is_put_back_byte_for_byte(
     def run(script: Script) -> str:
         return subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout
 
-    arguments = {name: str(path) for name, path in at.items()}
-    assert run(restore_settings(**arguments)) == "", "nothing is kept yet"
+    arguments = {name: str(path) for name, path in paths.items()}
+    assert run(restore_settings(**arguments)) == "", "nothing has been saved yet"
     run(keep_undo(**arguments))
-    for file in (at["settings"], at["drop_in"]):
+    for file in (paths["settings"], paths["drop_in"]):
         file.write_text("ours")
-    run(keep_undo(**arguments))  # of the next file, or of a run after one that was killed: what was first stays
+    run(keep_undo(**arguments))  # a second save, for the next file or after a killed run, keeps the originals
     assert run(restore_settings(**arguments)) == "taken back\n"
-    for file, content in ((at["settings"], settings), (at["drop_in"], drop_in)):
+    for file, content in ((paths["settings"], settings), (paths["drop_in"], drop_in)):
         assert (file.read_bytes() if file.exists() else None) == content
         assert content is None or file.stat().st_mode & 0o777 == 0o640
-    assert not at["folder"].exists()
+    assert not paths["folder"].exists()

@@ -1,4 +1,4 @@
-"""Who holds a port: docker-proxy listens before the container runs for which it does, and is no stranger then."""
+"""Finding the owner of a port. docker-proxy listens before its container runs, which is not a conflict."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ PROXY = 'LISTEN 0 4096 0.0.0.0:3306 0.0.0.0:* users:(("docker-proxy",pid=18743,f
 SERVER = 'LISTEN 0 80 0.0.0.0:3306 0.0.0.0:* users:(("mysqld",pid=9,fd=4))'
 
 
-def said(tmp_path: Path, listens: str, publishes: str, code: int = 0) -> str:
-    """Run the script where ``ss`` and ``docker ps`` say this."""
+def port_owner(tmp_path: Path, listens: str, publishes: str, code: int = 0) -> str:
+    """Run the script with the given output from ``ss`` and ``docker ps``."""
     for name, answer in (("ss", listens), ("docker", publishes)):
         program = tmp_path / name
-        ends = code if name == "docker" else 0
-        program.write_text(f"#!/bin/sh\nprintf %s {shlex.quote(answer)}\nexit {ends}\n")
+        exit_code = code if name == "docker" else 0
+        program.write_text(f"#!/bin/sh\nprintf %s {shlex.quote(answer)}\nexit {exit_code}\n")
         program.chmod(0o755)
     script = str(holder(3306, "galera_sw1"))
-    done = subprocess.run(
+    result = subprocess.run(
         ["bash", "-euo", "pipefail", "-c", script],
         env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"},
         capture_output=True,
@@ -35,35 +35,37 @@ def said(tmp_path: Path, listens: str, publishes: str, code: int = 0) -> str:
         timeout=20,
         check=True,
     )
-    assert not done.stderr
-    return done.stdout.strip()
+    assert not result.stderr
+    return result.stdout.strip()
 
 
 @pytest.mark.parametrize(
-    ("listens", "publishes", "wanted"),
+    ("listens", "publishes", "expected"),
     [
         ("", "", ""),
         (f"{SERVER}\n", "", SERVER),
-        # The swarm starts the member's container: the proxy listens, and nothing runs yet.
+        # The swarm is starting the member's container: the proxy listens, but the container is not running yet.
         (f"{PROXY}\n", "", ""),
-        # The container has begun to run between two questions.
+        # The container started between the two commands.
         (f"{PROXY}\n", "galera_sw1.1.5w19f29pdgwh galera_sw1\n", ""),
         (f"{PROXY}\n", "shop-db \n", "the container shop-db publishes it"),
         (f"{PROXY}\n", "shop_db.1.x shop_db\n", "the container shop_db.1.x publishes it"),
-        # Its name is no proof of whose it is.
+        # A matching container name does not prove ownership.
         (f"{PROXY}\n", "galera_sw1 \n", "the container galera_sw1 publishes it"),
     ],
     ids=["free", "a-server", "starts", "started", "a-container", "a-service", "by-name"],
 )
-def test_who_holds_a_port(tmp_path: Path, listens: str, publishes: str, wanted: str) -> None:
-    assert said(tmp_path, listens, publishes) == wanted
+def test_only_a_foreign_owner_of_the_port_is_reported(
+    tmp_path: Path, listens: str, publishes: str, expected: str
+) -> None:
+    assert port_owner(tmp_path, listens, publishes) == expected
 
 
-def test_an_engine_that_does_not_answer_says_nothing_of_a_free_port(tmp_path: Path) -> None:
-    assert said(tmp_path, f"{PROXY}\n", "", code=1) == PROXY
+def test_the_proxy_is_reported_as_owner_if_the_engine_does_not_respond(tmp_path: Path) -> None:
+    assert port_owner(tmp_path, f"{PROXY}\n", "", code=1) == PROXY
 
 
-def test_a_phase_that_does_not_declare_the_port_can_ask_how_a_member_is() -> None:
+def test_a_member_can_be_probed_without_the_port_parameter() -> None:
     declared = set(Params.model_fields) - {"mariadb_port"}
     params = cast(Params, Guarded(Params(), "21", declared))
     assert "docker-proxy" not in str(found_on(params, "sw1", port=False).script)

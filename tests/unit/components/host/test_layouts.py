@@ -1,4 +1,4 @@
-"""What 02 would really run on a disk: the device and the layers that were approved, and no others."""
+"""The disk commands of phase 02 touch only the approved device and layers."""
 
 from __future__ import annotations
 
@@ -25,29 +25,31 @@ def commands(target: Target, action: Action, *things: str) -> str:
 
 @pytest.mark.parametrize("action", [Action.WIPE_DISK, Action.LAY_OUT])
 @pytest.mark.parametrize("layout", [BTRFS, XFS, THIN], ids=lambda layout: layout.name)
-def test_the_disk_that_was_approved_is_the_one_that_is_written(action: Action, layout: layouts.Layout) -> None:
+def test_only_the_approved_disk_is_written(action: Action, layout: layouts.Layout) -> None:
     rest = (layout.name, *layout.layers) if action is Action.LAY_OUT else ("ext4",)
     written = commands(Target(layout, False, layout.layers), action, "/dev/disk/by-id/b", *rest)
     assert "/dev/disk/by-id/b" in written
     other = commands(Target(layout, False, layout.layers), action, "/dev/disk/by-id/c", *rest)
-    assert written.replace("/by-id/b", "/by-id/c") == other, "nothing but the change says which disk it is"
+    assert written.replace("/by-id/b", "/by-id/c") == other, "only the change determines the disk"
 
 
-def test_only_the_layers_that_were_approved_are_made() -> None:
+def test_only_the_approved_layers_are_created() -> None:
     target = Target(XFS, False, XFS.layers)
-    every = commands(target, Action.LAY_OUT, "/dev/b", "lvm-xfs", *XFS.layers)
-    assert all(tool in every for tool in ("sfdisk", "pvcreate", "vgcreate", "lvcreate", "mkfs.xfs"))
-    last = commands(target, Action.LAY_OUT, "/dev/b", "lvm-xfs", layouts.XFS)
-    assert "mkfs.xfs" in last and not any(tool in last for tool in ("sfdisk", "pvcreate", "vgcreate", "lvcreate"))
+    all_layers = commands(target, Action.LAY_OUT, "/dev/b", "lvm-xfs", *XFS.layers)
+    assert all(tool in all_layers for tool in ("sfdisk", "pvcreate", "vgcreate", "lvcreate", "mkfs.xfs"))
+    last_layer = commands(target, Action.LAY_OUT, "/dev/b", "lvm-xfs", layouts.XFS)
+    assert "mkfs.xfs" in last_layer and not any(
+        tool in last_layer for tool in ("sfdisk", "pvcreate", "vgcreate", "lvcreate")
+    )
 
 
-def test_a_path_stays_one_word() -> None:
+def test_a_device_path_is_quoted() -> None:
     for action in (Action.WIPE_DISK, Action.MOUNT):
         text = commands(Target(BTRFS, True, ()), action, "/dev/x; rm -rf /", "/var/lib/docker")
         assert "'/dev/x; rm -rf /'" in text and "readlink -f /dev/x;" not in text
 
 
-def test_wiping_stays_on_the_disk() -> None:
+def test_wiping_touches_only_the_given_disk() -> None:
     (script,) = layouts.wipe_commands("/dev/b")
     lines = script.splitlines()
     assert lines[:2] == ["set -e", "disk=$(readlink -f /dev/b)"]
@@ -56,42 +58,42 @@ def test_wiping_stays_on_the_disk() -> None:
             assert tool not in line or '"$disk"' in line or '"$part"' in line, line
 
 
-def test_mounting_never_formats_and_says_where() -> None:
+def test_mounting_never_formats() -> None:
     text = commands(Target(BTRFS, False, ()), Action.MOUNT, "/dev/b", "/var/lib/docker")
     assert "mkfs" not in text and "wipefs" not in text and text.endswith("mount /var/lib/docker")
     assert "mount" not in commands(Target(BTRFS, False, ()), Action.GUARD, "/dev/b").splitlines()[-1]
     assert "remount,noatime,noautodefrag" in commands(Target(BTRFS, False, ()), Action.REMOUNT, "/dev/b", "x")
 
 
-def test_apply_runs_what_was_planned_and_only_there() -> None:
+def test_apply_runs_only_the_planned_changes_on_the_planned_hosts() -> None:
     params = Params(nodes=["sw1", "sw2"], swarm_managers=1, wipe_disks=["sw1"], storage_layout="btrfs")
     foreign = Disk("/dev/b", 2**34, content=("ext4 photos",), kernel=("btrfs",))
-    done = Disk(
+    prepared = Disk(
         "/dev/b", 2**34, content=BTRFS.layers, kernel=("btrfs",), options="noatime",
         fstab="noatime,nofail,x-swarmbook", guard=True, uuid="u",
     )  # fmt: skip
-    seen = {"sw1": foreign, "sw2": done}
-    wanted = wanted_disks(params, seen)
-    changes = lay_out.plan(wanted, seen)
+    disks = {"sw1": foreign, "sw2": prepared}
+    targets = wanted_disks(params, disks)
+    changes = lay_out.plan(targets, disks)
     assert [(c.host, c.action, c.word) for c in changes] == [
         ("sw1", Action.WIPE_DISK, Word.DESTROY),
         ("sw1", Action.LAY_OUT, None),
         ("sw1", Action.MOUNT, None),
     ]
-    fleet = Fleet({name: Host(name) for name in seen})
+    fleet = Fleet({name: Host(name) for name in disks})
     book: Any = SimpleNamespace(fleet=fleet, params=params)
-    lay_out.apply(book, wanted, seen, changes)
+    lay_out.apply(book, targets, disks, changes)
     assert fleet["sw2"].ran == []
     assert ["wipefs" in fleet["sw1"].ran[0], "sfdisk" in fleet["sw1"].ran[1], "mkfs.btrfs" in fleet["sw1"].ran[2]] == [
         True
     ] * 3
     with pytest.raises(AssertionError, match="cannot apply it: remove-data"):
-        lay_out.apply(book, wanted, seen, [Change("sw2", Action.REMOVE_DATA, ("/",))])
+        lay_out.apply(book, targets, disks, [Change("sw2", Action.REMOVE_DATA, ("/",))])
     assert fleet["sw2"].ran == []
 
 
 @pytest.mark.parametrize("family", FAMILIES)
-def test_only_the_packages_that_were_approved_are_installed_and_an_option_is_none(family: str) -> None:
+def test_approved_packages_are_never_parsed_as_options(family: str) -> None:
     command = command_for(FAMILIES[family], Change("sw1", Action.INSTALL, ("lvm2", "-oDPkg::Pre-Invoke::=touch x")))
     assert "\nset -- lvm2 '-oDPkg::Pre-Invoke::=touch x' \n" in command and '-- "$@"' in command
     assert "install" not in command_for(FAMILIES[family], Change("sw1", Action.UPDATE)).split()

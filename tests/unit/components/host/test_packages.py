@@ -1,4 +1,4 @@
-"""Packages that the book adds: noted by the script that installs them, through kills, and what of them may go again."""
+"""The record of packages that swarmbook installs: it survives kills, and determines what may be removed."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from swarmbook.components.host.packages import (
 )
 from swarmbook.ssh.commands import Script
 
-#: A package manager that knows a few packages and what each needs: `installed` and `needs` are its data.
+#: A fake dpkg and apt. The files `installed` and `needs` hold its package list and dependencies.
 DPKG = r"""#!/bin/sh
 case $0 in
 *dpkg) echo amd64 ;;
@@ -57,7 +57,7 @@ NEEDS = "docker.io docker.io containerd runc iptables\ncontainerd containerd run
 
 @pytest.fixture
 def host(tmp_path: Path) -> Callable[[Script], subprocess.CompletedProcess[str]]:
-    """Runs scripts where that package manager is; the note lies in `note`."""
+    """Return a function that runs a script with the fake package manager, keeping the record in `note`."""
     for name in ("dpkg", "dpkg-query", "apt-get", "apt-mark"):
         file = tmp_path / "bin" / name
         file.parent.mkdir(exist_ok=True)
@@ -79,86 +79,93 @@ def install(*packages: str) -> Script:
     return recording_install("debian", packages, FAMILIES["debian"].install)
 
 
-def note(tmp_path: Path) -> list[str]:
+def read_record(tmp_path: Path) -> list[str]:
     file = tmp_path / "note" / "added"
     return file.read_text().split("\n")[:-1] if file.exists() else []
 
 
-def seen(host: Callable[[Script], subprocess.CompletedProcess[str]]) -> AddedPackages:
+def probe_added(host: Callable[[Script], subprocess.CompletedProcess[str]]) -> AddedPackages:
     return added.added_on().answer(host(added.added_on().command).stdout, "sw1")
 
 
-def test_what_is_added_is_noted_and_what_was_there_is_not(
+def test_only_newly_installed_packages_are_recorded(
     host: Callable[..., subprocess.CompletedProcess[str]], tmp_path: Path
 ) -> None:
-    assert seen(host) == AddedPackages()
+    assert probe_added(host) == AddedPackages()
     assert host(install("docker.io", "libc6")).returncode == 0
-    assert note(tmp_path) == ["purge containerd", "purge docker.io", "purge iptables", "purge runc"]
+    assert read_record(tmp_path) == ["purge containerd", "purge docker.io", "purge iptables", "purge runc"]
     with (tmp_path / "installed").open("a") as installed:
         installed.write("installed web\n")  # by someone else, meanwhile
     assert host(install("lvm2")).returncode == 0
-    assert [each for each in note(tmp_path) if "docker" not in each] == ["purge containerd", "purge dmsetup", "purge iptables", "purge runc", "remove lvm2"]  # fmt: skip
+    assert [each for each in read_record(tmp_path) if "docker" not in each] == ["purge containerd", "purge dmsetup", "purge iptables", "purge runc", "remove lvm2"]  # fmt: skip
     assert sorted(path.name for path in (tmp_path / "note").iterdir()) == ["added", "asked"]
     host(record_file(str(tmp_path / "absent")))
     host(record_file(str(tmp_path / "needs")))
-    assert note(tmp_path)[-1] == f"file {tmp_path / 'absent'}" and not any("needs" in each for each in note(tmp_path))
+    assert read_record(tmp_path)[-1] == f"file {tmp_path / 'absent'}" and not any(
+        "needs" in each for each in read_record(tmp_path)
+    )
     (tmp_path / "manual").write_text("runc\nlvm2\n")
-    found = seen(host)
+    found = probe_added(host)
     assert (
         found.claimed == ("runc",) and found.packages["lvm2"] == "remove" and found.files == (str(tmp_path / "absent"),)
     )
 
 
-def test_a_kill_in_an_installation_loses_nothing_and_takes_no_one_elses(
+def test_a_killed_installation_is_recorded_without_foreign_packages(
     host: Callable[..., subprocess.CompletedProcess[str]], tmp_path: Path
 ) -> None:
     (tmp_path / "kill").touch()
     assert host(install("docker.io")).returncode == -signal.SIGKILL
     with (tmp_path / "installed").open("a") as installed:
         installed.write("installed web\n")
-    assert note(tmp_path) == [] and set(seen(host).packages) == {"docker.io", "containerd", "runc", "iptables"}
+    assert read_record(tmp_path) == [] and set(probe_added(host).packages) == {
+        "docker.io",
+        "containerd",
+        "runc",
+        "iptables",
+    }
     assert host(install("docker.io")).returncode == 0
-    assert note(tmp_path) == ["purge containerd", "purge docker.io", "purge iptables", "purge runc"]
+    assert read_record(tmp_path) == ["purge containerd", "purge docker.io", "purge iptables", "purge runc"]
 
 
-def test_nothing_goes_that_something_else_needs(
+def test_a_package_that_others_depend_on_is_not_removed(
     host: Callable[..., subprocess.CompletedProcess[str]], tmp_path: Path
 ) -> None:
     before = (tmp_path / "installed").read_text()
     host(install("docker.io", "lvm2"))
-    packages = list(seen(host).packages)
+    packages = list(probe_added(host).packages)
 
-    def asked(some: list[str]) -> tuple[tuple[str, ...], dict[str, str]]:
-        probe = what_stays("debian", some)
-        goes, stays = probe.answer(host(probe.command).stdout, "sw1")
-        return goes, dict(stays)
+    def split_removable(candidates: list[str]) -> tuple[tuple[str, ...], dict[str, str]]:
+        probe = what_stays("debian", candidates)
+        removable, kept = probe.answer(host(probe.command).stdout, "sw1")
+        return removable, dict(kept)
 
-    assert asked(packages) == (tuple(sorted(packages)), {})
-    # One that stays keeps what it needs, and so does what someone else has installed.
-    assert asked([each for each in packages if each != "lvm2"])[1] == {"dmsetup": "lvm2"}
+    assert split_removable(packages) == (tuple(sorted(packages)), {})
+    # A kept package keeps its dependencies, and so does a package that someone else installed.
+    assert split_removable([each for each in packages if each != "lvm2"])[1] == {"dmsetup": "lvm2"}
     (tmp_path / "installed").write_text((tmp_path / "installed").read_text() + "installed web\n")
-    goes, stays = asked(packages)
-    assert stays == {"iptables": "web"} or stays.keys() == {"iptables"}
-    assert set(goes) == set(packages) - {"iptables"}, "docker.io needs iptables, and not the other way round"
-    # What comes after it was looked at ends it before anything goes.
+    removable, kept = split_removable(packages)
+    assert kept == {"iptables": "web"} or kept.keys() == {"iptables"}
+    assert set(removable) == set(packages) - {"iptables"}, "docker.io needs iptables, and not the other way round"
+    # A dependent package installed after the probe aborts the removal before anything is removed.
     now = (tmp_path / "installed").read_text()
-    done = host(removal("debian", packages, ["lvm2"], []))
+    result = host(removal("debian", packages, ["lvm2"], []))
     assert (
-        done.returncode == 1
-        and "web would be removed as well" in done.stderr
+        result.returncode == 1
+        and "web would be removed as well" in result.stderr
         and (tmp_path / "installed").read_text() == now
     )
     (tmp_path / "installed").write_text(now.replace("installed web\n", ""))
     (tmp_path / "list").touch()
     assert host(removal("debian", packages, ["lvm2"], [str(tmp_path / "list")])).returncode == 0
     assert sorted((tmp_path / "installed").read_text().split("\n")) == sorted(before.split("\n")), (
-        "also settings that were left"
+        "leftover configuration files are preserved too"
     )
     assert not (tmp_path / "note").exists() and not (tmp_path / "list").exists()
     assert host(removal("debian", [], [], [])).returncode == 0
 
 
-def test_what_stays_in_any_case() -> None:
+def test_packages_in_use_are_held_back() -> None:
     packages = dict.fromkeys(
         ("docker.io", "iptables", "lvm2", "btrfs-progs", "xfsprogs", "nftables", "runc", "fdisk"), "purge"
     )
@@ -171,10 +178,10 @@ def test_what_stays_in_any_case() -> None:
         "nftables": "/etc/nftables.conf was changed",
         "runc": "because it was later installed explicitly",
     }
-    stays = held_back(replace(found, undone=""), ["docker.io", "iptables"], "because it contains other objects")
+    kept = held_back(replace(found, undone=""), ["docker.io", "iptables"], "because it contains other objects")
     assert (
-        stays["docker.io"] == stays["iptables"] == "because it contains other objects"
-        and stays["btrfs-progs"] == "for /dev/sdb"
+        kept["docker.io"] == kept["iptables"] == "because it contains other objects"
+        and kept["btrfs-progs"] == "for /dev/sdb"
     )
 
 
@@ -188,7 +195,9 @@ esac; done >&2
 """
 
 
-def test_rpm_says_who_needs_a_package(host: Callable[..., subprocess.CompletedProcess[str]], tmp_path: Path) -> None:
+def test_rpm_reports_the_dependents_of_a_package(
+    host: Callable[..., subprocess.CompletedProcess[str]], tmp_path: Path
+) -> None:
     (tmp_path / "bin" / "rpm").write_text(RPM)
     (tmp_path / "bin" / "rpm").chmod(0o755)
     probe = what_stays("rhel", ["moby", "runc", "nftables"])
@@ -197,7 +206,9 @@ def test_rpm_says_who_needs_a_package(host: Callable[..., subprocess.CompletedPr
     assert host(removal("rhel", ["nftables"], [], [])).returncode == 1
 
 
-def test_a_host_with_rpm_notes_the_same(host: Callable[..., subprocess.CompletedProcess[str]], tmp_path: Path) -> None:
+def test_rpm_installations_are_recorded_too(
+    host: Callable[..., subprocess.CompletedProcess[str]], tmp_path: Path
+) -> None:
     (tmp_path / "bin" / "rpm").write_text('#!/bin/sh\n[ "$1" != -qa ] || cat "$DATA/installed"\n')
     (tmp_path / "bin" / "dnf").write_text(
         """#!/bin/sh
@@ -213,6 +224,6 @@ echo "installed slirp4netns" >> "$DATA/installed"
     rpm = recording_install("rhel", ["docker-ce", "bash"], FAMILIES["rhel"].install)
     (tmp_path / "kill").touch()
     assert host(rpm).returncode == -signal.SIGKILL
-    # Of an installation that was killed only what was asked for is known to be the book's.
+    # After a killed installation, only the explicitly requested packages can be attributed to swarmbook.
     assert host(recording_install("rhel", ["lvm2"], FAMILIES["rhel"].install)).returncode == 0
-    assert note(tmp_path) == ["purge docker-ce", "purge lvm2"]
+    assert read_record(tmp_path) == ["purge docker-ce", "purge lvm2"]

@@ -1,4 +1,4 @@
-"""What passes by itself on a fresh host is waited for, with a limit, and named."""
+"""Waiting for cloud-init and package manager locks on a new host, with a timeout that names the cause."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ LOCKED = "exit 100\nE: Could not get lock /var/lib/apt/lists/lock. It is held by
 
 
 class Host:
-    """Answers with one thing after the other; the last one stays."""
+    """Fake host that returns scripted answers in order, and repeats the last answer."""
 
     name = "sw1"
 
@@ -42,38 +42,38 @@ class Host:
 
     def run(self, command: str, **_: Any) -> Any:
         self.ran.append(command)
-        said = self.results.pop(0) if len(self.results) > 1 else self.results[0]
-        if said:
-            raise CommandFailed("a command failed on sw1", seen=said)
+        error = self.results.pop(0) if len(self.results) > 1 else self.results[0]
+        if error:
+            raise CommandFailed("a command failed on sw1", seen=error)
         return SimpleNamespace(ok=True)
 
 
 @pytest.fixture(autouse=True)
-def _quick(monkeypatch: pytest.MonkeyPatch) -> None:
+def _short_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
     real = readiness.wait_for
     monkeypatch.setattr(readiness, "wait_for", lambda *a, **k: real(*a, **k, first_s=0.001, slowest_s=0.001))
 
 
-def test_nobody_works_with_the_package_manager() -> None:
+def test_the_command_runs_at_once_if_the_package_manager_is_idle() -> None:
     host: Any = Host([""])
     run_with_packages(host, INSTALL, 60)
     assert host.ran == [INSTALL]
 
 
-def test_who_works_with_it_is_waited_for() -> None:
+def test_a_busy_package_manager_is_awaited() -> None:
     host: Any = Host(["unattended-upgr (process 431)", "dpkg (process 500)", ""])
     run_with_packages(host, INSTALL, 60)
     assert host.ran == [INSTALL]
 
 
-def test_one_who_came_between_the_look_and_the_command_is_waited_for_too() -> None:
+def test_the_command_is_retried_if_the_lock_is_taken_after_the_check() -> None:
     host: Any = Host([""], [LOCKED, LOCKED, ""])
     run_with_packages(host, INSTALL, 60)
     assert host.ran == [INSTALL] * 3
 
 
 @pytest.mark.parametrize("make", [lambda: Host(["dpkg (process 500)"]), lambda: Host([""], [LOCKED])])
-def test_one_who_does_not_end_is_named_when_the_time_is_over(make: Callable[[], Any]) -> None:
+def test_a_lock_timeout_names_the_process(make: Callable[[], Any]) -> None:
     with raises(Code.PACKAGES_LOCKED, "sw1", "process", "wait_timeout"):
         run_with_packages(make(), INSTALL, 0.01)
 
@@ -85,20 +85,20 @@ def test_no_wait_is_shown_while_our_own_command_runs():
     assert shown == [[]]
 
 
-def test_another_failure_is_not_waited_for() -> None:
+def test_other_failures_are_not_retried() -> None:
     host: Any = Host([""], ["exit 100\nE: Unable to locate package jq"])
     with raises(Code.COMMAND_FAILED, "Unable to locate package"):
         run_with_packages(host, INSTALL, 60)
     assert host.ran == [INSTALL]
 
 
-def test_a_first_start_is_waited_for_and_named() -> None:
+def test_cloud_init_is_awaited_and_named_on_timeout() -> None:
     await_start(Host(["cloud-init is at work: a", "cloud-init is at work: b", ""]), 60)  # type: ignore[arg-type]
     with raises(Code.STARTS_YET, "sw1", "cloud-init is at work: Unpacking", "wait_timeout"):
         await_start(Host(["cloud-init is at work: Unpacking"]), 0.01)  # type: ignore[arg-type]
 
 
-def test_answers() -> None:
+def test_probe_output_is_parsed_and_validated() -> None:
     assert USERS_OF_PACKAGES.answer("users\n 431 unattended-upgr\n 500 my dpkg\n", "sw1") == (
         "unattended-upgr (process 431), my dpkg (process 500)"
     )
@@ -108,14 +108,14 @@ def test_answers() -> None:
         USERS_OF_PACKAGES.answer("users\n $(reboot) dpkg\n", "sw1")
 
 
-def test_who_has_a_lock_open_is_found(tmp_path: Any) -> None:
+def test_the_script_finds_the_process_that_holds_a_lock(tmp_path: Any) -> None:
     lock = tmp_path / "lock"
     script = USERS_SCRIPT.replace("/var/lib/dpkg/lock ", f"{lock} ")
     assert str(lock) in script
 
     def users() -> set[str]:  # someone may be installing packages on this computer just now
-        done = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True)
-        return {line.split()[0] for line in done.stdout.splitlines()}
+        result = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True)
+        return {line.split()[0] for line in result.stdout.splitlines()}
 
     holder = subprocess.Popen(
         [sys.executable, "-c", "import sys; f = open(sys.argv[1], 'w'); print('open', flush=True); input()", str(lock)],

@@ -1,4 +1,4 @@
-"""resolv.conf, read as the resolver reads it; what an engine cannot take is left out."""
+"""resolv.conf is parsed as the resolver parses it, and addresses that containers cannot use are dropped."""
 
 from __future__ import annotations
 
@@ -35,21 +35,31 @@ def read(text: str, resolved: str = "") -> tuple[str, ...]:
         ("search a b\noptions ndots:2\n\nnameserver 10.9.8.7", ("10.9.8.7",)),
     ],
 )  # fmt: skip
-def test_what_the_resolver_takes(text: str, found: tuple[str, ...]) -> None:
+def test_name_servers_are_parsed_like_the_resolver_does(text: str, found: tuple[str, ...]) -> None:
     assert read(text) == found
 
 
-def test_those_behind_the_nodes_own_service_come_with_it() -> None:
-    """A container reaches 127.0.0.53 no more than another machine does."""
-    behind = "nameserver 10.9.8.7\nnameserver fe80::1%eth0"
-    assert read("nameserver 127.0.0.53", behind) == ("127.0.0.53", "10.9.8.7")
-    assert read("nameserver 127.0.0.53\nnameserver 1.1.1.1", behind) == ("127.0.0.53", "1.1.1.1")
-    assert read("", behind) == ()
+def test_the_upstream_servers_of_a_local_stub_resolver_are_added() -> None:
+    """A container cannot reach the node's 127.0.0.53."""
+    upstream = "nameserver 10.9.8.7\nnameserver fe80::1%eth0"
+    assert read("nameserver 127.0.0.53", upstream) == ("127.0.0.53", "10.9.8.7")
+    assert read("nameserver 127.0.0.53\nnameserver 1.1.1.1", upstream) == ("127.0.0.53", "1.1.1.1")
+    assert read("", upstream) == ()
 
 
-def test_what_a_container_does_not_reach_is_left_out() -> None:
-    here = ("127.0.0.53", "127.0.1.1", "::1", "0.0.0.0", "::", "fe80::1", "169.254.1.1", "224.0.0.1", "255.255.255.255")
-    assert for_containers([*here, "10.9.8.7", "2001:db8::1"]) == ["10.9.8.7", "2001:db8::1"]
+def test_addresses_that_a_container_cannot_reach_are_dropped() -> None:
+    unreachable = (
+        "127.0.0.53",
+        "127.0.1.1",
+        "::1",
+        "0.0.0.0",
+        "::",
+        "fe80::1",
+        "169.254.1.1",
+        "224.0.0.1",
+        "255.255.255.255",
+    )
+    assert for_containers([*unreachable, "10.9.8.7", "2001:db8::1"]) == ["10.9.8.7", "2001:db8::1"]
 
 
 @given(st.text(max_size=80))

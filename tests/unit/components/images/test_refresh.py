@@ -1,4 +1,4 @@
-"""Images that are built again, and the command that shows them."""
+"""Rebuilding images, and the `swarmbook images` command."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class FakeEngine:
     name = "this computer"
 
     def __init__(self, version: str) -> None:
-        self.version = version  # of the Consul image that it has; empty: it has no images
+        self.version = version  # the version of its Consul image, or empty if it has no images
 
     def image_content(self, tag: str) -> str:
         return CONTENT if self.version else ""
@@ -66,7 +66,7 @@ def built(monkeypatch: pytest.MonkeyPatch) -> dict[str, Recipe]:
 
 
 @pytest.mark.parametrize("version", ["1.8.7", "1.22.5"])
-def test_new_images_are_the_clusters_and_consul_keeps_its_version(
+def test_rebuilt_images_are_pinned_and_consul_keeps_its_version(
     book: Book, built: dict[str, Recipe], monkeypatch: pytest.MonkeyPatch, version: str
 ) -> None:
     monkeypatch.setattr(refresh, "ensure_engine", lambda: FakeEngine(version))
@@ -87,7 +87,7 @@ def test_the_version_is_read_on_a_node_and_survives_a_new_recipe(
     assert built["consul"].current == "1.22.5"
 
 
-def test_a_build_that_fails_leaves_the_cluster_its_images(book: Book, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failed_build_keeps_the_pinned_images(book: Book, monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(*_: Any) -> dict[str, str]:
         raise WorldError("the image could not be built")
 
@@ -99,11 +99,11 @@ def test_a_build_that_fails_leaves_the_cluster_its_images(book: Book, monkeypatc
     assert image_of(book, "consul").endswith(CONTENT[:12])
 
 
-def test_a_rebuild_takes_one_new_base_and_nothing_of_a_cache(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_rebuild_pulls_the_base_once_and_uses_no_cache(monkeypatch: pytest.MonkeyPatch) -> None:
     bases, builds = [], []
 
-    def base(engine: Any, wanted: str, fresh: bool = False, architecture: str = "") -> Base:
-        bases.append((wanted, fresh))
+    def base(engine: Any, base_name: str, fresh: bool = False, architecture: str = "") -> Base:
+        bases.append((base_name, fresh))
         return Base("debian@sha256:" + "0" * 64, True)
 
     def build(engine: Any, tag: str, context: bytes, dockerfile: str, **options: Any) -> None:
@@ -125,7 +125,7 @@ def test_a_rebuild_takes_one_new_base_and_nothing_of_a_cache(monkeypatch: pytest
     assert ("localhost:1/swarmbook/galera", "Dockerfile", arguments, True) in builds
 
 
-def test_the_command_shows_what_is_here_and_what_the_cluster_runs(
+def test_the_images_command_lists_local_and_pinned_images(
     book: Book, monkeypatch: pytest.MonkeyPatch, tmp_path: Any
 ) -> None:
     consul, galera = image_of(book, "consul"), image_of(book, "galera")
@@ -138,9 +138,9 @@ def test_the_command_shows_what_is_here_and_what_the_cluster_runs(
     monkeypatch.setattr("swarmbook.docker.images.labelled_images", lambda engine, label: listed)
     file = tmp_path / "lab.yaml"
     file.write_text("cluster: lab\n")
-    done = CliRunner().invoke(main, ["images", str(file), "--json"])
-    assert done.exit_code == 0, done.output
-    rows = {row["image"]: row for row in json.loads(done.output)}
+    result = CliRunner().invoke(main, ["images", str(file), "--json"])
+    assert result.exit_code == 0, result.output
+    rows = {row["image"]: row for row in json.loads(result.output)}
     assert rows[consul]["of cluster lab"] == "yes" and rows[consul]["size"] == "157 MiB"
     assert rows["swarmbook/node:1-2"]["of cluster lab"] == ""
     assert rows[galera]["built (UTC)"] == "not on this computer"

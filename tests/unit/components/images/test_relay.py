@@ -1,4 +1,4 @@
-"""Images from node to node: who gives to whom, and who is left to be sent them from here."""
+"""Relaying images between nodes, and reporting the nodes that the relay did not reach."""
 
 from __future__ import annotations
 
@@ -17,61 +17,61 @@ IMAGES = ["swarmbook/consul:1", "swarmbook/galera:2"]
 
 
 class Node(Host):
-    """Makes a key, serves at a port, and takes what it is given unless a firewall keeps it."""
+    """Fake node that creates a key, serves images, and loads them unless a firewall blocks it."""
 
-    def __init__(self, name: str, *, key: str = KEY, shut: bool = False) -> None:
+    def __init__(self, name: str, *, key: str = KEY, blocked: bool = False) -> None:
         super().__init__(name, None)
-        self.key, self.shut, self.took = key, shut, 0
+        self.key, self.blocked, self.loads = key, blocked, 0
 
-    def run(self, command: str, **more: Any) -> Any:
-        super().run(command, **more)
+    def run(self, command: str, **kwargs: Any) -> Any:
+        super().run(command, **kwargs)
         if "ssh-keygen" in command:
             return SimpleNamespace(ok=True, stdout=f"{self.key}\n")
         if "systemd-run" in command:
             return SimpleNamespace(ok=True, stdout="21234\n")
         if "docker load" in command:
-            self.took += not self.shut
-            return SimpleNamespace(ok=not self.shut, stdout="")
+            self.loads += not self.blocked
+            return SimpleNamespace(ok=not self.blocked, stdout="")
         return SimpleNamespace(ok=True, stdout="")
 
 
-def passed(nodes: list[Node]) -> list[str]:
+def run_relay(nodes: list[Node]) -> list[str]:
     fleet = Fleet({node.name: node for node in nodes})
     book: Any = SimpleNamespace(fleet=fleet, node=lambda name: SimpleNamespace(private_address=f"10.0.0.{name[1:]}"))
     return relay(book, IMAGES, nodes[0].name, [node.name for node in nodes[1:]])
 
 
 @given(st.lists(st.booleans(), max_size=40))
-def test_all_that_can_be_reached_have_them_once_and_the_others_are_named(shut: list[bool]) -> None:
-    nodes = [Node("n0"), *(Node(f"n{at}", shut=is_shut) for at, is_shut in enumerate(shut, 1))]
-    left = passed(nodes)
-    assert len(left) == len(set(left))
+def test_each_node_receives_the_images_once_or_is_reported(blocked: list[bool]) -> None:
+    nodes = [Node("n0"), *(Node(f"n{at}", blocked=is_blocked) for at, is_blocked in enumerate(blocked, 1))]
+    unreached = run_relay(nodes)
+    assert len(unreached) == len(set(unreached))
     for node in nodes[1:]:
-        assert (node.took, node.name in left) in ((1, False), (0, True))
+        assert (node.loads, node.name in unreached) in ((1, False), (0, True))
     for node in nodes:
         assert "rm -rf /run/swarmbook-images" in node.ran[-1], "nothing is left on a node"
 
 
-def test_no_node_takes_from_one_that_has_only_taken() -> None:
-    """An archive may hold more than was asked for: what gives can put images onto the others."""
+def test_only_the_source_node_serves_images() -> None:
+    """An archive may contain extra images, so a node that serves images can plant them on the others."""
     nodes = [Node(f"n{at}") for at in range(20)]
-    assert not passed(nodes)
+    assert not run_relay(nodes)
     assert [node.name for node in nodes if any("systemd-run" in each for each in node.ran)] == ["n0"]
 
 
-def test_a_node_whose_key_is_none_puts_nothing_into_the_others_files() -> None:
+def test_a_malformed_key_is_never_written_to_another_node() -> None:
     nodes = [Node("n0"), Node("n1", key='x" command="reboot'), Node("n2")]
-    assert passed(nodes) == ["n1", "n2"]
+    assert run_relay(nodes) == ["n1", "n2"]
     assert not [command for node in nodes for command in node.ran if "reboot" in command]
 
 
-def test_the_scripts_are_shell() -> None:
+def test_the_scripts_are_valid_shell() -> None:
     nodes = [Node("n0"), Node("n1")]
-    passed(nodes)
+    run_relay(nodes)
     for node in nodes:
         for command in node.ran:
             subprocess.run(["sh", "-n"], input=command, text=True, check=True)
     (serve,) = [command for command in nodes[0].ran if "systemd-run" in command]
-    taker = serve.partition("printf ")[2].partition(" > takers")[0]
-    said = subprocess.run(["sh", "-c", f"printf {taker}"], capture_output=True, text=True, check=True).stdout
-    assert said == f'restrict,command="docker save {" ".join(IMAGES)}" {KEY}\n'
+    key_arguments = serve.partition("printf ")[2].partition(" > takers")[0]
+    output = subprocess.run(["sh", "-c", f"printf {key_arguments}"], capture_output=True, text=True, check=True).stdout
+    assert output == f'restrict,command="docker save {" ".join(IMAGES)}" {KEY}\n'

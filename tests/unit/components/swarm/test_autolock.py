@@ -1,4 +1,4 @@
-"""A swarm's unlock key: kept, known to be right, tried, and never shown."""
+"""The swarm's unlock key: storage, validation, use and masking."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ OLD, NEW = "SWMKEY-1-" + "a" * 43, "SWMKEY-1-" + "b" * 43
 
 
 class Swarm:
-    """What the API of a manager does, as far as autolock goes."""
+    """Fake of the autolock calls in a manager's API."""
 
     def __init__(self) -> None:
         self.key, self.locked = OLD, False
@@ -62,7 +62,7 @@ def book(open_book: Callable[..., Book], swarm: Swarm, monkeypatch: pytest.Monke
     return opened
 
 
-def test_it_is_switched_on_and_off_and_nothing_else_is_changed(book: Book, swarm: Swarm) -> None:
+def test_toggling_autolock_changes_no_other_setting(book: Book, swarm: Swarm) -> None:
     before = swarm.spec["Orchestration"]
     assert not autolock.key_is_kept(book, "sw1")
     autolock.lock(book, "sw1", True)
@@ -73,8 +73,8 @@ def test_it_is_switched_on_and_off_and_nothing_else_is_changed(book: Book, swarm
     assert list(book.cluster.secrets_folder.iterdir()) == []
 
 
-def test_a_key_that_is_not_the_swarms_any_more_is_not_kept(book: Book, swarm: Swarm) -> None:
-    """A rotation was killed between the swarm and the folder, or a person has made another."""
+def test_a_stale_key_is_detected_and_replaced(book: Book, swarm: Swarm) -> None:
+    """A rotation was killed before it saved the new key, or the user rotated the key manually."""
     autolock.lock(book, "sw1", True)
     swarm.key = NEW
     assert not autolock.key_is_kept(book, "sw1")
@@ -82,18 +82,18 @@ def test_a_key_that_is_not_the_swarms_any_more_is_not_kept(book: Book, swarm: Sw
     assert autolock.key_is_kept(book, "sw1")
 
 
-def test_a_manager_is_unlocked_by_the_new_key_or_by_the_one_before(book: Book, swarm: Swarm) -> None:
+def test_a_manager_is_unlocked_by_the_current_or_previous_key(book: Book, swarm: Swarm) -> None:
     autolock.lock(book, "sw1", True)
     autolock.rotate_unlock_key(book, "sw1")
     assert book.cluster.secret(autolock.KEY).reveal() == NEW
-    for key in (NEW, OLD):  # one that has not taken the new one over yet
+    for key in (NEW, OLD):  # OLD: a manager that has not received the new key yet
         swarm.key, swarm.locked = key, True
         autolock.unlock_manager(book, "sw1")
         assert not swarm.locked
-    autolock.unlock_manager(book, "sw1")  # nothing, where nothing is locked
+    autolock.unlock_manager(book, "sw1")  # does nothing if the manager is not locked
 
 
-def test_a_manager_that_no_key_here_opens_is_named(book: Book, swarm: Swarm) -> None:
+def test_a_missing_or_wrong_key_names_the_locked_manager(book: Book, swarm: Swarm) -> None:
     swarm.locked = True
     with raises(Code.SWARM_LOCKED, "sw1", "no such file", autolock.KEY):
         autolock.unlock_manager(book, "sw1")
@@ -102,7 +102,7 @@ def test_a_manager_that_no_key_here_opens_is_named(book: Book, swarm: Swarm) -> 
         autolock.unlock_manager(book, "sw1")
 
 
-def test_a_worker_that_says_it_is_locked_is_not_given_the_key(
+def test_a_worker_that_reports_being_locked_never_receives_the_key(
     open_book: Callable[..., Book], swarm: Swarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     book = open_book("03", swarm_autolock=True, swarm_managers=1)
@@ -114,11 +114,11 @@ def test_a_worker_that_says_it_is_locked_is_not_given_the_key(
     assert swarm.locked
 
 
-def test_a_manager_that_lies_about_its_key_is_not_believed(swarm: Swarm) -> None:
+def test_a_malformed_key_from_a_manager_is_refused(swarm: Swarm) -> None:
     swarm.key = "$(reboot)"
     with raises(Code.ANSWER_REFUSED, "sw1"):
         unlock_key(Engine(SimpleNamespace(api=swarm), "sw1"))
 
 
-def test_a_key_does_not_show_itself(swarm: Swarm) -> None:
+def test_the_key_is_masked_in_its_repr(swarm: Swarm) -> None:
     assert MASK in repr(unlock_key(Engine(SimpleNamespace(api=swarm), "sw1")))

@@ -1,4 +1,4 @@
-"""A manager whose swarm has no leader finds nothing, and that is not the same as "there is none"; the real scripts, in a real shell."""
+"""An empty result from a leaderless swarm must not be mistaken for absence. The real scripts run in a shell."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from swarmbook.params import Params
 from swarmbook.phases.overlay import step as overlay
 from swarmbook.phases.scale import step as scale
 
-SAID = "The swarm does not have a leader."
+NO_LEADER = "The swarm does not have a leader."
 
 
 class Manager:
@@ -24,25 +24,25 @@ class Manager:
     name = "sw1"
 
     def __init__(self, *, leader: bool) -> None:
-        self._docker = "true" if leader else f"case $1 in node|service) echo {SAID} >&2; false ;; esac"
+        self._docker = "true" if leader else f"case $1 in node|service) echo {NO_LEADER} >&2; false ;; esac"
 
     def run(self, script: str, **_: Any) -> Any:
-        whole = f"docker() {{ {self._docker}; }}\n{script}"
-        done = subprocess.run(["sh", "-c", whole], capture_output=True, text=True, check=False)
-        return SimpleNamespace(ok=not done.returncode, stdout=done.stdout)
+        full_script = f"docker() {{ {self._docker}; }}\n{script}"
+        result = subprocess.run(["sh", "-c", full_script], capture_output=True, text=True, check=False)
+        return SimpleNamespace(ok=not result.returncode, stdout=result.stdout)
 
     def ask(self, probe: Any, **_: Any) -> Any:
         return probe.answer(self.run(probe.command).stdout, self.name)
 
 
 @pytest.mark.parametrize(
-    ("leader", "error", "words"), [(True, OutOfOrder, "run notebook 07 first"), (False, WorldError, SAID)]
+    ("leader", "error", "words"), [(True, OutOfOrder, "run notebook 07 first"), (False, WorldError, NO_LEADER)]
 )
-def test_a_member_without_a_container(
+def test_a_missing_container_is_distinguished_from_a_missing_leader(
     monkeypatch: pytest.MonkeyPatch, leader: bool, error: type[Exception], words: str
 ) -> None:
-    only_asked = SimpleNamespace(name="sw1", ask=Manager(leader=leader).ask)  # as while a step observes
-    book: Any = SimpleNamespace(fleet={"sw1": only_asked}, params=Params())
+    read_only_host = SimpleNamespace(name="sw1", ask=Manager(leader=leader).ask)  # as while a step observes
+    book: Any = SimpleNamespace(fleet={"sw1": read_only_host}, params=Params())
     monkeypatch.setattr(sql, "require_swarm", lambda _: "sw1")
     monkeypatch.setattr(sql, "ask_lately", lambda _, host, probe: host.ask(probe))
     with pytest.raises(error, match=words):
@@ -50,18 +50,18 @@ def test_a_member_without_a_container(
 
 
 def test_a_network_is_found_once_the_election_has_ended(monkeypatch: pytest.MonkeyPatch) -> None:
-    answers = iter([None, None, "the network"])  # none found; there is a leader now; found
+    answers = iter([None, None, "the network"])  # no network; a leader exists; the network
     book: Any = SimpleNamespace(fleet={"sw1": SimpleNamespace(ask=lambda *_, **__: next(answers))}, params=Params())
     monkeypatch.setattr(overlay, "ask_lately", lambda _, host, probe: host.ask(probe))
     assert overlay.find_network(book, "sw1") is not None
 
 
-def test_the_gate_stays_shut() -> None:
+def test_the_health_gate_fails_without_a_leader() -> None:
     assert Manager(leader=True).ask(_incomplete_services("lab")) == []
     assert Manager(leader=False).ask(_incomplete_services("lab")) == ["the manager cannot list the services"]
 
 
-def test_a_node_that_left_is_not_taken_for_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_node_removal_is_not_confirmed_without_a_leader(monkeypatch: pytest.MonkeyPatch) -> None:
     def forget(*, leader: bool) -> None:
         book: Any = SimpleNamespace(fleet={"sw1": Manager(leader=leader)}, params=SimpleNamespace(wait_timeout=0))
         nothing: Any = None
@@ -69,5 +69,5 @@ def test_a_node_that_left_is_not_taken_for_forgotten(monkeypatch: pytest.MonkeyP
 
     monkeypatch.setattr(scale, "require_swarm", lambda _: "sw1")
     forget(leader=True)
-    with pytest.raises(WaitTimeout, match=SAID):
+    with pytest.raises(WaitTimeout, match=NO_LEADER):
         forget(leader=False)

@@ -1,4 +1,4 @@
-"""What the swarm is given: agents' files for old and new Consul, stack files that hold together, nothing secret in either."""
+"""Agent configurations for old and new Consul, and stack files. Both must be consistent and free of secrets."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ MakeNode = Callable[..., Node]
 NAMES = ["sw1", "sw2", "sw3", "sw4"]
 
 
-def holds_together(document: dict[str, Any]) -> None:
-    """What `docker stack deploy` would refuse: names that are used and not declared, or of the wrong kind."""
+def assert_valid_stack(document: dict[str, Any]) -> None:
+    """Assert that `docker stack deploy` would accept the document: names are declared and types are right."""
     again = yaml.safe_load(stack.file("lab", "x", document))
     assert again == document
     assert re.fullmatch(r"3\.\d+", document["version"])
@@ -44,7 +44,7 @@ def holds_together(document: dict[str, Any]) -> None:
 
 @pytest.mark.parametrize("role", ["server", "client"])
 @pytest.mark.parametrize("modern", [True, False])
-def test_an_agent(node: MakeNode, role: str, modern: bool) -> None:
+def test_the_agent_configuration_matches_its_role_and_version(node: MakeNode, role: str, modern: bool) -> None:
     params = Params(datacenter="ams3").view("04")
     config = consul_config.agent_config(
         params, node("sw2"), role, ["10.9.0.3", "10.9.0.1", "10.9.0.2"], ("192.0.2.53",), modern
@@ -53,7 +53,7 @@ def test_an_agent(node: MakeNode, role: str, modern: bool) -> None:
     assert config["retry_join"] == ["10.9.0.1", "10.9.0.2", "10.9.0.3"]
     assert config.get("bootstrap_expect") == (3 if role == "server" else None)
     assert config["acl"]["default_policy"] == "deny"
-    assert config["ports"]["http"] == -1, "no API in the clear"
+    assert config["ports"]["http"] == -1, "no cleartext API"
     assert config["addresses"]["dns"] == "10.9.0.2", "DNS on the private address only"
     assert config["recursors"] == ["192.0.2.53"]
     assert config["leave_on_terminate"] is False
@@ -70,7 +70,7 @@ def test_an_agent(node: MakeNode, role: str, modern: bool) -> None:
     json.dumps(config)
 
 
-def test_upstream_name_servers_of_the_parameters_win(node: MakeNode) -> None:
+def test_name_servers_from_the_parameters_take_precedence(node: MakeNode) -> None:
     params = Params(dns_primary="9.9.9.9", dns_secondary="1.1.1.1").view("04")
     assert consul_config.agent_config(params, node(), "client", [], ("192.0.2.53",), True)["recursors"] == [
         "9.9.9.9",
@@ -78,29 +78,29 @@ def test_upstream_name_servers_of_the_parameters_win(node: MakeNode) -> None:
     ]
 
 
-def test_only_servers_carry_the_servers_name(node: MakeNode) -> None:
+def test_only_server_certificates_carry_the_server_name(node: MakeNode) -> None:
     assert "server.ams3.consul" in consul_config.certificate_names(node(), "server", "ams3")
     assert not any(name.startswith("server.") for name in consul_config.certificate_names(node(), "client", "ams3"))
 
 
-def test_consul(open_book: Callable[..., Book]) -> None:
+def test_the_consul_stack_is_valid_repeatable_and_free_of_secrets(open_book: Callable[..., Book]) -> None:
     book = open_book("04")
-    seen = dict.fromkeys(NAMES, ("192.0.2.53",))
-    made = consul_config.wanted(book, seen, ["sw1", "sw2", "sw3"], (1, 20), "swarmbook/consul:x")
-    holds_together(dict(made.document))
-    assert [c["server"] for c in made.configs.values()] == [True, True, True, False]
-    hidden = [path.read_text().strip() for path in (book.cluster.folder / "secrets").iterdir()]
-    assert len(hidden) >= 7
-    for shown in (yaml.safe_dump(dict(made.document)), json.dumps(made.configs), repr(made)):
-        assert not [value for value in hidden if value in shown]
-    again = consul_config.wanted(book, seen, ["sw1", "sw2", "sw3"], (1, 20), "swarmbook/consul:x")
-    assert (again.document, again.configs, again.private) == (made.document, made.configs, made.private)
-    token = json.loads(made.private["sw4"]["tokens.json"])["acl"]["tokens"]
-    assert set(token) == {"agent", "dns"}, "who asks without a token gets nothing"
-    before = consul_config.wanted(book, seen, ["sw1", "sw2", "sw3"], (1, 8), "swarmbook/consul:x")
+    resolvers = dict.fromkeys(NAMES, ("192.0.2.53",))
+    parts = consul_config.wanted(book, resolvers, ["sw1", "sw2", "sw3"], (1, 20), "swarmbook/consul:x")
+    assert_valid_stack(dict(parts.document))
+    assert [c["server"] for c in parts.configs.values()] == [True, True, True, False]
+    secret_values = [path.read_text().strip() for path in (book.cluster.folder / "secrets").iterdir()]
+    assert len(secret_values) >= 7
+    for shown in (yaml.safe_dump(dict(parts.document)), json.dumps(parts.configs), repr(parts)):
+        assert not [value for value in secret_values if value in shown]
+    again = consul_config.wanted(book, resolvers, ["sw1", "sw2", "sw3"], (1, 20), "swarmbook/consul:x")
+    assert (again.document, again.configs, again.private) == (parts.document, parts.configs, parts.private)
+    token = json.loads(parts.private["sw4"]["tokens.json"])["acl"]["tokens"]
+    assert set(token) == {"agent", "dns"}, "anonymous requests get no access"
+    before = consul_config.wanted(book, resolvers, ["sw1", "sw2", "sw3"], (1, 8), "swarmbook/consul:x")
     old = json.loads(before.private["sw4"]["tokens.json"])["acl"]["tokens"]
-    assert (set(old), old["default"]) == ({"agent", "default"}, token["dns"]), "it has no token for DNS alone"
-    rules = made.tokens["dns"].rules
+    assert (set(old), old["default"]) == ({"agent", "default"}, token["dns"]), "Consul 1.8 has no separate DNS token"
+    rules = parts.tokens["dns"].rules
     assert rules.split() == [
         "node_prefix",
         '""',
@@ -117,16 +117,16 @@ def test_consul(open_book: Callable[..., Book]) -> None:
         '"read"',
         "}",
     ]
-    assert token["agent"] != json.loads(made.private["sw1"]["tokens.json"])["acl"]["tokens"]["agent"]
+    assert token["agent"] != json.loads(parts.private["sw1"]["tokens.json"])["acl"]["tokens"]["agent"]
     management = book.cluster.secret("consul-management-token").reveal()
-    kept = [
-        *made.secrets.values(),
-        *(content.decode() for files in made.private.values() for content in files.values()),
+    deployed = [
+        *parts.secrets.values(),
+        *(content.decode() for files in parts.private.values() for content in files.values()),
     ]
-    assert not [content for content in kept if management in content], "it is given over the API, and stands nowhere"
+    assert not [content for content in deployed if management in content], "the management token is never deployed"
 
 
-def test_a_client_sees_no_more_than_its_own(open_book: Callable[..., Book]) -> None:
+def test_a_client_token_can_write_only_its_own_node(open_book: Callable[..., Book]) -> None:
     rules = consul_config._agent_rules("sw4", "client")
     assert 'node "sw4" { policy = "write" }' in rules
     assert "prefix" not in rules.replace('service_prefix "" { policy = "read" }', "")
@@ -142,29 +142,33 @@ def test_a_client_sees_no_more_than_its_own(open_book: Callable[..., Book]) -> N
         {"galera_nodes": ["sw2", "sw4"]},
     ],
 )
-def test_galera(open_book: Callable[..., Book], other: dict[str, Any]) -> None:
+def test_the_galera_stack_is_valid_repeatable_and_free_of_secrets(
+    open_book: Callable[..., Book], other: dict[str, Any]
+) -> None:
     book = open_book("07", **other)
-    made = galera_stack.parts(book)
+    parts = galera_stack.parts(book)
     members = book.params.members()
-    whole = galera_stack.document(made)
-    holds_together(whole)
-    assert list(whole["services"]) == members
-    text = yaml.safe_dump(whole) + repr(made)
-    hidden = [path.read_text().strip() for path in (book.cluster.folder / "secrets").iterdir()]
-    assert len(hidden) >= 2
-    assert not [value for value in hidden if value in text]
+    full_stack = galera_stack.document(parts)
+    assert_valid_stack(full_stack)
+    assert list(full_stack["services"]) == members
+    text = yaml.safe_dump(full_stack) + repr(parts)
+    secret_values = [path.read_text().strip() for path in (book.cluster.folder / "secrets").iterdir()]
+    assert len(secret_values) >= 2
+    assert not [value for value in secret_values if value in text]
     assert "PRIVATE KEY" not in text
-    for name, service in whole["services"].items():
+    for name, service in full_stack["services"].items():
         assert service["deploy"]["placement"]["constraints"] == [f"node.labels.name == {name}"]
         assert service["deploy"]["endpoint_mode"] == "dnsrr"
         assert int(service["stop_grace_period"].removesuffix("s")) >= 120
         assert ("ports" in service) == ("mariadb_port" in other)
         assert all(port["mode"] == "host" for port in service.get("ports", []))
         assert not [key for key in service["environment"] if re.search("PASS|TOKEN|SECRET|KEY", key)]
-    assert galera_stack.parts(book) == made
-    one = galera_stack.document(made, members[:1])
-    holds_together(one)
-    assert one["services"][members[0]] == whole["services"][members[0]], "a member does not change when others come"
+    assert galera_stack.parts(book) == parts
+    single_member = galera_stack.document(parts, members[:1])
+    assert_valid_stack(single_member)
+    assert single_member["services"][members[0]] == full_stack["services"][members[0]], (
+        "adding members changes no existing service"
+    )
 
 
 def test_two_galera_clusters_share_nothing_but_the_network(open_book: Callable[..., Book]) -> None:
@@ -180,7 +184,7 @@ def test_two_galera_clusters_share_nothing_but_the_network(open_book: Callable[.
     assert not hosts[0] & hosts[1]
 
 
-def test_a_stamp_follows_what_is_said_and_not_how() -> None:
+def test_the_stamp_depends_on_content_and_not_on_key_order() -> None:
     one = stack.stamp("lab", {"image": "a", "deploy": {"mode": "global", "replicas": 1}})
     same = stack.stamp("lab", {"deploy": {"replicas": 1, "mode": "global"}, "image": "a"})
     assert one["deploy"]["labels"] == same["deploy"]["labels"]
@@ -190,7 +194,7 @@ def test_a_stamp_follows_what_is_said_and_not_how() -> None:
     assert one["deploy"]["mode"] == "global"
 
 
-def test_a_secrets_name_follows_its_content_under_a_key_of_the_cluster(open_book: Callable[..., Book]) -> None:
+def test_a_secret_name_is_a_salted_hash_of_its_content(open_book: Callable[..., Book]) -> None:
     book = open_book("04")
     salt = stack.salt_of(book.cluster)
     name = stack.secret_name(salt, "db", "hunter2")
@@ -202,7 +206,7 @@ def test_a_secrets_name_follows_its_content_under_a_key_of_the_cluster(open_book
     assert stack.secret_name(salt, "db", "hunter2") != name
 
 
-#: What go-yaml takes for a number (its resolve.go), beyond what PyYAML quotes by itself.
+#: The strings that go-yaml parses as numbers (see its resolve.go). PyYAML does not quote all of them.
 _GO_NUMBER = re.compile(
     r"[-+]?(\.[0-9]+|[0-9][0-9_]*(\.[0-9]*)?)([eE][-+]?[0-9]+)?|0[xob][0-9a-fA-F_]+|[-+]?\.(inf|nan)", re.IGNORECASE
 )
@@ -212,14 +216,14 @@ _GO_NUMBER = re.compile(
     "text",
     ["8915993665174e15", "123e4", "1E3", "+5e7", ".5e3", "0o17", "0x1f", "1_0", "007", "-0", "12", "3.12", ".inf"],
 )
-def test_a_text_that_docker_s_client_would_read_as_a_number_is_quoted(text: str) -> None:
-    """Seen in one build of a thousand: a label of digits and one `e` became a float, so that a second run changed a member."""
+def test_a_string_that_docker_would_parse_as_a_number_is_quoted(text: str) -> None:
+    """In one build in a thousand, a label of digits and one `e` became a float, so a rerun changed a member."""
     assert _GO_NUMBER.fullmatch(text)
     assert f"'{text}'" in stack.file("lab", "x", {"labels": {"swarmbook.spec": text}})
 
 
 @given(st.text("0123456789abcdef", min_size=1, max_size=16))
-def test_no_hash_is_a_number(text: str) -> None:
+def test_a_hash_is_never_written_as_a_number(text: str) -> None:
     (line,) = stack.file("lab", "x", {"spec": text}).splitlines()[1:]
     written = line.removeprefix("spec: ")
     assert yaml.safe_load(line) == {"spec": text}

@@ -1,4 +1,4 @@
-"""What is said of the swarm when an engine in it is stopped: that, and what starts it again."""
+"""Reading the swarm's state with stopped engines, elections, and workers that claim to be managers."""
 
 from __future__ import annotations
 
@@ -23,21 +23,21 @@ from swarmbook.phases.swarm.step import form
 from tests.unit.doubles import Fleet, Host
 
 UP = Local(SwarmState.ACTIVE, "a" * 25, manager=True)
-PART = (SwarmState.ACTIVE, True)
+ACTIVE_MANAGER = (SwarmState.ACTIVE, True)
 
 
-def without_engine(silence: str) -> Local:
-    return Local(SwarmState.NONE, error="Cannot connect to the Docker daemon", answers=False, silence=silence)
+def without_engine(reason: str) -> Local:
+    return Local(SwarmState.NONE, error="Cannot connect to the Docker daemon", answers=False, silence=reason)
 
 
 def book(third: Local, *before: Any) -> Any:
-    """A book of three nodes, the last of which answers so; the first one is asked for something else before."""
+    """Return a three-node book in which sw3 reports `third`, and sw1 first returns the answers in `before`."""
     fleet = Fleet(sw1=Host("sw1", *before, UP), sw2=Host("sw2", UP), sw3=Host("sw3", third))
     return SimpleNamespace(fleet=fleet, params=Params(), ready=lambda: list(fleet))
 
 
-def test_05_names_a_stopped_engine_and_what_starts_it() -> None:
-    table = nodes_table.work(book(without_engine("stopped"), PART))
+def test_verification_names_a_stopped_engine_and_the_remedy() -> None:
+    table = nodes_table.work(book(without_engine("stopped"), ACTIVE_MANAGER))
     (failed,) = table.failed  # type: ignore[union-attr]
     assert (failed.host, failed.name, failed.wanted, failed.seen) == ("sw3", "engine", "running", "stopped")
     with pytest.raises(CheckFailed) as caught:
@@ -46,61 +46,61 @@ def test_05_names_a_stopped_engine_and_what_starts_it() -> None:
 
 
 @pytest.mark.parametrize(
-    ("silence", "code", "what"),
+    ("reason", "code", "what"),
     [
         ("stopped", Code.ENGINE_STOPPED, "Docker is not running on sw3"),
         (NOT_INSTALLED, Code.OUT_OF_ORDER, "Docker is not installed on sw3; run notebook 03 first"),
     ],
 )
-def test_what_needs_the_swarm_says_which_engine_is_missing(silence: str, code: Code, what: str) -> None:
+def test_observing_the_swarm_names_the_missing_engine(reason: str, code: Code, what: str) -> None:
     with pytest.raises(OutOfOrder) as caught:
-        observe(book(without_engine(silence)))
+        observe(book(without_engine(reason)))
     assert (caught.value.code, caught.value.what) == (code, what)
-    assert silence in str(caught.value.seen) and "--from 03" in str(caught.value.next)
+    assert reason in str(caught.value.seen) and "--from 03" in str(caught.value.next)
 
 
 def node(name: str, state: str = "ready") -> SwarmNode:
     return SwarmNode(f"id-{name}", name, Role.MANAGER, state, "active", "reachable", "26.1", {"name": name})
 
 
-def test_a_leader_that_was_just_elected_is_given_the_time_to_hear_of_its_nodes() -> None:
-    heard = (node("sw2"), node("sw3"), node("gone", "unknown"))
-    asked = Host("sw2", "The swarm does not have a leader.", (node("sw2"), node("sw3", "unknown")), heard)
-    one = SimpleNamespace(fleet=Fleet(sw2=asked), params=Params(), ready=lambda: ["sw2", "sw3"])
-    assert list_nodes(cast(Any, one), "sw2") == heard and len(asked.asked) == 3
+def test_listing_nodes_waits_until_a_new_leader_knows_their_state() -> None:
+    settled = (node("sw2"), node("sw3"), node("gone", "unknown"))
+    manager = Host("sw2", "The swarm does not have a leader.", (node("sw2"), node("sw3", "unknown")), settled)
+    fake_book = SimpleNamespace(fleet=Fleet(sw2=manager), params=Params(), ready=lambda: ["sw2", "sw3"])
+    assert list_nodes(cast(Any, fake_book), "sw2") == settled and len(manager.asked) == 3
 
 
-def test_a_swarm_that_was_electing_when_it_was_asked_is_not_founded_again() -> None:
+def test_a_swarm_in_an_election_is_not_initialized_again() -> None:
     electing = Local(SwarmState.PENDING, "id-sw1", manager=True, error="The swarm does not have a leader.")
     elected = Local(SwarmState.ACTIVE, "id-sw1", manager=True, swarm="s" * 25, heartbeat_s=20)
-    one: Any = SimpleNamespace(
+    fake_book: Any = SimpleNamespace(
         fleet=Fleet(sw1=Host("sw1", (node("sw1"),), electing, elected)), params=Params(), ready=lambda: ["sw1"]
     )
-    one.params = Params(nodes=["sw1"], swarm_managers=1)
-    assert form.plan(one.params, state.read(one, {"sw1": electing})) == []
+    fake_book.params = Params(nodes=["sw1"], swarm_managers=1)
+    assert form.plan(fake_book.params, state.read(fake_book, {"sw1": electing})) == []
 
 
-def test_a_swarm_that_elects_none_is_said_to_have_none(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_election_timeout_reports_that_there_is_no_leader(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(state, "_ELECTION_TIMEOUT_S", 0.1)
-    one = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", "no leader")), params=Params(), ready=lambda: ["sw1"])
+    fake_book = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", "no leader")), params=Params(), ready=lambda: ["sw1"])
     with pytest.raises(WorldError, match="the swarm has no leader"):
-        list_nodes(cast(Any, one), "sw1")
+        list_nodes(cast(Any, fake_book), "sw1")
 
 
 def test_a_node_that_consul_has_forgotten_needs_no_force_leave():
-    def answering(words):
+    def failing_api(message):
         def write(*_):
-            raise shrinking.ConsulBusy("Consul failed", seen=words)
+            raise shrinking.ConsulBusy("Consul failed", seen=message)
 
         return SimpleNamespace(write=write)
 
-    shrinking._force_leave(answering("500 agent: No node found with name 'sw4'"), "sw4")
+    shrinking._force_leave(failing_api("500 agent: No node found with name 'sw4'"), "sw4")
     with pytest.raises(shrinking.ConsulBusy):
-        shrinking._force_leave(answering("500 No cluster leader"), "sw4")
+        shrinking._force_leave(failing_api("500 No cluster leader"), "sw4")
 
 
-def test_no_server_of_consul_goes_while_one_that_stays_has_no_vote(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Once the last voter had left, the rest could elect no leader for ever."""
+def test_no_consul_server_leaves_until_the_remaining_servers_vote(monkeypatch: pytest.MonkeyPatch) -> None:
+    """If the last voter left, the remaining servers could never elect a leader."""
     rafts = [{"sw1": False, "sw2": True}, {"sw1": True, "sw2": True}]
     monkeypatch.setattr(shrinking, "api", lambda *_: SimpleNamespace(leader=lambda: "sw2:8300"))
     monkeypatch.setattr(shrinking, "raft_peers", lambda *_: rafts.pop(0) if len(rafts) > 1 else rafts[0])
@@ -111,25 +111,27 @@ def test_no_server_of_consul_goes_while_one_that_stays_has_no_vote(monkeypatch: 
     assert len(rafts) == 1
 
 
-def test_a_manager_is_found_among_those_that_can_be_asked() -> None:
-    """A plan that replaces the first node cannot ask it."""
-    one = SimpleNamespace(fleet=Fleet(sw2=Host("sw2", PART)), params=Params(), ready=lambda: ["sw2", "sw3"])
-    assert require_swarm(cast(Any, one)) == "sw2"
+def test_a_manager_is_found_among_the_reachable_nodes() -> None:
+    """A plan that replaces the first node cannot query that node."""
+    fake_book = SimpleNamespace(
+        fleet=Fleet(sw2=Host("sw2", ACTIVE_MANAGER)), params=Params(), ready=lambda: ["sw2", "sw3"]
+    )
+    assert require_swarm(cast(Any, fake_book)) == "sw2"
 
 
-@pytest.mark.parametrize("asked", [["sw1", "sw2", "sw3"], ["sw2", "sw3"]])
-def test_a_worker_that_calls_itself_a_manager_is_sent_no_secret(asked: list[str]) -> None:
-    """The real manager is stopped, or cannot be asked."""
+@pytest.mark.parametrize("reachable", [["sw1", "sw2", "sw3"], ["sw2", "sw3"]])
+def test_a_worker_that_claims_to_be_a_manager_receives_no_secret(reachable: list[str]) -> None:
+    """The real manager is stopped or unreachable."""
     down, worker = (SwarmState.NONE, False), (SwarmState.ACTIVE, False)
-    fleet = Fleet(sw1=Host("sw1", down), sw2=Host("sw2", PART), sw3=Host("sw3", worker))
-    one: Any = SimpleNamespace(fleet=fleet, params=Params(swarm_managers=1), ready=lambda: asked)
+    fleet = Fleet(sw1=Host("sw1", down), sw2=Host("sw2", ACTIVE_MANAGER), sw3=Host("sw3", worker))
+    fake_book: Any = SimpleNamespace(fleet=fleet, params=Params(swarm_managers=1), ready=lambda: reachable)
     with pytest.raises(WorldError, match="sw2 reports that it is a manager, but the parameters define it as a worker"):
-        require_swarm(one)
+        require_swarm(fake_book)
 
 
 def test_a_new_machine_does_not_join_the_swarm_of_a_worker() -> None:
-    liar = Local(SwarmState.ACTIVE, "id-sw2", manager=True, swarm="s" * 25)
+    impostor = Local(SwarmState.ACTIVE, "id-sw2", manager=True, swarm="s" * 25)
     fleet = Fleet(sw2=Host("sw2", (node("sw2"),)))
-    one: Any = SimpleNamespace(fleet=fleet, params=Params(nodes=["sw1", "sw2"], swarm_managers=1), ready=list)
+    fake_book: Any = SimpleNamespace(fleet=fleet, params=Params(nodes=["sw1", "sw2"], swarm_managers=1), ready=list)
     with pytest.raises(WorldError, match="sw2 reports that it is a manager"):
-        state.read(one, {"sw1": Local(), "sw2": liar})
+        state.read(fake_book, {"sw1": Local(), "sw2": impostor})

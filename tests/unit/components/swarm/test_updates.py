@@ -1,4 +1,4 @@
-"""When the swarm has replaced a service's containers: not before it has begun."""
+"""Tracking service updates. An update that has not started yet does not count as complete."""
 
 from __future__ import annotations
 
@@ -25,18 +25,18 @@ def service(state: str | None, before: Mapping[str, Any] | None) -> Service:
     [
         (None, None, None),  # new
         (None, {"TaskTemplate": NEW}, None),  # other labels, the same containers
-        (None, {"TaskTemplate": OLD}, "not started"),  # deployed just now: the one that answers is the old container
+        (None, {"TaskTemplate": OLD}, "not started"),  # just deployed: the old container still runs
         ("updating", {"TaskTemplate": OLD}, "updating"),
         ("paused", {"TaskTemplate": OLD}, "paused"),
         ("completed", {"TaskTemplate": OLD}, None),
     ],
 )
-def test_what_is_not_through(state: str | None, before: Mapping[str, Any] | None, late: str | None) -> None:
+def test_unfinished_updates_are_reported(state: str | None, before: Mapping[str, Any] | None, late: str | None) -> None:
     found = Updates().late({"sw1": service(state, before), "sw2": service("updating", None)}, ["sw1", "gone"])
     assert found == ({"sw1": late} if late else {})
 
 
-def test_one_that_never_begins_is_not_waited_for_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
-    asked = Updates()
+def test_an_update_that_never_starts_is_ignored_after_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
+    tracker = Updates()
     monkeypatch.setattr(updates, "_START_TIMEOUT_S", -1)
-    assert asked.late({"sw1": service(None, {"TaskTemplate": OLD})}, ["sw1"]) == {}
+    assert tracker.late({"sw1": service(None, {"TaskTemplate": OLD})}, ["sw1"]) == {}

@@ -1,4 +1,4 @@
-"""The lab's machines, on an engine that is made up."""
+"""The lab's machines, tested against a fake Docker Engine."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from swarmbook.providers.lab.machines import Machines
 
 
 class Api:
-    """The SDK's own client: one machine, whose execs answer what the test wants."""
+    """Fake low-level Docker client with one machine, whose execs return scripted results."""
 
     def __init__(self, folder: Path, answers: list[tuple[int, bytes]]) -> None:
         labels = {"swarmbook.cluster": "lab", "swarmbook.node": "n1", "swarmbook.folder": str(folder)}
@@ -43,8 +43,8 @@ class Api:
         pass
 
     def post(self, url: str, **_: object) -> SimpleNamespace:
-        said = self.answers[0][1]
-        framed = b"\1\0\0\0" + len(said).to_bytes(4, "big") + said if said else b""
+        output = self.answers[0][1]
+        framed = b"\1\0\0\0" + len(output).to_bytes(4, "big") + output if output else b""
         return SimpleNamespace(content=framed, close=lambda: None)
 
     def exec_inspect(self, id: str) -> dict[str, int]:
@@ -56,148 +56,153 @@ def engine_with(api: Api) -> Engine:
     return Engine(SimpleNamespace(api=api, containers=listed), "this computer")
 
 
-def test_one_machine_is_waited_for_without_asking_about_all(tmp_path: Path) -> None:
-    api, asked = Api(tmp_path, [(0, b"ssh-ed25519 AAAA")]), []
+def test_waiting_for_one_machine_does_not_list_the_others(tmp_path: Path) -> None:
+    api, label_filters = Api(tmp_path, [(0, b"ssh-ed25519 AAAA")]), []
 
     def listed(filters: dict[str, list[str]], **_: object) -> list[SimpleNamespace]:
-        asked.append(filters["label"])
+        label_filters.append(filters["label"])
         return [SimpleNamespace(attrs=api.attrs)]
 
     engine = Engine(SimpleNamespace(api=api, containers=SimpleNamespace(list=listed)), "this computer")
     Machines(engine, "lab", tmp_path).node("n1", 1)
-    assert asked == [["swarmbook.cluster=lab", "swarmbook.node=n1"]]
+    assert label_filters == [["swarmbook.cluster=lab", "swarmbook.node=n1"]]
 
 
-def test_an_answer_whose_text_was_lost_is_asked_for_again(tmp_path: Path) -> None:
-    """Seen under fire: the engine gave exit code 0 and no output, and a machine without a host key is none that one may talk to."""
+def test_an_exec_with_empty_output_is_retried(tmp_path: Path) -> None:
+    """Under load, the engine has returned exit code 0 with no output. A node without a host key is unusable."""
     api = Api(tmp_path, [(3, b"ssh-ed25519 AAAA root@n1\n"), (0, b""), (0, b"ssh-ed25519 AAAA root@n1\n")])
     node = Machines(engine_with(api), "lab", tmp_path).node("n1", 10)
     assert node.host_key == "ssh-ed25519 AAAA" and api.answers == [] and node.id == "abcdef012345"
     assert (node.ssh.port, {port: end.port for port, end in node.ports.items()}) == (2201, {3306: 2202})
-    assert node.near == "10.0.0.1", "from there its published ports are reached"
+    assert node.near == "10.0.0.1", "the gateway is the address that reaches the published ports"
 
 
-def test_a_lab_of_another_folder_is_refused_by_its_code(tmp_path: Path) -> None:
+def test_a_lab_of_another_folder_is_refused(tmp_path: Path) -> None:
     (tmp_path / "other").mkdir()
     with pytest.raises(ForeignData) as caught:
         Machines(engine_with(Api(tmp_path / "other", [])), "lab", tmp_path).all()
     assert caught.value.code is Code.LAB_OF_ANOTHER_FOLDER
 
 
-class Lab:
-    """An engine that keeps what it was asked to make, and refuses what a test says."""
+class RecordingApi:
+    """Fake Docker client that records its calls and raises scripted errors."""
 
-    def __init__(self, refusals: dict[str, list[Exception]]) -> None:
-        self.refusals = refusals
+    def __init__(self, errors: dict[str, list[Exception]]) -> None:
+        self.errors = errors
         self.code = 0
         self.calls: list[tuple[str, Any]] = []
 
     def __getattr__(self, name: str) -> Any:
-        def call(*args: Any, **named: Any) -> Any:
-            self.calls.append((name, {**dict(enumerate(args)), **named}))
-            if self.refusals.get(name):
-                raise self.refusals[name].pop(0)
-            made = {"Id": f"{name}-{len(self.calls)}"}
+        def call(*args: Any, **kwargs: Any) -> Any:
+            self.calls.append((name, {**dict(enumerate(args)), **kwargs}))
+            if self.errors.get(name):
+                raise self.errors[name].pop(0)
+            created = {"Id": f"{name}-{len(self.calls)}"}
             answers: dict[str, Any] = {
                 "info": {"CgroupVersion": "1"},
                 "networks": [],
-                "inspect_network": {**made, "Name": "n", "IPAM": {"Config": [{"Subnet": "172.30.0.0/16"}]}},
-                "create_host_config": dict(named),
+                "inspect_network": {**created, "Name": "n", "IPAM": {"Config": [{"Subnet": "172.30.0.0/16"}]}},
+                "create_host_config": dict(kwargs),
                 "wait": {"StatusCode": self.code},
                 "volumes": {"Volumes": [{"Name": "swarmbook-lab-n1-disk"}]},
             }
-            return answers.get(name, made)
+            return answers.get(name, created)
 
         return call
 
-    def of(self, name: str) -> list[Any]:
-        return [given for called, given in self.calls if called == name]
+    def calls_to(self, name: str) -> list[Any]:
+        return [options for called, options in self.calls if called == name]
 
 
-def refused(words: str) -> APIError:
-    return APIError("500", explanation=words)
+def api_error(message: str) -> APIError:
+    return APIError("500", explanation=message)
 
 
-def machines(lab: Lab, folder: Path) -> Machines:
+def machines(lab: RecordingApi, folder: Path) -> Machines:
     return Machines(Engine(SimpleNamespace(api=lab), "this computer"), "lab", folder)
 
 
-def test_a_machine_is_made_as_it_always_was(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_machine_is_created_with_the_expected_container_settings(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(privileges, "_bounding_set", lambda: (1 << 38) - 1)
-    lab = Lab({})
+    lab = RecordingApi({})
     machines(lab, tmp_path).create(
         "n1", "172.30.0.10", "node:1", 10, "ssh-ed25519 A", {22: 2201, 80: None}, disk="/dev/x"
     )
-    (host,), (made,) = lab.of("create_host_config"), lab.of("create_container")
+    (host,), (created,) = lab.calls_to("create_host_config"), lab.calls_to("create_container")
     assert host == {
         "binds": {"swarmbook-lab-n1-disk": {"bind": "/lab", "mode": "rw"}},
         "port_bindings": {22: ("127.0.0.1", 2201), 80: ("127.0.0.1", host["port_bindings"][80][1])},
         "tmpfs": {"/run": "", "/run/lock": "", "/tmp": ""},
         "privileged": True,
     }
-    assert 20_000 <= host["port_bindings"][80][1] < 32_768, (
-        "one that the engine picked would be another after a restart"
+    assert 20_000 <= host["port_bindings"][80][1] < 32_768, "a port chosen by the engine would change after a restart"
+    options = created["host_config"]
+    assert options["CgroupnsMode"] == "private" and options["MaskedPaths"] == options["ReadonlyPaths"] == []
+    assert (created[0], created["name"], created["hostname"], created["ports"]) == (
+        "node:1",
+        "swarmbook-lab-n1",
+        "n1",
+        [22, 80],
     )
-    given = made["host_config"]
-    assert given["CgroupnsMode"] == "private" and given["MaskedPaths"] == given["ReadonlyPaths"] == []
-    assert (made[0], made["name"], made["hostname"], made["ports"]) == ("node:1", "swarmbook-lab-n1", "n1", [22, 80])
-    assert made["environment"] == {
+    assert created["environment"] == {
         "LAB_DISK_GB": "10",
         "LAB_DISK_LINK": "/dev/x",
         "SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE": "1",
     }
-    assert made["labels"]["swarmbook.address"] == "172.30.0.10" and made["labels"]["swarmbook.folder"] == str(tmp_path)
-    assert lab.of("create_endpoint_config") == [{"ipv4_address": "172.30.0.10"}]
+    assert created["labels"]["swarmbook.address"] == "172.30.0.10" and created["labels"]["swarmbook.folder"] == str(
+        tmp_path
+    )
+    assert lab.calls_to("create_endpoint_config") == [{"ipv4_address": "172.30.0.10"}]
     assert [name for name, _ in lab.calls][-2:] == ["put_archive", "start"]
 
 
-def test_without_all_capabilities_it_is_made_with_those_there_are(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_creation_falls_back_to_the_available_capabilities(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(privileges, "_bounding_set", lambda: (1 << 38) - 1)
-    lab = Lab({"start": [refused("runc create failed: unable to apply caps: operation not permitted")]})
+    lab = RecordingApi({"start": [api_error("runc create failed: unable to apply caps: operation not permitted")]})
     machines(lab, tmp_path).create("n1", "172.30.0.10", "node:1", 10, "ssh-ed25519 A", {})
-    first, second = lab.of("create_host_config")
+    first, second = lab.calls_to("create_host_config")
     assert first["privileged"] and "privileged" not in second and "SYS_ADMIN" in second["cap_add"]
-    assert len(lab.of("remove_container")) == 1
+    assert len(lab.calls_to("remove_container")) == 1
 
 
-def test_one_that_does_not_start_is_not_left_behind(tmp_path: Path) -> None:
-    lab = Lab({"start": [refused("no space left on device")]})
+def test_a_machine_that_fails_to_start_is_removed(tmp_path: Path) -> None:
+    lab = RecordingApi({"start": [api_error("no space left on device")]})
     with pytest.raises(WorldError) as caught:
         machines(lab, tmp_path).create("n1", "172.30.0.10", "node:1", 10, "ssh-ed25519 A", {})
-    assert caught.value.code is Code.DISK_FULL and len(lab.of("remove_container")) == 1
+    assert caught.value.code is Code.DISK_FULL and len(lab.calls_to("remove_container")) == 1
 
 
-def test_a_port_that_is_taken_is_left_to_its_owner(tmp_path: Path) -> None:
-    words = (
+def test_a_port_conflict_is_retried_only_for_random_ports(tmp_path: Path) -> None:
+    message = (
         "driver failed programming external connectivity: Bind for 127.0.0.1:20001 failed: port is already allocated"
     )
-    lab = Lab(
+    lab = RecordingApi(
         {
             "start": [
-                refused(words),
-                refused("listen tcp4 127.0.0.1:20002: bind: address already in use: failed to bind host port"),
+                api_error(message),
+                api_error("listen tcp4 127.0.0.1:20002: bind: address already in use: failed to bind host port"),
             ]
         }
     )
-    with pytest.raises(WorldError) as caught:  # one that was asked for is not replaced by another
-        machines(Lab({"start": [refused(words)]}), tmp_path).create(
+    with pytest.raises(WorldError) as caught:  # an explicitly requested port is never replaced
+        machines(RecordingApi({"start": [api_error(message)]}), tmp_path).create(
             "n1", "172.30.0.10", "node:1", 10, "ssh-ed25519 A", {22: 20001}
         )
     assert caught.value.code is Code.LAB_PORT_TAKEN and "swarmbook explain lab-port-taken" in str(caught.value)
     machines(lab, tmp_path).create("n1", "172.30.0.10", "node:1", 10, "ssh-ed25519 A", {22: None, 80: None})
-    drawn = [tuple(outer for _, outer in host["port_bindings"].values()) for host in lab.of("create_host_config")]
-    assert len(drawn) == 3 and len(set(drawn)) == 3 and len(lab.of("remove_container")) == 2
+    ports = [tuple(outer for _, outer in host["port_bindings"].values()) for host in lab.calls_to("create_host_config")]
+    assert len(ports) == 3 and len(set(ports)) == 3 and len(lab.calls_to("remove_container")) == 2
 
 
-def test_a_subnet_that_another_lab_took_in_between_is_left_to_it(tmp_path: Path) -> None:
-    lab = Lab({})
-    taken = refused("invalid pool request: Pool overlaps with other one on this address space")
-    lab.refusals["create_network"] = []
+def test_network_creation_retries_when_another_lab_takes_the_subnet(tmp_path: Path) -> None:
+    lab = RecordingApi({})
+    taken = api_error("invalid pool request: Pool overlaps with other one on this address space")
+    lab.errors["create_network"] = []
     calls = 0
 
-    def create_network(*args: Any, **named: Any) -> Any:
+    def create_network(*args: Any, **kwargs: Any) -> Any:
         nonlocal calls
         calls += 1
         if calls == 2:
@@ -206,21 +211,21 @@ def test_a_subnet_that_another_lab_took_in_between_is_left_to_it(tmp_path: Path)
 
     lab.create_network = create_network  # type: ignore[attr-defined]
     assert machines(lab, tmp_path).ensure_network() and calls == 4
-    assert len(lab.of("remove_network")) == 2
+    assert len(lab.calls_to("remove_network")) == 2
 
 
 def test_a_disk_whose_loop_device_stays_attached_is_kept(tmp_path: Path) -> None:
-    """Without its file nothing could find the device again; the next run tries it once more."""
-    lab = Lab({})
+    """Without the backing file, the device could not be found again. The next run retries the detach."""
+    lab = RecordingApi({})
     lab.code = 1
     with pytest.raises(WorldError, match="cannot be detached, so the volume was not removed"):
         without_machines(lab, tmp_path).destroy("node:1")
-    assert lab.of("remove_volume") == [] and len(lab.of("remove_container")) == 1
+    assert lab.calls_to("remove_volume") == [] and len(lab.calls_to("remove_container")) == 1
     lab.code = 0
     assert without_machines(lab, tmp_path).destroy("node:1") == ["disk swarmbook-lab-n1-disk"]
-    assert len(lab.of("remove_volume")) == 1
+    assert len(lab.calls_to("remove_volume")) == 1
 
 
-def without_machines(lab: Lab, folder: Path) -> Machines:
+def without_machines(lab: RecordingApi, folder: Path) -> Machines:
     listed = SimpleNamespace(list=lambda **_: [])
     return Machines(Engine(SimpleNamespace(api=lab, containers=listed), "this computer"), "lab", folder)

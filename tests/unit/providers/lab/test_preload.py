@@ -1,4 +1,4 @@
-"""Machine images with other images on board, on an engine that is made up."""
+"""Machine images with preloaded container images, tested against a fake Docker Engine."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ IMAGES = ["swarmbook/consul:1-a", "swarmbook/galera:2-b"]
 
 
 class Api:
-    """The SDK's own client, as far as packing needs it; keeps what it was asked."""
+    """Fake low-level Docker client that supports preloading and records its calls."""
 
     def __init__(self, exit: int = 0) -> None:
         self.exit = exit
@@ -32,23 +32,25 @@ class Api:
             "node": {"Config": {"Cmd": ["/sbin/init"], "Labels": {"swarmbook.image": "node", "vendor": "x"}}}
         }
         self.calls: list[str] = []
-        #: The container and the volume of a run that was killed.
-        self.left: list[str] = []
+        #: The container and the volume left by a killed run.
+        self.leftovers: list[str] = []
         self.put: list[bytes] = []
         self.specs: list[dict[str, Any]] = []
 
     def volumes(self, filters: dict[str, list[str]]) -> dict[str, Any]:
-        return {"Volumes": [{"Name": name} for name in self.left[1:] if filters["label"] == ["swarmbook.packs=lab"]]}
+        return {
+            "Volumes": [{"Name": name} for name in self.leftovers[1:] if filters["label"] == ["swarmbook.packs=lab"]]
+        }
 
     def list(self, filters: dict[str, list[str]], **_: Any) -> list[Any]:
-        """The containers, as the SDK's upper half lists them."""
+        """List the containers, like the SDK's high-level client."""
         found = {"Id": "0" * 64, "State": {"Status": "running"}, "Config": {}, "NetworkSettings": {}}
-        return [SimpleNamespace(attrs=found) for _ in self.left[:1] if filters["label"] == ["swarmbook.packs=lab"]]
+        return [SimpleNamespace(attrs=found) for _ in self.leftovers[:1] if filters["label"] == ["swarmbook.packs=lab"]]
 
     def __getattr__(self, name: str) -> Any:
-        def call(*_: Any, **given: Any) -> Any:
+        def call(*_: Any, **kwargs: Any) -> Any:
             self.calls.append(name)
-            return {"Id": "helper", "StatusCode": self.exit, **given}
+            return {"Id": "helper", "StatusCode": self.exit, **kwargs}
 
         return call
 
@@ -58,8 +60,8 @@ class Api:
     def put_archive(self, name: str, folder: str, archive: Any) -> None:
         self.put += [folder.encode(), *archive]
 
-    def create_container(self, image: str, command: list[str], **given: Any) -> dict[str, str]:
-        self.specs.append({"image": image, "command": command, **given})
+    def create_container(self, image: str, command: list[str], **kwargs: Any) -> dict[str, str]:
+        self.specs.append({"image": image, "command": command, **kwargs})
         return {"Id": "helper"}
 
     def logs(self, *_: Any, **__: Any) -> bytes:
@@ -78,32 +80,32 @@ def machines(api: Api, folder: Path) -> Machines:
     return Machines(engine, "lab", folder)
 
 
-def test_it_is_made_once_and_starts_as_the_machine_image_does(tmp_path: Path) -> None:
+def test_the_image_is_built_once_and_keeps_the_base_command(tmp_path: Path) -> None:
     api = Api()
-    made = with_images(machines(api, tmp_path), "node", IMAGES)
+    image_tag = with_images(machines(api, tmp_path), "node", IMAGES)
     assert api.put == [b"/srv", b"one", b"two"] and api.specs[0]["command"] == ["lab-machine", "pack"]
-    assert api.images[made]["Config"]["Cmd"] == ["/sbin/init"]
-    labels = api.images[made]["Config"]["Labels"]
+    assert api.images[image_tag]["Config"]["Cmd"] == ["/sbin/init"]
+    labels = api.images[image_tag]["Config"]["Labels"]
     assert labels["swarmbook.image"] == "node-with-images" and labels["vendor"] == "x"
     assert labels["swarmbook.cluster"] == labels["swarmbook.folder"] == "", (
-        "it is no part of the lab that needed it first"
+        "the image must not belong to the lab that built it"
     )
     assert {"remove_container", "remove_volume"} <= {*api.calls}
     api.calls.clear()
-    assert with_images(machines(api, tmp_path), "node", IMAGES[::-1]) == made and api.calls == []
-    assert with_images(machines(api, tmp_path), "node", IMAGES[:1]) != made
+    assert with_images(machines(api, tmp_path), "node", IMAGES[::-1]) == image_tag and api.calls == []
+    assert with_images(machines(api, tmp_path), "node", IMAGES[:1]) != image_tag
 
 
-def test_what_a_killed_run_has_left_goes_first(tmp_path: Path) -> None:
+def test_leftovers_of_a_killed_run_are_removed(tmp_path: Path) -> None:
     api = Api()
-    made = with_images(machines(api, tmp_path), "node", IMAGES)
+    image_tag = with_images(machines(api, tmp_path), "node", IMAGES)
     api.calls.clear()
-    api.left = ["helper", "swarmbook-lab-images"]
-    assert with_images(machines(api, tmp_path), "node", IMAGES) == made
+    api.leftovers = ["helper", "swarmbook-lab-images"]
+    assert with_images(machines(api, tmp_path), "node", IMAGES) == image_tag
     assert api.calls == ["remove_container", "remove_volume"]
 
 
-def test_where_it_cannot_be_made_nothing_is_left(tmp_path: Path) -> None:
+def test_a_failed_preload_leaves_nothing_behind(tmp_path: Path) -> None:
     api = Api(exit=1)
     with pytest.raises(WorldError, match="cannot be preloaded") as caught:
         with_images(machines(api, tmp_path), "node", IMAGES)
@@ -116,13 +118,13 @@ def test_where_it_cannot_be_made_nothing_is_left(tmp_path: Path) -> None:
     [
         (Action.CREATE, "", False, "node with consul galera"),
         (Action.CREATE, "here", False, "node with consul galera"),
-        # Another computer built what the cluster runs: its nodes pass that on.
+        # The cluster's image was built on another computer, so existing nodes supply it.
         (Action.CREATE, "elsewhere", False, "node"),
         (Action.CREATE, "", True, "node"),
         (Action.START_MACHINE, "", False, "node"),
     ],
 )
-def test_the_lab_takes_the_images_that_the_cluster_runs(
+def test_the_lab_preloads_the_images_that_the_cluster_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, action: Action, runs: str, fails: bool, image: str
 ) -> None:
     def packed(_: object, machine: str, tags: list[str]) -> str:
@@ -141,12 +143,12 @@ def test_the_lab_takes_the_images_that_the_cluster_runs(
     with closing(Book("01", params, cluster=cluster)) as book:
         assert provider.LabProvider(book)._image([Change("sw1", action)]) == image
         assert ["mount: bad option" in each.tail for each in book.transcript.since(0)] == [True] * fails
-        wanted = "" if image == "node" and not fails else "-new"
-        assert pinned(cluster.folder, recipe) == recipe.tag + (f"-{runs}" if runs else wanted)
+        suffix = "" if image == "node" and not fails else "-new"
+        assert pinned(cluster.folder, recipe) == recipe.tag + (f"-{runs}" if runs else suffix)
 
 
 @pytest.mark.parametrize(("built", "count", "image"), [(True, 3, "node"), (True, 7, "packed"), (False, 3, "packed")])
-def test_a_small_first_lab_does_not_wait_for_packing(
+def test_a_small_first_lab_skips_preloading(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, built: bool, count: int, image: str
 ) -> None:
     engine = SimpleNamespace(about=lambda: SimpleNamespace(id="x", labels=()))

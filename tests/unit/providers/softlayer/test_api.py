@@ -1,4 +1,4 @@
-"""What the SoftLayer client raises, and what becomes of it: refused, passing, or no one knows."""
+"""Classification of SoftLayer client errors as refused, transient, or of unknown outcome."""
 
 from __future__ import annotations
 
@@ -43,40 +43,40 @@ def api(pauses: list[float]) -> Iterator[SoftLayerApi]:
 
 
 class Failing:
-    """A call that fails some times."""
+    """A callable that raises the error a given number of times, and then succeeds."""
 
     def __init__(self, error: Exception, times: int = 99) -> None:
         self.error = error
-        self.left = times
-        self.made = 0
+        self.failures = times
+        self.calls = 0
 
     def __call__(self) -> str:
-        self.made += 1
-        if self.made <= self.left:
+        self.calls += 1
+        if self.calls <= self.failures:
             raise self.error
         return "answer"
 
 
 @pytest.mark.parametrize("error", REFUSED, ids=repr)
-def test_refused(api: SoftLayerApi, pauses: list[float], error: Exception) -> None:
-    for ask in (api._read, api._write):
+def test_a_refused_call_is_not_retried(api: SoftLayerApi, pauses: list[float], error: Exception) -> None:
+    for request in (api._read, api._write):
         call = Failing(error)
         with pytest.raises(ProviderError, match="the thing: ") as caught:
-            ask("the thing", call)
+            request("the thing", call)
         assert caught.value.code is Code.PROVIDER_SAYS_NO
-        assert call.made == 1 and pauses == []
+        assert call.calls == 1 and pauses == []
 
 
 @pytest.mark.parametrize("error", UNANSWERED, ids=repr)
-def test_nobody_knows(api: SoftLayerApi, error: Exception) -> None:
+def test_an_unanswered_write_has_an_uncertain_outcome(api: SoftLayerApi, error: Exception) -> None:
     call = Failing(error)
     with pytest.raises(OrderUncertain):
         api._write("the thing", call)
-    assert call.made == 1, "what is written is never written twice"
+    assert call.calls == 1, "a write must never be repeated"
 
 
 @pytest.mark.parametrize("error", [*UNANSWERED, *LIMITED], ids=repr)
-def test_looked_again(api: SoftLayerApi, pauses: list[float], error: Exception) -> None:
+def test_a_failed_read_is_retried_with_backoff(api: SoftLayerApi, pauses: list[float], error: Exception) -> None:
     assert api._read("the thing", Failing(error, 4)) == "answer"
     assert pauses == [0.5, 1.0, 2.0, 4.0]
     with pytest.raises(ProviderError, match=r"the thing: (SoftLayer does not respond|the API rate limit was exceeded)"):
@@ -84,14 +84,14 @@ def test_looked_again(api: SoftLayerApi, pauses: list[float], error: Exception) 
 
 
 @pytest.mark.parametrize("error", LIMITED, ids=repr)
-def test_a_limit_is_a_no(api: SoftLayerApi, error: Exception) -> None:
+def test_a_rate_limited_write_counts_as_refused(api: SoftLayerApi, error: Exception) -> None:
     call = Failing(error)
     with raises(Code.RATE_LIMITED):
         api._write("the thing", call)
-    assert call.made == 1
+    assert call.calls == 1
 
 
-def test_the_words_are_kept_without_secrets(api: SoftLayerApi) -> None:
+def test_the_service_message_is_kept_with_secrets_masked(api: SoftLayerApi) -> None:
     secrets.register("a-very-real-key")
     with pytest.raises(ProviderError) as caught:
         api._write(
@@ -102,7 +102,7 @@ def test_the_words_are_kept_without_secrets(api: SoftLayerApi) -> None:
     assert caught.value.__suppress_context__
 
 
-def test_nobody_there(api: SoftLayerApi, pauses: list[float]) -> None:
+def test_an_unreachable_endpoint_fails_after_five_attempts(api: SoftLayerApi, pauses: list[float]) -> None:
     with pytest.raises(ProviderError, match="a response within 60 s, in 5 attempts") as caught:
         api.keys("any")
     assert "Connection refused" in str(caught.value) and len(pauses) == 4

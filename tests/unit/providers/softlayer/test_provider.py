@@ -1,4 +1,4 @@
-"""The softlayer provider on a rehearsal, by way of the real client: ordering once, waiting, cancelling, and whatever goes wrong."""
+"""The SoftLayer provider with the real client and the simulator: ordering, waiting, cancelling and faults."""
 
 from __future__ import annotations
 
@@ -69,36 +69,36 @@ def rehearsal(cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
 
 
 @pytest.fixture
-def kept(rehearsal: Simulator, home: Path) -> Iterator[None]:
-    """The key lies in the home, as `swarmbook rehearse --serve` puts it there."""
+def saved_api_key(rehearsal: Simulator, home: Path) -> Iterator[None]:
+    """Write the simulator's API key to the home, as `swarmbook rehearse --serve` does."""
     with shown_to_slcli(home, rehearsal.xmlrpc, rehearsal.key):
         yield
 
 
 @pytest.fixture
 def params(rehearsal: Simulator) -> Callable[..., Params]:
-    def make(**other: Any) -> Params:
-        given: dict[str, Any] = {
+    def make(**overrides: Any) -> Params:
+        defaults: dict[str, Any] = {
             "cluster": "lab", "nodes": NAMES, "provider": "softlayer", "sl_endpoint": rehearsal.xmlrpc, "sl_domain": "example.com", "sl_wait_timeout": 120, "wait_timeout": 120,
         }  # fmt: skip
-        return Params(**{**given, **other})
+        return Params(**{**defaults, **overrides})
 
     return make
 
 
 class Scans:
-    """Host keys of machines that there are not: as many as addresses, and counted."""
+    """Fake host key scanner that derives each key from the address and records the scans."""
 
     def __init__(self) -> None:
-        self.asked: list[str] = []
-        self.silent = 0
+        self.scanned: list[str] = []
+        self.failures = 0
 
-    def __call__(self, end: Endpoint) -> str:
-        if self.silent:
-            self.silent -= 1
+    def __call__(self, endpoint: Endpoint) -> str:
+        if self.failures:
+            self.failures -= 1
             raise HostUnreachable("no SSH server shows a host key", seen="Connection refused")
-        self.asked.append(end.host)
-        return f"ssh-ed25519 KEY-OF-{end}"
+        self.scanned.append(endpoint.host)
+        return f"ssh-ed25519 KEY-OF-{endpoint}"
 
 
 @pytest.fixture
@@ -110,17 +110,17 @@ def scans() -> Scans:
 def provider(
     params: Callable[..., Params], rehearsal: Simulator, home: Path, scans: Scans
 ) -> Iterator[Callable[..., SoftLayerProvider]]:
-    """Makes providers that do not pause for long, for a cluster with a key."""
+    """Return a factory for providers with short pauses, for a cluster that has an SSH key."""
     apis: list[SoftLayerApi] = []
     cluster = Cluster("lab", home)
     cluster.folder.mkdir(parents=True)
     generate_key(cluster.key_file, "swarmbook-lab")
 
     def make(
-        timeout_s: float = 60, phase: str = "01", settle_s: float = 60, book: Book | None = None, **other: Any
+        timeout_s: float = 60, phase: str = "01", settle_s: float = 60, book: Book | None = None, **overrides: Any
     ) -> SoftLayerProvider:
         apis.append(SoftLayerApi(rehearsal.xmlrpc, rehearsal.key, timeout_s=timeout_s, sleep=lambda seconds: None))
-        book = book or Book(phase, params(**other), cluster=cluster)
+        book = book or Book(phase, params(**overrides), cluster=cluster)
         return SoftLayerProvider(book, api=apis[-1], scan=scans, settle_s=settle_s, first_s=0.01, slowest_s=0.05)
 
     yield make
@@ -130,14 +130,14 @@ def provider(
 
 @pytest.fixture
 def up(provider: Callable[..., SoftLayerProvider]) -> Callable[..., Any]:
-    """Orders what is missing and waits for it, as the step does."""
+    """Return a function that orders the missing instances and waits for them, as the step does."""
 
-    def order(**other: Any) -> Any:
-        one = provider(**other)
-        names = one._book.params.nodes
-        one.provision(one.plan(names, one.machines()))
-        nodes = one.wait(names)
-        one._book.cluster.save_nodes(nodes, "softlayer")
+    def order(**overrides: Any) -> Any:
+        softlayer = provider(**overrides)
+        names = softlayer._book.params.nodes
+        softlayer.provision(softlayer.plan(names, softlayer.machines()))
+        nodes = softlayer.wait(names)
+        softlayer._book.cluster.save_nodes(nodes, "softlayer")
         return nodes
 
     return order
@@ -147,10 +147,10 @@ def ordered(cloud: Cloud) -> list[str]:
     return [str(call.args[0]["hostname"]) for call in cloud.calls if call.name == ORDER]
 
 
-# -- all is well ---------------------------------------------------------------------------------------------------------
+# -- normal operation --------------------------------------------------------------------------------------------------
 
 
-def test_ordered_once_with_every_setting(
+def test_each_node_is_ordered_once_with_every_setting(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     settings: dict[str, Any] = {
@@ -173,7 +173,9 @@ def test_ordered_once_with_every_setting(
     assert again.plan(NAMES, again.machines()) == []
 
 
-def test_nodes_as_the_phases_know_them(up: Callable[..., Any], cloud: Cloud, scans: Scans) -> None:
+def test_nodes_get_the_addresses_and_host_keys_of_their_instances(
+    up: Callable[..., Any], cloud: Cloud, scans: Scans
+) -> None:
     nodes = {node.name: node for node in up()}
     assert list(nodes) == NAMES
     for guest in cloud.guests.values():
@@ -187,7 +189,9 @@ def test_nodes_as_the_phases_know_them(up: Callable[..., Any], cloud: Cloud, sca
         assert node.host_key == f"ssh-ed25519 KEY-OF-{node.ssh}"
     assert all(node.tunnel for node in nodes.values()), "the engine is reached through SSH, not at the public address"
     private = up(sl_ssh_interface="private")
-    assert all(node.tunnel for node in private), "nor at the private one: the walls let the nodes in alone"
+    assert all(node.tunnel for node in private), (
+        "the private address also needs the tunnel: the firewall admits only nodes"
+    )
     assert {node.ssh.host for node in private} == {node.private_address for node in private}
 
 
@@ -195,42 +199,44 @@ def test_the_host_key_is_pinned_at_first_contact(
     up: Callable[..., Any], scans: Scans, cloud: Cloud, machines: MemoryMachines
 ) -> None:
     first = up()
-    assert len(scans.asked) == 3
-    assert up() == first and len(scans.asked) == 3, "never asked again: who answers has to show the pinned one"
+    assert len(scans.scanned) == 3
+    assert up() == first and len(scans.scanned) == 3, "a pinned host key is not scanned again"
     gone = next(guest for guest in cloud.guests.values() if guest.hostname == "sw2")
     del cloud.guests[gone.id]
     again = up()
-    assert len(scans.asked) == 4 and again[1].id != first[1].id and again[0] == first[0], (
-        "a machine that was made again is met again"
+    assert len(scans.scanned) == 4 and again[1].id != first[1].id and again[0] == first[0], (
+        "a recreated machine is scanned again"
     )
 
 
-def test_a_pin_that_was_taken_out_is_not_used_again(up: Callable[..., Any], scans: Scans, home: Path) -> None:
-    """As the message about another host key says: a person removes the line, and 01 asks for the key again."""
+def test_a_host_key_removed_from_known_hosts_is_scanned_again(up: Callable[..., Any], scans: Scans, home: Path) -> None:
+    """The host key error tells the user to remove the line, after which phase 01 scans the key again."""
     first = up()
     known = Cluster("lab", home).known_hosts
-    kept = [line for line in known.read_text().splitlines(keepends=True) if first[1].host_key not in line]
-    assert len(kept) == 2
-    known.write_text("".join(kept))
+    saved_api_key = [line for line in known.read_text().splitlines(keepends=True) if first[1].host_key not in line]
+    assert len(saved_api_key) == 2
+    known.write_text("".join(saved_api_key))
     assert up() == first
-    assert scans.asked.count(first[1].ssh.host) == 2 and len(scans.asked) == 4, "of the others no one asked again"
+    assert scans.scanned.count(first[1].ssh.host) == 2 and len(scans.scanned) == 4, (
+        "the other hosts are not scanned again"
+    )
 
 
-def test_states_for_whoever_asks_why(
+def test_states_describes_each_instance(
     provider: Callable[..., SoftLayerProvider], up: Callable[..., Any], cloud: Cloud
 ) -> None:
     assert provider().states() == {}
     cloud.faults.add(Fault("never-up", "sw2"))
-    one = provider()
-    one.provision(one.plan(NAMES, one.machines()))
+    softlayer = provider()
+    softlayer.provision(softlayer.plan(NAMES, softlayer.machines()))
     ids = {guest.hostname: guest.id for guest in cloud.guests.values()}
 
-    def look() -> tuple[bool, dict[str, str]]:
-        said = one.states()
-        return sum("running" in state for state in said.values()) == 2, said
+    def poll() -> tuple[bool, dict[str, str]]:
+        output = softlayer.states()
+        return sum("running" in state for state in output.values()) == 2, output
 
-    seen = one._wait_for("two to run", look, timeout_s=120)
-    assert seen == {
+    actual = softlayer._wait_for("two to run", poll, timeout_s=120)
+    assert actual == {
         "sw1": f"REHEARSAL: instance {ids['sw1']} is running",
         "sw2": f"REHEARSAL: instance {ids['sw2']} is halted: Setup Operating System",
         "sw3": f"REHEARSAL: instance {ids['sw3']} is running",
@@ -253,16 +259,16 @@ UP = Instance(12, "sw2", "example.com", "10.0.0.2", "198.51.100.2", True, "RUNNI
         ({"power": "HALTED", "transaction": "REBOOT"}, False, MachineState.COMING_UP, "id 12, REBOOT"),
     ],
 )
-def test_what_an_instance_lacks(
+def test_the_state_and_pending_reason_of_an_instance(
     provider: Callable[..., SoftLayerProvider], changed: dict[str, Any], private: bool, state: MachineState, words: str
 ) -> None:
-    one = provider(sl_ssh_interface="private" if private else "public")
+    softlayer = provider(sl_ssh_interface="private" if private else "public")
     instance = dataclasses.replace(UP, **changed)
-    assert one._state(instance) is state
-    assert one._pending_reason(instance) == words
+    assert softlayer._state(instance) is state
+    assert softlayer._pending_reason(instance) == words
     if state is MachineState.UNTAGGED:
-        tagged = dataclasses.replace(instance, tags=(*one._tags(), "mine"))
-        assert one._state(tagged) is MachineState.RUNNING
+        tagged = dataclasses.replace(instance, tags=(*softlayer._tags(), "mine"))
+        assert softlayer._state(tagged) is MachineState.RUNNING
 
 
 def test_an_instance_that_has_all_its_tags_is_not_tagged_again(
@@ -270,23 +276,23 @@ def test_an_instance_that_has_all_its_tags_is_not_tagged_again(
 ) -> None:
     up()
     before = [call for call in cloud.calls if "setTags" in str(call)]
-    one = provider()
-    one.provision([Change("sw1", Action.START_MACHINE)])
+    softlayer = provider()
+    softlayer.provision([Change("sw1", Action.START_MACHINE)])
     assert [call for call in cloud.calls if "setTags" in str(call)] == before
 
 
-def test_ssh_is_waited_for(up: Callable[..., Any], scans: Scans) -> None:
-    scans.silent = 5
+def test_provisioning_waits_for_ssh(up: Callable[..., Any], scans: Scans) -> None:
+    scans.failures = 5
     assert len(up()) == 3
 
 
-def test_a_node_more_is_ordered_alone(up: Callable[..., Any], cloud: Cloud) -> None:
+def test_adding_a_node_orders_only_that_node(up: Callable[..., Any], cloud: Cloud) -> None:
     up()
     up(nodes=[*NAMES, "sw4"])
     assert sorted(ordered(cloud)) == [*NAMES, "sw4"]
 
 
-def test_roots_password_is_never_asked_for(
+def test_the_root_password_is_never_requested(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud, home: Path
 ) -> None:
     up()
@@ -306,43 +312,45 @@ def test_roots_password_is_never_asked_for(
 # -- an order is never repeated ------------------------------------------------------------------------------------------
 
 
-def test_a_lost_answer_is_looked_for(
+def test_an_order_with_a_lost_response_is_found_and_not_repeated(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     cloud.faults.add(Fault("lost-answer", ORDER, times=1, seconds=60))
     nodes = up(timeout_s=3)
     assert sorted(ordered(cloud)) == NAMES and len(cloud.guests) == 3, (
-        "the one whose answer was lost was found, not ordered again"
+        "the order with the lost response must not be repeated"
     )
     assert len(nodes) == 3 and all(guest.tags == ["swarmbook-lab"] for guest in cloud.guests.values())
 
 
-def test_a_lost_answer_is_looked_for_by_name_too(
+def test_an_order_with_a_lost_response_is_found_by_name_without_a_mark(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Should the service not show the mark: there was none of that name before, so it is the one."""
+    """If the service does not return the mark, a new instance with the ordered name is the ordered one."""
     monkeypatch.setattr(SoftLayerProvider, "_mark", lambda self, name: "")
     cloud.faults.add(Fault("lost-answer", ORDER, times=1, seconds=60))
-    one = provider(timeout_s=3)
-    one.provision(one.plan(NAMES, one.machines()))
-    assert sorted(ordered(cloud)) == NAMES and len(one.machines()) == 3
+    softlayer = provider(timeout_s=3)
+    softlayer.provision(softlayer.plan(NAMES, softlayer.machines()))
+    assert sorted(ordered(cloud)) == NAMES and len(softlayer.machines()) == 3
     assert not any(guest.spec.get("userData") for guest in cloud.guests.values())
 
 
-def test_a_lost_answer_to_an_order_that_was_not_taken(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
+def test_an_unanswered_order_that_was_not_placed_is_repeated_only_by_the_next_run(
+    provider: Callable[..., SoftLayerProvider], cloud: Cloud
+) -> None:
     cloud.faults.add(Fault("http-500", ORDER, times=1))
-    one = provider(nodes=["sw1"], settle_s=0.1, swarm_managers=1)
+    softlayer = provider(nodes=["sw1"], settle_s=0.1, swarm_managers=1)
     with pytest.raises(OrderUncertain) as caught:
-        one.provision([Change("sw1", Action.ORDER)])
+        softlayer.provision([Change("sw1", Action.ORDER)])
     reported = str(caught.value)
     assert (
         "ordering sw1.example.com: the request was sent but no response arrived" in reported
         and "slcli vs list --hostname sw1" in reported
         and "500" in reported
     )
-    assert ordered(cloud) == ["sw1"], "not tried twice, whatever became of it"
-    one.provision(one.plan(["sw1"], one.machines()))
-    assert ordered(cloud) == ["sw1", "sw1"] and len(cloud.guests) == 1, "the next run looks first, and finds none"
+    assert ordered(cloud) == ["sw1"], "an order with an unknown outcome is not retried"
+    softlayer.provision(softlayer.plan(["sw1"], softlayer.machines()))
+    assert ordered(cloud) == ["sw1", "sw1"] and len(cloud.guests) == 1, "the next run checks, then orders again"
 
 
 @pytest.mark.parametrize("kind", ["refused", "http-500", "rate-limit"])
@@ -358,7 +366,7 @@ def test_tagging_is_not_retried_with_bad_credentials(provider: Callable[..., Sof
         provider().provision([Change("sw1", Action.ORDER)])
 
 
-def test_a_run_that_was_killed_before_its_tags(
+def test_a_rerun_tags_the_instances_of_an_interrupted_run(
     up: Callable[..., Any],
     provider: Callable[..., SoftLayerProvider],
     cloud: Cloud,
@@ -366,14 +374,14 @@ def test_a_run_that_was_killed_before_its_tags(
     home: Path,
 ) -> None:
     cloud.faults.add(Fault("rate-limit", "Virtual_Guest::setTags"))
-    impatient = Book("01", params().model_copy(update={"sl_wait_timeout": 0}), cluster=Cluster("lab", home))
+    zero_timeout_book = Book("01", params().model_copy(update={"sl_wait_timeout": 0}), cluster=Cluster("lab", home))
     with pytest.raises(WaitTimeout, match=r"(?s)instance \d+ is tagged.*Rate limit.*swarmbook run PARAMS"):
-        up(book=impatient)
+        up(book=zero_timeout_book)
     assert [guest.tags for guest in cloud.guests.values()] == [[], [], []]
     cloud.faults.clear()
-    one = provider()
-    one.wait(NAMES)
-    assert [(change.host, change.action) for change in one.plan(NAMES, one.machines())] == [
+    softlayer = provider()
+    softlayer.wait(NAMES)
+    assert [(change.host, change.action) for change in softlayer.plan(NAMES, softlayer.machines())] == [
         ("sw1", Action.TAG),
         ("sw2", Action.TAG),
         ("sw3", Action.TAG),
@@ -382,15 +390,17 @@ def test_a_run_that_was_killed_before_its_tags(
     assert len(ordered(cloud)) == 3 and {tuple(guest.tags) for guest in cloud.guests.values()} == {("swarmbook-lab",)}
 
 
-def test_looked_for_again_right_before_ordering(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
-    one = provider()
-    changes = one.plan(NAMES, one.machines())
-    one.provision(changes)
-    one.provision(changes)  # as when a plan is older than what someone else has done meanwhile
+def test_instances_are_listed_again_right_before_ordering(
+    provider: Callable[..., SoftLayerProvider], cloud: Cloud
+) -> None:
+    softlayer = provider()
+    changes = softlayer.plan(NAMES, softlayer.machines())
+    softlayer.provision(changes)
+    softlayer.provision(changes)  # simulates a stale plan
     assert sorted(ordered(cloud)) == NAMES
 
 
-def test_names_that_somebody_else_has(
+def test_a_foreign_instance_with_the_name_of_a_node_is_refused(
     provider: Callable[..., SoftLayerProvider], up: Callable[..., Any], cloud: Cloud
 ) -> None:
     up(cluster="lab")
@@ -406,30 +416,30 @@ def test_names_that_somebody_else_has(
     assert provider(sl_domain="other.example.com").machines() == []
 
 
-def test_a_lost_answer_does_not_make_a_strangers_instance_ours(
+def test_a_lost_response_does_not_adopt_a_foreign_instance(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
-    """Someone ordered one of that name meanwhile; ours was not taken, so there is nothing to be found."""
-    one = provider(nodes=["sw1"], swarm_managers=1, settle_s=0)
-    theirs = one._api.order(dataclasses.replace(one._spec("sw1"), mark="their own"), [])
-    one._api.tag(theirs, ["theirs"])
+    """Someone else has ordered an instance with that name, and the cluster's own order was not placed."""
+    softlayer = provider(nodes=["sw1"], swarm_managers=1, settle_s=0)
+    foreign = softlayer._api.order(dataclasses.replace(softlayer._spec("sw1"), mark="their own"), [])
+    softlayer._api.tag(foreign, ["theirs"])
     cloud.faults.add(Fault("http-500", ORDER, times=1))
     with pytest.raises(OrderUncertain):
-        one.provision([Change("sw1", Action.ORDER)])
-    assert {id: guest.tags for id, guest in cloud.guests.items()} == {theirs: ["theirs"]}
+        softlayer.provision([Change("sw1", Action.ORDER)])
+    assert {id: guest.tags for id, guest in cloud.guests.items()} == {foreign: ["theirs"]}
     provider(phase="91").destroy()
-    assert list(cloud.guests) == [theirs]
+    assert list(cloud.guests) == [foreign]
 
 
 def test_an_instance_ordered_by_someone_else_during_a_lost_order_is_not_adopted(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
-    one = provider(settle_s=0)
-    theirs = dataclasses.replace(one._spec("sw1"), mark="their own")
-    one._api.order(theirs, [])
+    softlayer = provider(settle_s=0)
+    foreign = dataclasses.replace(softlayer._spec("sw1"), mark="their own")
+    softlayer._api.order(foreign, [])
     cloud.faults.add(Fault("http-500", ORDER, times=1))
     with pytest.raises(OrderUncertain):
-        one._orders.place(one._spec("sw1"), one._key, one._key.ensure(), [], before=())
+        softlayer._orders.place(softlayer._spec("sw1"), softlayer._key, softlayer._key.ensure(), [], before=())
 
 
 @pytest.mark.parametrize("has_key", [False, True])
@@ -480,11 +490,13 @@ def test_the_shipped_files_order_ubuntu_24(provider: Callable[..., SoftLayerProv
     assert "UBUNTU_24_64" in offer.what
 
 
-def test_the_architecture_needs_no_call(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
+def test_the_architecture_needs_no_api_call(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
     assert provider().architecture() == "amd64" and cloud.calls == []
 
 
-def test_two_of_one_name(up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
+def test_two_instances_with_the_same_name_are_refused(
+    up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
+) -> None:
     up(nodes=["sw1"], swarm_managers=1)
     provider()._api.order(provider()._spec("sw1"), [])
     with raises(Code.INSTANCE_TWICE, "sw1") as caught:
@@ -504,7 +516,9 @@ def test_the_key_is_registered_once(up: Callable[..., Any], cloud: Cloud, home: 
     assert sum(call.name == "Security_Ssh_Key::createObject" for call in cloud.calls) == 1
 
 
-def test_another_key_under_the_label(provider: Callable[..., SoftLayerProvider], cloud: Cloud, home: Path) -> None:
+def test_a_different_key_with_the_same_label_is_refused(
+    provider: Callable[..., SoftLayerProvider], cloud: Cloud, home: Path
+) -> None:
     provider()._key.ensure()
     for part in ("", ".pub"):
         Cluster("lab", home).key_file.with_suffix(part).unlink()
@@ -518,18 +532,18 @@ def test_another_key_under_the_label(provider: Callable[..., SoftLayerProvider],
     assert ordered(cloud) == []
 
 
-def test_a_key_that_was_registered_by_somebody_stays(
+def test_a_key_registered_by_the_user_is_not_deleted(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
-    one = provider(sl_ssh_key_label="mine")
-    one._api.register_key(one._key._public(), "mine", "my own")
+    softlayer = provider(sl_ssh_key_label="mine")
+    softlayer._api.register_key(softlayer._key._public(), "mine", "my own")
     up(sl_ssh_key_label="mine")
     assert len(cloud.keys) == 1
     provider(phase="91", sl_ssh_key_label="mine").destroy()
     assert len(cloud.keys) == 1 and cloud.guests == {}
 
 
-def test_a_key_that_the_account_has_under_another_label(
+def test_a_key_registered_under_another_label_can_be_used_by_that_label(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud, home: Path
 ) -> None:
     public = (home / "clusters" / "lab" / "id_ed25519.pub").read_text()
@@ -541,20 +555,22 @@ def test_a_key_that_the_account_has_under_another_label(
     assert [guest.hostname for guest in cloud.guests.values()] == ["sw1"]
 
 
-def test_a_lost_answer_to_the_registration(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
+def test_a_key_is_registered_once_despite_a_lost_response(
+    provider: Callable[..., SoftLayerProvider], cloud: Cloud
+) -> None:
     cloud.faults.add(Fault("lost-answer", "Security_Ssh_Key::createObject", times=1, seconds=60))
     assert provider(timeout_s=3)._key.ensure() in cloud.keys and len(cloud.keys) == 1
 
 
-# -- price and what is offered -------------------------------------------------------------------------------------------
+# -- prices and availability -------------------------------------------------------------------------------------------
 
 
-def test_prices(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
-    one, other = provider().offers(NAMES)[:2]
-    assert (one.hourly_cost, one.monthly_cost, one.price) == (pytest.approx(0.09), 0.0, "0.090 an hour")
+def test_offers_show_prices_without_ordering(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
+    first, second = provider().offers(NAMES)[:2]
+    assert (first.hourly_cost, first.monthly_cost, first.price) == (pytest.approx(0.09), 0.0, "0.090 an hour")
     assert (
-        one.what
-        == other.what
+        first.what
+        == second.what
         == "REHEARSAL: 2 cores, 4096 MB, UBUNTU_22_64, 25 + 100 GB local, 100 Mbps, dal10, hourly"
     )
     assert provider(sl_billing="monthly").offers(NAMES)[0].price == "68.00 a month"
@@ -568,7 +584,7 @@ def test_prices(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> Non
         ({"sl_cpu": 3}, ["the price of sw1: SoftLayer refused", "guest_core '3'"]), ({"sl_public_vlan": 7}, ["no public VLAN 7 in dal10"]),
     ],
 )  # fmt: skip
-def test_what_is_not_offered_is_said_before_ordering(
+def test_an_unavailable_option_is_reported_before_ordering(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud, wrong: dict[str, Any], words: list[str]
 ) -> None:
     with pytest.raises(SwarmbookError) as caught:
@@ -578,7 +594,7 @@ def test_what_is_not_offered_is_said_before_ordering(
     assert cloud.guests == {}
 
 
-# -- misbehaviour --------------------------------------------------------------------------------------------------------
+# -- faults ------------------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -591,7 +607,7 @@ def test_what_is_not_offered_is_said_before_ordering(
         (Fault("http-500", "Account::getVirtualGuests"), ProviderError, ["the account's instances: SoftLayer does not respond", "in 5 attempts", "500"]),
     ],
 )  # fmt: skip
-def test_the_services_no_is_kept(
+def test_errors_include_the_message_from_the_service(
     provider: Callable[..., SoftLayerProvider],
     cloud: Cloud,
     fault: Fault,
@@ -600,8 +616,8 @@ def test_the_services_no_is_kept(
 ) -> None:
     cloud.faults.add(fault)
     with pytest.raises(error) as caught:
-        one = provider()
-        one.provision(one.plan(NAMES, one.machines()))
+        softlayer = provider()
+        softlayer.provision(softlayer.plan(NAMES, softlayer.machines()))
     for word in words:
         assert word in str(caught.value)
     assert cloud.api_key not in str(caught.value)
@@ -609,23 +625,23 @@ def test_the_services_no_is_kept(
 
 
 @pytest.mark.parametrize("kind", ["http-500", "rate-limit"])
-def test_looking_is_tried_again(provider: Callable[..., SoftLayerProvider], cloud: Cloud, kind: Any) -> None:
+def test_listing_instances_is_retried(provider: Callable[..., SoftLayerProvider], cloud: Cloud, kind: Any) -> None:
     cloud.faults.add(Fault(kind, "Account::getVirtualGuests", times=3))
     assert provider().machines() == []
 
 
-def test_a_slow_answer_to_a_look(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
+def test_listing_instances_is_retried_after_a_timeout(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
     cloud.faults.add(Fault("slow", "Account::getVirtualGuests", times=1, seconds=60))
     assert provider(timeout_s=3).machines() == []
 
 
-def test_one_that_never_comes_up(
+def test_an_instance_that_never_starts_times_out_and_can_be_cancelled(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     cloud.faults.add(Fault("never-up", "sw2"))
     fast = provider()
     fast.provision(fast.plan(NAMES, fast.machines()))
-    late = _hasty(provider(), 2)
+    late = _expire_waits(provider(), 2)
     with pytest.raises(WaitTimeout) as caught:
         late.wait(NAMES)
     reported = str(caught.value)
@@ -644,61 +660,63 @@ def test_one_that_never_comes_up(
         ("sw2", Action.AWAIT_MACHINE)
     ]
     provider(phase="91").destroy()
-    assert cloud.guests == {}, "what never came up can be cancelled all the same"
+    assert cloud.guests == {}, "an instance that never started can still be cancelled"
 
 
-def test_one_without_a_private_address(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
+def test_an_instance_without_a_private_address_times_out(
+    provider: Callable[..., SoftLayerProvider], cloud: Cloud
+) -> None:
     cloud.faults.add(Fault("no-private-address", "sw3"))
-    one = provider()
-    one.provision(one.plan(NAMES, one.machines()))
+    softlayer = provider()
+    softlayer.provision(softlayer.plan(NAMES, softlayer.machines()))
     with pytest.raises(WaitTimeout, match=r"sw3: id [0-9]+ is running, but has no private address"):
-        _hasty(one, 3).wait(NAMES)
+        _expire_waits(softlayer, 3).wait(NAMES)
 
 
-def _hasty(provider: SoftLayerProvider, running: int) -> SoftLayerProvider:
-    """As many run already, and from now on it waits for no more than the first look."""
-    patient = provider._wait_for
+def _expire_waits(provider: SoftLayerProvider, running: int) -> SoftLayerProvider:
+    """Wait until `running` instances run, then make later waits time out after their first poll."""
+    original_wait = provider._wait_for
 
-    def look() -> tuple[bool, str]:
+    def poll() -> tuple[bool, str]:
         states = provider.states()
         return sum(state.endswith(" is running") for state in states.values()) == running, str(states)
 
-    patient(f"{running} to run", look, timeout_s=120)
-    provider._wait_for = lambda what, probe, *, timeout_s, **other: patient(what, probe, timeout_s=0, **other)  # type: ignore[method-assign]
+    original_wait(f"{running} to run", poll, timeout_s=120)
+    provider._wait_for = lambda what, probe, *, timeout_s, **other: original_wait(what, probe, timeout_s=0, **other)  # type: ignore[method-assign]
     return provider
 
 
-def test_one_that_was_switched_off(
+def test_a_halted_instance_is_started_and_not_reordered(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], machines: MemoryMachines, cloud: Cloud
 ) -> None:
     up()
     machines.halt(next(id for id, guest in cloud.guests.items() if guest.hostname == "sw1"))
-    one = provider()
-    assert [(change.host, change.action) for change in one.plan(NAMES, one.machines())] == [
+    softlayer = provider()
+    assert [(change.host, change.action) for change in softlayer.plan(NAMES, softlayer.machines())] == [
         ("sw1", Action.START_MACHINE)
     ]
     up()
-    assert len(ordered(cloud)) == 3 and one.plan(NAMES, one.machines()) == []
+    assert len(ordered(cloud)) == 3 and softlayer.plan(NAMES, softlayer.machines()) == []
 
 
-# -- the end -------------------------------------------------------------------------------------------------------------
+# -- cancellation ------------------------------------------------------------------------------------------------------
 
 
-def test_cancelled_with_nothing_left(
+def test_destroy_removes_all_instances_and_the_key(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     up()
-    named = provider(phase="91").doomed()
+    items = provider(phase="91").doomed()
     assert (
-        len(named) == 4
-        and all(thing.startswith("REHEARSAL: ") for thing in named)
-        and "SSH key swarmbook-lab" in named[-1]
+        len(items) == 4
+        and all(thing.startswith("REHEARSAL: ") for thing in items)
+        and "SSH key swarmbook-lab" in items[-1]
     )
-    assert provider(phase="91").destroy() == named
+    assert provider(phase="91").destroy() == items
     assert cloud.guests == {} and cloud.keys == {} and provider(phase="91").doomed() == []
 
 
-def test_a_cancellation_that_is_refused_for_a_while(
+def test_a_temporarily_refused_cancellation_is_retried(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     up()
@@ -707,17 +725,17 @@ def test_a_cancellation_that_is_refused_for_a_while(
     assert cloud.guests == {}
 
 
-def test_a_cancellation_that_is_always_refused(
+def test_a_permanently_refused_cancellation_fails_and_keeps_the_key(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     up()
     cloud.faults.add(Fault("refused", "Virtual_Guest::deleteObject", text="REHEARSAL: you have no permission"))
     with pytest.raises(ProviderError, match="you have no permission"):
         provider(phase="91").destroy()
-    assert len(cloud.guests) == 3 and len(cloud.keys) == 1, "the key stays while there are machines that it opens"
+    assert len(cloud.guests) == 3 and len(cloud.keys) == 1, "the key is kept while instances use it"
 
 
-def test_a_lost_answer_to_a_cancellation(
+def test_cancellation_survives_a_lost_response(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     up()
@@ -726,25 +744,27 @@ def test_a_lost_answer_to_a_cancellation(
     assert cloud.guests == {}
 
 
-def test_what_is_wanted_before_anything_is_ordered(
+def test_prerequisites_are_credentials_or_a_local_engine(
     provider: Callable[..., SoftLayerProvider], monkeypatch: pytest.MonkeyPatch, rehearsal: Simulator
 ) -> None:
-    (lacking,) = provider(sl_endpoint="").prerequisites()
-    assert (lacking.name, lacking.ok) == ("credentials", False) and "SL_USERNAME" in lacking.seen
+    (missing,) = provider(sl_endpoint="").prerequisites()
+    assert (missing.name, missing.ok) == ("credentials", False) and "SL_USERNAME" in missing.seen
     monkeypatch.setenv("SL_USERNAME", "me")
     monkeypatch.setenv("SL_API_KEY", "a-very-real-key")
-    (there,) = provider(sl_endpoint="").prerequisites()
-    assert there.ok and there.seen == "for https://api.softlayer.com/xmlrpc/v3.1/"
+    (present,) = provider(sl_endpoint="").prerequisites()
+    assert present.ok and present.seen == "for https://api.softlayer.com/xmlrpc/v3.1/"
     (engine,) = provider(sl_endpoint="rehearsal").prerequisites()
     assert engine.name == "Docker Engine for the machines"
     assert local_engine() is None
-    gc.collect()  # here, docker-py's forgotten socket is noticed, and pyproject says that it is not ours
+    gc.collect()  # collect docker-py's leaked socket here; pyproject.toml filters its warning
 
 
 # -- credentials and endpoints -------------------------------------------------------------------------------------------
 
 
-def test_credentials(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, rehearsal: Simulator) -> None:
+def test_credentials_and_endpoint_come_from_the_environment_and_config_file(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, rehearsal: Simulator
+) -> None:
     with raises(Code.CREDENTIALS_MISSING) as caught:
         SoftLayerApi()
     assert "SL_USERNAME" in str(caught.value)
@@ -761,13 +781,13 @@ def test_credentials(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, rehearsal:
         "[softlayer]\nendpoint_url = https://private.example.com/rest/v3.1/\n"
     )
     private = SoftLayerApi()
-    assert private.endpoint == "https://private.example.com/xmlrpc/v3.1/", (
-        "over REST the client loses the names of errors"
-    )
+    assert private.endpoint == "https://private.example.com/xmlrpc/v3.1/", "over REST, the client loses the error names"
     private.close()
 
 
-def test_a_rehearsal_never_gets_a_real_key(monkeypatch: pytest.MonkeyPatch, rehearsal: Simulator, cloud: Cloud) -> None:
+def test_the_simulator_never_receives_a_real_api_key(
+    monkeypatch: pytest.MonkeyPatch, rehearsal: Simulator, cloud: Cloud
+) -> None:
     with raises(Code.CREDENTIALS_MISSING, "rehearsal"):
         SoftLayerApi(rehearsal.xmlrpc)
     assert cloud.calls == []
@@ -781,7 +801,7 @@ def test_a_rehearsal_never_gets_a_real_key(monkeypatch: pytest.MonkeyPatch, rehe
     api.close()
 
 
-# -- the steps of 01 and 91 ----------------------------------------------------------------------------------------------
+# -- the steps of phases 01 and 91 -------------------------------------------------------------------------------------
 
 
 @pytest.fixture
@@ -791,7 +811,7 @@ def steps(
     monkeypatch: pytest.MonkeyPatch,
     home: Path,
 ) -> Callable[..., Book]:
-    """Books whose steps get a provider that does not pause for long; its machines have no sshd that would let anyone in."""
+    """Return a factory for books with a fast provider. The SSH check is skipped: the machines have no sshd."""
     monkeypatch.setattr(provision, "_prove", lambda book, nodes: None)
     monkeypatch.setattr(provision, "provider_for", lambda book: provider(book=book))
     monkeypatch.setattr(provision, "build_and_test", lambda book, architecture: None)
@@ -802,7 +822,7 @@ def steps(
     return make
 
 
-def test_nothing_is_ordered_that_could_not_become_a_cluster(steps, cloud, monkeypatch, tmp_path):
+def test_nothing_is_ordered_if_the_build_would_fail(steps, cloud, monkeypatch, tmp_path):
     with pytest.raises(UsageError, match="docker_source: docker"):
         provision.machines(steps(confirm="ORDER", sl_os="DEBIAN_12_64"))
     monkeypatch.setattr("platform.machine", lambda: "aarch64")
@@ -812,7 +832,9 @@ def test_nothing_is_ordered_that_could_not_become_a_cluster(steps, cloud, monkey
     assert cloud.guests == {}
 
 
-def test_the_steps(steps: Callable[..., Book], cloud: Cloud, home: Path) -> None:
+def test_the_steps_price_order_and_cancel_with_confirmation(
+    steps: Callable[..., Book], cloud: Cloud, home: Path
+) -> None:
     price = provision.price(steps()).table.to_text()
     assert "REHEARSAL: 2 cores" in price and "per hour" in price and "0.090" in price and "0.270" in price
     with pytest.raises(ConfirmationMissing) as caught:
@@ -823,19 +845,19 @@ def test_the_steps(steps: Callable[..., Book], cloud: Cloud, home: Path) -> None
     assert cloud.guests == {}
     made = provision.machines(steps(confirm="ORDER"))
     assert [(change.host, change.word) for change in made.changes] == [(name, "ORDER") for name in NAMES]
-    typed = [command.text for command in made.commands]
-    assert len(typed) == 3 and all(
-        text.startswith("slcli vs create --hostname=sw") and text.endswith("# REHEARSAL") for text in typed
+    commands = [command.text for command in made.commands]
+    assert len(commands) == 3 and all(
+        text.startswith("slcli vs create --hostname=sw") and text.endswith("# REHEARSAL") for text in commands
     )
     assert [node.name for node in Cluster("lab", home).nodes] == NAMES
-    assert provision.machines(steps()).changes == (), "a second run orders nothing, and asks for nothing"
+    assert provision.machines(steps()).changes == (), "a second run orders nothing and needs no confirmation"
     with pytest.raises(ConfirmationMissing, match="would be removed"):
         provision.cancel(steps("91"))
-    ended = provision.cancel(steps("91", confirm="CANCEL"))
-    assert len(ended.changes) == 5 and cloud.guests == {} and not Cluster("lab", home).folder.exists()
+    cancelled = provision.cancel(steps("91", confirm="CANCEL"))
+    assert len(cancelled.changes) == 5 and cloud.guests == {} and not Cluster("lab", home).folder.exists()
 
 
-def test_machines_that_let_no_one_in_do_not_replace_what_is_known(
+def test_unreachable_machines_do_not_replace_the_saved_inventory(
     steps: Callable[..., Book], cloud: Cloud, home: Path, node: Callable[..., Node], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     known = [node("sw1", private_address="10.77.0.1")]
@@ -851,8 +873,8 @@ def test_machines_that_let_no_one_in_do_not_replace_what_is_known(
     assert Cluster("lab", home).nodes == known
 
 
-def test_the_question(
-    kept: None,
+def test_the_confirmation_prompt_lists_the_orders_and_their_price(
+    saved_api_key: None,
     params: Callable[..., Params],
     rehearsal: Simulator,
     home: Path,
@@ -871,16 +893,16 @@ def test_the_question(
     assert len(plan.words()["ORDER"]) == 3
     with pytest.raises(ConfirmationMissing):
         Session(params(), ["01"], "run").approved(cluster)
-    said = capsys.readouterr().out
+    output = capsys.readouterr().out
     assert (
-        "will be ordered and charged" in said
-        and "sw1: REHEARSAL: instance ordered, 0.090 an hour" in said
-        and "3 machines, 0.270 an hour" in said
+        "will be ordered and charged" in output
+        and "sw1: REHEARSAL: instance ordered, 0.090 an hour" in output
+        and "3 machines, 0.270 an hour" in output
     )
     assert cloud.guests == {} and not cluster.folder.exists()
 
 
-def test_another_price_than_the_approved_one_orders_nothing(
+def test_a_price_that_differs_from_the_approved_plan_orders_nothing(
     steps: Callable[..., Book], cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def approved(price: str) -> None:
@@ -899,6 +921,6 @@ def test_another_price_than_the_approved_one_orders_nothing(
     assert len(provision.machines(steps(confirm="ORDER")).changes) == 3
 
 
-def test_who_costs_money(params: Callable[..., Params], home: Path) -> None:
+def test_costs_money_is_true_for_softlayer_and_priced_labs(params: Callable[..., Params], home: Path) -> None:
     assert costs_money(params()) and not costs_money(Params()) and costs_money(Params(lab_hourly_cost=0.1))
     assert isinstance(provider_for(Book("01", params(), cluster=Cluster("lab", home))), SoftLayerProvider)

@@ -1,4 +1,4 @@
-"""The rehearsal of SoftLayer, asked by the real client over both wires."""
+"""The SoftLayer simulator, called by the real client over XML-RPC and REST."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ SPEC = {
 
 
 class Clock:
-    """Time as a test sets it."""
+    """A clock that the test sets."""
 
     def __init__(self) -> None:
         self.now = 0.0
@@ -53,7 +53,7 @@ def rehearsal(cloud: Cloud) -> Iterator[Simulator]:
 
 @pytest.fixture
 def connect(rehearsal: Simulator, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[..., Any]]:
-    """Makes real clients; no one's account or proxy leaks in."""
+    """Return a factory for real clients, isolated from the user's account and proxy settings."""
     monkeypatch.setenv("HOME", str(tmp_path))
     for name in ("SL_USERNAME", "SL_API_KEY", "https_proxy", "http_proxy", "HTTPS_PROXY", "HTTP_PROXY"):
         monkeypatch.delenv(name, raising=False)
@@ -80,7 +80,7 @@ def client(request: pytest.FixtureRequest, connect: Callable[..., Any]) -> Any:
 # -- keys ----------------------------------------------------------------------------------------------------------------
 
 
-def test_keys(client: Any, cloud: Cloud) -> None:
+def test_ssh_keys_can_be_added_listed_and_deleted(client: Any, cloud: Cloud) -> None:
     keys = SoftLayer.SshKeyManager(client)
     made = keys.add_key(KEY, "mine", "a note")
     assert (made["label"], made["fingerprint"]) == ("mine", FINGERPRINT)
@@ -101,7 +101,7 @@ def test_keys(client: Any, cloud: Cloud) -> None:
 # -- instances -----------------------------------------------------------------------------------------------------------
 
 
-def test_the_life_of_an_instance(client: Any, clock: Clock, cloud: Cloud) -> None:
+def test_an_instance_is_created_provisioned_and_cancelled(client: Any, clock: Clock, cloud: Cloud) -> None:
     machines = SoftLayer.VSManager(client)
     key = SoftLayer.SshKeyManager(client).add_key(KEY, "mine")["id"]
     made = machines.create_instance(**SPEC, ssh_keys=[key], tags="one,two", userdata="mark")
@@ -126,7 +126,7 @@ def test_the_life_of_an_instance(client: Any, clock: Clock, cloud: Cloud) -> Non
         "dal10",
     )
     assert full["userData"] == [{"value": "mark"}] and full["operatingSystem"]["passwords"], (
-        "the client's own mask asks for root's password"
+        "the client's default mask requests the root password"
     )
     assert [tag["tag"]["name"] for tag in full["tagReferences"]] == ["one", "two"]
     assert machines.cancel_instance(made["id"]) is True
@@ -137,7 +137,7 @@ def test_the_life_of_an_instance(client: Any, clock: Clock, cloud: Cloud) -> Non
     assert machines.list_instances() == []
 
 
-def test_several_at_once_are_all_or_none(client: Any, cloud: Cloud) -> None:
+def test_a_batch_order_is_all_or_nothing(client: Any, cloud: Cloud) -> None:
     machines = SoftLayer.VSManager(client)
     specs = [{**SPEC, "hostname": f"sw{n}", "tags": "lab"} for n in (1, 2, 3)]
     with pytest.raises(SoftLayer.SoftLayerAPIError, match="no datacenter nowhere"):
@@ -147,7 +147,7 @@ def test_several_at_once_are_all_or_none(client: Any, cloud: Cloud) -> None:
     assert [guest.tags for guest in cloud.guests.values()] == [["lab"]] * 3
 
 
-def test_lists_filters_and_pages(client: Any, cloud: Cloud) -> None:
+def test_listing_supports_filters_and_pagination(client: Any, cloud: Cloud) -> None:
     machines = SoftLayer.VSManager(client)
     machines.create_instances(
         [
@@ -178,7 +178,7 @@ def test_lists_filters_and_pages(client: Any, cloud: Cloud) -> None:
     }
 
 
-def test_prices_without_ordering(client: Any, cloud: Cloud) -> None:
+def test_a_test_order_returns_prices_without_ordering(client: Any, cloud: Cloud) -> None:
     machines = SoftLayer.VSManager(client)
     receipt = machines.order_guest(dict(SPEC), test=True)
     assert sum(float(price["hourlyRecurringFee"]) for price in receipt["prices"]) == pytest.approx(0.04 + 0.04 + 0.01)
@@ -197,7 +197,7 @@ def test_prices_without_ordering(client: Any, cloud: Cloud) -> None:
     ] == "sw1.example.com"
 
 
-def test_what_is_offered(client: Any) -> None:
+def test_create_options_list_systems_datacenters_and_vlans(client: Any) -> None:
     options = SoftLayer.VSManager(client).get_create_options(datacenter="dal10")
     assert "UBUNTU_22_64" in {system["referenceCode"] for system in options["operating_systems"]}
     assert [place["key"] for place in options["locations"]] == ["dal10"]
@@ -211,16 +211,16 @@ def test_what_is_offered(client: Any) -> None:
     ]
 
 
-# -- misbehaviour --------------------------------------------------------------------------------------------------------
+# -- faults ------------------------------------------------------------------------------------------------------------
 
 
-def test_a_lost_answer_has_ordered(cloud: Cloud, connect: Callable[..., Any]) -> None:
+def test_an_order_is_placed_even_if_its_response_is_lost(cloud: Cloud, connect: Callable[..., Any]) -> None:
     cloud.faults.add(Fault("lost-answer", "Virtual_Guest::createObject", times=1, seconds=60))
     with pytest.raises(SoftLayer.TransportError, match="Read timed out"):
         SoftLayer.VSManager(connect(timeout=0.3)).create_instance(**SPEC)
     assert [guest.hostname for guest in cloud.guests.values()] == ["sw1"]
     SoftLayer.VSManager(connect()).create_instance(**{**SPEC, "hostname": "sw2"})
-    assert len(cloud.guests) == 2, "once only"
+    assert len(cloud.guests) == 2, "the fault applies only once"
 
 
 @pytest.mark.parametrize(
@@ -230,7 +230,9 @@ def test_a_lost_answer_has_ordered(cloud: Cloud, connect: Callable[..., Any]) ->
         ("quota", "SoftLayerAPIError", "limit of virtual servers"), ("unknown-datacenter", "SoftLayerAPIError", "no such datacenter"), ("refused", "SoftLayerAPIError", "refused"),
     ],
 )  # fmt: skip
-def test_refusals(cloud: Cloud, connect: Callable[..., Any], kind: Any, error: str, words: str) -> None:
+def test_injected_refusals_reach_the_client(
+    cloud: Cloud, connect: Callable[..., Any], kind: Any, error: str, words: str
+) -> None:
     cloud.faults.add(Fault(kind, "Virtual_Guest::createObject", times=2))
     for wire in ("xmlrpc", "rest"):
         client = connect(wire)
@@ -239,10 +241,12 @@ def test_refusals(cloud: Cloud, connect: Callable[..., Any], kind: Any, error: s
         assert type(caught.value).__name__ == (error if wire == "xmlrpc" else "SoftLayerAPIError")
     assert cloud.guests == {}
     SoftLayer.VSManager(connect()).create_instance(**SPEC)
-    assert len(cloud.guests) == 1, "two times only"
+    assert len(cloud.guests) == 1, "the fault applies only twice"
 
 
-def test_machines_that_misbehave(cloud: Cloud, clock: Clock, connect: Callable[..., Any]) -> None:
+def test_injected_faults_affect_provisioning_and_cancellation(
+    cloud: Cloud, clock: Clock, connect: Callable[..., Any]
+) -> None:
     for fault in (Fault("never-up", "sw1"), Fault("no-private-address", "sw2"), Fault("cancel-refused", times=1)):
         cloud.faults.add(fault)
     machines = SoftLayer.VSManager(connect())
@@ -255,7 +259,7 @@ def test_machines_that_misbehave(cloud: Cloud, clock: Clock, connect: Callable[.
     assert machines.cancel_instance(three) is True
 
 
-def test_slow_answers_come(cloud: Cloud, connect: Callable[..., Any]) -> None:
+def test_the_slow_fault_delays_the_response(cloud: Cloud, connect: Callable[..., Any]) -> None:
     cloud.faults.add(Fault("slow", times=1, seconds=0.2))
     before = time.monotonic()
     assert connect().call("Account", "getObject") == {"id": 1, "companyName": "REHEARSAL (no account)"}
@@ -263,29 +267,27 @@ def test_slow_answers_come(cloud: Cloud, connect: Callable[..., Any]) -> None:
 
 
 @pytest.mark.parametrize("wire", ["xmlrpc", "rest"])
-def test_only_with_the_key(connect: Callable[..., Any], wire: str) -> None:
-    for who in ({"key": "another"}, {"username": "another"}):
+def test_calls_require_valid_credentials(connect: Callable[..., Any], wire: str) -> None:
+    for credentials in ({"key": "another"}, {"username": "another"}):
         with pytest.raises(SoftLayer.SoftLayerAPIError, match=r"Invalid API token\."):
-            connect(wire, **who).call("Account", "getSshKeys")
-    assert connect(wire, username="apikey").call("Account", "getSshKeys") == [], (
-        "a key of IAM, whose user is called apikey"
-    )
+            connect(wire, **credentials).call("Account", "getSshKeys")
+    assert connect(wire, username="apikey").call("Account", "getSshKeys") == [], "an IAM key uses the user name apikey"
 
 
-def test_what_is_not_rehearsed_is_said(client: Any) -> None:
+def test_an_unsupported_method_is_reported(client: Any) -> None:
     with pytest.raises(SoftLayer.SoftLayerAPIError, match="Hardware::getObject is not simulated"):
         client.call("Hardware", "getObject", id=1)
 
 
-def test_only_this_computer_reaches_it(rehearsal: Simulator) -> None:
+def test_the_simulator_listens_only_on_localhost(rehearsal: Simulator) -> None:
     port = int(rehearsal.url.rpartition(":")[2])
     other = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     with other, pytest.raises(ConnectionRefusedError):
-        other.connect(("127.0.0.2", port))  # this computer's too, and another address than the one that it listens on
+        other.connect(("127.0.0.2", port))  # also loopback, but not the listening address
 
 
-def test_it_stands_by_itself(root: Path) -> None:
-    """A fake that took anything from what it tests would agree with it in everything."""
+def test_the_simulator_imports_nothing_from_swarmbook(root: Path) -> None:
+    """A fake that shared code with the provider would share its bugs."""
     for file in (root / "swarmbook" / "testing" / "softlayer").rglob("*.py"):
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
             if isinstance(node, ast.ImportFrom):
@@ -305,17 +307,17 @@ def test_it_stands_by_itself(root: Path) -> None:
         ("mask(SoftLayer_Virtual_Guest)[id]", {"id": {}}),
     ],
 )  # fmt: skip
-def test_masks(text: str, tree: Any) -> None:
+def test_masks_are_parsed_into_trees(text: str, tree: Any) -> None:
     assert parse_mask(text) == tree
 
 
 @pytest.mark.parametrize("text", ["mask[a", "mask[a]]", "mask[[a]]", "mask[a;b]"])
-def test_malformed_masks(text: str) -> None:
+def test_malformed_masks_are_refused(text: str) -> None:
     with pytest.raises(ServiceError, match="Object mask is malformed"):
         parse_mask(text)
 
 
-def test_what_a_mask_leaves() -> None:
+def test_a_mask_selects_fields() -> None:
     thing = {
         "id": 1,
         "name": "x",
@@ -335,12 +337,12 @@ def test_what_a_mask_leaves() -> None:
         ("Ab", ["Ab"]), ("_= ab", ["Ab"]), ("*= B", ["Ab", "abc"]), ("^= ab", ["Ab", "abc"]), ("$= C", ["abc"]), ("~ b", ["Ab", "abc"]), ("!= abc", ["Ab", "x"]), ("not null", ["Ab", "abc", "x"]),
     ],
 )  # fmt: skip
-def test_filters(operation: str, names: list[str]) -> None:
+def test_string_filters_select_matching_items(operation: str, names: list[str]) -> None:
     things = [{"name": "Ab", "n": 1}, {"name": "abc", "n": 2}, {"name": "x", "n": 3}, {"n": 4}]
     assert [thing["name"] for thing in select(things, {"name": {"operation": operation}})] == names
 
 
-def test_filters_of_numbers_and_orders() -> None:
+def test_filters_compare_and_sort_numbers() -> None:
     things = [{"n": 1}, {"n": 3}, {"n": 2}]
     assert [t["n"] for t in select(things, {"n": {"operation": ">= 2"}})] == [3, 2]
     assert [t["n"] for t in select(things, {"n": {"operation": 2}})] == [2]

@@ -1,4 +1,4 @@
-"""The account of a rehearsal, kept in a file between processes."""
+"""The simulator's account, which processes share through a file."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ ORDER = {
 }  # fmt: skip
 
 
-def ask(cloud: Cloud, name: str, *args: object, id: int | None = None) -> object:
+def call_api(cloud: Cloud, name: str, *args: object, id: int | None = None) -> object:
     mask = (
         "mask[id,provisionDate,activeTransaction[transactionStatus[friendlyName]],blockDevices[device]]"
         if "getVirtualGuests" in name
@@ -28,49 +28,49 @@ def ask(cloud: Cloud, name: str, *args: object, id: int | None = None) -> object
     return cloud.call(Call(name, id, args, mask, username=USERNAME, api_key=cloud.api_key)).value
 
 
-def test_what_one_process_ordered_another_one_cancels(tmp_path: Path) -> None:
+def test_one_process_can_cancel_an_order_of_another(tmp_path: Path) -> None:
     file, machines = tmp_path / "account.json", MemoryMachines()
     first = Cloud(machines, file=AccountFile(file))
-    made = ask(first, "Virtual_Guest::createObject", ORDER)
+    made = call_api(first, "Virtual_Guest::createObject", ORDER)
     assert isinstance(made, dict)
     assert "REHEARSAL" in json.loads(file.read_text())["what"]
     second = Cloud(machines, file=AccountFile(file))
-    listed = ask(second, "Account::getVirtualGuests")
+    listed = call_api(second, "Account::getVirtualGuests")
     assert isinstance(listed, list) and [guest["id"] for guest in listed] == [made["id"]]
     assert listed[0]["provisionDate"] and listed[0]["blockDevices"][1]["device"] == "2"
-    assert ask(second, "Virtual_Guest::deleteObject", id=made["id"]) is True
-    assert ask(first, "Account::getVirtualGuests") == []
-    assert not file.exists()  # nothing is left to remember
+    assert call_api(second, "Virtual_Guest::deleteObject", id=made["id"]) is True
+    assert call_api(first, "Account::getVirtualGuests") == []
+    assert not file.exists()  # an empty account needs no file
 
 
-def test_it_comes_up_in_its_time_however_soon_its_machine_does(tmp_path: Path) -> None:
+def test_provisioning_takes_the_configured_time_even_if_the_machine_is_ready(tmp_path: Path) -> None:
     file = AccountFile(tmp_path / "account.json", up_s=600)
     cloud = Cloud(MemoryMachines(), file=file)
-    ask(cloud, "Virtual_Guest::createObject", ORDER)
-    (guest,) = ask(cloud, "Account::getVirtualGuests")  # type: ignore[misc]
+    call_api(cloud, "Virtual_Guest::createObject", ORDER)
+    (guest,) = call_api(cloud, "Account::getVirtualGuests")  # type: ignore[misc]
     assert guest["activeTransaction"]["transactionStatus"]["friendlyName"] == "Assign Host" and not guest.get(
         "provisionDate"
     )
     with file.locked() as account:
         account.up_s = 0
-    (guest,) = ask(cloud, "Account::getVirtualGuests")  # type: ignore[misc]
+    (guest,) = call_api(cloud, "Account::getVirtualGuests")  # type: ignore[misc]
     assert guest["provisionDate"] and "activeTransaction" not in guest
 
 
-def test_faults_are_counted_off_over_processes(tmp_path: Path) -> None:
+def test_fault_counters_are_shared_between_processes(tmp_path: Path) -> None:
     path = tmp_path / "rehearsal" / "account.json"
     assert rehearsal.set_up(tmp_path, up_s=5, faults=[Fault.parse("quota,on=Virtual_Guest::createObject,times=2")]) == (
         5, ["quota on Virtual_Guest::createObject, 2 more times"],
     )  # fmt: skip
     for left in ("1 more times", ""):
         with pytest.raises(ServiceError, match="limit of virtual servers"):
-            ask(Cloud(MemoryMachines(), file=AccountFile(path, 20)), "Virtual_Guest::createObject", ORDER)
+            call_api(Cloud(MemoryMachines(), file=AccountFile(path, 20)), "Virtual_Guest::createObject", ORDER)
         assert left in "".join(rehearsal.set_up(tmp_path)[1])
     assert rehearsal.set_up(tmp_path, up_s=20) == (20, [])
     assert not path.exists()
 
 
-def test_a_file_that_is_no_account(tmp_path: Path) -> None:
+def test_an_account_file_of_an_unknown_format_is_refused_and_kept(tmp_path: Path) -> None:
     (tmp_path / "account.json").write_text('{"format": 99}')
     with pytest.raises(ValueError, match="format 99"), AccountFile(tmp_path / "account.json").locked():
         pass
@@ -78,21 +78,21 @@ def test_a_file_that_is_no_account(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "nonsense", "quota,times", "quota,kind=slow", "quota,colour=green"])
-def test_what_is_no_fault(text: str) -> None:
+def test_an_invalid_fault_specification_is_refused(text: str) -> None:
     with pytest.raises(ValueError, match="expected KIND"):
         Fault.parse(text)
 
 
-def test_an_id_is_never_given_twice(tmp_path: Path) -> None:
-    """What serves an account while another process empties it would take a new instance for one that has ended."""
+def test_an_id_is_never_reused(tmp_path: Path) -> None:
+    """If another process emptied the account, the server would mistake a reused ID for a cancelled instance."""
     machines, file = MemoryMachines(), tmp_path / "account.json"
     serving = Cloud(machines, file=AccountFile(file))
-    first = ask(serving, "Virtual_Guest::createObject", ORDER)["id"]  # type: ignore[index]
-    ask(serving, "Virtual_Guest::deleteObject", id=first)
-    assert ask(serving, "Account::getVirtualGuests") == [] and not file.exists()
+    first = call_api(serving, "Virtual_Guest::createObject", ORDER)["id"]  # type: ignore[index]
+    call_api(serving, "Virtual_Guest::deleteObject", id=first)
+    assert call_api(serving, "Account::getVirtualGuests") == [] and not file.exists()
     until = time.time() + 3
-    while int(time.time()) == int(until) - 3:  # an account is begun at most once a second
+    while int(time.time()) == int(until) - 3:  # an account is created at most once a second
         time.sleep(0.01)
-    second = ask(serving, "Virtual_Guest::createObject", ORDER)["id"]  # type: ignore[index]
-    (guest,) = ask(serving, "Account::getVirtualGuests")  # type: ignore[misc]
+    second = call_api(serving, "Virtual_Guest::createObject", ORDER)["id"]  # type: ignore[index]
+    (guest,) = call_api(serving, "Account::getVirtualGuests")  # type: ignore[misc]
     assert second != first and guest["provisionDate"]

@@ -1,4 +1,4 @@
-"""A rehearsal lets in a caller with its key, and no other user of this computer: its instances are machines with root's rights."""
+"""The simulator admits only callers with its key, because its instances are privileged containers."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ def rehearsal(cloud: Cloud) -> Iterator[Simulator]:
 
 
 def register(rehearsal: Simulator, username: str, key: str) -> object:
-    """What the review did as another user: register a key of one's own, then order a machine with it."""
+    """Register an SSH key, which is the first call that another local user would need to order a machine."""
     proxy = xmlrpc.client.ServerProxy(f"{rehearsal.xmlrpc}/SoftLayer_Security_Ssh_Key")
     with proxy:
         headers = {"headers": {"authenticate": {"username": username, "apiKey": key}}}
         return proxy.createObject(headers, {"label": "mine", "key": PUBLIC})
 
 
-def test_the_key_of_before_opens_nothing(rehearsal: Simulator, cloud: Cloud) -> None:
+def test_wrong_credentials_and_the_former_fixed_key_are_rejected(rehearsal: Simulator, cloud: Cloud) -> None:
     for username, key in [
         ("rehearsal", "REHEARSAL" + "0" * 55),
         ("", ""),
@@ -47,16 +47,16 @@ def test_the_key_of_before_opens_nothing(rehearsal: Simulator, cloud: Cloud) -> 
     ]:
         with pytest.raises(xmlrpc.client.Fault, match="Invalid API token"):
             register(rehearsal, username, key)
-    assert not cloud.keys and not cloud.calls, "nothing of a stranger's is kept"
-    assert [left for _, left in cloud.faults.left()] == [1], "nor counted"
+    assert not cloud.keys and not cloud.calls, "rejected calls are not recorded"
+    assert [left for _, left in cloud.faults.left()] == [1], "rejected calls do not consume faults"
 
 
-def test_every_process_draws_another() -> None:
+def test_every_simulator_generates_a_new_key() -> None:
     keys = {Cloud(MemoryMachines()).api_key for _ in range(20)}
     assert len(keys) == 20 and {len(key) for key in keys} == {64}
 
 
-def asked(rehearsal: Simulator, headers: dict[str, str], body: bytes = b"") -> int:
+def post_status(rehearsal: Simulator, headers: dict[str, str], body: bytes = b"") -> int:
     connection = http.client.HTTPConnection("127.0.0.1", int(rehearsal.url.rpartition(":")[2]), timeout=30)
     try:
         connection.putrequest("POST", "/rest/v3.1/SoftLayer_Account/getObject.json", skip_host=True)
@@ -69,23 +69,23 @@ def asked(rehearsal: Simulator, headers: dict[str, str], body: bytes = b"") -> i
         connection.close()
 
 
-def test_a_page_that_calls_by_a_name_of_its_own(rehearsal: Simulator) -> None:
-    """DNS rebinding: the browser of the person who rehearses asks, and its page reads the answer."""
+def test_a_foreign_host_header_is_rejected(rehearsal: Simulator) -> None:
+    """This prevents DNS rebinding, in which a web page in the user's browser calls the simulator."""
     port = rehearsal.url.rpartition(":")[2]
     for name in ("evil.example", f"evil.example:{port}", "127.0.0.1", f"127.0.0.1.evil.example:{port}", ""):
-        assert asked(rehearsal, {"Host": name, "Content-Length": "0"}) == 421, name
-    assert asked(rehearsal, {}) == 421
+        assert post_status(rehearsal, {"Host": name, "Content-Length": "0"}) == 421, name
+    assert post_status(rehearsal, {}) == 421
     for name in ("127.0.0.1", "localhost"):
-        assert asked(rehearsal, {"Host": f"{name}:{port}", "Content-Length": "0"}) == 401
+        assert post_status(rehearsal, {"Host": f"{name}:{port}", "Content-Length": "0"}) == 401
 
 
-def test_a_call_that_would_fill_the_memory(rehearsal: Simulator) -> None:
+def test_an_oversized_or_invalid_content_length_is_rejected(rehearsal: Simulator) -> None:
     host = rehearsal.url.removeprefix("http://")
     for length in ("99999999999", "-1", "0" * 30 + "9" * 9, "1e3", "\u0661".encode().decode("latin-1")):
-        assert asked(rehearsal, {"Host": host, "Content-Length": length}) == 413, length
+        assert post_status(rehearsal, {"Host": host, "Content-Length": length}) == 413, length
 
 
-def test_the_file_for_slcli(rehearsal: Simulator, tmp_path: Path) -> None:
+def test_the_slcli_config_file_is_private_and_temporary(rehearsal: Simulator, tmp_path: Path) -> None:
     assert endpoint(rehearsal.xmlrpc, tmp_path, "x") == (rehearsal.xmlrpc, "")
     with shown_to_slcli(tmp_path, rehearsal.xmlrpc, rehearsal.key) as file:
         assert file.stat().st_mode & 0o777 == 0o600 and file.parent.stat().st_mode & 0o777 == 0o700
@@ -95,7 +95,7 @@ def test_the_file_for_slcli(rehearsal: Simulator, tmp_path: Path) -> None:
     assert not file.exists() and read_key(tmp_path, rehearsal.xmlrpc) == ""
 
 
-def test_the_account_is_its_owners(tmp_path: Path) -> None:
+def test_the_account_file_is_private(tmp_path: Path) -> None:
     path = tmp_path / "rehearsal" / "account.json"
     with AccountFile(path).locked() as account:
         assert isinstance(account, Account)

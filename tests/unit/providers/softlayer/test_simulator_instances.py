@@ -1,4 +1,4 @@
-"""Lab machines as instances, on an engine that is made up: what goes wrong behind the scenes is reported, and tried again where it may be."""
+"""Lab machines as simulated instances, on a fake engine. Background errors are reported, and retried if possible."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ from swarmbook.providers.softlayer.simulator.instances import LabInstances
 
 
 class Engine:
-    """Stands for :class:`swarmbook.providers.lab.machines.Machines`; ``troubles`` are raised one after the other."""
+    """Fake :class:`swarmbook.providers.lab.machines.Machines` that raises ``errors`` one by one."""
 
     def __init__(self) -> None:
-        self.there: dict[str, Machine] = {}
-        self.troubles: list[Exception] = []
+        self.machines: dict[str, Machine] = {}
+        self.errors: list[Exception] = []
         self.engine = object()
 
     def __call__(self, client: Any, name: str, folder: Path) -> Engine:
         return self
 
     def all(self, name=""):
-        return [machine for machine in self.there.values() if name in ("", machine.name)]
+        return [machine for machine in self.machines.values() if name in ("", machine.name)]
 
     def ensure_network(self) -> None:
         pass
@@ -42,14 +42,14 @@ class Engine:
         return {name: f"10.0.0.{at}" for at, name in enumerate(names, 10)}
 
     def create(self, name: str, address: str, *_: Any, second_address: str, **__: Any) -> None:
-        if self.troubles:
-            raise self.troubles.pop(0)
-        self.there[name] = Machine(name, "abc", MachineState.RUNNING, address, {}, second_address)
+        if self.errors:
+            raise self.errors.pop(0)
+        self.machines[name] = Machine(name, "abc", MachineState.RUNNING, address, {}, second_address)
 
     def remove(self, name: str, image: str | None) -> None:
-        if self.troubles:
-            raise self.troubles.pop(0)
-        del self.there[name]
+        if self.errors:
+            raise self.errors.pop(0)
+        del self.machines[name]
 
     def destroy(self, image: str | None) -> list[str]:
         return []
@@ -68,48 +68,48 @@ def engine(monkeypatch: pytest.MonkeyPatch) -> Engine:
     return engine
 
 
-def until(lab: LabInstances, id: int, wanted: str) -> list[Condition]:
-    """All that it says until it is ``wanted``."""
-    seen = []
-    limit = time.monotonic() + 120
-    while not seen or not getattr(seen[-1], wanted):
-        assert time.monotonic() < limit, seen
-        seen.append(lab.condition(id))
+def poll_until(lab: LabInstances, id: int, flag: str) -> list[Condition]:
+    """Poll the instance until its condition's ``flag`` is true, and return all observed conditions."""
+    conditions = []
+    deadline = time.monotonic() + 120
+    while not conditions or not getattr(conditions[-1], flag):
+        assert time.monotonic() < deadline, conditions
+        conditions.append(lab.condition(id))
         time.sleep(0.002)
-    return seen
+    return conditions
 
 
-def test_ending_is_tried_again_and_says_what_was_in_the_way(engine: Engine, tmp_path: Path) -> None:
+def test_a_failed_removal_is_reported_and_retried(engine: Engine, tmp_path: Path) -> None:
     lab = LabInstances("rehearsal", tmp_path, "debian")
     lab.begin(1, "sw1", ("ssh-ed25519 A",), 10, "")
-    assert until(lab, 1, "running")[-1].private_address == "10.64.0.10"
-    engine.troubles = [RuntimeError("the engine is busy")]
+    assert poll_until(lab, 1, "running")[-1].private_address == "10.64.0.10"
+    engine.errors = [RuntimeError("the engine is busy")]
     lab.end(1)
-    seen = until(lab, 1, "gone")
-    assert any("the engine is busy" in condition.transaction for condition in seen) and not engine.there
+    conditions = poll_until(lab, 1, "gone")
+    assert any("the engine is busy" in condition.transaction for condition in conditions) and not engine.machines
 
 
-def test_a_machine_that_cannot_be_made_is_told(engine: Engine, tmp_path: Path) -> None:
-    engine.troubles = [RuntimeError("no room")]
+def test_a_failed_creation_is_reported(engine: Engine, tmp_path: Path) -> None:
+    engine.errors = [RuntimeError("no room")]
     lab = LabInstances("rehearsal", tmp_path, "debian")
     lab.begin(1, "sw1", (), 10, "")
     with pytest.raises(RuntimeError, match="no room"):
-        until(lab, 1, "running")
+        poll_until(lab, 1, "running")
     lab.end(1)
-    assert until(lab, 1, "gone")
+    assert poll_until(lab, 1, "gone")
 
 
-def test_addresses_of_machines_that_are_being_made_are_taken(engine: Engine, tmp_path: Path) -> None:
+def test_machines_created_concurrently_get_distinct_addresses(engine: Engine, tmp_path: Path) -> None:
     lab = LabInstances("rehearsal", tmp_path, "debian")
     for id in (1, 2, 3):
         lab.begin(id, f"sw{id}", (), 10, "")
-    addresses = {until(lab, id, "running")[-1].private_address for id in (1, 2, 3)}
+    addresses = {poll_until(lab, id, "running")[-1].private_address for id in (1, 2, 3)}
     assert len(addresses) == 3
 
 
-def test_one_that_was_made_by_another_process_is_found(engine: Engine, tmp_path: Path) -> None:
+def test_a_machine_created_by_another_process_is_found(engine: Engine, tmp_path: Path) -> None:
     LabInstances("rehearsal", tmp_path, "debian").begin(1, "sw1", (), 10, "")
     other = LabInstances("rehearsal", tmp_path, "debian")
-    until(other, 1, "running")
+    poll_until(other, 1, "running")
     other.begin(1, "sw1", (), 10, "")
-    assert until(other, 1, "running") and len(engine.there) == 1
+    assert poll_until(other, 1, "running") and len(engine.machines) == 1

@@ -1,4 +1,4 @@
-"""The rehearsal of SoftLayer, asked by the real slcli in processes of its own."""
+"""The SoftLayer simulator, called by the real slcli in subprocesses."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ import pytest
 from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Simulator
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJm5hn7tLcyTyPHwZ1cWu9oTqGQ2nXm3Qd0p0r3m1cPZ someone"
-#: The walkthrough's order, with a system that is offered.
+#: The order from the walkthrough, with an operating system that the simulator offers.
 ORDER = shlex.split(
     "vs create --hostname=sw1 --domain=example.com --cpu 2 --memory 4096 -o UBUNTU_22_64 --billing hourly --datacenter=dal10 --disk 25 --disk 100 "
     "--network 100 --vlan-public 2000001 --vlan-private 2000002 --tag lab --tag extra -k mine"
@@ -31,7 +31,7 @@ def cloud() -> Cloud:
 
 @pytest.fixture
 def slcli(cloud: Cloud, tmp_path: Path) -> Iterator[Callable[..., Any]]:
-    """Runs it with a home and an environment of its own, and gives what it printed."""
+    """Yield a function that runs slcli in an isolated home and environment, and returns its output."""
     with Simulator(cloud) as rehearsal:
 
         def run(*arguments: str, exit: int = 0, wire: str = "xmlrpc", key: str = "") -> Any:
@@ -50,17 +50,17 @@ def slcli(cloud: Cloud, tmp_path: Path) -> Iterator[Callable[..., Any]]:
                 "COLUMNS": "200",
             }
             command = [str(Path(sys.executable).with_name("slcli")), "-y", "--format", "json", *arguments]
-            done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60, check=False)
-            assert done.returncode == exit, done.stdout + done.stderr
+            result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60, check=False)
+            assert result.returncode == exit, result.stdout + result.stderr
             if exit:
-                return done.stdout + done.stderr
-            return documents(done.stdout)
+                return result.stdout + result.stderr
+            return documents(result.stdout)
 
         yield run
 
 
 def documents(text: str) -> Any:
-    """What was printed: one JSON document, several (as `vs create` prints), or text."""
+    """Parse the output as one JSON document, several documents (from `vs create`), or plain text."""
     found, decoder, rest = [], json.JSONDecoder(), text.strip()
     while rest and rest[0] in "[{":
         value, end = decoder.raw_decode(rest)
@@ -70,7 +70,7 @@ def documents(text: str) -> Any:
 
 
 @pytest.mark.long
-def test_the_walkthrough(slcli: Callable[..., Any], cloud: Cloud) -> None:
+def test_the_walkthrough_commands_work(slcli: Callable[..., Any], cloud: Cloud) -> None:
     assert "SSH key added: 45:28:4c" in slcli("sshkey", "add", "mine", "--key", KEY)
     assert [key["label"] for key in slcli("sshkey", "list")] == ["mine"]
 
@@ -78,7 +78,7 @@ def test_the_walkthrough(slcli: Callable[..., Any], cloud: Cloud) -> None:
     assert (
         tested[-1] == {"Cost": "0.090", "Description": "Total hourly cost"} and "REHEARSAL" in tested[0]["Description"]
     )
-    assert cloud.guests == {}, "a test orders nothing"
+    assert cloud.guests == {}, "--test must not order anything"
 
     guests, costs = slcli(*ORDER)
     assert guests[0]["FQDN"] == "sw1.example.com" and costs[-1]["Cost"] == "0.090"
@@ -115,20 +115,19 @@ def test_the_walkthrough(slcli: Callable[..., Any], cloud: Cloud) -> None:
     assert slcli("sshkey", "list") == []
 
 
-def test_what_can_be_ordered(slcli: Callable[..., Any]) -> None:
+def test_create_options_lists_the_catalog(slcli: Callable[..., Any]) -> None:
     offered = json.dumps(slcli("vs", "create-options", "dal10", "--vsi-type", "CLOUD_SERVER"))
     for words in ("REHEARSAL dal10", "UBUNTU_22_64", "GUEST_CORES_2", "RAM_4_GB"):
         assert words in offered
 
 
-def test_over_rest(slcli: Callable[..., Any], cloud: Cloud) -> None:
+def test_slcli_works_over_rest(slcli: Callable[..., Any], cloud: Cloud) -> None:
     slcli("sshkey", "add", "mine", "--key", KEY, wire="rest")
     slcli(*ORDER, wire="rest")
     assert [guest["hostname"] for guest in slcli("vs", "list", "-H", "sw1", wire="rest")] == ["sw1"]
 
 
-def test_started_by_hand(tmp_path: Path) -> None:
-    """What it names is the file that slcli wants, and only its owner may read it."""
+def test_rehearse_serve_writes_a_private_slcli_config_file(tmp_path: Path) -> None:
     command = [str(Path(sys.executable).with_name("swarmbook")), "rehearse", "--serve"]
     with subprocess.Popen(
         command,
@@ -144,7 +143,7 @@ def test_started_by_hand(tmp_path: Path) -> None:
             assert file.read_text().split("api_key = ")[1].split()[0] not in "".join(lines)
             environment = {"HOME": str(tmp_path), "PATH": os.environ["PATH"], "SLCLI_CONFIG": str(file)}
             slcli = str(Path(sys.executable).with_name("slcli"))
-            done = subprocess.run(
+            result = subprocess.run(
                 [slcli, "--format", "json", "vs", "list"],
                 env=environment,
                 capture_output=True,
@@ -152,7 +151,7 @@ def test_started_by_hand(tmp_path: Path) -> None:
                 timeout=60,
                 check=False,
             )
-            assert lines[0].startswith("# REHEARSAL") and done.returncode == 0 and json.loads(done.stdout) == []
+            assert lines[0].startswith("# REHEARSAL") and result.returncode == 0 and json.loads(result.stdout) == []
         finally:
             process.send_signal(signal.SIGINT)
             assert process.wait(10) == 0
@@ -160,10 +159,8 @@ def test_started_by_hand(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
-def test_what_a_script_started_with_an_ampersand_puts_its_key_away_when_it_is_asked_to_stop(
-    tmp_path: Path, signum: signal.Signals
-) -> None:
-    """A shell has such a command ignore SIGINT; and SIGTERM is what ``kill`` sends, SIGHUP what a closed terminal does."""
+def test_a_background_server_removes_its_key_file_on_a_signal(tmp_path: Path, signum: signal.Signals) -> None:
+    """A shell starts background jobs with SIGINT ignored. ``kill`` sends SIGTERM, and a closed terminal SIGHUP."""
     swarmbook = str(Path(sys.executable).with_name("swarmbook"))
     environment = {**os.environ, "PYTHONUNBUFFERED": "1", "SWARMBOOK_HOME": str(tmp_path)}
     with subprocess.Popen(
@@ -177,15 +174,15 @@ def test_what_a_script_started_with_an_ampersand_puts_its_key_away_when_it_is_as
             file = Path([process.stdout.readline() for _ in range(2)][1].split()[2])
             assert file.exists()
             process.send_signal(signum)
-            assert process.wait(20) in (0, 130)  # 130 where it had not begun to wait
+            assert process.wait(20) in (0, 130)  # 130 if the signal arrives before the server starts waiting
         finally:
             process.kill()
     assert not file.exists()
 
 
-def test_refusals_reach_the_person(slcli: Callable[..., Any], cloud: Cloud) -> None:
+def test_slcli_shows_the_refusals(slcli: Callable[..., Any], cloud: Cloud) -> None:
     assert "Authentication Failed" in slcli("sshkey", "list", key="wrong", exit=1), (
-        "slcli knows the words Invalid API token."
+        "slcli recognizes the message 'Invalid API token.'"
     )
     slcli("sshkey", "add", "mine", "--key", KEY)
     cloud.faults.add(Fault("quota", "Product_Order::placeOrder"))
