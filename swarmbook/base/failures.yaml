@@ -132,7 +132,7 @@ approved-another-plan:
   means: The checksum given with `--approve` does not match the current plan. Usually the parameters or the cluster changed after the plan was approved.
   fix: |
     Repeat your `swarmbook plan` command, review the new plan, and pass its checksum (digest) to `--approve`.
-  test: tests/live/test_hardship.py::test_rebuild_by_an_approved_plan
+  test: tests/live/test_hardship.py::test_a_rebuild_follows_an_approved_plan
 
 approval-missing:
   title: The run was not approved by a second person
@@ -196,7 +196,7 @@ cluster-still-there:
   means: On your own hosts, `swarmbook cancel` uninstalls nothing. It would delete your copy of the cluster's keys and inventory while the cluster keeps running.
   fix: |
     Run `swarmbook destroy PARAMS` to remove the cluster and its data from the hosts. Then run `swarmbook cancel PARAMS`.
-  test: tests/live/test_generic.py::test_a_cluster_that_runs_is_not_forgotten
+  test: tests/live/test_generic.py::test_cancel_refuses_while_the_cluster_is_installed
 
 somebody-works-on-it:
   title: Another run has locked the cluster
@@ -220,7 +220,7 @@ node-taken-out:
   means: You deleted a name from `nodes` or `galera_nodes`, but the node or its Galera member is still part of the cluster. The command that you ran cannot remove it.
   fix: |
     To remove the node or member, run `swarmbook scale PARAMS`, which asks for confirmation before it deletes a machine. To keep the node or member, put the name back.
-  test: tests/live/test_scale.py::test_a_node_that_is_named_no_longer_is_not_forgotten
+  test: tests/live/test_scale.py::test_a_node_removed_from_the_parameters_is_reported
 
 gate-closed:
   title: A rolling change stopped at a health check
@@ -290,7 +290,7 @@ lab-of-another-folder:
   means: Two project directories on this computer use the same cluster name.
   fix: |
     Change `cluster` in the parameter file, or remove the other lab by running `swarmbook cancel OTHER_PARAMS` in its project directory.
-  test: tests/live/test_hardship.py::test_lab_of_another_folder
+  test: tests/live/test_hardship.py::test_a_lab_of_another_folder_is_refused
 
 host-unreachable:
   title: A node is unreachable over SSH
@@ -298,7 +298,7 @@ host-unreachable:
   means: The machine is off or still booting, or a firewall blocks the connection.
   fix: |
     Check all nodes with `swarmbook status PARAMS`. To start stopped lab or cloud machines, run `swarmbook run PARAMS --only 01`.
-  test: tests/live/test_hardship.py::test_stopped_machine_is_told_and_started_again
+  test: tests/live/test_hardship.py::test_a_stopped_machine_is_reported_and_started_again
 
 host-off:
   title: One of your hosts has stopped responding
@@ -306,7 +306,7 @@ host-off:
   means: The host was reachable earlier but does not respond now. swarmbook cannot power on your own hosts.
   fix: |
     Start the host and run the command again.
-  test: tests/live/test_generic.py::test_a_host_that_is_off_is_waited_for_and_only_its_owner_starts_it
+  test: tests/live/test_generic.py::test_a_stopped_host_is_awaited_and_not_started
 
 host-key-changed:
   title: A node's SSH host key has changed
@@ -314,7 +314,7 @@ host-key-changed:
   means: Either the machine was reinstalled, or a different machine now has its address. Nothing was sent to it.
   fix: |
     Find out why the key changed. If you reinstalled the machine, remove the old key with the `ssh-keygen -R` command shown in the error. Then run `swarmbook run PARAMS --only 01`.
-  test: tests/live/test_hardship.py::test_another_host_key
+  test: tests/live/test_hardship.py::test_a_changed_host_key_is_refused_and_pinned_again_by_phase_01
 
 login-refused:
   title: A node rejects the SSH key
@@ -329,7 +329,7 @@ login-refused:
     - a `from=` restriction on the key
     - a home directory that other users can write to
     - a locked account (`passwd -S USER`) or an expired account (`chage -l USER`)
-  test: tests/live/test_hardship.py::test_another_ssh_key
+  test: tests/live/test_hardship.py::test_a_replaced_ssh_key_is_refused_and_installed_by_phase_01
 
 ssh-agent-lacks-key:
   title: The SSH agent is unavailable or does not have the key
@@ -337,7 +337,7 @@ ssh-agent-lacks-key:
   means: The agent set in `ssh_agent` does not respond, or the required key is not loaded. Nothing was changed.
   fix: |
     List the loaded keys with `ssh-add -l` and compare their fingerprints with those in the error. Load a key with `ssh-add FILE`, or start an agent with `eval "$(ssh-agent)" && ssh-add`. Under cron or sudo, set `ssh_agent` to the path of the agent's socket.
-  test: tests/live/test_generic.py::test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent
+  test: tests/live/test_generic.py::test_hosts_from_an_ssh_config_work_with_a_key_in_an_agent
 
 ssh-config-unclear:
   title: A host cannot be resolved from the SSH configuration
@@ -345,7 +345,7 @@ ssh-config-unclear:
   means: "The file set in `ssh_config` has no address for the host, or uses a feature that swarmbook does not support: `Match exec`, a `ProxyCommand` other than `ssh -W`, or a token that is expanded at connection time. Nothing was changed."
   fix: |
     Print the effective settings with `ssh -G -F FILE HOST`. Copy `HostName`, `User`, `Port`, `IdentityFile` and `ProxyJump` into a `Host HOST` block above the reported line. Alternatively, put the address in `hosts`.
-  test: tests/live/test_generic.py::test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent
+  test: tests/live/test_generic.py::test_hosts_from_an_ssh_config_work_with_a_key_in_an_agent
 
 login-runs-nothing:
   title: SSH connects but cannot run commands
@@ -353,7 +353,7 @@ login-runs-nothing:
   means: The account or its password has expired, the user has no login shell, a forced command is configured, or client and server have no algorithm in common. Cloud images often block root logins with a forced command.
   fix: |
     Set a different user in `hosts`, or repair the account: set a shell (`chsh -s /bin/sh USER`), renew the password, or remove the expiry date (`chage -E -1 USER`). For a forced command, look for `command="..."` in `authorized_keys` and `ForceCommand` in `sshd_config`.
-  test: tests/live/test_generic.py::test_logins_that_run_nothing_are_named_for_what_they_are
+  test: tests/live/test_generic.py::test_logins_that_cannot_run_commands_are_diagnosed
 
 login-not-yet:
   title: A node is not accepting logins yet
@@ -361,7 +361,7 @@ login-not-yet:
   means: While a machine boots or shuts down, `pam_nologin` rejects all users except root. The SSH server also drops connections while it starts, or after too many attempts (`MaxStartups`, `PerSourcePenalties`).
   fix: |
     Run the command again. If the error persists, open the node's console and check `journalctl -u ssh -u sshd`. Remove `/run/nologin` or `/etc/nologin` if either was left behind.
-  test: tests/live/test_generic.py::test_logins_that_run_nothing_are_named_for_what_they_are
+  test: tests/live/test_generic.py::test_logins_that_cannot_run_commands_are_diagnosed
 
 forwarding-refused:
   title: A node does not allow SSH port forwarding
@@ -369,7 +369,7 @@ forwarding-refused:
   means: swarmbook uses port forwarding to reach Docker, Consul and nodes behind a jump host. Forwarding is blocked in `sshd_config` (`AllowTcpForwarding no`, `DisableForwarding yes`, `PermitOpen`) or in `authorized_keys` (`restrict`, `no-port-forwarding`).
   fix: |
     On the node, check the effective settings with `sshd -T | grep -iE 'forwarding|permitopen'`. Remove the restriction, set `AllowTcpForwarding local`, and run `systemctl reload ssh`.
-  test: tests/live/test_generic.py::test_logins_that_run_nothing_are_named_for_what_they_are
+  test: tests/live/test_generic.py::test_logins_that_cannot_run_commands_are_diagnosed
 
 key-gone:
   title: The cluster's SSH key is missing
@@ -377,7 +377,7 @@ key-gone:
   means: The private key file was moved or deleted, so swarmbook cannot log in to the nodes.
   fix: |
     Restore the key file from a copy, or from a recovery kit written by `swarmbook export-kit`. As a last resort, you can delete the cluster and all its data with `swarmbook cancel PARAMS`, and build a new cluster.
-  test: tests/live/test_hardship.py::test_no_ssh_key
+  test: tests/live/test_hardship.py::test_a_missing_ssh_key_is_reported
 
 sudo-asks:
   title: The SSH user does not have passwordless sudo
@@ -385,7 +385,7 @@ sudo-asks:
   means: swarmbook needs root privileges to configure disks and services, and it cannot enter a sudo password.
   fix: |
     Use `visudo -f /etc/sudoers.d/USER` to add the line `USER ALL=(ALL) NOPASSWD: ALL`. Alternatively, log in as root.
-  test: tests/live/test_generic.py::test_what_is_wrong_with_a_host_is_told_before_anything_is_changed
+  test: tests/live/test_generic.py::test_host_problems_are_reported_before_anything_is_changed
 
 starts-yet:
   title: A machine has not finished its first boot
@@ -393,7 +393,7 @@ starts-yet:
   means: cloud-init is still running. It did not finish within `wait_timeout` seconds.
   fix: |
     Check cloud-init's progress with `swarmbook ssh NODE cloud-init status --long`, or read `/var/log/cloud-init-output.log` on the node. Run the command again when cloud-init has finished, or increase `wait_timeout`.
-  test: tests/live/test_preflight.py::test_a_first_start_that_is_not_through_is_waited_for
+  test: tests/live/test_preflight.py::test_an_unfinished_first_boot_is_awaited
 
 packages-locked:
   title: The package manager is locked by another process
@@ -402,7 +402,7 @@ packages-locked:
   means: Another process holds the apt or dpkg lock. On a new machine this is usually unattended-upgrades, which takes a few minutes. swarmbook waits up to `wait_timeout` on a node, and up to ten minutes on the control host.
   fix: |
     Wait for the process named in the error and run the command again, or increase `wait_timeout`. Do not delete the lock files.
-  test: tests/live/test_preflight.py::test_a_package_manager_that_is_at_work_is_waited_for
+  test: tests/live/test_preflight.py::test_a_busy_package_manager_is_awaited
 
 inventory-not-read:
   title: The cluster's inventory cannot be read
@@ -410,7 +410,7 @@ inventory-not-read:
   means: "`cluster.json` was edited, truncated, or written by a newer version of swarmbook. Without it, swarmbook cannot identify the cluster's machines."
   fix: |
     Restore the file from a copy, or use the version of swarmbook that wrote it. The cluster's machines are unaffected. In a lab, you can list them with `docker ps --filter name=swarmbook-NAME`.
-  test: tests/live/test_hardship.py::test_cluster_folder_that_is_not_ours_to_read
+  test: tests/live/test_hardship.py::test_an_unreadable_inventory_is_refused_and_left_unchanged
 
 provider-says-no:
   title: The cloud provider rejected a request
@@ -418,7 +418,7 @@ provider-says-no:
   means: Common causes are an exceeded quota, an option that is not available to your account, or missing permissions.
   fix: |
     Fix the reported problem. Then run `swarmbook plan PARAMS --only 01`, which checks the request without ordering anything.
-  test: tests/live/test_rehearsal.py::test_what_the_service_refuses_is_told_in_its_words
+  test: tests/live/test_rehearsal.py::test_a_refusal_shows_the_message_from_the_service
 
 name-differs:
   title: A machine's hostname does not match its node name
@@ -450,7 +450,7 @@ clocks-differ:
   means: The clock differs too much from that of another node or the control host. A node whose clock is behind rejects new TLS certificates as not yet valid, and log timestamps cannot be compared.
   fix: |
     On the affected machine, run `timedatectl set-ntp true` or install chrony. Then run the command again.
-  test: tests/live/test_preflight.py::test_a_clock_that_is_off
+  test: tests/live/test_preflight.py::test_clock_skew_is_reported
 
 port-held:
   title: A required port is in use
@@ -458,7 +458,7 @@ port-held:
   means: Another program is using the port, or an earlier cluster was not removed. Nothing was installed.
   fix: |
     Find the program with `swarmbook ssh NODE ss -lntup` and stop it. Alternatively, if a parameter sets the port, choose a different port.
-  test: tests/live/test_preflight.py::test_a_port_that_is_held
+  test: tests/live/test_preflight.py::test_a_port_in_use_is_reported_with_its_owner
 
 ports-closed:
   title: The nodes cannot reach each other
@@ -466,7 +466,7 @@ ports-closed:
   means: TCP or UDP traffic between two nodes is blocked on a port that the cluster needs. The usual cause is a host firewall, a security group or a wrong private address.
   fix: |
     Allow traffic between the nodes on the ports that the failed check lists, such as 2377/tcp, 7946/tcp, 7946/udp and 4789/udp. If an address is wrong, correct it in `private_addresses`.
-  test: tests/live/test_preflight.py::test_ports_that_are_closed
+  test: tests/live/test_preflight.py::test_closed_ports_are_reported
 
 wall-taken-back:
   title: The firewall blocked required traffic and was rolled back
@@ -482,7 +482,7 @@ packets-too-large:
   means: The path MTU between two nodes is smaller than the MTU of their interfaces. Small packets get through, but a Galera state transfer would hang.
   fix: |
     Set the same MTU on all links between the nodes, and test with `swarmbook run PARAMS --only 06`. If the overlay does not exist yet, you can instead set `overlay_mtu` to the path MTU minus 50 bytes, or minus 76 for an encrypted overlay.
-  test: tests/live/test_preflight.py::test_a_link_that_is_narrower_than_it_says
+  test: tests/live/test_preflight.py::test_a_path_mtu_below_the_interface_mtu_is_reported
 
 # -- disks and engines -------------------------------------------------------------------------------------------------
 
@@ -492,7 +492,7 @@ disk-not-empty:
   means: The disk has a partition table, file system or volume group that swarmbook did not create. No disk was changed on any node.
   fix: |
     Inspect the disk with `swarmbook ssh NODE lsblk -f`. If it is the wrong disk, set `docker_disk` to the correct device. If it is the right disk and you do not need its data, set `wipe_disks: [NODE]`, run the command again, and type DESTROY at the prompt.
-  test: tests/live/test_hardship.py::test_disk_with_foreign_data
+  test: tests/live/test_hardship.py::test_a_disk_with_foreign_data_is_wiped_only_with_approval
 
 engine-settings-not-read:
   title: Docker's daemon.json is not valid JSON
@@ -500,7 +500,7 @@ engine-settings-not-read:
   means: swarmbook merges its settings into `/etc/docker/daemon.json`, but cannot parse the existing file on this node. The file was not changed.
   fix: |
     Log in with `swarmbook ssh NODE`, correct or move the file, and run the command again.
-  test: tests/live/test_hardship.py::test_broken_daemon_json
+  test: tests/live/test_hardship.py::test_an_invalid_daemon_json_is_refused_and_left_unchanged
 
 engine-does-not-start:
   title: Docker fails to start on a node
@@ -508,7 +508,7 @@ engine-does-not-start:
   means: Common causes are a setting that this Docker version does not support, a full disk, or a file system that is incompatible with the storage driver.
   fix: |
     swarmbook has restored the previous settings, and restarted Docker if Docker was running before. Read the log with `swarmbook ssh NODE journalctl -u docker -n 50` and fix the cause. Then run `swarmbook run PARAMS --from 03`.
-  test: tests/live/test_hardship.py::test_engine_that_does_not_start
+  test: tests/live/test_hardship.py::test_an_engine_that_fails_to_start_is_reported_with_its_logs
 
 engine-stopped:
   title: Docker is not running on a node
@@ -524,7 +524,7 @@ engine-settings-rule-out:
   means: Docker uses `live-restore`, `cluster-store` or `userns-remap`, which prevent swarm mode or the cluster's services from running. This error also occurs if a dockerd command-line option duplicates a setting that swarmbook writes to `daemon.json`. Nothing was changed.
   fix: |
     Find the setting in `/etc/docker/daemon.json` or with `systemctl cat docker`. Remove it and restart Docker. If the host needs the setting, remove the host from `nodes`.
-  test: tests/live/test_generic.py::test_an_engine_of_the_hosts_own_is_as_before_when_it_does_not_take_what_we_write
+  test: tests/live/test_generic.py::test_an_existing_engine_is_restored_if_it_rejects_the_new_settings
 
 images-do-not-fit:
   title: A node's disk is full
@@ -533,7 +533,7 @@ images-do-not-fit:
   means: The file system that Docker writes to, usually `/var/lib/docker`, is full or nearly full.
   fix: |
     Check the free space with `swarmbook ssh NODE df -h /var/lib/docker`. Free some space, for example with `docker image prune` on the node, or give the node a larger disk.
-  test: tests/live/test_hardship.py::test_full_disk
+  test: tests/live/test_hardship.py::test_a_full_disk_is_reported_for_the_affected_node
 
 # -- swarm, Consul, network, members -----------------------------------------------------------------------------------
 
@@ -543,7 +543,7 @@ consul-port-taken:
   means: Another program is listening on the port. This is often a DNS server on port 53 or another Consul agent.
   fix: |
     Find the program with `swarmbook ssh NODE ss -lntup` and stop it. If the conflict is on Consul's API port, you can change `consul_https_port` instead. Consul always needs port 53 on the node's private address.
-  test: tests/live/test_hardship.py::test_port_of_consul_in_use
+  test: tests/live/test_hardship.py::test_a_consul_port_in_use_is_reported
 
 subnet-taken:
   title: The overlay subnet is in use
@@ -552,7 +552,7 @@ subnet-taken:
   means: The subnet overlaps a node's own network, or contains a route, gateway, name server or client network. Containers could not reach those addresses. A wider route, such as 10.0.0.0/8, is not a conflict.
   fix: |
     Set `overlay_subnet` or `swarm_address_pool` to the free range that the error names. To list a node's routes, run `swarmbook ssh NODE ip route`.
-  test: tests/live/test_hardship.py::test_overlay_on_a_network_of_the_nodes
+  test: tests/live/test_hardship.py::test_an_overlay_subnet_that_overlaps_the_node_network_is_refused
 
 lab-port-taken:
   title: A lab machine's published port is in use
@@ -569,7 +569,7 @@ member-port-taken:
   means: Another program on the node is listening on `mariadb_port`, `endpoint_writer_port` or `endpoint_reader_port`. The service was not started.
   fix: |
     Find the program with `swarmbook ssh NODE ss -lntp` and stop it, or choose a different port. If you do not need the port to be published, set its parameter to 0.
-  test: tests/live/test_hardship.py::test_port_of_the_member_in_use
+  test: tests/live/test_hardship.py::test_a_database_port_in_use_is_reported_with_its_owner
 
 founding-failed:
   title: The first member failed to bootstrap
@@ -585,7 +585,7 @@ member-down:
   means: Docker Engine is stopped on the member's node, the node is drained, the member's service was scaled down, or MariaDB exits right after starting. The other members keep working as long as they form a majority.
   fix: |
     Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS` to restart Docker and the member. This command does not overwrite the member's data with an empty database.
-  test: tests/live/test_hardship.py::test_a_member_that_does_not_run
+  test: tests/live/test_hardship.py::test_a_stopped_member_is_reported_and_started_again
 
 members-differ:
   title: The members have different schemas or rows
@@ -811,4 +811,4 @@ interrupted:
   means: Ctrl-C or a signal stopped the run. The current step was aborted.
   fix: |
     Repeat the command to continue from the cluster's current state. You can also use `swarmbook run --resume RUN_DIRECTORY`.
-  test: tests/live/test_hardship.py::test_interrupted
+  test: tests/live/test_hardship.py::test_an_interrupted_run_records_where_it_stopped

@@ -1,4 +1,4 @@
-"""Hosts that belong to someone: lab machines with one user who has sudo, of which nothing but SSH is reached; then the same by way of a jump host."""
+"""The generic provider, on lab machines reached only over SSH by a sudo user: directly, then through a jump host."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    """What params/generic.yaml says, with two hosts, at ports of their own."""
+    """Create two hosts on free ports, with the parameters of params/generic.yaml."""
     shipped = yaml.safe_load((ROOT / "params" / "generic.yaml").read_text())
     hosts = [f"{name}=deploy@127.0.0.1:{port}" for name, port in zip(("h1", "h2"), free_ports(2))]
     lab = make_lab(["h1", "h2"])
@@ -35,7 +35,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return lab
 
 
-def test_what_is_wrong_with_a_host_is_told_before_anything_is_changed(lab: Lab) -> None:
+def test_host_problems_are_reported_before_anything_is_changed(lab: Lab) -> None:
     (free,) = free_ports(1)
     wrong = [f"h1=deploy@127.0.0.1:{free}", lab.params["hosts"][1]]
     lab.book("run", "--only", "01", hosts=wrong).refused(
@@ -54,7 +54,7 @@ def test_what_is_wrong_with_a_host_is_told_before_anything_is_changed(lab: Lab) 
 
 @pytest.fixture
 def agent(tmp_path: Path) -> Iterator[Path]:
-    """The socket of an ssh-agent that holds nothing."""
+    """Yield the socket of an empty ssh-agent."""
     if shutil.which("ssh-agent") is None:
         pytest.skip("no OpenSSH client here")
     with subprocess.Popen(["ssh-agent", "-D", "-a", tmp_path / "sock"], stdout=subprocess.PIPE) as process:
@@ -65,9 +65,9 @@ def agent(tmp_path: Path) -> Iterator[Path]:
 
 
 @pytest.mark.long
-def test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent(lab: Lab, agent: Path) -> None:
-    """One directly, the other by way of it, and a key that wants a passphrase: as they are in ~/.ssh/config."""
-    lab.book("cancel", "--yes").expect(0)  # the key that the cluster has taken meanwhile
+def test_hosts_from_an_ssh_config_work_with_a_key_in_an_agent(lab: Lab, agent: Path) -> None:
+    """One host is reached directly and the other through it, with a key that has a passphrase."""
+    lab.book("cancel", "--yes").expect(0)  # drop the key that the cluster has already adopted
     folder, locked = lab.home / "ssh", lab.home / "ssh" / "id_db"
     folder.mkdir()
     shutil.copy(lab.home / "hosts" / "id_ed25519", locked)
@@ -79,15 +79,15 @@ def test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent(lab
     (folder / "1.conf").write_text(
         f"Host db1\n  HostName 127.0.0.1\n  Port {port}\nHost db2\n  HostName {inner}\n  ProxyJump db1\n"
     )
-    named = {"hosts": ["h1=db1", "h2=db2"], "ssh_config": "ssh/config", "ssh_key_file": ""}
+    overrides = {"hosts": ["h1=db1", "h2=db2"], "ssh_config": "ssh/config", "ssh_key_file": ""}
     env = {"SSH_AUTH_SOCK": ""}
-    lab.book("run", "--only", "01", env=env, **named).refused(
+    lab.book("run", "--only", "01", env=env, **overrides).refused(
         2, "no usable SSH key was found for h1", "has a passphrase", "ssh_agent: SSH_AUTH_SOCK"
     )
-    named["ssh_agent"] = "SSH_AUTH_SOCK"
-    lab.book("run", "--only", "01", env=env, **named).refused(3, "no SSH agent was found", 'eval "$(ssh-agent)"')
+    overrides["ssh_agent"] = "SSH_AUTH_SOCK"
+    lab.book("run", "--only", "01", env=env, **overrides).refused(3, "no SSH agent was found", 'eval "$(ssh-agent)"')
     env = {"SSH_AUTH_SOCK": str(agent)}
-    refused = lab.book("run", "--only", "01", env=env, **named).refused(
+    refused = lab.book("run", "--only", "01", env=env, **overrides).refused(
         3, "the SSH agent has no keys", "ssh-add", "swarmbook explain ssh-agent-lacks-key"
     )
     assert not (lab.folder / "cluster.json").exists(), refused
@@ -97,33 +97,33 @@ def test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent(lab
     lab.call(
         ["ssh-add", "-q", str(locked)], env={**env, "SSH_ASKPASS": str(ask), "SSH_ASKPASS_REQUIRE": "force"}
     ).expect(0)
-    lab.book("run", "--only", "01", env=env, **{**named, "hosts": ["h1=db1", "h2=db9"]}).refused(
+    lab.book("run", "--only", "01", env=env, **{**overrides, "hosts": ["h1=db1", "h2=db9"]}).refused(
         2,
         "the address of db9 cannot be resolved",
         "similar names in the file: db",
         "swarmbook explain ssh-config-unclear",
     )
-    lab.book("plan", "--only", "01", env=env, **named).expect(
+    lab.book("plan", "--only", "01", env=env, **overrides).expect(
         0,
         f"deploy@127.0.0.1:{port} (db1 in ",
         f"deploy@{inner}:22 (db2 in ",
         "1.conf, line 4) via deploy@127.0.0.1",
     )
-    lab.book("run", "--only", "01", env=env, **named).expect(0)
+    lab.book("run", "--only", "01", env=env, **overrides).expect(0)
     assert lab.call([*program("swarmbook"), "ssh", "h2", "hostname"], env=env).expect(0).out == "h2\n"
-    lab.book("run", "--only", "01", env=env, **named).expect(0)
+    lab.book("run", "--only", "01", env=env, **overrides).expect(0)
     assert sum(chapter["changes"] for chapter in lab.summary()["chapters"]) == 0
     assert not (lab.folder / "id_ed25519").exists(), "no key of the cluster's own where none is needed"
     lab.call(["ssh-add", "-q", "-D"], env=env).expect(0)
-    lab.book("status", env=env, **named).expect(3, "the agent has only")
+    lab.book("status", env=env, **overrides).expect(3, "the agent has only")
     lab.call(
         ["ssh-add", "-q", str(locked)], env={**env, "SSH_ASKPASS": str(ask), "SSH_ASKPASS_REQUIRE": "force"}
     ).expect(0)
-    lab.book("cancel", "--yes", env=env, **named).expect(0)
+    lab.book("cancel", "--yes", env=env, **overrides).expect(0)
 
 
-#: What is done to h2, how it is undone, and what is said of it.
-TURNED_AWAY = {
+#: For each case: the command that breaks h2, the command that repairs it, and the expected output.
+BROKEN_LOGINS = {
     "an expired password": (
         "chage -d 0 deploy",
         "chage -d $(date +%F) deploy",
@@ -148,9 +148,9 @@ TURNED_AWAY = {
 
 
 @pytest.mark.long
-def test_logins_that_run_nothing_are_named_for_what_they_are(lab: Lab) -> None:
+def test_logins_that_cannot_run_commands_are_diagnosed(lab: Lab) -> None:
     h2 = lab.host("h2")
-    for do, undo, words in TURNED_AWAY.values():
+    for do, undo, words in BROKEN_LOGINS.values():
         h2.sh(do)
         lab.book("run", "--only", "01").refused(3, *words, "swarmbook explain login-runs-nothing")
         h2.sh(undo)
@@ -169,8 +169,8 @@ def test_logins_that_run_nothing_are_named_for_what_they_are(lab: Lab) -> None:
     h2.sh("rm /etc/ssh/sshd_config.d/00-hard.conf && systemctl reload ssh")
 
 
-def test_hosts_as_people_have_them(lab: Lab) -> None:
-    """A login that prints, an sshd without SFTP, a resolv.conf written by hand, a start line over several lines: the book runs on them."""
+def test_hosts_with_common_customizations_are_accepted(lab: Lab) -> None:
+    """The hosts have a login banner, no SFTP, a hand-edited resolv.conf and a multi-line ExecStart."""
     for name in ("h1", "h2"):
         lab.host(name).sh(
             """sed -i '1i echo "*** Welcome to $(hostname) ***"; echo facts >&2' /home/deploy/.bashrc
@@ -183,8 +183,8 @@ grep -q '^ExecStart=.*\\\\$' /usr/lib/systemd/system/docker.service && systemctl
     lab.book("run", "--only", "01").expect(0)
 
 
-def test_the_whole_book(lab: Lab) -> None:
-    """Images go to one host from here, and from there to the other, by a way that is closed afterwards."""
+def test_a_full_run_succeeds_and_is_idempotent(lab: Lab) -> None:
+    """Images are sent to one host and relayed to the other, through a service that is removed afterwards."""
     lab.book("run").expect(0, "ssh_config -N -L 8501:127.0.0.1:8501")
     assert lab.summary()["status"] == "completed"
     loads = [
@@ -213,9 +213,9 @@ def test_the_whole_book(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_login_shells_that_are_no_sh_make_no_difference(lab: Lab) -> None:
-    """fish and tcsh, each with a greeting of its own: another run finds nothing to change, and files still arrive."""
-    lab.book("run").expect(0)  # `make test-long` leaves out the test above, which builds it
+def test_fish_and_tcsh_login_shells_are_supported(lab: Lab) -> None:
+    """Each shell prints a greeting. A rerun changes nothing, and files can still be uploaded."""
+    lab.book("run").expect(0)  # `make test-long` skips the previous test, which builds the cluster
     shells = {"h1": "fish", "h2": "tcsh"}
     for name, shell in shells.items():
         lab.host(name).sh(
@@ -236,18 +236,18 @@ def test_login_shells_that_are_no_sh_make_no_difference(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_an_engine_of_the_hosts_own_is_as_before_when_it_does_not_take_what_we_write(lab: Lab) -> None:
+def test_an_existing_engine_is_restored_if_it_rejects_the_new_settings(lab: Lab) -> None:
     h1, files = lab.host("h1"), "/etc/docker/daemon.json /etc/systemd/system/docker.service.d/swarmbook.conf"
     h1.sh("cp /etc/docker/daemon.json /root/")
     before = h1.sh(f"cat {files}; ls -A /etc/docker /etc/systemd/system/docker.service.d")
     started = h1.sh("systemctl show -p MainPID docker")
 
-    # What rules a swarm out is known before anything is written.
+    # Settings that are incompatible with a swarm are detected before anything is written.
     h1.sh("sed -i '1s/{/{ \"live-restore\": true,/' /etc/docker/daemon.json")
     lab.book("run", "--only", "03").refused(
         3, "Docker on h1 is configured with live-restore", "not changed", "swarmbook explain engine-settings-rule-out"
     )
-    # What the engine itself finds wrong is known before it is restarted, where it can be asked.
+    # Settings that dockerd can validate are rejected before the restart.
     h1.sh('sed -i \'1s/"live-restore": true/"no-such-setting": 1/\' /etc/docker/daemon.json')
     lab.book("run", "--only", "03", log_max_files=4).refused(
         3, "the Docker Engine on h1 does not start", "no-such-setting"
@@ -258,7 +258,7 @@ def test_an_engine_of_the_hosts_own_is_as_before_when_it_does_not_take_what_we_w
     h1.sh("cat /root/daemon.json > /etc/docker/daemon.json")
     assert h1.sh("systemctl show -p MainPID docker") == started, "it was never restarted"
 
-    # What only its start shows is taken back, and it runs as before.
+    # A change that fails only at startup is rolled back, and the engine runs as before.
     h1.sh(
         "systemd-run -q --unit=squatter /usr/sbin/sshd -D -o ListenAddress=127.0.0.1:2399 -o PidFile=none; for i in $(seq 100); do ss -Hltn 'sport = :2399' | grep -q . && break; sleep 0.1; done"
     )
@@ -273,8 +273,8 @@ def test_an_engine_of_the_hosts_own_is_as_before_when_it_does_not_take_what_we_w
     lab.book("run", "--only", "03").expect(0)
 
 
-def test_hosts_of_ones_own_have_walls_unasked(lab: Lab) -> None:
-    """Who is on their network and is no node gets into SSH; so does this computer, which is none either."""
+def test_generic_hosts_get_a_firewall_by_default(lab: Lab) -> None:
+    """A machine on the hosts' network that is not a node reaches only SSH. So does this computer."""
     ((network, _),) = lab.host("h1").inspect()["NetworkSettings"]["Networks"].items()
     addresses = [lab.host(name).inspect()["NetworkSettings"]["Networks"][network]["IPAddress"] for name in ("h1", "h2")]
     assert gets_into(lab, addresses, [22, 2377, 7946, 8300, 8501], network) == [
@@ -294,7 +294,7 @@ def test_hosts_of_ones_own_have_walls_unasked(lab: Lab) -> None:
     lab.book("run", "--only", "03").expect(0)
 
 
-def test_a_cluster_that_runs_is_not_forgotten(lab: Lab) -> None:
+def test_cancel_refuses_while_the_cluster_is_installed(lab: Lab) -> None:
     lab.book("cancel", "--yes").refused(
         2,
         "the cluster is still installed on h1, h2; run notebook 90 first",
@@ -305,7 +305,7 @@ def test_a_cluster_that_runs_is_not_forgotten(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_host_that_is_off_is_waited_for_and_only_its_owner_starts_it(lab: Lab) -> None:
+def test_a_stopped_host_is_awaited_and_not_started(lab: Lab) -> None:
     lab.host("h2").stop()
     lab.book("plan", "--only", "01").expect(0, "wait for the machine")
     lab.book("run", "--only", "01", wait_timeout=10).refused(
@@ -317,7 +317,7 @@ def test_a_host_that_is_off_is_waited_for_and_only_its_owner_starts_it(lab: Lab)
     running.wait().expect(0)
 
 
-def test_taken_away_and_the_hosts_stay(lab: Lab) -> None:
+def test_destroy_and_cancel_keep_the_hosts(lab: Lab) -> None:
     lab.book("destroy", "--yes").expect(0)
     lab.book("cancel", "--yes").expect(0)
     assert not lab.folder.exists()
@@ -329,24 +329,24 @@ def test_taken_away_and_the_hosts_stay(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_by_way_of_a_jump_host(lab: Lab) -> None:
-    """Both are reached through the first one, at addresses that only it knows."""
-    lab.book("destroy", "--yes").expect(0)  # a cluster that an earlier test has left
+def test_hosts_are_reached_through_a_jump_host(lab: Lab) -> None:
+    """Both hosts are reached through the first host, at their private addresses."""
+    lab.book("destroy", "--yes").expect(0)  # an earlier test may have left a cluster
     jump = lab.params["hosts"][0].partition("=")[2]
     inner = {name: lab.host(name).sh("hostname -I").split()[0] for name in ("h1", "h2")}
-    through = {"hosts": [f"{name}=deploy@{address}" for name, address in inner.items()], "ssh_jump": jump}
-    lab.book("run", "--only", "01", **through).expect(0)
+    overrides = {"hosts": [f"{name}=deploy@{address}" for name, address in inner.items()], "ssh_jump": jump}
+    lab.book("run", "--only", "01", **overrides).expect(0)
     lab.swarmbook("ls").expect(0, inner["h2"], f"via {jump.partition('@')[2]}")
     if shutil.which("ssh"):
         assert lab.ssh("h2", "hostname").expect(0).out.splitlines()[-1] == "h2", "its login prints, as before"
-    lab.book("run", "--only", "01", **through).expect(0)
+    lab.book("run", "--only", "01", **overrides).expect(0)
     assert sum(chapter["changes"] for chapter in lab.summary()["chapters"]) == 0
 
-    # Another host key is refused until a person takes the old one out.
+    # A changed host key is refused until the user removes the old key.
     lab.host("h2").sh(
         "rm /etc/ssh/ssh_host_*; ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key && systemctl restart ssh"
     )
-    refused = lab.book("run", "--only", "01", **through).refused(
+    refused = lab.book("run", "--only", "01", **overrides).refused(
         3, "the host key of h2 differs", "ssh-keygen -f", f"-R '{inner['h2']}'"
     )
     command = (
@@ -355,8 +355,8 @@ def test_by_way_of_a_jump_host(lab: Lab) -> None:
         .partition(" &&")[0]
     )
     lab.call(["sh", "-c", command]).expect(0)
-    lab.book("run", "--only", "01", **through).expect(0)
-    lab.book("cancel", "--yes", **through).expect(0)
+    lab.book("run", "--only", "01", **overrides).expect(0)
+    lab.book("cancel", "--yes", **overrides).expect(0)
     notes = lab.home / "hosts" / "notes.txt"
     notes.write_text("someone's")
     lab.swarmbook("lab-hosts", lab.file(), "--down").expect(0, "machine h1", "key hosts/id_ed25519")

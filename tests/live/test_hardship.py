@@ -1,7 +1,7 @@
-"""Two nodes and all that goes wrong: runs that are killed, notebooks out of order, broken disks, engines, networks and keys.
+"""Failures on a two-node lab: killed runs, notebooks out of order, and broken disks, engines, networks and keys.
 
-One lab is built up bit by bit, phase after phase, and at each the trouble that belongs there is made, seen refused, and fixed. So the
-tests stand in the order of the phases; each brings the lab to the phase it needs by :func:`at`, which costs nothing when it is there.
+One lab is built phase by phase. At each phase, a test injects a fault, checks the error, and repairs the fault, so the
+tests are in phase order. Each test calls :func:`run_up_to`, which does nothing if the lab has reached that phase.
 """
 
 from __future__ import annotations
@@ -32,24 +32,24 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return make_lab(NODES, swarm_managers=1, lab_disk_gb=3, mariadb_port=SQL, wait_timeout=120)
 
 
-def at(lab: Lab, last: str) -> None:
-    """The lab with every phase up to this one done."""
+def run_up_to(lab: Lab, last: str) -> None:
+    """Run all phases up to `last`, unless they have already run."""
     done = getattr(lab, "done", "00")
     if done < last:
         if done < "02" < last:
-            at(lab, "02")
+            run_up_to(lab, "02")
         lab.book("run", "--to", last).expect(0)
         if last == "02":
-            lab.done_listing = {node: listing(lab, node) for node in NODES}  # type: ignore[attr-defined]
+            lab.done_listing = {node: list_files(lab, node) for node in NODES}  # type: ignore[attr-defined]
         lab.done = last  # type: ignore[attr-defined]
 
 
-def reached(lab: Lab, last: str) -> None:
+def mark_reached(lab: Lab, last: str) -> None:
     lab.done = last  # type: ignore[attr-defined]
 
 
-def killed(lab: Lab, run: Running) -> None:
-    """Kill a run as hard as can be; nothing that it has started goes on for long."""
+def kill_run(lab: Lab, run: Running) -> None:
+    """Kill a run with SIGKILL, and check that its kernels exit soon afterwards."""
     assert lab.kernels(), "the test does not see this run's kernels, so it could not miss them"
     run.process.send_signal(signal.SIGKILL)
     assert run.wait().code == -signal.SIGKILL
@@ -57,35 +57,35 @@ def killed(lab: Lab, run: Running) -> None:
     assert lab.summary()["status"] == "running", "a run that was killed cannot have said more"
 
 
-def first_status(lab: Lab, number: str) -> list[str]:
-    """Statuses of the code cells of a notebook of the last run, or nothing when it is not there yet."""
+def cell_statuses(lab: Lab, number: str) -> list[str]:
+    """Return the statuses of a notebook's code cells in the last run, or [] if the notebook does not exist yet."""
     for path in lab.runs[-1].glob(f"{number}_*.ipynb") if lab.runs else []:
         book = nbformat.read(path, as_version=4)
         return [cell.metadata.papermill.status for cell in book.cells if cell.cell_type == "code"]
     return []
 
 
-def galera_volume(lab: Lab, node: str, script: str) -> str:
+def run_in_galera_volume(lab: Lab, node: str, script: str) -> str:
     return lab.machine(node).sh(f"cd /var/lib/docker/volumes/galera-data/_data && {script}")
 
 
 # -- 01 ----------------------------------------------------------------------------------------------------------------
 
 
-def test_killed_while_machines_are_made(lab: Lab) -> None:
+def test_a_run_killed_while_creating_machines_can_be_repeated(lab: Lab) -> None:
     run = lab.start("run")
     run.until(lambda: any(name.startswith("container") for name in lab.leftovers()))
-    killed(lab, run)
+    kill_run(lab, run)
     lab.book("run", "--to", "01").expect(0)
-    reached(lab, "01")
+    mark_reached(lab, "01")
     assert len(lab.leftovers()) == 5, lab.leftovers()
     for node in NODES:
         assert lab.ssh(node, "hostname").expect(0).out.strip() == node
 
 
 @pytest.mark.parametrize("number", ["04", "07"])
-def test_out_of_order_without_a_swarm(lab: Lab, number: str) -> None:
-    at(lab, "01")
+def test_a_phase_that_needs_the_swarm_points_to_phase_03(lab: Lab, number: str) -> None:
+    run_up_to(lab, "01")
     lab.book("run", "--only", number).refused(
         2, "run notebook 03 first", "n1 is not a swarm manager", "swarmbook run PARAMS --from 03"
     )
@@ -94,8 +94,8 @@ def test_out_of_order_without_a_swarm(lab: Lab, number: str) -> None:
 # -- 02: disks ---------------------------------------------------------------------------------------------------------
 
 
-def test_disk_with_foreign_data(lab: Lab) -> None:
-    at(lab, "01")
+def test_a_disk_with_foreign_data_is_wiped_only_with_approval(lab: Lab) -> None:
+    run_up_to(lab, "01")
     n1, n2 = lab.machine("n1"), lab.machine("n2")
     n2.sh(
         f"mkfs.btrfs -q -L precious $(readlink -f {DISK}) && mount $(readlink -f {DISK}) /mnt && echo 'do not lose me' > /mnt/letter && umount /mnt"
@@ -121,18 +121,18 @@ def test_disk_with_foreign_data(lab: Lab) -> None:
     assert "n1" not in done.said, done
     assert n2.sh(f"blkid -p -o value -s PTTYPE $(readlink -f {DISK})") == "dos", "no one said yes"
     lab.book("run", "--only", "02", "--yes", wipe_disks=["n2"]).expect(0)
-    yes = [event for event in read_run(lab.runs[-1]).events if event["event"] == "approval"]
-    assert [(event["word"], event["how"], event["what"]) for event in yes] == [
+    approvals = [event for event in read_run(lab.runs[-1]).events if event["event"] == "approval"]
+    assert [(event["word"], event["how"], event["what"]) for event in approvals] == [
         ("DESTROY", "--yes", [f"n2: {DISK} wiped (dos)"])
     ]
     for machine in (n1, n2):
         assert machine.sh("findmnt -n -o FSTYPE,LABEL /var/lib/docker").split() == ["btrfs", "docker"]
-    reached(lab, "02")
-    lab.done_listing = {node: listing(lab, node) for node in NODES}  # type: ignore[attr-defined]
+    mark_reached(lab, "02")
+    lab.done_listing = {node: list_files(lab, node) for node in NODES}  # type: ignore[attr-defined]
 
 
-def listing(lab: Lab, node: str) -> set[str]:
-    """Every file of a machine but logs, caches and what systemd and the package manager write at any time."""
+def list_files(lab: Lab, node: str) -> set[str]:
+    """List a machine's files, except logs, caches, and files that systemd and apt may write at any time."""
     skip = " ".join(
         f"-path {path} -prune -o"
         for path in (
@@ -156,8 +156,8 @@ def listing(lab: Lab, node: str) -> set[str]:
 
 
 @pytest.mark.long
-def test_broken_daemon_json(lab: Lab) -> None:
-    at(lab, "02")
+def test_an_invalid_daemon_json_is_refused_and_left_unchanged(lab: Lab) -> None:
+    run_up_to(lab, "02")
     n2 = lab.machine("n2")
     n2.sh("mkdir -p /etc/docker && echo '{\"debug\": tru' > /etc/docker/daemon.json")
     lab.book("run", "--only", "03").refused(
@@ -169,15 +169,15 @@ def test_broken_daemon_json(lab: Lab) -> None:
     )
     assert n2.sh("cat /etc/docker/daemon.json") == '{"debug": tru', "it was left alone"
     lab.book("plan", "--only", "03").refused(3, "Docker's configuration file is invalid")
-    # The advice, typed: the file is moved, by way of `swarmbook ssh`.
+    # Follow the error's advice: move the file with `swarmbook ssh`.
     lab.ssh("n2", "mv /etc/docker/daemon.json /root/").expect(0)
     lab.book("plan", "--only", "03").expect(0)
     n2.sh("rm /root/daemon.json")
 
 
 @pytest.mark.long
-def test_engine_that_does_not_start(lab: Lab) -> None:
-    at(lab, "02")
+def test_an_engine_that_fails_to_start_is_reported_with_its_logs(lab: Lab) -> None:
+    run_up_to(lab, "02")
     n2 = lab.machine("n2")
     n2.sh("mkdir -p /etc/docker && echo '{\"no-such-setting\": true}' > /etc/docker/daemon.json")
     done = lab.book("run", "--only", "03").refused(
@@ -189,14 +189,17 @@ def test_engine_that_does_not_start(lab: Lab) -> None:
         "--from 03",
         "swarmbook explain engine-does-not-start",
     )
-    logs = told_why(lab, done, "03", "n2  engine", "no-such-setting")
+    logs = check_diagnostics(lab, done, "03", "n2  engine", "no-such-setting")
     assert "engine: does not answer" in logs["n2"] and "==== 1 system" in logs["n1"]
-    # Fixed as one would: the file is theirs again, as it was, and goes.
+    # Repair it as a user would: the rollback has restored the broken file, so remove it.
     n2.sh("rm -f /etc/docker/daemon.json /etc/docker/daemon.json.before-swarmbook")
 
 
-def told_why(lab: Lab, done: Done, number: str, *parts: str) -> dict[str, str]:
-    """After a failure: a file for each node in the run's folder, bounded; the lines that matter on the terminal, in notebook and ledger."""
+def check_diagnostics(lab: Lab, done: Done, number: str, *parts: str) -> dict[str, str]:
+    """Check the diagnostics of a failed run, and return each node's log.
+
+    Each node has a log file of bounded size. The relevant lines appear in the terminal, the notebook and the ledger.
+    """
     run = lab.runs[-1]
     found = {path.stem: path.read_text() for path in (run / "logs").iterdir()}
     assert set(found) == set(NODES), done
@@ -217,12 +220,12 @@ def told_why(lab: Lab, done: Done, number: str, *parts: str) -> dict[str, str]:
 
 
 @pytest.mark.long
-def test_interrupted(lab: Lab) -> None:
-    at(lab, "02")
+def test_an_interrupted_run_records_where_it_stopped(lab: Lab) -> None:
+    run_up_to(lab, "02")
     run = lab.start("run", "--only", "03")
-    run.until(lambda: "running" in first_status(lab, "03")[3:])  # behind parameters and bootstrap: the first step
+    run.until(lambda: "running" in cell_statuses(lab, "03")[3:])  # skip the parameters and bootstrap cells
     done = run.send(signal.SIGINT).expect(130, "Interrupted", "interrupted", "next:", "swarmbook explain interrupted")
-    statuses = first_status(lab, "03")
+    statuses = cell_statuses(lab, "03")
     assert "interrupted" in statuses and statuses[-1] == "not-run", f"{statuses}{done}"
     assert "completed" not in statuses[statuses.index("interrupted") :]
     summary = lab.summary()
@@ -232,22 +235,22 @@ def test_interrupted(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_killed_while_the_swarm_is_formed(lab: Lab) -> None:
-    """What is left is neither nothing nor a swarm of two; the next test's runs go on from there."""
-    at(lab, "02")
+def test_a_run_can_be_killed_while_the_swarm_is_formed(lab: Lab) -> None:
+    """This leaves a partly formed swarm, from which the next test's runs continue."""
+    run_up_to(lab, "02")
     run = lab.start("run")
     run.until(
         lambda: lab.machine("n1").try_sh("docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null")[1] == "active"
     )
-    killed(lab, run)
+    kill_run(lab, run)
 
 
 @pytest.mark.long
-def test_full_disk(lab: Lab) -> None:
-    at(lab, "03")
+def test_a_full_disk_is_reported_for_the_affected_node(lab: Lab) -> None:
+    run_up_to(lab, "03")
     n1, n2 = lab.machine("n1"), lab.machine("n2")
-    n2.sh("docker rmi -f $(docker images -q)")  # a lab's machine comes with them
-    # All but 60 MB: less than the images take.
+    n2.sh("docker rmi -f $(docker images -q)")  # lab machines have the images preloaded
+    # Leave 60 MB free, which is less than the images need.
     n2.sh(
         "free=$(df --output=avail -B1M /var/lib/docker | tail -n 1); fallocate -l $((free - 60))M /var/lib/docker/ballast"
     )
@@ -260,7 +263,7 @@ def test_full_disk(lab: Lab) -> None:
     finally:
         n2.sh("rm /var/lib/docker/ballast; sync")
     lab.book("run", "--to", "03").expect(0)
-    reached(lab, "03")
+    mark_reached(lab, "03")
     nodes = n1.sh("docker node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}'").splitlines()
     assert sorted(line.strip() for line in nodes) == ["n1 Ready Leader", "n2 Ready"]
 
@@ -269,16 +272,16 @@ def test_full_disk(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_out_of_order_without_consul(lab: Lab) -> None:
-    at(lab, "03")
+def test_a_phase_that_needs_consul_points_to_phase_04(lab: Lab) -> None:
+    run_up_to(lab, "03")
     lab.book("run", "--only", "05").refused(2, "run notebook 04 first", "--from 04")
 
 
 @pytest.mark.long
-def test_port_of_consul_in_use(lab: Lab) -> None:
-    at(lab, "03")
+def test_a_consul_port_in_use_is_reported(lab: Lab) -> None:
+    run_up_to(lab, "03")
     n1 = lab.machine("n1")
-    squat(n1, 8501)
+    occupy_port(n1, 8501)
     try:
         lab.book("run", "--only", "04", wait_timeout=20).refused(
             3, "8501", "n1", "in use", "swarmbook explain consul-port-taken"
@@ -287,11 +290,11 @@ def test_port_of_consul_in_use(lab: Lab) -> None:
     finally:
         n1.sh("systemctl stop squatter")
     lab.book("run", "--only", "04").expect(0)
-    reached(lab, "04")
+    mark_reached(lab, "04")
 
 
-def squat(machine: Any, port: int) -> None:
-    """Something listens there that is not ours: a second sshd, since every machine has one."""
+def occupy_port(machine: Any, port: int) -> None:
+    """Occupy the port with a second sshd, which every machine has installed."""
     machine.sh(f"systemd-run -q --unit=squatter /usr/sbin/sshd -D -p {port} -o PidFile=none")
     until(lambda: machine.try_sh(f"ss -Hltn 'sport = :{port}' | grep -q .")[0] == 0)
 
@@ -300,8 +303,8 @@ def squat(machine: Any, port: int) -> None:
 
 
 @pytest.mark.long
-def test_out_of_order_without_the_overlay(lab: Lab) -> None:
-    at(lab, "04")
+def test_phases_that_need_the_overlay_or_galera_point_to_the_missing_phase(lab: Lab) -> None:
+    run_up_to(lab, "04")
     lab.book("run", "--only", "07").refused(
         2, "run notebook 06 first", "the network backend does not exist", "--from 06"
     )
@@ -309,8 +312,8 @@ def test_out_of_order_without_the_overlay(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_overlay_on_a_network_of_the_nodes(lab: Lab) -> None:
-    at(lab, "04")
+def test_an_overlay_subnet_that_overlaps_the_node_network_is_refused(lab: Lab) -> None:
+    run_up_to(lab, "04")
     route = next(
         r["dst"]
         for r in json.loads(lab.machine("n1").sh("ip -j -4 route"))
@@ -331,10 +334,10 @@ def test_overlay_on_a_network_of_the_nodes(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_port_of_the_member_in_use(lab: Lab) -> None:
-    at(lab, "06")
+def test_a_database_port_in_use_is_reported_with_its_owner(lab: Lab) -> None:
+    run_up_to(lab, "06")
     n2 = lab.machine("n2")
-    squat(n2, SQL)
+    occupy_port(n2, SQL)
     try:
         lab.book("run", "--only", "07").refused(
             3,
@@ -355,17 +358,20 @@ def test_port_of_the_member_in_use(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_killed_while_a_member_joins(lab: Lab) -> None:
-    """Its container runs before there is anything to join, and it waits."""
-    at(lab, "06")
+def test_a_run_killed_while_a_member_joins_resumes_without_a_second_bootstrap(lab: Lab) -> None:
+    """The joiner's container starts before there is a cluster to join, and waits."""
+    run_up_to(lab, "06")
     run = lab.start("run", "--from", "07")
     n2 = lab.machine("n2")
     run.until(lambda: n2.sh("docker ps -q --filter label=com.docker.swarm.service.name=galera_n2"))
-    killed(lab, run)
-    until(lambda: "bootstrapped" in galera_volume(lab, "n1", "ls").split(), why="the first does not go on by itself")
+    kill_run(lab, run)
+    until(
+        lambda: "bootstrapped" in run_in_galera_volume(lab, "n1", "ls").split(),
+        why="the first does not go on by itself",
+    )
     marks = "cat bootstrapped; ls -d bootstrap*"
-    founded = galera_volume(lab, "n1", marks)
-    assert "bootstrap.used" in founded.split() and "bootstrap" not in founded.split()
+    initial_marks = run_in_galera_volume(lab, "n1", marks)
+    assert "bootstrap.used" in initial_marks.split() and "bootstrap" not in initial_marks.split()
     killed_run = lab.runs[-1]
     lab.swarmbook("audit", str(killed_run)).expect(1, "the run is unfinished")
     lab.swarmbook("run", "--resume", str(killed_run)).expect(
@@ -375,17 +381,17 @@ def test_killed_while_a_member_joins(lab: Lab) -> None:
         "what the killed run was to run"
     )
     lab.book("plan", "--check").expect(0, "nothing to change")
-    reached(lab, "08")
-    assert galera_volume(lab, "n1", marks) == founded, "bootstrapped a second time"
+    mark_reached(lab, "08")
+    assert run_in_galera_volume(lab, "n1", marks) == initial_marks, "bootstrapped a second time"
     assert lab.summary()["status"] == "completed"
 
 
-# -- what was pinned and kept -------------------------------------------------------------------------------------------
+# -- pinned keys and saved state ---------------------------------------------------------------------------------------
 
 
 @pytest.mark.long
-def test_another_host_key(lab: Lab) -> None:
-    at(lab, "08")
+def test_a_changed_host_key_is_refused_and_pinned_again_by_phase_01(lab: Lab) -> None:
+    run_up_to(lab, "08")
     known = lab.folder / "known_hosts"
     good = known.read_text()
     lines = good.splitlines()
@@ -402,7 +408,7 @@ def test_another_host_key(lab: Lab) -> None:
         )
         rows = lab.book("status", "--json").expect(3).json
         assert [row["ssh"].split(":")[0] for row in rows] == ["ok", "HostKeyMismatch"]
-        # The advice holds: 01 reads the keys from inside the machines and pins them again.
+        # Follow the error's advice: phase 01 reads the keys inside the machines and pins them again.
         lab.book("run", "--only", "01").expect(0)
         assert known.read_text() == good
     finally:
@@ -410,10 +416,10 @@ def test_another_host_key(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_another_ssh_key(lab: Lab, tmp_path: Path) -> None:
-    at(lab, "08")
+def test_a_replaced_ssh_key_is_refused_and_installed_by_phase_01(lab: Lab, tmp_path: Path) -> None:
+    run_up_to(lab, "08")
     key, public = lab.folder / "id_ed25519", lab.folder / "id_ed25519.pub"
-    kept = key.read_bytes(), public.read_bytes()
+    original = key.read_bytes(), public.read_bytes()
     subprocess.run(
         ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(tmp_path / "key")],
         check=True,
@@ -426,26 +432,26 @@ def test_another_ssh_key(lab: Lab, tmp_path: Path) -> None:
             3, "LoginRefused", "n1 does not accept the cluster's SSH key", str(key), "swarmbook explain login-refused"
         )
         assert {row["ssh"].split(":")[0] for row in lab.book("status", "--json").expect(3).json} == {"LoginRefused"}
-        # The advice holds: 01 puts the key that is here on the machines.
+        # Follow the error's advice: phase 01 installs the local key on the machines.
         lab.book("run", "--only", "01").expect(0)
         lab.book("status").expect(0)
     finally:
-        key.write_bytes(kept[0])
-        public.write_bytes(kept[1])
+        key.write_bytes(original[0])
+        public.write_bytes(original[1])
         for node in NODES:
-            lab.machine(node).sh(f"echo '{kept[1].decode().strip()}' > /root/.ssh/authorized_keys")
+            lab.machine(node).sh(f"echo '{original[1].decode().strip()}' > /root/.ssh/authorized_keys")
 
 
 @pytest.mark.long
-def test_no_ssh_key(lab: Lab) -> None:
-    at(lab, "08")
+def test_a_missing_ssh_key_is_reported(lab: Lab) -> None:
+    run_up_to(lab, "08")
     key = lab.folder / "id_ed25519"
-    kept = key.read_bytes()
+    original = key.read_bytes()
     key.unlink()
     try:
         lab.book("verify").refused(3, "the cluster's SSH key is missing", str(key), "swarmbook explain key-gone")
     finally:
-        key.write_bytes(kept)
+        key.write_bytes(original)
         key.chmod(0o600)
     lab.book("status").expect(0)
 
@@ -456,11 +462,11 @@ def test_no_ssh_key(lab: Lab) -> None:
     [({"format": 99}, ["newer swarmbook", "format 99"]), ("{", ["inventory cannot be read"])],
     ids=["newer", "torn"],
 )
-def test_cluster_folder_that_is_not_ours_to_read(lab: Lab, content: Any, parts: list[str]) -> None:
-    at(lab, "08")
+def test_an_unreadable_inventory_is_refused_and_left_unchanged(lab: Lab, content: Any, parts: list[str]) -> None:
+    run_up_to(lab, "08")
     file = lab.folder / "cluster.json"
-    kept = file.read_text()
-    file.write_text(content if isinstance(content, str) else json.dumps({**json.loads(kept), **content}))
+    original = file.read_text()
+    file.write_text(content if isinstance(content, str) else json.dumps({**json.loads(original), **content}))
     written = file.read_text()
     try:
         for verb in ("run", "verify", "status", "destroy"):
@@ -468,14 +474,14 @@ def test_cluster_folder_that_is_not_ours_to_read(lab: Lab, content: Any, parts: 
         lab.swarmbook("ls").refused(3, str(file), *parts, "swarmbook explain inventory-not-read")
         assert file.read_text() == written
     finally:
-        file.write_text(kept)
+        file.write_text(original)
     lab.swarmbook("ls").expect(0, "n1")
 
 
 @pytest.mark.long
-def test_lab_of_another_folder(lab: Lab, make_lab: Callable[..., Lab]) -> None:
-    """The same name from another home: refused, and nothing of the first is touched."""
-    at(lab, "01")
+def test_a_lab_of_another_folder_is_refused(lab: Lab, make_lab: Callable[..., Lab]) -> None:
+    """A cluster with the same name in another home is refused, and the first lab is not touched."""
+    run_up_to(lab, "01")
     other = make_lab(NODES)
     other.params["cluster"] = lab.name
     other.name = lab.name
@@ -494,15 +500,15 @@ def test_lab_of_another_folder(lab: Lab, make_lab: Callable[..., Lab]) -> None:
         other.params["cluster"] = other.name = f"{lab.name}b"
         other.book("plan", swarm_managers=1).expect(0)
     finally:
-        other.name = "t-nobody"  # it has nothing to take away
+        other.name = "t-nobody"  # so that its teardown removes nothing
 
 
-# -- machines that are gone ---------------------------------------------------------------------------------------------
+# -- stopped machines and services -------------------------------------------------------------------------------------
 
 
 @pytest.mark.long
-def test_stopped_machine_is_told_and_started_again(lab: Lab) -> None:
-    at(lab, "08")
+def test_a_stopped_machine_is_reported_and_started_again(lab: Lab) -> None:
+    run_up_to(lab, "08")
     lab.machine("n2").stop()
     done = lab.book("verify").refused(
         3,
@@ -527,15 +533,15 @@ def test_stopped_machine_is_told_and_started_again(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_member_that_does_not_run(lab: Lab) -> None:
-    at(lab, "08")
+def test_a_stopped_member_is_reported_and_started_again(lab: Lab) -> None:
+    run_up_to(lab, "08")
     n1, n2 = lab.machine("n1"), lab.machine("n2")
     n1.sh("docker service scale -d galera_n2=0")
     until(
         lambda: not n2.sh("docker ps -q --filter label=com.docker.swarm.service.name=galera_n2"),
         why="the member still runs",
     )
-    n2.sh("docker container prune -f")  # an earlier test may have left one that has ended
+    n2.sh("docker container prune -f")  # an earlier test may have left an exited container
     try:
         lab.book("verify").refused(
             3, "the member on n2 is not running", "swarmbook logs PARAMS n2", "swarmbook explain member-down"
@@ -555,9 +561,9 @@ def test_a_member_that_does_not_run(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_member_that_does_not_listen_yet_is_no_firewall(lab: Lab) -> None:
-    """As while it joins: its container's port has a listener on the host, and what is in it refuses."""
-    at(lab, "08")
+def test_a_member_that_is_not_listening_yet_is_not_mistaken_for_a_firewall(lab: Lab) -> None:
+    """As during a join, the host publishes the port, but the container refuses connections."""
+    run_up_to(lab, "08")
     n1, n2 = lab.machine("n1"), lab.machine("n2")
     n1.sh("docker service scale -d galera_n2=0")
     until(
@@ -570,28 +576,28 @@ def test_a_member_that_does_not_listen_yet_is_no_firewall(lab: Lab) -> None:
         n1.sh(f"! bash -c 'exec 3<>/dev/tcp/{n2.sh('hostname -i').split()[0]}/{SQL}' 2>/dev/null")
         lab.book("run", "--only", "01").expect(0)
     finally:
-        n2.sh("docker rm -fv quiet")  # with its volume, which would be no one's to remove
+        n2.sh("docker rm -fv quiet")  # -v, because nothing else would remove its volume
         n1.sh("docker service scale -d galera_n2=1")
     lab.book("run", "--only", "07").expect(0)
 
 
 @pytest.mark.long
-def test_an_agent_that_the_swarm_is_about_to_start_is_waited_for(lab: Lab) -> None:
-    """Between the end of a container and the start of the next, the swarm leaves five seconds."""
-    at(lab, "08")
+def test_an_agent_that_the_swarm_is_about_to_restart_is_awaited(lab: Lab) -> None:
+    """The swarm waits five seconds before it replaces a container."""
+    run_up_to(lab, "08")
     lab.machine("n2").sh("docker rm -f $(docker ps -q --filter label=com.docker.swarm.service.name=consul_client)")
     lab.book("run", "--only", "04").expect(0)
     assert lab.summary()["changes"] <= 1, "the swarm may have been faster"
-    # What counts: when the run is over, the agent is there, and the others see it.
+    # After the run, the agent must be running and visible to the others.
     assert lab.machine("n2").sh("docker ps -q --filter label=com.docker.swarm.service.name=consul_client")
     lab.book("run", "--only", "05").expect(0)
     lab.book("verify", "--quiet").expect(0, f"{lab.name}: fine: ")
 
 
 @pytest.mark.long
-def test_an_engine_that_was_stopped_is_started_by_an_approved_plan(lab: Lab) -> None:
-    """What 04 and 07 then wait for is part of the plan, or the run would stop at what no one approved."""
-    at(lab, "08")
+def test_a_stopped_engine_is_started_by_an_approved_plan(lab: Lab) -> None:
+    """The plan must include the waits in phases 04 and 07, or the run would stop at an unapproved change."""
+    run_up_to(lab, "08")
     lab.machine("n2").sh("systemctl stop docker.service docker.socket")
     lab.book("plan", "--out", "stopped.json").expect(0, "engine started")
     digest = hashlib.sha256((lab.home / "stopped.json").read_bytes()).hexdigest()
@@ -599,19 +605,21 @@ def test_an_engine_that_was_stopped_is_started_by_an_approved_plan(lab: Lab) -> 
     lab.book("verify", "--quiet").expect(0, f"{lab.name}: fine: ")
 
 
-# -- away and built again ------------------------------------------------------------------------------------------------
+# -- destroy and rebuild -----------------------------------------------------------------------------------------------
 
 
 @pytest.mark.long
 def test_destroy_leaves_the_machines_and_nothing_else(lab: Lab) -> None:
-    at(lab, "08")
+    run_up_to(lab, "08")
     ids = [lab.machine(node).inspect()["Id"] for node in NODES]
     lab.book("destroy", "--yes").expect(0, "will be permanently removed:", "galera-data", "consul_server")
     assert [lab.machine(node).inspect()["Id"] for node in NODES] == ids
     for node in NODES:
         machine = lab.machine(node)
         assert lab.ssh(node, "hostname").expect(0).out.strip() == node
-        new = listing(lab, node) - lab.done_listing[node] - {"/var/lib/containerd"}  # empty, but its package's
+        new = (
+            list_files(lab, node) - lab.done_listing[node] - {"/var/lib/containerd"}
+        )  # an empty folder that belongs to its package
         assert not new, f"on {node}: {sorted(new)}"
         assert machine.sh("ls -A /var/lib/docker") == ""
         assert machine.sh("findmnt -n -o FSTYPE /var/lib/docker") == "btrfs", "02's work stays"
@@ -624,9 +632,9 @@ def test_destroy_leaves_the_machines_and_nothing_else(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_what_a_stopped_engine_held_is_kept(lab: Lab) -> None:
-    """An engine that its owner had stopped before the book came: its volume is not the book's to take away."""
-    at(lab, "02")
+def test_destroy_keeps_the_data_of_a_previously_stopped_engine(lab: Lab) -> None:
+    """The user had stopped the engine before swarmbook configured it, so swarmbook must not remove its volume."""
+    run_up_to(lab, "02")
     lab.book("destroy", "--yes").expect(0)  # an earlier test may have gone further
     n1 = lab.machine(NODES[0])
     n1.sh("systemctl start docker && docker volume create theirs && systemctl stop docker docker.socket")
@@ -648,21 +656,21 @@ def test_what_a_stopped_engine_held_is_kept(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_an_engine_that_does_not_answer_is_not_taken_for_an_empty_one(lab: Lab) -> None:
-    at(lab, "03")
+def test_destroy_does_not_treat_an_unresponsive_engine_as_empty(lab: Lab) -> None:
+    run_up_to(lab, "03")
     n1 = lab.machine(NODES[0])
     n1.sh(
         "printf '#!/bin/sh\\necho no answer >&2; exit 1\\n' > /usr/local/bin/docker && chmod +x /usr/local/bin/docker"
     )
     lab.book("destroy", "--yes").refused(3, f"a command failed on {NODES[0]}", "no answer")
     n1.sh("rm /usr/local/bin/docker")
-    reached(lab, "03")
+    mark_reached(lab, "03")
 
 
 @pytest.mark.long
-def test_rebuild_by_an_approved_plan(lab: Lab) -> None:
-    """Held to the plan from the first step to the last, though most of it was planned before there was anything to look at."""
-    at(lab, "02")
+def test_a_rebuild_follows_an_approved_plan(lab: Lab) -> None:
+    """Every step must match the plan, although most steps were planned before their state could be observed."""
+    run_up_to(lab, "02")
     lab.book("plan", "--for", "rebuild", "--out", "rebuild.json").expect(0, "assumed")
     digest = hashlib.sha256((lab.home / "rebuild.json").read_bytes()).hexdigest()
     lab.book("rebuild", "--approve", "0" * 64).refused(
@@ -670,16 +678,16 @@ def test_rebuild_by_an_approved_plan(lab: Lab) -> None:
     )
     lab.book("rebuild", "--approve", digest).expect(0, "How to connect:")
     assert [chapter["number"] for chapter in lab.summary()["chapters"]] == ["90", "03", "04", "05", "06", "07", "08"]
-    reached(lab, "08")
+    mark_reached(lab, "08")
 
 
 @pytest.mark.long
 def test_a_rebuild_that_was_killed_does_not_destroy_twice(lab: Lab) -> None:
-    at(lab, "08")
+    run_up_to(lab, "08")
     runs = len(lab.runs)
     run = lab.start("rebuild", "--yes")
-    run.until(lambda: len(lab.runs) > runs and "completed" in first_status(lab, "03")[2:])
-    killed(lab, run)
+    run.until(lambda: len(lab.runs) > runs and "completed" in cell_statuses(lab, "03")[2:])
+    kill_run(lab, run)
     parent = lab.runs[-1]
     lab.swarmbook("run", "--resume", str(parent)).expect(0, "How to connect:")
     assert [chapter["number"] for chapter in lab.summary()["chapters"]] == ["03", "04", "05", "06", "07", "08"]
@@ -689,8 +697,8 @@ def test_a_rebuild_that_was_killed_does_not_destroy_twice(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_killed_in_the_middle_of_cancel(lab: Lab) -> None:
-    at(lab, "01")
+def test_a_killed_cancel_can_be_repeated(lab: Lab) -> None:
+    run_up_to(lab, "01")
     run = lab.start("cancel", "--yes")
     run.until(lambda: len([name for name in lab.leftovers() if name.startswith("container")]) < len(NODES))
     run.process.send_signal(signal.SIGKILL)

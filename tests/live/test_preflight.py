@@ -1,4 +1,4 @@
-"""The preflight, on machines on which something is wrong: found before anything is put on one, and nothing of it is left behind."""
+"""The preflight checks find faults before anything is installed, and leave nothing behind on the machines."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return lab
 
 
-def fails(lab: Lab, *parts: str, **changes: object) -> None:
+def assert_preflight_fails(lab: Lab, *parts: str, **changes: object) -> None:
     lab.book("run", "--to", "02", **changes).refused(1, "CheckFailed", *parts)
     assert lab.summary()["chapters"][1]["status"] == "not-run", "02 would have put something on them"
     for name in ("p1", "p2"):
@@ -31,23 +31,23 @@ def fails(lab: Lab, *parts: str, **changes: object) -> None:
 def test_a_real_subnet_conflict_names_a_free_subnet(lab: Lab) -> None:
     p2 = lab.machine("p2")
     p2.sh("ip route add 10.200.0.128/25 dev eth0")
-    fails(lab, "10.200.0.128/25", "overlay_subnet: 10.200.1.0/24", "swarmbook explain subnet-taken")
+    assert_preflight_fails(lab, "10.200.0.128/25", "overlay_subnet: 10.200.1.0/24", "swarmbook explain subnet-taken")
     lab.book("run", "--only", "01", overlay_subnet="10.200.1.0/24").expect(0)
     p2.sh("ip route del 10.200.0.128/25")
 
 
 @pytest.mark.long
-def test_a_port_that_is_held(lab: Lab) -> None:
+def test_a_port_in_use_is_reported_with_its_owner(lab: Lab) -> None:
     p1 = lab.machine("p1")
     p1.sh(
         "systemd-run -q --unit=squatter /usr/sbin/sshd -D -p 2377 -o PidFile=none; for i in $(seq 100); do ss -Hltn 'sport = :2377' | grep -q . && break; sleep 0.1; done"
     )
-    fails(
+    assert_preflight_fails(
         lab,
         "p1: ports: expected free, or used by swarmbook, actual held: 2377/tcp (swarm) by sshd",
         "swarmbook explain port-held",
     )
-    # Where nothing of the nodes would listen, it is in no one's way.
+    # A listener on loopback does not conflict with the nodes' addresses.
     p1.sh(
         "systemctl stop squatter; systemd-run -q --unit=squatter /usr/sbin/sshd -D -o ListenAddress=127.0.0.1:2377 -o PidFile=none"
     )
@@ -55,11 +55,11 @@ def test_a_port_that_is_held(lab: Lab) -> None:
     p1.sh("systemctl stop squatter")
 
 
-def test_ports_that_are_closed(lab: Lab) -> None:
+def test_closed_ports_are_reported(lab: Lab) -> None:
     p2 = lab.machine("p2")
     rules = ["tcp --dport 2377 -j DROP", "udp --dport 4789 -j DROP", "udp --dport 8301 -j REJECT"]
     p2.sh("; ".join(f"iptables -A INPUT -p {rule}" for rule in rules))
-    fails(
+    assert_preflight_fails(
         lab,
         "p1: ports on the other nodes: expected reached, actual not reached: 2377/tcp, 4789/udp, 8301/udp of p2",
         "swarmbook explain ports-closed",
@@ -68,10 +68,10 @@ def test_ports_that_are_closed(lab: Lab) -> None:
     lab.book("run", "--only", "01").expect(0)
 
 
-def test_a_link_that_is_narrower_than_it_says(lab: Lab) -> None:
+def test_a_path_mtu_below_the_interface_mtu_is_reported(lab: Lab) -> None:
     p2 = lab.machine("p2")
     p2.sh("iptables -A INPUT -p icmp -m length --length 1451:65535 -j DROP")
-    fails(
+    assert_preflight_fails(
         lab,
         "p1: MTU to the other nodes: expected 1500 bytes without fragmentation, actual not to p2",
         "overlay_mtu",
@@ -82,13 +82,13 @@ def test_a_link_that_is_narrower_than_it_says(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_clock_that_is_off(lab: Lab) -> None:
-    """The machines of a lab share one clock, so it is what reads it that is put off on one of them."""
+def test_clock_skew_is_reported(lab: Lab) -> None:
+    """Lab machines share one clock, so the test replaces `date` on one machine."""
     p2 = lab.machine("p2")
     p2.sh(
         """printf '#!/bin/sh\\nexec /bin/date -d "90 seconds" "$@"\\n' > /usr/local/bin/date && chmod +x /usr/local/bin/date"""
     )
-    fails(
+    assert_preflight_fails(
         lab,
         "p1: clock: expected within 2 s of the others', actual",
         "s behind p2; run timedatectl set-ntp true",
@@ -99,8 +99,8 @@ def test_a_clock_that_is_off(lab: Lab) -> None:
     lab.book("run", "--only", "01").expect(0)
 
 
-def test_a_preflight_that_was_killed_leaves_no_port_held(lab: Lab) -> None:
-    """Its listeners would be taken for someone's by the next one."""
+def test_listeners_of_a_killed_preflight_are_cleaned_up(lab: Lab) -> None:
+    """Otherwise the next preflight would report them as foreign listeners."""
     p2 = lab.machine("p2")
     p2.sh(
         """dir=$(mktemp -d /run/swarmbook-preflight-XXXXXX)
@@ -108,7 +108,7 @@ systemd-run -q --unit=left systemd-socket-activate -l 0.0.0.0:2377 /bin/sleep in
 until ss -Hltn 'sport = :2377' | grep -q .; do sleep 0.1; done
 systemctl show -p MainPID --value left > $dir/pids"""
     )
-    # A group of its own, as the preflight makes them.
+    # The listener has its own process group, like the real ones.
     assert p2.sh("ps -o pgid= -p $(cat /run/swarmbook-preflight-*/pids)").strip() == p2.sh(
         "cat /run/swarmbook-preflight-*/pids"
     )
@@ -117,7 +117,7 @@ systemctl show -p MainPID --value left > $dir/pids"""
 
 
 @pytest.mark.long
-def test_a_first_start_that_is_not_through_is_waited_for(lab: Lab) -> None:
+def test_an_unfinished_first_boot_is_awaited(lab: Lab) -> None:
     p1 = lab.machine("p1")
     p1.sh(
         "mkdir -p /run/cloud-init && touch /run/cloud-init/enabled && echo 'Unpacking jq' > /var/log/cloud-init-output.log"
@@ -135,15 +135,15 @@ def test_a_first_start_that_is_not_through_is_waited_for(lab: Lab) -> None:
     p1.sh("rm -r /run/cloud-init /var/log/cloud-init-output.log")
 
 
-HOLDS = """perl -e 'use Fcntl; open F, ">>/var/lib/dpkg/lock-frontend"; my $$l = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0); fcntl(F, F_SETLK, $$l) or die; sleep 1000'"""
+HOLD_DPKG_LOCK = """perl -e 'use Fcntl; open F, ">>/var/lib/dpkg/lock-frontend"; my $$l = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0); fcntl(F, F_SETLK, $$l) or die; sleep 1000'"""
 
 
 @pytest.mark.long
-def test_a_package_manager_that_is_at_work_is_waited_for(lab: Lab) -> None:
-    """As unattended-upgrades is, on a fresh machine."""
+def test_a_busy_package_manager_is_awaited(lab: Lab) -> None:
+    """This simulates unattended-upgrades on a new machine."""
     p1 = lab.machine("p1")
     p1.sh(
-        f"systemd-run -q --unit=upgrades {HOLDS}; for i in $(seq 100); do ls -l /proc/[0-9]*/fd 2>/dev/null | grep -q lock-frontend && break; sleep 0.1; done"
+        f"systemd-run -q --unit=upgrades {HOLD_DPKG_LOCK}; for i in $(seq 100); do ls -l /proc/[0-9]*/fd 2>/dev/null | grep -q lock-frontend && break; sleep 0.1; done"
     )
     assert p1.try_sh("apt-get install -y jq")[0] != 0, "it holds the lock"
     lab.book("run", "--only", "01").expect(0)
@@ -161,8 +161,8 @@ def test_a_package_manager_that_is_at_work_is_waited_for(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_after_a_power_cut_a_port_of_ours_is_not_taken_for_a_closed_one(lab: Lab) -> None:
-    """The members' port is published from the start of their containers on, and refused as long as they wait for each other."""
+def test_a_cluster_port_is_not_reported_as_closed_after_a_power_cut(lab: Lab) -> None:
+    """The database port is published when the containers start, but refuses connections until the members meet."""
     lab.book("run", mariadb_port=3306).expect(0)
     machines = [lab.machine(name) for name in ("p1", "p2")]
     for machine in machines:

@@ -17,10 +17,10 @@ from .conftest import Lab, Machine, until
 from .writer import SQL, Writer, ask
 
 NODES = ["r1", "r2", "r3"]
-#: Seconds in which machines that came back may take to serve again; a slow computer is no fault.
-BACK_S = 300
+#: Seconds allowed for restarted machines to serve again. It is generous, so that slow computers pass.
+RESUME_TIMEOUT_S = 300
 MEMBER = "$(docker ps -q --filter name=galera_r)"
-SUSPICION = "SHOW VARIABLES LIKE 'wsrep_provider_evs_suspect_timeout'"
+SUSPECT_TIMEOUT = "SHOW VARIABLES LIKE 'wsrep_provider_evs_suspect_timeout'"
 #: A member's datadir on its machine.
 DATA = "/var/lib/docker/volumes/galera-data/_data/data"
 
@@ -40,7 +40,7 @@ def as_root(lab: Lab, node: str, query: str) -> str:
 
 
 def power_cut(lab: Lab, nodes: Sequence[str]) -> None:
-    """Take the power from machines: nothing is said goodbye to, nothing is written."""
+    """Kill the machines without a clean shutdown, so that nothing is flushed or announced."""
     for node in nodes:
         lab.docker.api.kill(lab.machine(node).inspect()["Id"])
 
@@ -48,27 +48,27 @@ def power_cut(lab: Lab, nodes: Sequence[str]) -> None:
 def all_serve(lab: Lab) -> None:
     until(
         lambda: set(states(lab).values()) == {"Synced, Primary"},
-        timeout=BACK_S,
+        timeout=RESUME_TIMEOUT_S,
         why=lambda: f"not all serve: {states(lab)}",
     )
 
 
-def rows(lab: Lab) -> int:
+def count_rows(lab: Lab) -> int:
     if not ask(lab, NODES[0], "SHOW TABLES LIKE 'rows_written'"):
         return 0
     return int(ask(lab, NODES[0], "SELECT COUNT(*) FROM app.rows_written")[0][0])
 
 
-def test_after_a_power_cut_of_all_they_come_back_by_themselves(lab: Lab) -> None:
+def test_all_members_resume_automatically_after_a_power_cut(lab: Lab) -> None:
     lab.need()
     with Writer(lab, NODES) as writer:
         until(lambda: len(writer.acknowledged) > 20)
-    before = rows(lab)
+    before = count_rows(lab)
     power_cut(lab, NODES)
     for node in ("r3", "r1", "r2"):
         lab.machine(node).start()
     all_serve(lab)
-    assert rows(lab) == before, "nothing that was acknowledged may be gone"
+    assert count_rows(lab) == before, "nothing that was acknowledged may be gone"
     lab.book("run", "--from", "07").expect(0)
     assert not [step for chapter in lab.summary()["chapters"] for step in chapter["steps"] if step["changes"]]
 
@@ -84,8 +84,8 @@ def test_a_member_that_was_scaled_to_zero_is_reported_and_started_again(lab):
 
 
 @pytest.mark.long
-def test_a_donor_that_one_member_misses_late_takes_no_one_with_it(lab: Lab) -> None:
-    """Its joiner must not leave before the group has let go of it: the third member would be one of three, and stop for good."""
+def test_a_donor_failure_detected_late_by_one_member_does_not_stop_the_cluster(lab: Lab) -> None:
+    """The joiner must stay until the group has evicted the donor, or the third member would lose quorum for good."""
     lab.need()
     lab.machine("r3").sh(f"docker kill {MEMBER} && rm -rf {DATA}")
     donor = until(
@@ -95,48 +95,51 @@ def test_a_donor_that_one_member_misses_late_takes_no_one_with_it(lab: Lab) -> N
         )
     )
     third = next(node for node in NODES if node not in (donor, "r3"))
-    # As a member does that hears of the silence from another one, and starts to count again.
-    late = "SET GLOBAL wsrep_provider_evs_inactive_timeout = 30; SET GLOBAL wsrep_provider_evs_suspect_timeout = 12"
-    assert "ERROR" not in as_root(lab, third, late)
+    # Simulate a member that restarts its timer when another member reports the unresponsive donor.
+    raise_timeouts = (
+        "SET GLOBAL wsrep_provider_evs_inactive_timeout = 30; SET GLOBAL wsrep_provider_evs_suspect_timeout = 12"
+    )
+    assert "ERROR" not in as_root(lab, third, raise_timeouts)
     lab.machine(donor).sh(f"docker kill {MEMBER}")
     all_serve(lab)
 
 
-def transfer_begun(lab: Lab) -> str:
-    """Throw away what the member on r3 has; return the donor, in the middle of the transfer."""
+def start_state_transfer(lab: Lab) -> str:
+    """Delete r3's data, and return the donor while the state transfer is in progress."""
 
-    def begun() -> str:
-        """Begin it again where it was over before anyone looked."""
+    def try_transfer() -> str:
+        """Start a transfer and return its donor, or "" if it finished before it was observed."""
         lab.machine("r3").sh(f"docker kill {MEMBER} && rm -rf {DATA}/*")
-        lab.machine("r3").sh(f"timeout {BACK_S} sh -c 'until [ -d {DATA}/.sst ]; do sleep 0.05; done'")
+        lab.machine("r3").sh(f"timeout {RESUME_TIMEOUT_S} sh -c 'until [ -d {DATA}/.sst ]; do sleep 0.05; done'")
         state = "SHOW STATUS LIKE 'wsrep_local_state_comment'"
         return next((node for node in NODES[:2] if "Donor" in ask(lab, node, state)[0][1]), "")
 
-    donor: str = until(begun)
+    donor: str = until(try_transfer)
     return donor
 
 
 @pytest.mark.long
 def test_a_power_cut_in_the_middle_of_a_state_transfer_heals_by_itself(lab: Lab) -> None:
     lab.need()
-    before = rows(lab)
-    transfer_begun(lab)
+    before = count_rows(lab)
+    start_state_transfer(lab)
     power_cut(lab, NODES)
     for node in NODES:
         lab.machine(node).start()
     all_serve(lab)
-    assert rows(lab) == before
+    assert count_rows(lab) == before
 
 
-def test_one_killed_while_another_is_still_patient_takes_no_one_with_it(lab: Lab) -> None:
-    """The quick one suspects it first, and has to wait for the patient one: each alone would be one of three.
+def test_a_member_failure_with_unequal_suspect_timeouts_does_not_stop_the_cluster(lab: Lab) -> None:
+    """The member with the short timeout must wait for the other survivor, because neither has quorum alone.
 
-    The killed member's next container is there before they agree. It waits: if it joined then, all could stop for good (seen).
+    The killed member's new container starts before they agree, and must wait. Joining at that time has been observed
+    to stop all members permanently.
     """
     lab.need()
     agent = "pkill -{} -f [g]alera.agent"
-    until(lambda: float(ask(lab, "r1", SUSPICION)[0][1]) <= 2)
-    lab.machine("r2").sh(agent.format("STOP"))  # it would make the member quick as well
+    until(lambda: float(ask(lab, "r1", SUSPECT_TIMEOUT)[0][1]) <= 2)
+    lab.machine("r2").sh(agent.format("STOP"))  # the agent would shorten the timeout again
     try:
         assert "ERROR" not in as_root(lab, "r2", "SET GLOBAL wsrep_provider_evs_suspect_timeout = 12")
         lab.machine("r3").sh(f"docker kill {MEMBER} && rm -rf {DATA}/*")
@@ -148,19 +151,19 @@ def test_one_killed_while_another_is_still_patient_takes_no_one_with_it(lab: Lab
 
 @pytest.mark.long
 def test_donor_and_joiner_killed_at_once_heal_by_themselves(lab: Lab) -> None:
-    """The third member is one of three then, and waits; the joiner has nothing, and belongs to the component all the same."""
+    """The third member loses quorum and waits. The joiner has no data, but still belongs to the component."""
     lab.need()
-    before = rows(lab)
-    donor = transfer_begun(lab)
+    before = count_rows(lab)
+    donor = start_state_transfer(lab)
     for node in ("r3", donor):
         lab.machine(node).sh(f"docker kill {MEMBER}")
     all_serve(lab)
-    assert rows(lab) == before
+    assert count_rows(lab) == before
 
 
 @pytest.mark.long
-def test_an_engine_that_is_silent_for_half_a_minute_keeps_its_containers(lab: Lab) -> None:
-    """By the engine's own settings it would count as down after 15 s, and the swarm would start its database again."""
+def test_an_engine_unresponsive_for_half_a_minute_keeps_its_containers(lab: Lab) -> None:
+    """With Docker's defaults, the node would be marked down after 15 s, and the swarm would restart its database."""
     lab.need()
     machine = lab.machine("r3")
     before = machine.sh("docker ps -q --no-trunc")
@@ -172,18 +175,18 @@ def test_an_engine_that_is_silent_for_half_a_minute_keeps_its_containers(lab: La
     assert machine.sh("docker ps -q --no-trunc") == before
 
 
-def says(lab: Lab, words: str, *nodes: str) -> None:
-    """Wait until the log of the member on one of these nodes has these words."""
+def wait_for_log(lab: Lab, text: str, *nodes: str) -> None:
+    """Wait until the member's log on any of these nodes contains the text."""
     log = f"docker logs {MEMBER} 2>&1"
     until(
-        lambda: any(words in lab.machine(node).try_sh(log)[1] for node in nodes),
-        timeout=BACK_S,
+        lambda: any(text in lab.machine(node).try_sh(log)[1] for node in nodes),
+        timeout=RESUME_TIMEOUT_S,
         pause=0.5,
         why=lambda: lab.machine(nodes[0]).try_sh(f"{log} | tail")[1],
     )
 
 
-def r1_fails_first_and_the_others_return(lab: Lab) -> None:
+def stage_staggered_outage(lab: Lab) -> None:
     """Cut the power of r1, and that of the others once they have formed a primary component without it."""
     power_cut(lab, ["r1"])
     view = f"grep -c ^member: {DATA}/gvwstate.dat"
@@ -191,7 +194,7 @@ def r1_fails_first_and_the_others_return(lab: Lab) -> None:
     power_cut(lab, ["r2", "r3"])
     start(lab, "r2", "r3")
     for node in ("r2", "r3"):
-        says(lab, "waiting for galera-r1.", node)
+        wait_for_log(lab, "waiting for galera-r1.", node)
 
 
 def start(lab: Lab, *nodes: str) -> None:
@@ -199,11 +202,11 @@ def start(lab: Lab, *nodes: str) -> None:
         lab.machine(node).start()
 
 
-def choose(lab: Lab, node: str, words: str = "LOSE UNKNOWN") -> None:
+def recover_from(lab: Lab, node: str, text: str = "LOSE UNKNOWN") -> None:
     """Continue from a member, as an operator who accepts the loss."""
-    asked = lab.book("recover", "--member", node, "--yes").refused(2, words)
-    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", asked.said)
-    assert digest, asked
+    refusal = lab.book("recover", "--member", node, "--yes").refused(2, text)
+    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", refusal.said)
+    assert digest, refusal
     lab.book("recover", "--member", node, "--approve", digest[1]).expect(0)
 
 
@@ -212,12 +215,12 @@ def history(lab: Lab, node: str) -> str:
 
 
 def insert(lab: Lab, node: str, ids: range) -> None:
-    """Commit one row after the other."""
+    """Commit each row separately."""
     assert not as_root(lab, node, "; ".join(f"INSERT INTO app.early VALUES ({each})" for each in ids))
 
 
-def only_r1_applies(lab: Lab, ids: range) -> None:
-    """Commit rows that r2 and r3 receive, and do not apply."""
+def apply_only_on_r1(lab: Lab, ids: range) -> None:
+    """Commit rows that r2 and r3 receive but do not apply."""
     as_root(lab, "r1", "CREATE OR REPLACE TABLE app.early (id INT PRIMARY KEY)")
     until(lambda: all(ask(lab, node, "SHOW TABLES LIKE 'early'") for node in NODES))
     for node in ("r2", "r3"):
@@ -226,7 +229,7 @@ def only_r1_applies(lab: Lab, ids: range) -> None:
     insert(lab, "r1", ids)
 
 
-def all_have(lab: Lab, ids: range) -> None:
+def assert_ids_everywhere(lab: Lab, ids: range) -> None:
     for node in NODES:
         assert [row[0] for row in ask(lab, node, "SELECT id FROM app.early ORDER BY id")] == list(ids), node
 
@@ -241,34 +244,34 @@ def test_a_staggered_outage_loses_nothing(lab: Lab) -> None:
     """Only r1 has applied ten acknowledged commits. The others formed the last primary component, and come back first."""
     lab.need()
     before = history(lab, "r1")
-    only_r1_applies(lab, range(10))
-    r1_fails_first_and_the_others_return(lab)
+    apply_only_on_r1(lab, range(10))
+    stage_staggered_outage(lab)
     status = lab.book("status")
     assert "r2: waiting for galera-r1" in status.said and "swarmbook recover" in status.said, status
     metrics = lab.machine("r2").sh(f"docker exec {MEMBER} curl -s 127.0.0.1:9200/metrics")
     assert 'swarmbook_member_waiting_for{member="galera-r1"} 1' in metrics
     start(lab, "r1")
     all_serve(lab)
-    all_have(lab, range(10))
+    assert_ids_everywhere(lab, range(10))
     assert history(lab, "r2") == before and not forked(lab)
 
 
 def test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside(lab: Lab) -> None:
-    """The cluster has passed r1's seqno by the time r1 returns. With the old UUID, Galera would send it only the rest."""
+    """The cluster has passed r1's seqno when r1 returns. With the old UUID, Galera would send it only an IST."""
     lab.need()
     before = history(lab, "r1")
-    only_r1_applies(lab, range(10))
-    r1_fails_first_and_the_others_return(lab)
+    apply_only_on_r1(lab, range(10))
+    stage_staggered_outage(lab)
     lab.book("recover").refused(
         3, "no report from r1", "r2 would lose an unknown number", "swarmbook explain recovery-undecided"
     )
     lab.book("recover", "--member", "r9").refused(2, "r9 has no Galera member", "r1, r2, r3")
-    choose(lab, "r2")
+    recover_from(lab, "r2")
     assert history(lab, "r2") == history(lab, "r3") != before
     insert(lab, "r2", range(100, 130))
     start(lab, "r1")
     all_serve(lab)
-    all_have(lab, range(100, 130))
+    assert_ids_everywhere(lab, range(100, 130))
     lab.book("verify").refused(1, "forked-")
     assert forked(lab) == ["r1"]
     lab.book("verify").expect(0)
@@ -278,20 +281,20 @@ def test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside(lab: La
 def test_an_operators_choice_outlasts_a_second_outage(lab: Lab) -> None:
     """r1 returns with a higher seqno while the others are down again. Its history has been replaced."""
     lab.need()
-    only_r1_applies(lab, range(15))
-    r1_fails_first_and_the_others_return(lab)
-    choose(lab, "r2")
+    apply_only_on_r1(lab, range(15))
+    stage_staggered_outage(lab)
+    recover_from(lab, "r2")
     insert(lab, "r2", range(100, 102))
     power_cut(lab, ["r2", "r3"])
     start(lab, *NODES)
     all_serve(lab)
-    all_have(lab, range(100, 102))
+    assert_ids_everywhere(lab, range(100, 102))
     assert forked(lab) == ["r1"]
 
 
 @pytest.mark.long
-def test_members_whose_commits_a_person_gave_up_take_a_whole_copy(lab: Lab) -> None:
-    """r1 is cut off and lives on, the others take commits and fail, and r1 is chosen by hand."""
+def test_members_with_discarded_commits_rejoin_by_sst(lab: Lab) -> None:
+    """r1 is cut off but keeps running. The others commit more rows and then fail, and the operator chooses r1."""
     lab.need()
     as_root(lab, "r1", "CREATE OR REPLACE TABLE app.early (id INT PRIMARY KEY)")
     until(lambda: all(ask(lab, node, "SHOW TABLES LIKE 'early'") for node in NODES))
@@ -301,38 +304,38 @@ def test_members_whose_commits_a_person_gave_up_take_a_whole_copy(lab: Lab) -> N
     until(lambda: as_root(lab, "r3", "SELECT COUNT(*) FROM app.early") == "10")
     power_cut(lab, ["r2", "r3"])
     lab.machine("r1").sh(f"docker exec {MEMBER} pkill -CONT -x mariadbd")
-    until(lambda: "non-Primary" in states(lab)["r1"], timeout=BACK_S)
-    choose(lab, "r1")
+    until(lambda: "non-Primary" in states(lab)["r1"], timeout=RESUME_TIMEOUT_S)
+    recover_from(lab, "r1")
     insert(lab, "r1", range(100, 130))
     for node in ("r2", "r3"):
         lab.machine(node).start()
-        until(lambda node=node: states(lab)[node] == "Synced, Primary", timeout=BACK_S)
-    all_have(lab, range(100, 130))
+        until(lambda node=node: states(lab)[node] == "Synced, Primary", timeout=RESUME_TIMEOUT_S)
+    assert_ids_everywhere(lab, range(100, 130))
     assert forked(lab) == ["r2", "r3"]
 
 
-def stopped_and_held(lab: Lab) -> None:
+def stop_and_hold(lab: Lab) -> None:
     """Kill all members, and keep their next containers from resuming, as ``swarmbook recover`` does."""
     for node in NODES:
         lab.machine(node).sh(f"echo 9999999999 > {DATA}/../hold; docker exec {MEMBER} pkill -STOP -x mariadbd")
     for node in NODES:
         lab.machine(node).sh(f"docker kill {MEMBER}")
     for node in NODES:
-        says(lab, "swarmbook recover is comparing the members", node)
+        wait_for_log(lab, "swarmbook recover is comparing the members", node)
 
 
 @pytest.mark.long
 def test_a_view_is_not_primary_without_all_of_its_servers(lab: Lab) -> None:
     """The agent on r3 still reports that r3 is waiting, but its supervisor is frozen and starts no server."""
     lab.need()
-    stopped_and_held(lab)
+    stop_and_hold(lab)
     signal_r3 = f"kill -{{}} $(docker inspect -f '{{{{{{{{.State.Pid}}}}}}}}' {MEMBER})"
     lab.machine("r3").sh(signal_r3.format("STOP"))
     try:
         for node in NODES:
             lab.machine(node).sh(f"rm {DATA}/../hold")
         for node in ("r1", "r2"):
-            says(lab, "stable", node)  # the two servers have formed a group
+            wait_for_log(lab, "stable", node)  # the two servers have formed a group
         time.sleep(10)  # longer than Galera takes to declare a group primary
         assert set(states(lab).values()) == {"starting"}
     finally:
@@ -343,8 +346,8 @@ def test_a_view_is_not_primary_without_all_of_its_servers(lab: Lab) -> None:
 @pytest.mark.long
 def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: Lab) -> None:
     lab.need()
-    before, uuid = rows(lab), history(lab, "r1")
-    stopped_and_held(lab)
+    before, uuid = count_rows(lab), history(lab, "r1")
+    stop_and_hold(lab)
     lab.book("run", "--only", "07", wait_timeout=10).refused(
         3, "no member is serving", "swarmbook recover PARAMS", "swarmbook explain nobody-serves"
     )
@@ -365,7 +368,7 @@ def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: La
     until(lambda: not lab.kernels(), why=lambda: f"kernels left behind: {lab.kernels()}")
     lab.book("recover").expect(0, "Recover the cluster")
     all_serve(lab)
-    assert rows(lab) == before
+    assert count_rows(lab) == before
     assert {history(lab, node) for node in NODES} == {uuid}
     for node in NODES:  # this test's own holds do not expire
         lab.machine(node).sh(f"rm -f {data}/hold")
@@ -377,19 +380,19 @@ def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: La
 @pytest.mark.long
 def test_members_that_all_stopped_cleanly_resume_by_themselves(lab: Lab) -> None:
     lab.need()
-    before = rows(lab)
+    before = count_rows(lab)
     for node in NODES:
         lab.machine(node).stop()
     start(lab, *NODES)
     all_serve(lab)
-    assert rows(lab) == before
+    assert count_rows(lab) == before
 
 
 @pytest.mark.long
 def test_an_operator_chooses_after_a_crash_during_a_schema_change(lab: Lab) -> None:
     """Galera marks the data unsafe while a schema change runs. InnoDB still knows the position."""
     lab.need()
-    before = rows(lab)
+    before = count_rows(lab)
     as_root(
         lab, "r1", "CREATE OR REPLACE TABLE app.slow (id INT PRIMARY KEY) SELECT seq AS id FROM app.seq_1_to_1000000"
     )
@@ -399,18 +402,18 @@ def test_an_operator_chooses_after_a_crash_during_a_schema_change(lab: Lab) -> N
     until(lambda: all("00000000-0000" in lab.machine(node).sh(f"cat {DATA}/grastate.dat") for node in NODES))
     power_cut(lab, NODES)
     start(lab, *NODES)
-    says(lab, "no member has data that Galera considers safe", "r1")
-    choose(lab, "r1", "LOSE")  # the other members may count the unfinished change
+    wait_for_log(lab, "no member has data that Galera considers safe", "r1")
+    recover_from(lab, "r1", "LOSE")  # the other members may count the unfinished change
     all_serve(lab)
-    assert rows(lab) == before and "r1" not in forked(lab)
+    assert count_rows(lab) == before and "r1" not in forked(lab)
     as_root(lab, "r1", "DROP TABLE app.slow")
 
 
 @pytest.mark.long
-def test_a_member_whose_data_does_not_open_says_why_and_gets_a_copy(lab: Lab) -> None:
-    """The power fails, and one disk has given Aria's log another page without writing it. That member may have had the most."""
+def test_a_member_with_unreadable_data_reports_the_cause_and_rejoins_by_sst(lab: Lab) -> None:
+    """After a power cut, r3's Aria log has an extra, unwritten page. r3 may have had the latest commits."""
     lab.need()
-    before = rows(lab)
+    before = count_rows(lab)
     lab.machine("r3").sh(
         f"docker exec {MEMBER} pkill -STOP mariadbd && truncate -s +8192 $(ls {DATA}/aria_log.0* | tail -n 1)"
     )
@@ -419,22 +422,22 @@ def test_a_member_whose_data_does_not_open_says_why_and_gets_a_copy(lab: Lab) ->
         lab.machine(node).start()
     until(
         lambda: "Aria engine: log initialization failed" in lab.machine("r3").try_sh(f"docker logs {MEMBER} 2>&1")[1],
-        timeout=BACK_S,
+        timeout=RESUME_TIMEOUT_S,
         pause=0.5,
         why="its log does not name the cause",
     )
     lab.book("recover").refused(3, "no position is known for r3", "its log gives the reason", "--member NODE")
-    choose(lab, "r1", "LOSE UNKNOWN typed at the prompt")
+    recover_from(lab, "r1", "LOSE UNKNOWN typed at the prompt")
     all_serve(lab)
-    assert rows(lab) == before
+    assert count_rows(lab) == before
     lab.book("verify").expect(0)
 
 
 @pytest.mark.long
-def test_a_member_whose_container_does_not_start_is_asked_all_the_same(lab: Lab) -> None:
-    """On r3, another program takes the member's port at each start, before the engine is there."""
+def test_recover_reads_the_position_of_a_member_whose_container_cannot_start(lab: Lab) -> None:
+    """On r3, another program binds the member's port at every boot, before the engine starts."""
     lab.need()
-    before = rows(lab)
+    before = count_rows(lab)
     lab.machine("r3").sh(
         f"printf '[Socket]\\nListenStream={SQL}\\n[Install]\\nWantedBy=sockets.target\\n' > /etc/systemd/system/taken.socket; "
         "printf '[Service]\\nExecStart=/bin/sleep infinity\\n' > /etc/systemd/system/taken.service; systemctl -q enable taken.socket"
@@ -445,27 +448,27 @@ def test_a_member_whose_container_does_not_start_is_asked_all_the_same(lab: Lab)
     recovering = lab.start("recover")
     until(
         lambda: "Synced, Primary" in states(lab).values(),
-        timeout=BACK_S,
+        timeout=RESUME_TIMEOUT_S,
         why=lambda: f"{states(lab)}\n{recovering.said}",
     )
     assert states(lab)["r3"] != "Synced, Primary"
     lab.machine("r3").sh("systemctl -q disable --now taken.socket taken.service")
     recovering.wait().expect(0)
     all_serve(lab)
-    assert rows(lab) == before
+    assert count_rows(lab) == before
 
 
 @pytest.mark.long
-def test_a_member_that_galera_has_shut_out_starts_again(lab: Lab) -> None:
-    """As after an incremental transfer that lacked a change, which a member may meet before it has ever served (MDEV-36621)."""
+def test_a_member_evicted_by_galera_is_restarted(lab: Lab) -> None:
+    """This can follow an IST that missed a write set, even before the member has ever served (MDEV-36621)."""
     lab.need()
-    machine, of_member = lab.machine("r2"), "docker ps -q --filter name=galera_r2"
-    member = machine.sh(of_member).strip()
+    machine, find_member = lab.machine("r2"), "docker ps -q --filter name=galera_r2"
+    member = machine.sh(find_member).strip()
     machine.sh(
         f"docker exec {member} rm /run/galera/ready"
-    )  # the engine's health check is patient with one that never served
+    )  # the health check tolerates a member that has never served
     machine.sh(f"docker exec {member} mariadb -e \"SET GLOBAL wsrep_cluster_address = ''\"")
-    until(lambda: machine.sh(of_member).strip() not in ("", member), timeout=60, why=lambda: f"{states(lab)}")
+    until(lambda: machine.sh(find_member).strip() not in ("", member), timeout=60, why=lambda: f"{states(lab)}")
     assert "cannot rejoin; sending SIGTERM" in machine.sh(f"docker logs {member} 2>&1")
     all_serve(lab)
 
@@ -476,8 +479,8 @@ def test_a_survivor_is_chosen_while_the_swarm_has_no_leader(lab: Lab) -> None:
     power_cut(lab, ["r2"])
     until(lambda: ask(lab, "r1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "2")
     power_cut(lab, ["r3"])
-    until(lambda: "non-Primary" in states(lab)["r1"], timeout=BACK_S)
-    choose(lab, "r1")
+    until(lambda: "non-Primary" in states(lab)["r1"], timeout=RESUME_TIMEOUT_S)
+    recover_from(lab, "r1")
     until(lambda: states(lab)["r1"] == "Synced, Primary", why=lambda: f"{states(lab)}")
     start(lab, "r2", "r3")
     all_serve(lab)
@@ -485,8 +488,8 @@ def test_a_survivor_is_chosen_while_the_swarm_has_no_leader(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_second_loss_is_as_08_tells_it(lab: Lab) -> None:
-    """After two clean stops the last one serves. After two power cuts it does not, and both nodes must come back."""
+def test_a_second_node_loss_behaves_as_notebook_08_describes(lab: Lab) -> None:
+    """The last member serves after two clean stops. After two power cuts, it needs both other nodes back."""
     lab.need()
 
     def size() -> str:
@@ -505,11 +508,11 @@ def test_a_second_loss_is_as_08_tells_it(lab: Lab) -> None:
     power_cut(lab, ["r3"])
     until(lambda: size() == "2")
     power_cut(lab, ["r2"])
-    until(lambda: "non-Primary" in states(lab)["r1"], timeout=BACK_S)
+    until(lambda: "non-Primary" in states(lab)["r1"], timeout=RESUME_TIMEOUT_S)
     with pytest.raises(pymysql.MySQLError):
         ask(lab, "r1", "SELECT id FROM app.second")
     lab.machine("r3").start()
-    says(lab, "waiting for galera-r2.", "r3")
+    wait_for_log(lab, "waiting for galera-r2.", "r3")
     assert "non-Primary" in states(lab)["r1"], "the one that was lost first does not help by itself"
     lab.machine("r2").start()
     all_serve(lab)
@@ -517,22 +520,22 @@ def test_a_second_loss_is_as_08_tells_it(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_the_last_member_that_ran_waits_for_the_others(lab: Lab) -> None:
-    """Two are stopped cleanly, and then the power of the third one fails: it was the whole component."""
+    """Two members stop cleanly. The third is then the whole primary component, and loses power."""
     lab.need()
-    before = rows(lab)
+    before = count_rows(lab)
     for node in NODES[1:]:
         lab.machine(node).stop()
     power_cut(lab, NODES[:1])
     start(lab, "r1", "r2")
-    says(lab, "waiting for galera-r3.", "r1")
+    wait_for_log(lab, "waiting for galera-r3.", "r1")
     start(lab, "r3")
     all_serve(lab)
-    assert rows(lab) == before
+    assert count_rows(lab) == before
 
 
 @pytest.mark.long
-def test_a_swarm_without_a_leader_is_not_taken_for_an_empty_one(lab: Lab) -> None:
-    """After a restart the last manager knows neither the overlay nor a service. The error's command brings a leader back."""
+def test_a_swarm_without_a_leader_is_not_treated_as_empty(lab: Lab) -> None:
+    """A restarted lone manager lists no overlay and no services. The error's command restores the leader."""
     lab.need()
     for node in NODES[1:]:
         lab.machine(node).sh("systemctl stop docker docker.socket")

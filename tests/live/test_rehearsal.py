@@ -1,4 +1,4 @@
-"""Rented machines, rehearsed: the whole book on lab machines behind the service's own wire, and everything gone afterwards."""
+"""A SoftLayer rehearsal: a full run on lab machines through the simulated API, which leaves nothing behind."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 
 def slcli(lab: Lab, *arguments: str) -> Done:
-    """The real slcli, asking the rehearsal of this home as long as it takes to answer."""
+    """Run the real slcli against this home's simulator, which is served for the duration of the call."""
     log = lab.home / "served.txt"
     running = lab.start("rehearse", "--out", "params/again.yaml", "--serve", log=log)
     try:
@@ -49,14 +49,14 @@ def test_the_committed_parameters_are_those_that_rehearse_writes(lab: Lab) -> No
     lab.swarmbook("rehearse").expect(2, "nothing to rehearse")
 
 
-def test_a_price_and_no_order(lab: Lab) -> None:
+def test_the_plan_shows_a_price_and_nothing_is_ordered_without_confirmation(lab: Lab) -> None:
     done = lab.book("plan", "--only", "01").expect(0, "REHEARSAL: instance ordered", "requires ORDER", "an hour")
     assert re.search(r"^new +2 machines", done.out, re.MULTILINE), done
     lab.book("run").expect(2, "will be ordered", "ORDER")
     assert not lab.leftovers()
 
 
-def test_what_the_service_refuses_is_told_in_its_words(lab: Lab) -> None:
+def test_a_refusal_shows_the_message_from_the_service(lab: Lab) -> None:
     lab.swarmbook("rehearse", "--up", "3", "--fault", "quota,on=Virtual_Guest::createObject").expect(
         0, "at least 3 s", "injected faults: quota on Virtual_Guest::createObject, always"
     )
@@ -77,13 +77,13 @@ def test_a_failure_after_the_order_states_the_cost(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_the_whole_book(lab: Lab) -> None:
+def test_a_full_run_succeeds_and_is_idempotent(lab: Lab) -> None:
     done = lab.book("run", "--yes", env={"SL_USERNAME": "someone", "SL_API_KEY": "a-real-key-that-stays-here"}).expect(
         0, "REHEARSAL: cloud machines are simulated"
     )
     assert lab.summary()["status"] == "completed", done
-    kept = b"".join(path.read_bytes() for path in lab.runs[-1].rglob("*") if path.is_file())
-    assert b"a-real-key-that-stays-here" not in kept and re.search(rb"rehearsal-[0-9]{7}", kept)
+    run_files = b"".join(path.read_bytes() for path in lab.runs[-1].rglob("*") if path.is_file())
+    assert b"a-real-key-that-stays-here" not in run_files and re.search(rb"rehearsal-[0-9]{7}", run_files)
     assert "REHEARSAL: cloud machines are simulated" in (lab.runs[-1] / "report.html").read_text()
     executed = (lab.runs[-1] / "01_provision_instances.ipynb").read_text()
     assert "REHEARSAL: 2 cores, 4096 MB" in executed
@@ -92,13 +92,13 @@ def test_the_whole_book(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_slcli_meets_the_same_account(lab: Lab) -> None:
+def test_slcli_lists_the_same_instances(lab: Lab) -> None:
     found = json.loads(slcli(lab, "vs", "list").expect(0).out)
     assert sorted(row["hostname"] for row in found) == ["n1", "n2"]
 
 
 @pytest.mark.long
-def test_cancelled_with_nothing_left(lab: Lab) -> None:
+def test_cancel_leaves_nothing_behind(lab: Lab) -> None:
     lab.book("cancel", "--yes").expect(0)
     until(lambda: not lab.leftovers(), why=lambda: f"left: {lab.leftovers()}")
     assert not lab.folder.exists()

@@ -1,4 +1,4 @@
-"""A cluster that grows and shrinks while it is written to: by `nodes`, `swarm_managers` and `galera_nodes`, and `scale`."""
+"""Growing and shrinking a cluster under writes, with `nodes`, `swarm_managers`, `galera_nodes` and `scale`."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return make_lab(FIVE, swarm_managers=3, lab_disk_gb=3, mariadb_port=SQL, wait_timeout=240)
 
 
-def extent(lab: Lab, manager: str = "sw1") -> dict[str, Any]:
-    """What there is, asked past the book: the swarm, raft, members, machines."""
+def topology(lab: Lab, manager: str = "sw1") -> dict[str, Any]:
+    """Return the swarm nodes, Raft peers, cluster size and machines, queried without swarmbook."""
     machine = lab.machine(manager)
     nodes = machine.sh("docker node ls --format '{{.Hostname}} {{.ManagerStatus}}'").splitlines()
     token = lab.secret("consul-management-token")
@@ -41,11 +41,11 @@ def extent(lab: Lab, manager: str = "sw1") -> dict[str, Any]:
     }
 
 
-def whole(nodes: list[str], managers: list[str], members: int | None = None) -> dict[str, Any]:
+def expected_topology(nodes: list[str], managers: list[str], members: int | None = None) -> dict[str, Any]:
     return {"swarm": nodes, "managers": managers, "raft": managers, "size": members or len(nodes), "machines": nodes}
 
 
-def test_a_node_that_is_named_no_longer_is_not_forgotten(lab: Lab) -> None:
+def test_a_node_removed_from_the_parameters_is_reported(lab: Lab) -> None:
     lab.need()
     runs = len(lab.runs)
     for verb in ("verify", "status"):
@@ -55,7 +55,7 @@ def test_a_node_that_is_named_no_longer_is_not_forgotten(lab: Lab) -> None:
             "to remove sw4, sw5 from the cluster: swarmbook scale PARAMS",
             "swarmbook explain node-taken-out",
         )
-    assert len(lab.runs) == runs and extent(lab) == whole(FIVE, THREE)
+    assert len(lab.runs) == runs and topology(lab) == expected_topology(FIVE, THREE)
 
 
 def test_no_member_leaves_while_another_is_down(lab: Lab) -> None:
@@ -73,25 +73,25 @@ def test_no_member_leaves_while_another_is_down(lab: Lab) -> None:
     finally:
         sw1.sh("docker service scale -d galera_sw2=1")
     lab.book("run", "--from", "07").expect(0)
-    assert extent(lab) == whole(FIVE, THREE)
+    assert topology(lab) == expected_topology(FIVE, THREE)
 
 
-def test_what_goes_for_good_is_asked_for(lab: Lab) -> None:
+def test_removing_machines_requires_confirmation(lab: Lab) -> None:
     lab.need()
-    said = lab.book("scale", nodes=THREE).expect(2).said
-    for thing in ("machine sw4", "machine sw5", f"disk swarmbook-{lab.name}-sw4-disk", "CANCEL"):
-        assert thing in said
-    assert extent(lab) == whole(FIVE, THREE)
+    output = lab.book("scale", nodes=THREE).expect(2).said
+    for item in ("machine sw4", "machine sw5", f"disk swarmbook-{lab.name}-sw4-disk", "CANCEL"):
+        assert item in output
+    assert topology(lab) == expected_topology(FIVE, THREE)
 
 
-def test_five_become_three_while_they_are_written_to_and_a_kill_does_not_matter(lab: Lab) -> None:
+def test_shrinking_from_five_to_three_survives_writes_and_a_kill(lab: Lab) -> None:
     lab.need()
     with written(lab, THREE, ["sw1"]):
         run = lab.start("run", "--yes", nodes=THREE)
         run.until(lambda: ask(lab, "sw1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "4")
         run.send(signal.SIGKILL)
         lab.book("run", "--yes", nodes=THREE).expect(0)
-    assert extent(lab) == whole(THREE, THREE)
+    assert topology(lab) == expected_topology(THREE, THREE)
     done = lab.book(
         "run",
         nodes=THREE,
@@ -106,22 +106,22 @@ def test_managers_are_demoted_and_promoted(lab: Lab) -> None:
     lab.book("run", nodes=THREE, swarm_managers=1).refused(
         3, "sw2 is a manager", "demote the node: swarmbook scale PARAMS"
     )
-    # The one server of Consul that would be left stands still: none of the others leaves.
+    # While the only remaining Consul server is paused, no other server may leave.
     server = "$(docker ps -q --filter label=com.docker.swarm.service.name=consul_server)"
     lab.machine("sw1").sh(f"docker pause {server}")
     try:
         lab.book("scale", "--yes", nodes=THREE, swarm_managers=1, wait_timeout=10).refused(3, "Consul")
     finally:
         lab.machine("sw1").sh(f"docker unpause {server}")
-    until(lambda: extent(lab) == whole(THREE, THREE), why=lambda: f"{extent(lab)}")
+    until(lambda: topology(lab) == expected_topology(THREE, THREE), why=lambda: f"{topology(lab)}")
     with written(lab, THREE, ["sw1"]):
         lab.book("scale", "--yes", nodes=THREE, swarm_managers=1).expect(0)
-        assert extent(lab) == whole(THREE, ["sw1"])
+        assert topology(lab) == expected_topology(THREE, ["sw1"])
         lab.book("scale", "--yes", nodes=THREE).expect(0)
-    assert extent(lab) == whole(THREE, THREE)
+    assert topology(lab) == expected_topology(THREE, THREE)
 
 
-def test_a_member_goes_and_comes_back_and_its_node_stays(lab: Lab) -> None:
+def test_a_member_is_removed_and_added_again_while_its_node_stays(lab: Lab) -> None:
     lab.need()
     lab.book("run", "--yes", nodes=THREE).expect(0)
     lab.book("run", nodes=THREE, galera_nodes=["sw2", "sw3"]).refused(
@@ -130,11 +130,11 @@ def test_a_member_goes_and_comes_back_and_its_node_stays(lab: Lab) -> None:
     with written(lab, ["sw2", "sw3"], ["sw2"]):
         lab.book("scale", "--yes", nodes=THREE, galera_nodes=["sw2", "sw3"]).expect(0)
         assert (
-            extent(lab, "sw2")["size"] == 2 and lab.machine("sw1").sh("docker volume ls -q").count("galera-data") == 1
+            topology(lab, "sw2")["size"] == 2 and lab.machine("sw1").sh("docker volume ls -q").count("galera-data") == 1
         )
         lab.book("verify", nodes=THREE, galera_nodes=["sw2", "sw3"]).expect(0)
         lab.book("run", nodes=THREE).expect(0)
-    assert extent(lab) == whole(THREE, THREE)
+    assert topology(lab) == expected_topology(THREE, THREE)
 
 
 def test_a_machine_is_replaced_under_its_name(lab: Lab) -> None:
@@ -142,33 +142,33 @@ def test_a_machine_is_replaced_under_its_name(lab: Lab) -> None:
     lab.book("run", "--yes", nodes=THREE).expect(0)
     lab.book("replace", "sw9", nodes=THREE).refused(2, "unknown node: sw9")
     lab.book("replace", "sw1", "sw2", "--yes", nodes=THREE).refused(3, "the swarm would lose quorum without sw1, sw2")
-    said = lab.book("replace", "sw3", nodes=THREE).expect(2).said
-    assert "machine sw3" in said and "CANCEL" in said
+    output = lab.book("replace", "sw3", nodes=THREE).expect(2).said
+    assert "machine sw3" in output and "CANCEL" in output
     key = lab.machine("sw3").sh("cat /etc/ssh/ssh_host_ed25519_key.pub")
     with written(lab, THREE, ["sw1"]):
         lab.book("replace", "sw3", "--yes", nodes=THREE).expect(0)
-    assert extent(lab) == whole(THREE, THREE)
+    assert topology(lab) == expected_topology(THREE, THREE)
     assert lab.machine("sw3").sh("cat /etc/ssh/ssh_host_ed25519_key.pub") != key
     lab.book("run", nodes=THREE).expect(0)
     assert lab.summary()["changes"] == 0
 
 
-def test_a_machine_that_is_gone_is_replaced_too(lab: Lab) -> None:
+def test_a_deleted_machine_is_replaced(lab: Lab) -> None:
     lab.need()
     lab.book("run", "--yes", nodes=THREE).expect(0)
     lab.docker.api.remove_container(lab.machine("sw1").container, force=True)
     with written(lab, THREE, ["sw2"]):
         lab.book("replace", "sw1", "--yes", nodes=THREE).expect(0)
-    assert extent(lab, "sw2") == whole(THREE, THREE)
+    assert topology(lab, "sw2") == expected_topology(THREE, THREE)
 
 
-def test_the_first_node_goes_and_another_takes_its_place(lab: Lab) -> None:
-    """The founder, the first manager, the node that everything is asked of: sw1 goes, sw4 comes."""
+def test_the_first_node_can_be_swapped_for_a_new_one(lab: Lab) -> None:
+    """sw1 is the bootstrap member and the manager that swarmbook queries. sw4 takes its place."""
     lab.need()
     lab.book("run", "--yes", nodes=THREE).expect(0)
-    now = ["sw2", "sw3", "sw4"]
-    with written(lab, now, ["sw2"]):
-        lab.book("run", "--yes", nodes=now).expect(0)
-    assert extent(lab, "sw2") == whole(now, now)
-    lab.book("run", nodes=now).expect(0)
+    new_nodes = ["sw2", "sw3", "sw4"]
+    with written(lab, new_nodes, ["sw2"]):
+        lab.book("run", "--yes", nodes=new_nodes).expect(0)
+    assert topology(lab, "sw2") == expected_topology(new_nodes, new_nodes)
+    lab.book("run", nodes=new_nodes).expect(0)
     assert lab.summary()["changes"] == 0

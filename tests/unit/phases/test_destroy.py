@@ -1,4 +1,4 @@
-"""What 90 would really run: the things of a change, and nothing beside them."""
+"""The commands of phase 90 remove exactly the items of each change."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
 
-SEEN = Installation(
+INSTALLED = Installation(
     services=("galera_sw1",),
     up=True,
     swarm=True,
@@ -49,78 +49,80 @@ SEEN = Installation(
 )
 
 
-def commands(action: Action, *things: str, remains: Installation = SEEN) -> list[str]:
+def commands(action: Action, *things: str, remains: Installation = INSTALLED) -> list[str]:
     return [str(command) for command in COMMANDS[action](Change("sw1", action, things, Word.DESTROY), remains)]
 
 
 def test_every_action_of_a_plan_has_its_commands() -> None:
-    planned = {change.action for change in plan_destroy({"sw1": SEEN})} - {Action.REMOVE_SERVICES}
+    planned = {change.action for change in plan_destroy({"sw1": INSTALLED})} - {Action.REMOVE_SERVICES}
     assert planned == set(COMMANDS)
-    assert all(change.word is Word.DESTROY for change in plan_destroy({"sw1": SEEN}))
+    assert all(change.word is Word.DESTROY for change in plan_destroy({"sw1": INSTALLED}))
 
 
-def test_what_was_approved_is_what_is_named() -> None:
+def test_commands_name_only_the_approved_items() -> None:
     assert commands(Action.REMOVE_DATA, "/srv/galera data") == ["rm -rf --one-file-system '/srv/galera data'"]
     assert commands(Action.REMOVE_VOLUMES, "a", "b") == ["docker volume rm -f a b >/dev/null"]
     assert commands(Action.REMOVE_IMAGES, "swarmbook/galera:1") == ["docker rmi -f swarmbook/galera:1 >/dev/null"]
     assert commands(Action.REMOVE_FILES, "/etc/swarmbook") == ["rm -rf /etc/swarmbook"]
-    # The ids of tasks are others after a restart; of what was not approved none is named.
+    # Task IDs change after a restart, so containers are matched by service. Unapproved containers are not named.
     assert commands(Action.REMOVE_CONTAINERS, "galera_sw1") == ["docker rm -f galera_sw1.1.abc >/dev/null 2>&1 || true"]
-    (gone,) = commands(Action.REMOVE_PACKAGES, "docker.io", "/etc/apt/sources.list.d/docker.sources")
-    assert "grep -xF \"$(printf '%s\\n' docker.io)\"" in gone and "rm -f $nuke" in gone and "lvm2" not in gone, (
-        "what could go by now, and was not named"
-    )
-    assert "rm -rf /etc/apt/sources.list.d/docker.sources /etc/swarmbook-packages" in gone
+    (remove_packages,) = commands(Action.REMOVE_PACKAGES, "docker.io", "/etc/apt/sources.list.d/docker.sources")
+    assert (
+        "grep -xF \"$(printf '%s\\n' docker.io)\"" in remove_packages
+        and "rm -f $nuke" in remove_packages
+        and "lvm2" not in remove_packages
+    ), "a package that became removable but was not approved must stay"
+    assert "rm -rf /etc/apt/sources.list.d/docker.sources /etc/swarmbook-packages" in remove_packages
     undone = "\n".join(commands(Action.UNDO_LAYOUT, "/dev/sdb", "gpt:swarmbook-docker"))
     assert "/dev/sdb" in undone and "/dev/sda" not in undone
 
 
-def test_an_engine_that_held_other_things_keeps_them() -> None:
+def test_an_engine_with_foreign_data_is_not_emptied() -> None:
     emptied = ("/var/lib/docker", "/var/lib/containerd", "/opt/containerd")
-    ours = "\n".join(commands(Action.SET_BACK_ENGINE, "absent", *emptied))
+    absent = "\n".join(commands(Action.SET_BACK_ENGINE, "absent", *emptied))
     running = "\n".join(commands(Action.SET_BACK_ENGINE, "running"))
     held = "\n".join(commands(Action.SET_BACK_ENGINE, "held"))
     for folder in emptied:
-        assert f"find {folder} -xdev -mindepth 1 -delete" in ours
+        assert f"find {folder} -xdev -mindepth 1 -delete" in absent
         assert f"find {folder}" not in running + held and f"{folder}/*" not in running + held
-    assert "systemctl disable" in ours and "systemctl disable" in held and "systemctl disable" not in running
-    assert "systemctl restart docker.service" in running and "restart" not in ours + held
-    for script in (ours, running, held):
-        assert "/etc/swarmbook" not in script.replace("/etc/docker/swarmbook", ""), "the record goes last"
+    assert "systemctl disable" in absent and "systemctl disable" in held and "systemctl disable" not in running
+    assert "systemctl restart docker.service" in running and "restart" not in absent + held
+    for script in (absent, running, held):
+        assert "/etc/swarmbook" not in script.replace("/etc/docker/swarmbook", ""), "the record is removed last"
 
 
-def test_what_is_emptied_is_named() -> None:
-    (change,) = (c for c in plan_destroy({"sw1": SEEN}) if c.action is Action.SET_BACK_ENGINE)
+def test_the_plan_names_the_folders_to_be_emptied() -> None:
+    (change,) = (c for c in plan_destroy({"sw1": INSTALLED}) if c.action is Action.SET_BACK_ENGINE)
     assert sentence(change) == (
         "Docker Engine setup reverted (state afterwards: absent); /var/lib/docker, /var/lib/containerd, /opt/containerd emptied"
     )
-    held = replace(SEEN, before=EngineBefore.HELD)
+    held = replace(INSTALLED, before=EngineBefore.HELD)
     (change,) = (c for c in plan_destroy({"sw1": held}) if c.action is Action.SET_BACK_ENGINE)
     assert sentence(change) == "Docker Engine setup reverted (state afterwards: stopped, data kept)"
 
 
 @pytest.mark.parametrize("before", [EngineBefore.RUNNING, EngineBefore.HELD, None])
-def test_an_engine_that_cannot_be_asked_is_not_taken_for_an_empty_one(before: EngineBefore | None) -> None:
+def test_a_stopped_engine_is_not_treated_as_empty(before: EngineBefore | None) -> None:
     down = Installation(files=("/etc/docker/swarmbook", "/etc/swarmbook"), before=before)
     with pytest.raises(WorldError, match="cannot be listed; nothing was removed"):
         refuse_stopped_engine("sw1", down)
     refuse_stopped_engine("sw1", replace(down, up=True))
     refuse_stopped_engine("sw1", replace(down, before=EngineBefore.ABSENT))
-    refuse_stopped_engine("sw1", replace(down, files=("/etc/swarmbook",)))  # killed after it was set back
+    refuse_stopped_engine("sw1", replace(down, files=("/etc/swarmbook",)))  # a run killed after the revert
     refuse_stopped_engine("sw1", Installation())
 
 
 def test_nothing_is_emptied_across_a_mount() -> None:
-    mounted = replace(SEEN, mounts=("/var/lib/docker/volumes/x/_data",))
+    mounted = replace(INSTALLED, mounts=("/var/lib/docker/volumes/x/_data",))
     with pytest.raises(WorldError, match="mounted under Docker's data directories") as refused:
         refuse_mounted("sw1", mounted)
     assert "umount /var/lib/docker/volumes/x/_data" in str(refused.value.next)
-    refuse_mounted("sw1", SEEN)
+    refuse_mounted("sw1", INSTALLED)
     refuse_mounted("sw1", replace(mounted, before=EngineBefore.HELD))  # nothing is emptied there
 
 
 def test_emptying_a_folder_leaves_what_is_mounted_below_it(tmp_path: Path) -> None:
-    """As 90 runs it, with a findmnt that says so: the mount came after the plan."""
+    """The fake findmnt reports a mount that appeared after the plan was made."""
     folder = tmp_path / "docker"
     for file in ("volumes/theirs/_data/x", "image/y"):
         (folder / file).parent.mkdir(parents=True)
@@ -146,8 +148,8 @@ FAKES = {
 
 
 @pytest.fixture
-def asked(tmp_path: Path) -> Callable[..., subprocess.CompletedProcess[str]]:
-    """Runs the probe where an engine runs, and fails one of the commands."""
+def run_probe(tmp_path: Path) -> Callable[..., subprocess.CompletedProcess[str]]:
+    """Return a function that runs a probe against a fake engine on which one command fails."""
     for name, body in FAKES.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
         (tmp_path / name).chmod(0o755)
@@ -161,22 +163,26 @@ def asked(tmp_path: Path) -> Callable[..., subprocess.CompletedProcess[str]]:
 
 
 @pytest.mark.parametrize("fails", ["info", "ps", "volume", "images"])
-def test_a_listing_that_fails_ends_the_probe(asked: Callable[[str], Any], fails: str) -> None:
-    done = asked(fails)
-    assert done.returncode == 1 and "no answer" in done.stderr and done.stdout == ""
+def test_a_failed_listing_fails_the_probe(run_probe: Callable[[str], Any], fails: str) -> None:
+    result = run_probe(fails)
+    assert result.returncode == 1 and "no answer" in result.stderr and result.stdout == ""
 
 
-def test_an_engine_that_does_not_answer_has_not_stopped_its_tasks(asked: Callable[..., Any]) -> None:
-    done = asked("ps", module._RUNNING_TASKS)
-    assert done.returncode == 1 and "no answer" in done.stderr
-    assert module._RUNNING_TASKS.answer(asked("-", module._RUNNING_TASKS).stdout, "sw1") == ("x",)
+def test_an_unresponsive_engine_is_not_treated_as_having_no_tasks(run_probe: Callable[..., Any]) -> None:
+    result = run_probe("ps", module._RUNNING_TASKS)
+    assert result.returncode == 1 and "no answer" in result.stderr
+    assert module._RUNNING_TASKS.answer(run_probe("-", module._RUNNING_TASKS).stdout, "sw1") == ("x",)
 
 
-def test_a_worker_cannot_list_services_and_that_is_no_failure(asked: Callable[[str], Any]) -> None:
-    done = asked("service")
-    seen = remains_on("lab", "").answer(done.stdout, "sw1")
-    # swarmbook has not configured this engine, so nothing in it is ours.
-    assert done.returncode == 0 and (seen.up, seen.services) == (True, ()) and "volume x" in seen.theirs
+def test_the_probe_succeeds_on_a_worker_that_cannot_list_services(run_probe: Callable[[str], Any]) -> None:
+    result = run_probe("service")
+    installation = remains_on("lab", "").answer(result.stdout, "sw1")
+    # swarmbook has not configured this engine, so all its objects are foreign.
+    assert (
+        result.returncode == 0
+        and (installation.up, installation.services) == (True, ())
+        and "volume x" in installation.theirs
+    )
 
 
 def test_only_what_was_planned_is_run(home: Path) -> None:
@@ -186,11 +192,11 @@ def test_only_what_was_planned_is_run(home: Path) -> None:
         Change("cluster", Action.REMOVE_SERVICES, ("galera_sw1",), Word.DESTROY),
         Change("sw1", Action.REMOVE_VOLUMES, ("galera-data",), Word.DESTROY),
     ]
-    destroy.apply(book, None, {"sw1": SEEN, "sw2": Installation(up=True), "sw3": Installation()}, changes)
+    destroy.apply(book, None, {"sw1": INSTALLED, "sw2": Installation(up=True), "sw3": Installation()}, changes)
     service, volume = fleet["sw1"].ran
     assert service == "docker service rm galera_sw1 >/dev/null"
     assert volume == "docker volume rm -f galera-data >/dev/null"
-    # Where an engine runs, 90 waits for the tasks; it asks again while some are left.
+    # On nodes with a running engine, phase 90 polls until the tasks have stopped.
     assert [len(host.asked) for host in fleet.values()] == [2, 1, 0]
     assert fleet["sw2"].ran == fleet["sw3"].ran == []
 
@@ -204,20 +210,20 @@ def test_tasks_that_do_not_stop_are_named(home: Path, monkeypatch: pytest.Monkey
         Change("sw1", Action.LEAVE_SWARM, (), Word.DESTROY),
     ]
     with pytest.raises(WaitTimeout, match="containers on sw1 have stopped") as caught:
-        destroy.apply(book, None, {"sw1": SEEN}, changes)
+        destroy.apply(book, None, {"sw1": INSTALLED}, changes)
     assert caught.value.seen == "galera_sw1.1.x"
     assert len(fleet["sw1"].ran) == 1
 
 
-def test_containers_that_the_engine_is_removing_itself_are_waited_for(home: Path) -> None:
-    """They hold the volumes, which go next."""
+def test_containers_that_the_engine_is_removing_are_awaited(home: Path) -> None:
+    """They still use the volumes, which are removed next."""
     fleet = Fleet({"sw1": Host("sw1", ("galera_sw1.1.x",), ("galera_sw1.1.x",), ())})
     book: Any = SimpleNamespace(fleet=fleet, params=Params(), cluster=Cluster("lab"))
     changes = [
         Change("sw1", Action.LEAVE_SWARM, (), Word.DESTROY),
         Change("sw1", Action.REMOVE_VOLUMES, ("galera-data",), Word.DESTROY),
     ]
-    destroy.apply(book, None, {"sw1": SEEN}, changes)
+    destroy.apply(book, None, {"sw1": INSTALLED}, changes)
     leave, remove, volumes = fleet["sw1"].ran
     assert leave.startswith("docker swarm leave --force") and remove.endswith("|| true")
     assert volumes == "docker volume rm -f galera-data >/dev/null"
@@ -228,25 +234,25 @@ def test_an_action_of_another_step_touches_nothing(home: Path) -> None:
     fleet = Fleet({"sw1": Host("sw1")})
     book: Any = SimpleNamespace(fleet=fleet, params=Params(), cluster=Cluster("lab"))
     with pytest.raises(AssertionError, match="cannot apply it: wipe-disk"):
-        destroy.apply(book, None, {"sw1": SEEN}, [Change("sw1", Action.WIPE_DISK, ("/dev/sda",), Word.DESTROY)])
+        destroy.apply(book, None, {"sw1": INSTALLED}, [Change("sw1", Action.WIPE_DISK, ("/dev/sda",), Word.DESTROY)])
     assert fleet["sw1"].ran == []
 
 
-def test_a_layout_in_whose_place_something_else_is_mounted_is_left() -> None:
+def test_a_layout_is_not_undone_if_something_else_is_mounted_in_its_place() -> None:
     refuse_taken("sw1", Disk("/dev/sdb"))
     with raises(Code.MOUNT_POINT_TAKEN, "sw1", "nfs files:/export", "undo_storage: false"):
         refuse_taken("sw1", Disk("/dev/sdb", taken="nfs files:/export"))
 
 
 @pytest.mark.parametrize("before", EngineBefore)
-def test_an_engine_is_set_back_to_what_it_was(before: EngineBefore) -> None:
+def test_an_engine_is_reverted_to_its_original_state(before: EngineBefore) -> None:
     (script,) = commands(Action.SET_BACK_ENGINE, before.value)
     assert "mv -f /etc/docker/daemon.json.before-swarmbook /etc/docker/daemon.json;" in script
-    # Of one that holds other things, the bridge that a swarm has left goes; one that is emptied loses all its links.
+    # An engine with foreign data loses only the swarm's bridge. An emptied engine loses all its interfaces.
     assert ("docker network rm docker_gwbridge" in script) is not before.ours
     assert ("systemctl restart docker.service" in script) is (before is EngineBefore.RUNNING)
     assert ("systemctl disable -q --now docker.service" in script) is (before is not EngineBefore.RUNNING)
 
 
-def test_an_engine_that_was_enabled_goes_on_upon_the_first_disk() -> None:
+def test_undoing_the_layout_restarts_an_enabled_engine_on_the_system_disk() -> None:
     assert "systemctl start docker.service" in commands(Action.UNDO_LAYOUT, "/dev/sdb", "btrfs:docker")[-1]

@@ -1,4 +1,4 @@
-"""What a wall's rules say, and what a look from outside makes of open ports."""
+"""The generated firewall rules, and the check for ports that are open from outside."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from swarmbook.model.node import Endpoint, Jump, Node
 from swarmbook.params import Params
 from swarmbook.phases.firewalls.step import desired_firewalls, firewall_check
 
-ON = Params(firewall="always", nodes=["sw1", "sw2"], swarm_managers=1, mariadb_port=3306)
+PARAMS = Params(firewall="always", nodes=["sw1", "sw2"], swarm_managers=1, mariadb_port=3306)
 
 
-def machine(name: str = "sw1", at: str = "10.0.0.1", public: str = "198.51.100.1", **more: Any) -> Node:
-    return Node(name, name, at, public, Endpoint(public, 22), "ssh-ed25519 K", tunnel=True, **more)
+def machine(name: str = "sw1", address: str = "10.0.0.1", public: str = "198.51.100.1", **fields: Any) -> Node:
+    return Node(name, name, address, public, Endpoint(public, 22), "ssh-ed25519 K", tunnel=True, **fields)
 
 
 NODES = [machine(), machine("sw2", "10.0.0.2", "198.51.100.2")]
 
 
 def rules(**changes: Any) -> list[str]:
-    """The rules of sw1, one a line."""
-    params = ON.model_copy(update=changes)
+    """Return the rules of sw1's entrance chain."""
+    params = PARAMS.model_copy(update=changes)
     text = desired_firewalls(params.view("03"), NODES, {}).rules["sw1"]
     return [line.strip() for line in text.split("chain entrance {")[1].splitlines() if line.startswith("    ")]
 
@@ -39,60 +39,60 @@ def numbers(rule: str) -> set[int]:
 
 
 @pytest.mark.parametrize("changes", [{}, {"mariadb_port": 0}, {"docker_api_port": 3376, "consul_https_port": 9501, "mariadb_port": 3307}])  # fmt: skip
-def test_every_port_of_the_cluster_is_shut_in_the_end_and_no_other(changes: dict[str, Any]) -> None:
-    ports = wanted_ports(ON.model_copy(update=changes).view("03"))
+def test_the_final_rules_drop_exactly_the_cluster_ports(changes: dict[str, Any]) -> None:
+    ports = wanted_ports(PARAMS.model_copy(update=changes).view("03"))
     *_, tcp, udp = rules(**changes)
     for rule, protocol in ((tcp, "tcp"), (udp, "udp")):
         assert rule.startswith(f"{protocol} dport") and rule.endswith("counter drop")
         assert numbers(rule) == {port.number for port in ports if port.protocol == protocol}
     for rule in rules(**changes):
-        assert 22 not in numbers(rule), "no rule speaks of SSH"
+        assert 22 not in numbers(rule), "no rule mentions SSH"
         assert ("drop" in rule) == (rule in (tcp, udp))
 
 
-def test_only_a_node_gets_in_everywhere() -> None:
+def test_only_nodes_may_reach_all_cluster_ports() -> None:
     for rule in rules():
         if "@nodes" in rule:
-            assert "fib saddr . iif oif exists" in rule, "an address of a node counts where answers to it would go"
-            assert 53 not in numbers(rule), "DNS is for the containers of its own node"
+            assert "fib saddr . iif oif exists" in rule, "a node's address must pass the reverse path check"
+            assert 53 not in numbers(rule), "DNS is only for local containers"
         elif "iifname" in rule and '"lo"' not in rule:
             assert numbers(rule) <= {53, 8501, 3306}
         elif "@clients" in rule:
             assert numbers(rule) == {3306}
 
 
-def test_clients_are_those_of_the_parameters() -> None:
+def test_the_client_set_follows_the_parameters() -> None:
     assert (
         "elements = { 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16 }"
-        in desired_firewalls(ON.view("03"), NODES, {}).rules["sw1"]
+        in desired_firewalls(PARAMS.view("03"), NODES, {}).rules["sw1"]
     )
-    no_one = desired_firewalls(ON.model_copy(update={"mariadb_clients": []}).view("03"), NODES, {}).rules["sw1"]
-    assert "set clients_3306 {\n    type ipv4_addr; flags interval; auto-merge\n  }" in no_one
+    no_clients = desired_firewalls(PARAMS.model_copy(update={"mariadb_clients": []}).view("03"), NODES, {}).rules["sw1"]
+    assert "set clients_3306 {\n    type ipv4_addr; flags interval; auto-merge\n  }" in no_clients
 
 
-def test_a_name_server_of_the_users_at_another_address_is_left_alone() -> None:
+def test_a_name_server_on_another_address_is_not_filtered() -> None:
     assert "ip daddr != 10.0.0.1 meta l4proto { tcp, udp } th dport { 53 } accept" in rules()
 
 
-def test_a_node_more_changes_the_rules_of_all() -> None:
-    before, after = (desired_firewalls(ON.view("03"), NODES[:count], {}).rules["sw1"] for count in (1, 2))
+def test_adding_a_node_changes_the_rules_of_existing_nodes() -> None:
+    before, after = (desired_firewalls(PARAMS.view("03"), NODES[:count], {}).rules["sw1"] for count in (1, 2))
     assert sum_of(before) != sum_of(after) and "10.0.0.2" in after
 
 
-def test_this_computer_is_let_in_where_it_reaches_ports_without_ssh() -> None:
-    near = rules_for("10.0.0.1", ["10.0.0.1"], ["10.0.0.254"], {}, wanted_ports(ON.view("03")))
+def test_this_computer_is_admitted_if_it_connects_without_ssh() -> None:
+    near = rules_for("10.0.0.1", ["10.0.0.1"], ["10.0.0.254"], {}, wanted_ports(PARAMS.view("03")))
     assert "elements = { 10.0.0.1, 10.0.0.254 }" in near
 
 
-def test_what_another_database_has_written_is_kept() -> None:
-    seen = {"sw1": FirewallState(databases={3307: ("10.1.0.0/16",), 3306: ("0.0.0.0/0",)})}
-    wanted = desired_firewalls(ON.view("03"), NODES, seen)
-    assert wanted.clients == {3306: tuple(ON.mariadb_clients), 3307: ("10.1.0.0/16",)}
-    assert all("# database 3307: 10.1.0.0/16\n" in text for text in wanted.rules.values())
+def test_the_rules_of_another_database_are_kept() -> None:
+    states = {"sw1": FirewallState(databases={3307: ("10.1.0.0/16",), 3306: ("0.0.0.0/0",)})}
+    desired = desired_firewalls(PARAMS.view("03"), NODES, states)
+    assert desired.clients == {3306: tuple(PARAMS.mariadb_clients), 3307: ("10.1.0.0/16",)}
+    assert all("# database 3307: 10.1.0.0/16\n" in text for text in desired.rules.values())
 
 
 @pytest.mark.parametrize(
-    ("wall", "seen"),
+    ("firewall", "actual"),
     [
         (FirewallState(loaded=True, intact=True, boots=True), "stands"),
         (FirewallState(), "not loaded; to repair it: swarmbook run PARAMS --only 03"),
@@ -100,9 +100,9 @@ def test_what_another_database_has_written_is_kept() -> None:
         (FirewallState(loaded=True, intact=True), "not loaded at boot; to repair it: swarmbook run PARAMS --only 03"),
     ],
 )
-def test_a_wall_that_does_not_stand_is_reported(wall: FirewallState, seen: str) -> None:
-    check = firewall_check("sw1", wall)
-    assert (check.seen, check.ok) == (seen, seen == "stands")
+def test_a_broken_firewall_is_reported(firewall: FirewallState, actual: str) -> None:
+    check = firewall_check("sw1", firewall)
+    assert (check.seen, check.ok) == (actual, actual == "stands")
 
 
 # -- from outside ------------------------------------------------------------------------------------------------------
@@ -110,16 +110,16 @@ def test_a_wall_that_does_not_stand_is_reported(wall: FirewallState, seen: str) 
 OPEN = [Port("tcp", 2377, "swarm")]
 
 
-def test_open_ports_are_a_finding_before_the_wall_and_a_failure_behind_it() -> None:
+def test_open_ports_fail_only_after_the_firewall_is_installed() -> None:
     def row(params: Params, opened: list[Port], *, before: bool = False) -> tuple[bool, Code, str]:
         check = outside.judge_outside(params.view("05"), NODES[0], opened, before_wall=before)
         return check.ok, check.code, check.seen
 
-    assert row(ON, []) == (True, Code.CHECK_FAILED, "shut")
-    ok, code, seen = row(ON, OPEN)
-    assert (ok, code) == (False, Code.PORTS_OPEN) and "open at 198.51.100.1: 2377/tcp (swarm)" in seen
-    assert row(ON, OPEN, before=True)[0] and "03 closes them" in row(ON, OPEN, before=True)[2]
-    without = ON.model_copy(update={"firewall": "never"})
+    assert row(PARAMS, []) == (True, Code.CHECK_FAILED, "shut")
+    ok, code, actual = row(PARAMS, OPEN)
+    assert (ok, code) == (False, Code.PORTS_OPEN) and "open at 198.51.100.1: 2377/tcp (swarm)" in actual
+    assert row(PARAMS, OPEN, before=True)[0] and "03 closes them" in row(PARAMS, OPEN, before=True)[2]
+    without = PARAMS.model_copy(update={"firewall": "never"})
     assert row(without, OPEN)[0] and "the firewall is disabled" in row(without, OPEN)[2]
 
 
@@ -131,12 +131,12 @@ def test_open_ports_are_a_finding_before_the_wall_and_a_failure_behind_it() -> N
         (machine(public="127.0.0.1"), "only the node's SSH port is forwarded"),
     ],
 )
-def test_what_cannot_be_seen_from_here_is_not_said_to_be_shut(node: Node, why: str) -> None:
-    check = outside.judge_outside(ON.view("05"), node, OPEN, before_wall=False)
+def test_ports_that_cannot_be_scanned_are_not_reported_as_closed(node: Node, why: str) -> None:
+    check = outside.judge_outside(PARAMS.view("05"), node, OPEN, before_wall=False)
     assert check.ok and check.seen.startswith("not looked at") and why in check.seen
 
 
-def test_a_connection_is_seen_and_a_closed_port_is_none() -> None:
+def test_the_scan_distinguishes_open_and_closed_ports() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         assert outside._connects("127.0.0.1", port) == "127.0.0.1"
@@ -149,14 +149,14 @@ def test_a_connection_is_seen_and_a_closed_port_is_none() -> None:
         ("10.5.0.1", "10.0.0.1", ["10.0.0.0/8"], True),
         ("10.5.0.1", "10.0.0.1", [], False),
         ("192.168.1.2", "8.8.8.8", ["10.0.0.0/8"], False),
-        ("192.168.1.2", "8.8.8.8", ["9.9.9.0/24"], True),  # it may appear there as one of these
+        ("192.168.1.2", "8.8.8.8", ["9.9.9.0/24"], True),  # NAT may map it into that network
     ],
 )
-def test_a_client_of_the_database_is_no_stranger(
+def test_a_source_in_the_client_networks_counts_as_a_client(
     source: str, public: str, networks: list[str], is_client: bool
 ) -> None:
     assert outside._is_client(source, machine(public=public), networks) is is_client
 
 
-def test_users_are_named_for_every_port() -> None:
-    assert all(port.users in (Users.NODES, Users.CONTAINERS) or Users.NODES | Users.CONTAINERS in port.users for port in wanted_ports(ON.view("03")))  # fmt: skip
+def test_every_port_declares_its_users() -> None:
+    assert all(port.users in (Users.NODES, Users.CONTAINERS) or Users.NODES | Users.CONTAINERS in port.users for port in wanted_ports(PARAMS.view("03")))  # fmt: skip

@@ -1,7 +1,6 @@
-"""Data-driven plan tests: each file in plans/PHASE/ has parameters, an observed state, and the exact changes.
+"""Plan cases: each file in plans/PHASE/ gives parameters, an observed state, and the exact changes to plan.
 
-In a file, ``wanted`` stands for the desired value according to the parameters, and ``{but: ...}`` for that value with
-modifications.
+In a file, ``wanted`` stands for the desired value, and ``{but: ...}`` for the desired value with differences.
 """
 
 from __future__ import annotations
@@ -44,10 +43,10 @@ from swarmbook.params import Params
 from swarmbook.phases import destroy, endpoint, galera, monitoring
 from swarmbook.phases.consul import step as consul
 from swarmbook.phases.destroy.probe import Installation
-from swarmbook.phases.endpoint import step as front
+from swarmbook.phases.endpoint import step as endpoint_step
 from swarmbook.phases.engine import step as engine
-from swarmbook.phases.firewalls import step as walls
-from swarmbook.phases.monitoring import step as watching
+from swarmbook.phases.firewalls import step as firewalls
+from swarmbook.phases.monitoring import step as monitoring_step
 from swarmbook.phases.overlay import step as overlay
 from swarmbook.phases.post_provision import disks, software
 from swarmbook.phases.scale.observe import Topology
@@ -67,21 +66,21 @@ def cases(phase: str) -> list[Any]:
 
 
 def as_case(change: Change) -> dict[str, Any]:
-    """Convert a change to its form in a case file, omitting empty fields."""
-    whole = {
+    """Convert a change to the form used in the case files, omitting empty fields."""
+    fields = {
         "host": change.host,
         "action": change.action.value,
         "things": list(change.things),
         "word": change.word.value if change.word else "",
         "because": change.because,
     }
-    return {key: value for key, value in whole.items() if value}
+    return {key: value for key, value in fields.items() if value}
 
 
 def check(file: Path, phase: str, prepare: Callable[[Params, Any], Plan]) -> None:
-    """Plan one case, compare every field of its changes, and check that planning is pure and repeatable."""
+    """Plan one case and compare every field of its changes. Also check that planning is pure and repeatable."""
     case = yaml.safe_load(file.read_text(encoding="utf-8"))
-    assert set(case) <= {"case", "params", "observed", "changes", "error", "says"}, "a key that no test reads"
+    assert set(case) <= {"case", "params", "observed", "changes", "error", "says"}, "unknown key in the case file"
     plan = prepare(cast("Params", Params(**case.get("params", {})).view(phase)), case)
     if "error" in case:
         with pytest.raises(getattr(errors, case["error"])) as caught:
@@ -115,12 +114,12 @@ def test_every_case_folder_has_a_test() -> None:
     }
 
 
-# Shorthand for common disk contents. `kernel` and `content` are lists of such words.
+# The layers for which `LVM` is shorthand in a case's `content`.
 LVM = ["gpt:swarmbook-docker", "LVM2_member", "vg:docker"]
 
 
 def disk(raw: Mapping[str, Any]) -> Disk:
-    """Build a case's disk. The default is 10 GiB with full kernel support; `done` means correctly mounted."""
+    """Build a case's disk: by default 10 GiB, with full kernel support. `done` means mounted as desired."""
     fields = {"device": "/dev/disk/second", "size": 10 * 2**30, "kernel": ["btrfs", "xfs", "dm", "thin"], **raw}
     if (options := fields.pop("done", "")) and isinstance(options, str):
         fields |= {
@@ -145,8 +144,8 @@ def disk(raw: Mapping[str, Any]) -> Disk:
 @pytest.mark.parametrize("file", cases("storage"))
 def test_storage_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
-        seen = {name: disk(raw) for name, raw in case["observed"].items()}
-        return lambda: disks.lay_out.plan(disks.wanted_disks(params, seen), seen)
+        state_by_node = {name: disk(raw) for name, raw in case["observed"].items()}
+        return lambda: disks.lay_out.plan(disks.wanted_disks(params, state_by_node), state_by_node)
 
     check(file, "02", prepare)
 
@@ -171,13 +170,13 @@ def test_package_plans_match_their_cases(file: Path) -> None:
 
 @pytest.fixture(scope="session")
 def pki(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., tuple[CertificateAuthority, Leaf]]:
-    """Return a function that creates a named CA and a certificate for a node's engine."""
+    """Return a factory for a named CA and the certificate that it issues for a node's engine."""
     folder = tmp_path_factory.mktemp("pki")
 
     def make(
-        node: Node, authority: str = "ours", days: int = 365, names: list[str] | None = None
+        node: Node, ca_name: str = "ours", days: int = 365, names: list[str] | None = None
     ) -> tuple[CertificateAuthority, Leaf]:
-        ca = CertificateAuthority(folder / authority, "swarmbook lab CA")
+        ca = CertificateAuthority(folder / ca_name, "swarmbook lab CA")
         return ca, ca.leaf(
             f"{node.name}-{days}-{len(names or [])}",
             api_names(node) if names is None else names,
@@ -194,10 +193,10 @@ def test_engine_plans_match_their_cases(
     file: Path, node: MakeNode, pki: Callable[..., tuple[CertificateAuthority, Leaf]]
 ) -> None:
     def prepare(params: Params, case: Any) -> Plan:
-        leaves, seen = {}, {}
+        leaves, state_by_node = {}, {}
         for name, raw in case["observed"].items():
             machine = node(name)
-            authority, leaf = pki(machine)
+            ca, leaf = pki(machine)
             leaves[name] = (machine, leaf)
             certificates = {
                 None: "", "wanted": leaf.certificate.decode(), "nonsense": "nonsense",
@@ -205,21 +204,21 @@ def test_engine_plans_match_their_cases(
                 "other names": pki(machine, names=["old"])[1].certificate.decode(),
             }  # fmt: skip
             nameservers = tuple(raw.get("nameservers", ("192.0.2.53",)))
-            ours = settings_for(params, machine, nameservers)
+            managed = settings_for(params, machine, nameservers)
             settings = raw.get("settings", "")
             if settings == "wanted":
-                settings = merge_settings(name, "", ours)
+                settings = merge_settings(name, "", managed)
             elif isinstance(settings, Mapping):
                 settings = (
-                    merge_settings(name, json.dumps(settings["but"]), ours)
+                    merge_settings(name, json.dumps(settings["but"]), managed)
                     if "but" in settings
                     else json.dumps(dict(settings))
                 )
             start_line = raw.get("start_line", "")
             api = Endpoint(machine.private_address, params.docker_api_port)
             drop_in = drop_in_for(start_line, api) if raw.get("drop_in") == "wanted" else raw.get("drop_in", "")
-            key_and_ca = (
-                {"authority": authority.certificate.decode(), "key": hashlib.sha256(leaf.key).hexdigest()}
+            key_files = (
+                {"authority": ca.certificate.decode(), "key": hashlib.sha256(leaf.key).hexdigest()}
                 if raw.get("certificate")
                 else {}
             )
@@ -228,19 +227,19 @@ def test_engine_plans_match_their_cases(
                 "drop_in": drop_in,
                 "certificate": certificates[raw.get("certificate")],
                 "nameservers": nameservers,
-                **key_and_ca,
+                **key_files,
             }
             changed |= {key: raw[key] for key in ("authority", "key") if key in raw}
             changed["swarm"] = SwarmState.read(raw.get("swarm", "active" if raw.get("drop_in") else "inactive"))
-            seen[name] = Engine(**{**raw, **changed})
+            state_by_node[name] = Engine(**{**raw, **changed})
 
         def plan() -> list[Change]:
             targets = {
-                name: engine.configure._target(params, machine, seen[name], leaf)
+                name: engine.configure._target(params, machine, state_by_node[name], leaf)
                 for name, (machine, leaf) in leaves.items()
             }
-            wanted = engine.DesiredEngines(params, authority.certificate, authority.bundle, targets)
-            return engine.configure.plan(wanted, seen)
+            desired = engine.DesiredEngines(params, ca.certificate, ca.bundle, targets)
+            return engine.configure.plan(desired, state_by_node)
 
         return plan
 
@@ -250,23 +249,23 @@ def test_engine_plans_match_their_cases(
 @pytest.mark.parametrize("file", cases("swarm"))
 def test_swarm_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
-        seen = case["observed"]
+        observed = case["observed"]
         defaults = {"state": "ready", "availability": "active", "manager": "", "engine": "26.1"}
         nodes = {
             id: SwarmNode(**{"id": id, **defaults, **raw, "role": Role(raw["role"])})
-            for id, raw in seen.get("members", {}).items()
+            for id, raw in observed.get("members", {}).items()
         }
-        routes = {name: tuple(found) for name, found in seen.get("routes", {}).items()}
+        routes = {name: tuple(found) for name, found in observed.get("routes", {}).items()}
         local = {
             name: Local(
-                SwarmState.read(state), id, routes=routes.get(name, ()), foreign=name in seen.get("foreign", ())
+                SwarmState.read(state), id, routes=routes.get(name, ()), foreign=name in observed.get("foreign", ())
             )
-            for name, (state, id) in seen["local"].items()
+            for name, (state, id) in observed["local"].items()
         }
-        kept = {"heartbeat_s": 20.0} | {
-            key: seen[key] for key in ("autolock", "key_is_kept", "heartbeat_s") if key in seen
+        settings = {"heartbeat_s": 20.0} | {
+            key: observed[key] for key in ("autolock", "key_is_kept", "heartbeat_s") if key in observed
         }
-        return partial(swarm.form.plan, params, Swarm(local, nodes, seen.get("id", ""), **kept))
+        return partial(swarm.form.plan, params, Swarm(local, nodes, observed.get("id", ""), **settings))
 
     check(file, "03", prepare)
 
@@ -292,7 +291,7 @@ def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
         secrets = {"consul-server-1": "-", "consul-client-1": "-"}
         accepted = params.consul_source == "debian"
         options: dict[str, Any] = {"open_raft": accepted, "version_requested": bool(params.consul_version)}
-        wanted = consul_config.DesiredConsul("lab", document, configs, private, secrets, tokens, gossip, **options)
+        desired = consul_config.DesiredConsul("lab", document, configs, private, secrets, tokens, gossip, **options)
         nodes = {}
         for name, state in observed["nodes"].items():
             raw = {key: value for key, value in state.items() if key not in ("role", "stale")}
@@ -311,8 +310,8 @@ def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
             nodes[name] = NodeState(**raw)
         specs = {service: spec["deploy"]["labels"][stack.SPEC_LABEL] for service, spec in document["services"].items()}
         specs = specs if observed.get("specs") == "wanted" else observed.get("specs", {})
-        have = secrets if observed.get("secrets") == "wanted" else observed.get("secrets", ())
-        have = [*have, *observed.get("more_secrets", ())]
+        secret_names = secrets if observed.get("secrets") == "wanted" else observed.get("secrets", ())
+        secret_names = [*secret_names, *observed.get("more_secrets", ())]
         known = tokens if observed.get("tokens") == "wanted" else observed.get("tokens", ())
         marks = frozenset(tokens[name].mark if name in tokens else name for name in known)
         keys = frozenset(key_mark(gossip.reveal() if key == "wanted" else key) for key in observed.get("keys", ()))
@@ -322,9 +321,18 @@ def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
             tuple(observed.get("version", ())),
         )
         agents = consul.Agents(
-            nodes, specs, frozenset(have), leader, let_in, marks, keys, (), version, tuple(observed.get("deployed", ()))
+            nodes,
+            specs,
+            frozenset(secret_names),
+            leader,
+            let_in,
+            marks,
+            keys,
+            (),
+            version,
+            tuple(observed.get("deployed", ())),
         )
-        return partial(consul.deploy.plan, wanted, agents)
+        return partial(consul.deploy.plan, desired, agents)
 
     check(file, "04", prepare)
 
@@ -333,10 +341,10 @@ def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
 def test_overlay_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = dict(case["observed"])
-        existing = overlay.Network(params.overlay_network, **observed.pop("network")) if "network" in observed else None
+        network = overlay.Network(params.overlay_network, **observed.pop("network")) if "network" in observed else None
         routes = {name: Networks(remote=tuple(found)) for name, found in observed.pop("routes").items()}
-        seen = overlay.Overlay(routes, **observed, network=existing)
-        return lambda: overlay.create.plan(overlay.desired_network(params, seen), seen)
+        state = overlay.Overlay(routes, **observed, network=network)
+        return lambda: overlay.create.plan(overlay.desired_network(params, state), state)
 
     check(file, "06", prepare)
 
@@ -346,26 +354,26 @@ def test_firewall_plans_match_their_cases(file: Path, node: MakeNode) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         nodes = [node(name) for name in params.nodes]
         existing = {
-            name: FirewallState(databases={port: tuple(of) for port, of in raw.pop("databases", {}).items()})
+            name: FirewallState(databases={port: tuple(clients) for port, clients in raw.pop("databases", {}).items()})
             for name, raw in case["observed"].items()
         }
-        wanted = walls.desired_firewalls(params, nodes, existing)
-        seen = {}
+        desired = firewalls.desired_firewalls(params, nodes, existing)
+        state_by_node = {}
         for name, raw in case["observed"].items():
             state = dict(raw)
             if state.pop("stands", False):
-                whole = {
-                    "rules": sum_of(wanted.rules[name]),
+                fields = {
+                    "rules": sum_of(desired.rules[name]),
                     "loaded": True,
                     "intact": True,
                     "boots": True,
                     "files": FILES,
                 }
-                state = {**whole, **state}
-            seen[name] = FirewallState(
+                state = {**fields, **state}
+            state_by_node[name] = FirewallState(
                 **{key: tuple(value) if isinstance(value, list) else value for key, value in state.items()}
             )
-        return partial(walls.build.plan, wanted, seen)
+        return partial(firewalls.build.plan, desired, state_by_node)
 
     check(file, "03", prepare)
 
@@ -378,7 +386,9 @@ def test_galera_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = case["observed"]
         services = {name: stack.stamp("lab", {"image": name}) for name in observed["members"]}
-        made = GaleraStack(params, "lab", services, {"galera-consul-token-1": b"-"}, {"galera-settings-1": ""}, {})
+        galera_stack = GaleraStack(
+            params, "lab", services, {"galera-consul-token-1": b"-"}, {"galera-settings-1": ""}, {}
+        )
         members = {}
         for name, raw in observed["members"].items():
             listed = sorted(f"galera-{each}" for each in (*observed["members"], *observed.get("left_out", ())))
@@ -402,17 +412,17 @@ def test_galera_plans_match_their_cases(file: Path) -> None:
                 uuid, _, seqno = state["position"].partition(":")
                 state["position"] = Position(uuid, int(seqno))
             members[name] = Member(**state)
-        existing = observed.get("there", True)
-        have = [*(made.secrets if existing else ()), *observed.get("more_secrets", ())]
-        seen = Galera(
+        deployed = observed.get("there", True)
+        secret_names = [*(galera_stack.secrets if deployed else ()), *observed.get("more_secrets", ())]
+        galera_state = Galera(
             members,
-            frozenset(have),
-            frozenset(made.settings if existing else ()),
-            existing,
+            frozenset(secret_names),
+            frozenset(galera_stack.settings if deployed else ()),
+            deployed,
             left_out=tuple(observed.get("left_out", ())),
             served=observed.get("served", False),
         )
-        return partial(galera.bootstrap.plan, made, seen)
+        return partial(galera.bootstrap.plan, galera_stack, galera_state)
 
     check(file, "07", prepare)
 
@@ -420,8 +430,8 @@ def test_galera_plans_match_their_cases(file: Path) -> None:
 @pytest.mark.parametrize("file", cases("election"))
 def test_election_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
-        seen = {name: AgentStatus(f"c{name}", **raw) for name, raw in case["observed"].items()}
-        return partial(endpoint.elect.plan, params, seen)
+        state_by_node = {name: AgentStatus(f"c{name}", **raw) for name, raw in case["observed"].items()}
+        return partial(endpoint.elect.plan, params, state_by_node)
 
     check(file, "20", prepare)
 
@@ -430,19 +440,19 @@ def test_election_plans_match_their_cases(file: Path) -> None:
 def test_endpoint_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = dict(case["observed"])
-        wanted = front.wanted_endpoint(params, "lab", "swarmbook/haproxy:x")
+        desired = endpoint_step.wanted_endpoint(params, "lab", "swarmbook/haproxy:x")
         for change in case.get("changes", ()):  # a config's name ends with the hash of its content
             change["things"] = [
-                next(name for name in wanted.settings if name.startswith(thing[: -len("CONFIG")])) if thing.endswith("-CONFIG") else thing
+                next(name for name in desired.settings if name.startswith(thing[: -len("CONFIG")])) if thing.endswith("-CONFIG") else thing
                 for thing in change["things"]
             ]  # fmt: skip
         if observed.get("configs") == "wanted":
-            observed["configs"] = frozenset(wanted.settings)
+            observed["configs"] = frozenset(desired.settings)
         if observed.get("specs") == "wanted":
-            observed["specs"] = wanted.specs
+            observed["specs"] = desired.specs
         observed["lacking"] = tuple(observed.get("lacking", ()))
         observed["prepared"] = frozenset(observed.get("prepared", params.nodes))
-        return partial(endpoint.deploy.plan, wanted, front.Endpoint(**observed))
+        return partial(endpoint.deploy.plan, desired, endpoint_step.Endpoint(**observed))
 
     check(file, "20", prepare)
 
@@ -454,7 +464,7 @@ def test_monitoring_plans_match_their_cases(file: Path) -> None:
         tags = {name: f"swarmbook/{name}:1-2" for name in ("exporters", "prometheus")}
         secrets = {part: f"galera-watch-{part}-aaaaaaaaaa" for part in ("reads", "registers", "my-cnf", "alertmanager")}
         configs = {part: f"galera-watch-{part}-0" for part in ("prometheus", "rules", "ca")}
-        wanted = services.DesiredMonitoring(
+        desired = services.DesiredMonitoring(
             params,
             services.document(params, "lab", tags, secrets, configs),
             dict.fromkeys(configs.values(), "text"),
@@ -467,15 +477,19 @@ def test_monitoring_plans_match_their_cases(file: Path) -> None:
             given = observed.get(key, ())
             observed[key] = frozenset(names.values() if given == "wanted" else given)
         if observed.get("specs") == "wanted":
-            observed["specs"] = wanted.specs
+            observed["specs"] = desired.specs
         nodes = {}
         for node, raw in observed["nodes"].items():
-            line = wanted.lines[node] if raw.get("line") == "wanted" else raw.get("line", "")
-            nodes[node] = watching.NodeServices(line, frozenset(raw.get("running", ())), raw.get("healthy", False))
+            line = desired.lines[node] if raw.get("line") == "wanted" else raw.get("line", "")
+            nodes[node] = monitoring_step.NodeServices(
+                line, frozenset(raw.get("running", ())), raw.get("healthy", False)
+            )
         observed["prepared"] = frozenset(observed.get("prepared", params.nodes))
-        lacking = {node: tuple(node_tags) for node, node_tags in observed.get("lacking", {}).items()}
+        lacking = {node: tuple(images) for node, images in observed.get("lacking", {}).items()}
         return partial(
-            monitoring.deploy.plan, wanted, watching.MonitoringState(**{**observed, "nodes": nodes, "lacking": lacking})
+            monitoring.deploy.plan,
+            desired,
+            monitoring_step.MonitoringState(**{**observed, "nodes": nodes, "lacking": lacking}),
         )
 
     check(file, "24", prepare)
@@ -498,7 +512,7 @@ def test_destroy_plans_match_their_cases(file: Path) -> None:
     check(file, "90", prepare)
 
 
-def topology_of(raw: Mapping[str, Any]) -> Topology:
+def topology(raw: Mapping[str, Any]) -> Topology:
     """Build a case's topology. `swarm` gives each node's role and Consul agent, and `members` each member's state."""
     nodes = {}
     for name, words in raw["swarm"].items():
@@ -520,7 +534,7 @@ def topology_of(raw: Mapping[str, Any]) -> Topology:
 @pytest.mark.parametrize("file", cases("scale"))
 def test_scale_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
-        seen = topology_of(case["observed"])
-        return lambda: plan_scale(params, seen)
+        observed = topology(case["observed"])
+        return lambda: plan_scale(params, observed)
 
     check(file, "21", prepare)

@@ -1,4 +1,4 @@
-"""A book on some of the cluster's nodes: of the others nothing is asked, and no one takes them for forgotten."""
+"""Replacing a node, and books that cover a subset of the nodes without treating the others as removed."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
 
-def test_fewer_nodes(node: Callable[..., Node]) -> None:
+def test_a_book_over_fewer_nodes_shares_the_transcript(node: Callable[..., Node]) -> None:
     cluster = Cluster("lab")
     cluster.save_nodes([node("sw1"), node("sw2"), node("sw3")], "lab")
     book = Book("23", Params(nodes=["sw1", "sw2", "sw3"], replace=["sw2"]))
@@ -31,18 +31,18 @@ def test_fewer_nodes(node: Callable[..., Node]) -> None:
     assert [n.name for n in book.nodes] == ["sw1", "sw2", "sw3"]
 
 
-def test_no_worker_takes_the_place_of_a_manager_that_is_left_out() -> None:
+def test_no_worker_takes_the_place_of_an_excluded_manager() -> None:
     book = Book("23", Params(nodes=["sw1", "sw2", "sw3", "sw4"], replace=["sw1"]))
     assert book.over(["sw2", "sw3", "sw4"]).params.managers() == ["sw2", "sw3"]
 
 
-def test_the_secrets_of_a_member_are_not_those_of_one_whose_name_begins_alike() -> None:
+def test_member_secrets_are_not_matched_by_name_prefix() -> None:
     name = "galera-sw1-b-key-pem-0123456789"
     assert secret_base(name) in own_secrets(Params(), "sw1-b") and secret_base(name) not in own_secrets(Params(), "sw1")
 
 
-def test_what_removes_machines_is_trusted_as_what_takes_a_cluster_away_is() -> None:
-    """A plan or a record with 21 or 23 has to be vouched for, and a run that is resumed does not remove the new machine again."""
+def test_scale_and_replace_count_as_destructive_phases() -> None:
+    """Their plans and records must be authenticated, and a resumed run must not remove the new machine."""
     assert [phase.number for phase in PHASES.values() if phase.removes] == ["21", "23", "25", "27", "28", "90", "91"]
     done = frozenset({"23", "01"})
     parent = Parent(Path("runs/lab/x"), "x", "lab", "failed", "", {}, ("23", "01", "02"), done)
@@ -55,13 +55,13 @@ def test_the_only_node_is_not_discarded(node: Callable[..., Node]) -> None:
         discard.plan(Params(nodes=["sw1"], swarm_managers=1, replace=["sw1"]), only)
 
 
-def test_more_than_the_parameters_name(node: Callable[..., Node]) -> None:
+def test_a_book_can_cover_nodes_that_the_parameters_no_longer_list(node: Callable[..., Node]) -> None:
     cluster = Cluster("lab")
     cluster.save_nodes([node("sw1"), node("sw2"), node("sw3")], "lab")
     book = Book("21", Params(nodes=["sw1", "sw4"], swarm_managers=1))
     assert book.leaving == ["sw2", "sw3"] and [n.name for n in book.nodes] == ["sw1"]
-    whole = book.over(["sw1", "sw2"])
-    assert [n.name for n in whole.nodes] == ["sw1", "sw2"] and whole.leaving == []
+    with_leaving = book.over(["sw1", "sw2"])
+    assert [n.name for n in with_leaving.nodes] == ["sw1", "sw2"] and with_leaving.leaving == []
 
 
 @pytest.mark.parametrize(("synced", "size", "refused"), [(1, 2, True), (1, 1, False), (2, 4, True), (2, 3, False)])

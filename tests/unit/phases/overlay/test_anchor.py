@@ -1,4 +1,4 @@
-"""The container that keeps a node in the overlay: where it is missing, and how it ends."""
+"""The anchor container, which keeps a node attached to the overlay network."""
 
 from __future__ import annotations
 
@@ -13,29 +13,31 @@ from swarmbook.params import Params
 from swarmbook.phases.overlay.anchor import AnchorState, anchor, desired_anchor
 
 NODES = ["sw1", "sw2"]
-WANTED = desired_anchor(Params(nodes=NODES, swarm_managers=1), "lab", "swarmbook/consul:1")
-THERE = AnchorState(WANTED.spec, frozenset(NODES))
+DESIRED = desired_anchor(Params(nodes=NODES, swarm_managers=1), "lab", "swarmbook/consul:1")
+DEPLOYED = AnchorState(DESIRED.spec, frozenset(NODES))
 
 
 @pytest.mark.parametrize(
-    ("seen", "labelled", "deployed"),
+    ("observed", "labelled", "deployed"),
     [
-        (THERE, [], False),
+        (DEPLOYED, [], False),
         (AnchorState(), NODES, True),
-        (replace(THERE, prepared=frozenset(["sw1"])), ["sw2"], False),  # a node that came later
-        (replace(THERE, spec="of another image"), [], True),
+        (replace(DEPLOYED, prepared=frozenset(["sw1"])), ["sw2"], False),  # a node that was added later
+        (replace(DEPLOYED, spec="of another image"), [], True),
     ],
 )
-def test_what_is_missing(seen: AnchorState, labelled: list[str], deployed: bool) -> None:
-    changes = anchor.plan(WANTED, seen)
+def test_the_plan_adds_missing_labels_and_deployment(
+    observed: AnchorState, labelled: list[str], deployed: bool
+) -> None:
+    changes = anchor.plan(DESIRED, observed)
     assert [change.host for change in changes if change.action is Action.LABEL] == labelled
     assert any(change.action is Action.DEPLOY for change in changes) is deployed
-    assert all(check.ok for check in anchor.verify(WANTED, seen)) is not bool(changes)
+    assert all(check.ok for check in anchor.verify(DESIRED, observed)) is not bool(changes)
 
 
-def test_it_ends_when_it_is_asked_to() -> None:
-    """Else the engine waits ten seconds for it, wherever it is taken away."""
-    command = WANTED.document["services"]["anchor"]["entrypoint"]
+def test_the_anchor_exits_on_sigterm() -> None:
+    """Otherwise the engine would wait ten seconds whenever the anchor is removed."""
+    command = DESIRED.document["services"]["anchor"]["entrypoint"]
     with subprocess.Popen(
         [*command[:2], command[2].replace("sleep", "echo up; sleep")], stdout=subprocess.PIPE, start_new_session=True
     ) as process:
@@ -43,4 +45,4 @@ def test_it_ends_when_it_is_asked_to() -> None:
         assert process.stdout.readline() == b"up\n"
         process.send_signal(signal.SIGTERM)
         assert process.wait(5) == 0
-        subprocess.run(["pkill", "-s", str(process.pid)], check=False)  # its sleep, which a container's end takes along
+        subprocess.run(["pkill", "-s", str(process.pid)], check=False)  # in a container, the sleep would end too

@@ -1,4 +1,4 @@
-"""Engines that missed what another said of its anchor: whose is started again."""
+"""Restarting an anchor when other engines have missed its announcement on the overlay."""
 
 from __future__ import annotations
 
@@ -18,31 +18,33 @@ SMALL, NOTHING = PingResult(small=True), PingResult()
 
 
 @pytest.mark.parametrize(
-    ("silent", "done", "chosen"),
+    ("unreachable", "restarted", "chosen"),
     [
         ({("sw1", "sw3"), ("sw3", "sw1"), ("sw3", "sw2")}, (), "sw3"),
         ({("sw1", "sw2"), ("sw2", "sw1")}, ("sw1",), "sw2"),
         ({("sw1", "sw2")}, ("sw1", "sw2"), ""),
     ],
 )
-def test_who_is_started_again(silent: Collection[tuple[str, str]], done: tuple[str, ...], chosen: str) -> None:
-    assert choose_anchor_to_restart(silent, done) == chosen
+def test_the_anchor_with_the_most_failed_pings_is_restarted_once(
+    unreachable: Collection[tuple[str, str]], restarted: tuple[str, ...], chosen: str
+) -> None:
+    assert choose_anchor_to_restart(unreachable, restarted) == chosen
 
 
-def test_a_node_that_was_started_again_is_looked_for_anew(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Also by those that knew it before: it has another address now."""
+def test_a_restarted_anchor_is_pinged_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Nodes that reached it before must ping it too, because its address has changed."""
     hosts = {
         "sw1": Host("sw1", {"sw2": NOTHING, "sw3": SMALL}, {"sw2": SMALL, "sw3": SMALL}),
         "sw2": Host("sw2", {"sw1": NOTHING, "sw3": SMALL}, {"sw1": SMALL}),
         "sw3": Host("sw3", {"sw1": SMALL, "sw2": SMALL}, {"sw1": SMALL}),
     }
-    looked: list[list[str]] = []
+    waits: list[list[str]] = []
 
     def wait_for_anchors(
         book: Any, network: str, manager: Any, gone: Collection[str] = ()
     ) -> dict[str, OverlayEndpoint]:
-        looked.append(list(gone))
-        return {name: OverlayEndpoint("10.200.0.9", f"{name}-{len(looked)}", 42) for name in hosts}
+        waits.append(list(gone))
+        return {name: OverlayEndpoint("10.200.0.9", f"{name}-{len(waits)}", 42) for name in hosts}
 
     monkeypatch.setattr(discovery, "wait_for_anchors", wait_for_anchors)
     monkeypatch.setattr(discovery, "_DISCOVERY_S", -1)
@@ -50,16 +52,16 @@ def test_a_node_that_was_started_again_is_looked_for_anew(monkeypatch: pytest.Mo
     manager: Any = None
     ensure_discovery(book, "backend", manager)
     assert [host.ran for host in hosts.values()] == [["docker stop --time 2 sw1-2"], [], []]
-    assert looked == [[], [], ["sw1-2"]]
+    assert waits == [[], [], ["sw1-2"]]
     assert [len(host.asked) for host in hosts.values()] == [2, 2, 2]
 
 
-def test_where_nothing_passes_few_are_started_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A firewall is no missed announcement: the proof says what does not pass."""
+def test_few_anchors_are_restarted_if_no_pings_pass(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A firewall is not a missed announcement. Verification reports the blocked traffic."""
     names = [f"sw{n}" for n in range(1, 8)]
     hosts = {name: Host(name, {other: NOTHING for other in names if other != name}) for name in names}
-    places = {name: OverlayEndpoint("10.200.0.9", name, 42) for name in names}
-    monkeypatch.setattr(discovery, "wait_for_anchors", lambda *_: places)
+    endpoints = {name: OverlayEndpoint("10.200.0.9", name, 42) for name in names}
+    monkeypatch.setattr(discovery, "wait_for_anchors", lambda *_: endpoints)
     monkeypatch.setattr(discovery, "_DISCOVERY_S", -1)
     book: Any = SimpleNamespace(ready=lambda: names, fleet=Fleet(hosts), params=SimpleNamespace(wait_timeout=60))
     manager: Any = None
@@ -67,7 +69,7 @@ def test_where_nothing_passes_few_are_started_again(monkeypatch: pytest.MonkeyPa
     assert sum(len(host.ran) for host in hosts.values()) == 3
 
 
-def test_one_node_has_no_one_to_hear_of(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_single_node_needs_no_discovery(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(discovery, "wait_for_anchors", lambda *_: {})
     book: Any = SimpleNamespace(ready=lambda: ["sw1"], fleet=Fleet(), params=SimpleNamespace(wait_timeout=60))
     manager: Any = None

@@ -1,4 +1,4 @@
-"""Which ports a node reaches: tried for real on the loopback, and what is made of the answers, round by round."""
+"""Connection tests between nodes: the real scripts on loopback, and the evaluation of results round by round."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
 from tests.unit.sshd import free_port
 
-#: Where listeners have their folder: on a host it is root's /run, and who tests may be someone else.
+#: The parent of the listeners' folder. Hosts use /run, but the tests may not run as root.
 _RUN = "/run" if os.access("/run", os.W_OK) else tempfile.gettempdir()
 SQL = Port("tcp", 3306, "the database")
 VXLAN = Port("udp", 4789, "VXLAN")
@@ -46,88 +46,88 @@ def listening() -> Iterator[int]:
 
 @pytest.fixture
 def refusing() -> Iterator[int]:
-    """A port that is ours, and at which no one listens."""
+    """Yield a bound port with no listener."""
     with socket.socket() as bound:
         bound.bind(("127.0.0.1", 0))
         yield int(bound.getsockname()[1])
 
 
-def asked(probe: Any) -> Any:
+def run_probe(probe: Any) -> Any:
     command = str(probe.command).replace("/run/swarmbook-", f"{_RUN}/swarmbook-")
-    done = subprocess.run(["sh", "-c", command], capture_output=True, text=True, check=True, timeout=120)
-    return probe.answer(done.stdout.replace(f"{_RUN}/swarmbook-", "/run/swarmbook-"), "sw1")
+    result = subprocess.run(["sh", "-c", command], capture_output=True, text=True, check=True, timeout=120)
+    return probe.answer(result.stdout.replace(f"{_RUN}/swarmbook-", "/run/swarmbook-"), "sw1")
 
 
 def test_a_port_is_open_or_refused(listening: int, refusing: int) -> None:
-    tries = [LinkTest("sw2", "tcp", listening), LinkTest("sw2", "tcp", refusing)]
-    answers = asked(_try("sw1", tries, {"sw2": "127.0.0.1"}, 1500))
-    assert (answers.through, answers.refused) == (frozenset(tries[:1]), frozenset(tries[1:]))
+    tests = [LinkTest("sw2", "tcp", listening), LinkTest("sw2", "tcp", refusing)]
+    answers = run_probe(_try("sw1", tests, {"sw2": "127.0.0.1"}, 1500))
+    assert (answers.through, answers.refused) == (frozenset(tests[:1]), frozenset(tests[1:]))
 
 
-def test_a_way_that_there_is_not_has_no_answer() -> None:
-    """No connection goes to a broadcast address, and none is refused."""
-    tries = [LinkTest("sw2", "tcp", 3306), LinkTest("sw2", "udp", 4789)]
-    assert asked(_try("sw1", tries, {"sw2": "255.255.255.255"}, 1500)) == RoundResults()
+def test_an_unroutable_address_gives_no_result() -> None:
+    """A connection to a broadcast address neither succeeds nor is refused."""
+    tests = [LinkTest("sw2", "tcp", 3306), LinkTest("sw2", "udp", 4789)]
+    assert run_probe(_try("sw1", tests, {"sw2": "255.255.255.255"}, 1500)) == RoundResults()
 
 
-def test_many_are_tried_at_once(listening: int) -> None:
-    """More than fifty nodes have, and each is waited for as long as another one ends."""
-    tries = [LinkTest(f"sw{n}", "tcp", listening) for n in range(400)]
-    answers = asked(_try("sw1", tries, {one.to: "127.0.0.1" for one in tries}, 1500))
-    assert answers.through == frozenset(tries)
+def test_many_connections_are_tested_at_once(listening: int) -> None:
+    """This is more tests than fifty nodes need. The wait continues as long as tests keep finishing."""
+    tests = [LinkTest(f"sw{n}", "tcp", listening) for n in range(400)]
+    answers = run_probe(_try("sw1", tests, {test.to: "127.0.0.1" for test in tests}, 1500))
+    assert answers.through == frozenset(tests)
 
 
-def test_listeners_take_what_comes_and_end() -> None:
+def test_listeners_accept_traffic_and_are_cleaned_up() -> None:
     if shutil.which("systemd-socket-activate") is None:
         pytest.skip("this computer has no systemd-socket-activate")
     tcp, udp, held = free_port(), free_port(), free_port()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
         holder.bind(("127.0.0.1", held))
         ports = [Port("tcp", tcp, "x"), Port("udp", udp, "x"), Port("udp", held, "x")]
-        listener = asked(_listen("127.0.0.1", ports))
+        listener = run_probe(_listen("127.0.0.1", ports))
     try:
         assert {("tcp", tcp), ("udp", udp)} <= listener.ends
-        answers = asked(
+        answers = run_probe(
             _try("sw1", [LinkTest("sw2", "tcp", tcp), LinkTest("sw2", "udp", udp)], {"sw2": "127.0.0.1"}, 1500)
         )
         assert answers.through == {LinkTest("sw2", "tcp", tcp)}
         with contextlib.closing(socket.create_connection(("127.0.0.1", tcp), 60)):
             pass
         for _ in range(600):
-            if (arrived := asked(_arrived(listener.folder))) == {("sw1", udp)}:
+            if (arrived := run_probe(_arrived(listener.folder))) == {("sw1", udp)}:
                 break
         assert arrived == {("sw1", udp)}
     finally:
-        asked(_clear(listener.folder))
+        run_probe(_clear(listener.folder))
     assert not Path(listener.folder.replace("/run/", f"{_RUN}/")).exists()
     with pytest.raises(OSError):
         socket.create_connection(("127.0.0.1", tcp), 60).close()
 
 
-# -- what is made of them --------------------------------------------------------------------------------------------------
+# -- evaluating the results --------------------------------------------------------------------------------------------
 
 ADDRESSES = {"sw1": "10.0.0.1", "sw2": "10.0.0.2"}
 TCP, UDP, FULL = LinkTest("sw2", "tcp", 3306), LinkTest("sw2", "udp", 4789), LinkTest("sw2", "full")
-ENDS = [("tcp", 3306), ("udp", 4789)]
+LISTENING_PORTS = [("tcp", 3306), ("udp", 4789)]
 
 
 def links(listening: bool = True) -> Links:
-    """What sw1 tries at sw2, which has test listeners or holds the ports itself."""
-    at = {"sw2": ENDS}
+    """Return the tests from sw1 to sw2, whose ports have either test listeners or the cluster's own services."""
+    at = {"sw2": LISTENING_PORTS}
     found = Links(ADDRESSES, at if listening else {}, {} if listening else at)
     found.take({"sw2": RoundResults(frozenset({LinkTest("sw1", "full")}))}, {})
     return found
 
 
-def test_what_came_through_is_reached() -> None:
+def test_successful_tests_count_as_reached() -> None:
     found = links()
     found.take({"sw1": RoundResults(frozenset({TCP, FULL}))}, {"sw2": {("sw1", 4789)}})
     assert found.over and str(found) == "4 of 4 connection tests succeeded"
-    heard = found.heard("sw1", [SQL, VXLAN], 1500)
-    assert (heard.closed, heard.full, heard.tried) == ({}, {"sw2": True}, {"sw2": 2})
+    results = found.heard("sw1", [SQL, VXLAN], 1500)
+    assert (results.closed, results.full, results.tried) == ({}, {"sw2": True}, {"sw2": 2})
 
 
-def test_as_long_as_a_round_brings_something_another_one_is_made() -> None:
+def test_rounds_continue_while_they_make_progress() -> None:
     found = links()
     found.take({"sw1": RoundResults()}, {})
     assert not found.over, "a single round without an answer proves nothing"
@@ -137,34 +137,34 @@ def test_as_long_as_a_round_brings_something_another_one_is_made() -> None:
         assert not found.over
         found.take({"sw1": RoundResults()}, {})
     assert found.over
-    heard = found.heard("sw1", [SQL, VXLAN], 1500)
-    assert heard.closed == {"sw2": (SQL, VXLAN)} and heard.tried == {"sw2": 2}
+    results = found.heard("sw1", [SQL, VXLAN], 1500)
+    assert results.closed == {"sw2": (SQL, VXLAN)} and results.tried == {"sw2": 2}
 
 
-def test_a_port_of_ours_whose_service_is_down_is_no_closed_port() -> None:
-    """Seen after a power cut of all machines: the port is published, the member behind it waits, and `run` stopped in 01."""
+def test_a_cluster_port_whose_service_is_down_is_not_closed() -> None:
+    """After a power cut, the port was published while its member was still waiting, and phase 01 failed."""
     found = links(listening=False)
     found.take({"sw1": RoundResults(frozenset({FULL}), frozenset({TCP}))}, {})
     assert found.over
-    heard = found.heard("sw1", [SQL, VXLAN], 1500)
-    assert heard.closed == {} and heard.tried == {"sw2": 0}, "nor is it said to be reached"
+    results = found.heard("sw1", [SQL, VXLAN], 1500)
+    assert results.closed == {} and results.tried == {"sw2": 0}, "the port does not count as reached either"
 
 
-def test_a_port_of_ours_that_is_dropped_is_behind_a_firewall() -> None:
+def test_a_cluster_port_that_drops_packets_is_closed() -> None:
     found = links(listening=False)
     for _ in range(3):
         found.take({"sw1": RoundResults(frozenset({FULL}))}, {})
     assert found.over and found.heard("sw1", [SQL, VXLAN], 1500).closed == {"sw2": (SQL,)}
 
 
-def test_our_own_listener_that_is_refused_is_behind_a_firewall() -> None:
+def test_a_refused_connection_to_a_test_listener_is_closed() -> None:
     found = links()
     for _ in range(3):
         found.take({"sw1": RoundResults(frozenset({FULL}), frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
     assert found.over and found.heard("sw1", [SQL, VXLAN], 1500).closed == {"sw2": (SQL,)}
 
 
-def test_a_whole_packet_that_was_too_large_once_may_only_have_been_late() -> None:
+def test_a_full_size_ping_that_fails_once_is_retried() -> None:
     found = links()
     found.take({"sw1": RoundResults(frozenset({TCP}), split=frozenset({FULL}))}, {"sw2": {("sw1", 4789)}})
     assert not found.over and found.heard("sw1", [SQL], 1500).full == {"sw2": False}
@@ -172,14 +172,14 @@ def test_a_whole_packet_that_was_too_large_once_may_only_have_been_late() -> Non
     assert found.over and found.heard("sw1", [SQL], 1500).full == {"sw2": True}
 
 
-def test_a_node_without_ping_says_nothing_of_whole_packets() -> None:
+def test_a_node_without_ping_gives_no_mtu_result() -> None:
     found = links()
     for _ in range(3):
         found.take({"sw1": RoundResults(frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
     assert found.over and found.heard("sw1", [SQL, VXLAN], 1500).full == {}
 
 
-def test_machines_of_their_own_all_send_at_once_and_those_of_one_computer_in_turns() -> None:
+def test_nodes_that_share_a_kernel_are_tested_in_groups() -> None:
     hosts, lab = [f"h{n}" for n in range(100)], [f"sw{n}" for n in range(6)]
     kernels = {**{name: name for name in hosts}, **dict.fromkeys(lab, "this computer's")}
     assert _groups(hosts, kernels) == [hosts]
@@ -188,42 +188,42 @@ def test_machines_of_their_own_all_send_at_once_and_those_of_one_computer_in_tur
 
 
 @pytest.mark.parametrize("used", [(), ("sw2",)])
-def test_the_tries_of_a_fleet(node: MakeNode, used: tuple[str, ...]) -> None:
+def test_links_are_checked_across_a_fleet(node: MakeNode, used: tuple[str, ...]) -> None:
     folder = "/run/swarmbook-preflight-abcdef"
-    back = RoundResults(frozenset({LinkTest("sw1", "tcp", 3306), LinkTest("sw1", "full")}))
-    there = RoundResults(frozenset({TCP, FULL}))
+    from_sw2 = RoundResults(frozenset({LinkTest("sw1", "tcp", 3306), LinkTest("sw1", "full")}))
+    from_sw1 = RoundResults(frozenset({TCP, FULL}))
     listener = Listening(folder, frozenset({("tcp", 3306)}))
     hosts = {
-        "sw1": Host("sw1", listener, there, frozenset(), None),
-        "sw2": Host("sw2", back) if used else Host("sw2", listener, back, frozenset(), None),
+        "sw1": Host("sw1", listener, from_sw1, frozenset(), None),
+        "sw2": Host("sw2", from_sw2) if used else Host("sw2", listener, from_sw2, frozenset(), None),
     }
     fleet: Any = Fleet(hosts)
-    nothing: dict[str, frozenset[Port]] = {name: frozenset() for name in hosts}
-    heard = check_links(
+    no_ports: dict[str, frozenset[Port]] = {name: frozenset() for name in hosts}
+    results = check_links(
         fleet,
         [node(name) for name in hosts],
         [SQL],
-        nothing,
+        no_ports,
         dict.fromkeys(hosts, 1500),
         dict.fromkeys(hosts, "its kernel"),
         used,
         timeout_s=60,
     )
-    assert heard["sw1"].closed == heard["sw2"].closed == {}
-    assert heard["sw1"].tried == {"sw2": 0 if used else 1} and heard["sw2"].tried == {"sw1": 1}
+    assert results["sw1"].closed == results["sw2"].closed == {}
+    assert results["sw1"].tried == {"sw2": 0 if used else 1} and results["sw2"].tried == {"sw1": 1}
     assert "rm -rf" in hosts["sw1"].asked[-1] and folder in hosts["sw1"].asked[-1]
     assert any("systemd-socket-activate" in script for script in hosts["sw2"].asked) is not bool(used)
 
 
-def test_tries_that_take_longer_than_the_time_that_was_given(node: MakeNode) -> None:
-    """It names how far it got, and what to raise; the listeners are ended all the same."""
+def test_a_timeout_reports_progress_and_stops_the_listeners(node: MakeNode) -> None:
+    """The error also names the parameter to raise."""
     listener = Listening("/run/swarmbook-preflight-abcdef", frozenset({("tcp", 3306)}))
     hosts = {name: Host(name, listener, RoundResults(), frozenset(), None) for name in ("sw1", "sw2")}
     fleet: Any = Fleet(hosts)
-    nothing: dict[str, frozenset[Port]] = {name: frozenset() for name in hosts}
+    no_ports: dict[str, frozenset[Port]] = {name: frozenset() for name in hosts}
     with raises(Code.WAIT_TIMEOUT, "sw1", "0 of 4 connection tests succeeded", "wait_timeout"):
         nodes = [node(name) for name in hosts]
-        check_links(fleet, nodes, [SQL], nothing, dict.fromkeys(hosts, 1500), dict.fromkeys(hosts, ""), timeout_s=0)
+        check_links(fleet, nodes, [SQL], no_ports, dict.fromkeys(hosts, 1500), dict.fromkeys(hosts, ""), timeout_s=0)
     assert all("rm -rf" in host.asked[-1] for host in hosts.values())
 
 

@@ -1,4 +1,4 @@
-"""The preflight's verdicts, from what nodes say of themselves."""
+"""The preflight checks, computed from the facts that nodes report."""
 
 from __future__ import annotations
 
@@ -17,37 +17,37 @@ from swarmbook.phases.provision.link_results import LinkResults
 from swarmbook.phases.provision.preflight_checks import preflight_checks
 from swarmbook.phases.provision.preflight_probe import Facts, Listener, about_node, read_facts
 from swarmbook.ssh.probe import Refused
-from swarmbook.ssh.probe import read_facts as said
+from swarmbook.ssh.probe import read_facts as parse_sections
 
 NODES = [
     Node(f"s{n}", f"id{n}", f"10.0.0.{n}", f"10.0.0.{n}", Endpoint(f"10.0.0.{n}", 22), f"ssh-ed25519 K{n}")
     for n in (1, 2)
 ]
-FINE = Facts(
+HEALTHY = Facts(
     release={"ID": "debian", "VERSION_ID": "13", "PRETTY_NAME": "Debian 13"}, init="systemd", free=2**40, kernel=frozenset({"overlay", "VXLAN", "IPVS"}),
 )  # fmt: skip
-SEEN = {node.name: replace(FINE, hostname=node.name, addresses={node.private_address: "eth0"}) for node in NODES}
+FACTS = {node.name: replace(HEALTHY, hostname=node.name, addresses={node.private_address: "eth0"}) for node in NODES}
 PARAMS = Params(nodes=["s1", "s2"], swarm_managers=1)
-ALL = sum(Users.NODES in port.users for port in wanted_ports(PARAMS.view("01")))
-HEARD = {
+PORT_COUNT = sum(Users.NODES in port.users for port in wanted_ports(PARAMS.view("01")))
+LINKS = {
     node.name: LinkResults(
         {},
         {other.name: True for other in NODES if other is not node},
         1500,
-        {o.name: ALL for o in NODES if o is not node},
+        {o.name: PORT_COUNT for o in NODES if o is not node},
     )
     for node in NODES
 }
 
 
-def rows(heard: Any = HEARD, params: Params = PARAMS, **changes: Any) -> list[Check]:
-    """Verdicts where the first node has these changes."""
-    return preflight_checks(params.view("01"), NODES, {**SEEN, "s1": replace(SEEN["s1"], **changes)}, heard)
+def run_checks(links: Any = LINKS, params: Params = PARAMS, **changes: Any) -> list[Check]:
+    """Run the checks with these changes to the first node's facts."""
+    return preflight_checks(params.view("01"), NODES, {**FACTS, "s1": replace(FACTS["s1"], **changes)}, links)
 
 
-def test_all_is_well() -> None:
-    assert [check for check in rows() if not check.ok] == []
-    assert {check.host for check in rows()} == {"s1", "s2"}
+def test_healthy_nodes_pass() -> None:
+    assert [check for check in run_checks() if not check.ok] == []
+    assert {check.host for check in run_checks()} == {"s1", "s2"}
 
 
 CASES: dict[str, tuple[dict[str, Any], str, str]] = {
@@ -98,12 +98,12 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
         "ports",
         "53/udp (Consul's DNS) by dnsmasq",
     ),
-    "a stranger's engine": (
+    "a foreign engine": (
         {"listeners": (Listener("tcp", "::", 2376, "dockerd"),)},
         "ports",
         "2376/tcp (the engine's API) by dockerd",
     ),
-    "a stranger where the book has been": (
+    "a foreign listener on a configured node": (
         {"ours": True, "listeners": (Listener("tcp", "::", 2376, "nginx"),)},
         "ports",
         "by nginx",
@@ -112,13 +112,13 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
 
 
 @pytest.mark.parametrize(("changes", "name", "words"), CASES.values(), ids=CASES)
-def test_what_is_wrong_is_told_with_its_mend(changes: dict[str, Any], name: str, words: str) -> None:
-    wrong = [check for check in rows(**changes) if not check.ok and check.host == "s1"]
-    assert [check.name for check in wrong] == [name] and words in wrong[0].seen, wrong
+def test_a_fault_is_reported_with_its_fix(changes: dict[str, Any], name: str, words: str) -> None:
+    failed = [check for check in run_checks(**changes) if not check.ok and check.host == "s1"]
+    assert [check.name for check in failed] == [name] and words in failed[0].seen, failed
 
 
-FINE_CASES: dict[str, dict[str, Any]] = {
-    "the book's own": {"ours": True, "listeners": (Listener("tcp", "*", 2376, "dockerd"), Listener("udp", "0.0.0.0", 4789, ""), Listener("tcp", "10.0.0.1", 8501, "consul"))},
+HARMLESS_CASES: dict[str, dict[str, Any]] = {
+    "swarmbook's listeners": {"ours": True, "listeners": (Listener("tcp", "*", 2376, "dockerd"), Listener("udp", "0.0.0.0", 4789, ""), Listener("tcp", "10.0.0.1", 8501, "consul"))},
     "Ubuntu's lists before their first update": {"release": {"ID": "ubuntu", "VERSION_ID": "22.04"}, "candidate": "20.10.12-0ubuntu4"},
     "Debian 12 with a newer engine": {"release": {"ID": "debian", "VERSION_ID": "12"}, "engine": "28.5.2"},
     "no inet tables, and no firewall": {"netfilter": frozenset({"nftables"})},
@@ -130,83 +130,85 @@ FINE_CASES: dict[str, dict[str, Any]] = {
     "a conflict in a cluster that exists": {"ours": True, "networks": Networks(remote=("10.200.0.53",))},
     "systemd-resolved": {"listeners": (Listener("udp", "127.0.0.53", 53, "systemd-resolve"),)},
     "another address of the node": {"listeners": (Listener("tcp", "10.8.0.1", 2377, "vpn"),)},
-    "a clock that could not be read better": {"clock": (2.6, 1.0)},
+    "an imprecise clock reading": {"clock": (2.6, 1.0)},
     "names as in a cloud image": {"names": {"s2": "127.0.1.1"}},
     "the other's public address": {"names": {"s2": "10.0.0.2"}},
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("changes", FINE_CASES.values(), ids=FINE_CASES)
-def test_what_only_looks_wrong(changes: dict[str, Any]) -> None:
-    assert [check for check in rows(**changes) if not check.ok] == []
+@pytest.mark.parametrize("changes", HARMLESS_CASES.values(), ids=HARMLESS_CASES)
+def test_harmless_differences_pass(changes: dict[str, Any]) -> None:
+    assert [check for check in run_checks(**changes) if not check.ok] == []
 
 
-def test_what_is_only_to_be_known() -> None:
-    seen = {
+def test_informational_checks_do_not_fail() -> None:
+    actual = {
         check.name: check.seen
-        for check in rows(unanswered=("s2",), packages="apt-get (process 7)")
+        for check in run_checks(unanswered=("s2",), packages="apt-get (process 7)")
         if check.host == "s1"
     }
-    assert "no DNS response within" in seen["name servers, to know"] and "for s2" in seen["name servers, to know"]
-    assert seen["packages, to know"] == "apt-get (process 7) is running; notebooks 02 and 03 wait for it"
-    assert all(check.ok for check in rows(unanswered=("s2",), packages="apt-get (process 7)"))
+    assert "no DNS response within" in actual["name servers, to know"] and "for s2" in actual["name servers, to know"]
+    assert actual["packages, to know"] == "apt-get (process 7) is running; notebooks 02 and 03 wait for it"
+    assert all(check.ok for check in run_checks(unanswered=("s2",), packages="apt-get (process 7)"))
 
 
-def test_forwarding_is_told_for_nodes_that_only_ssh_leads_to() -> None:
+def test_forwarding_is_checked_only_for_tunnelled_nodes() -> None:
     tunnelled = [replace(node, tunnel=True) for node in NODES]
 
     def row(**changes: Any) -> Check:
-        found = preflight_checks(PARAMS.view("01"), tunnelled, {**SEEN, "s1": replace(SEEN["s1"], **changes)}, HEARD)
+        found = preflight_checks(PARAMS.view("01"), tunnelled, {**FACTS, "s1": replace(FACTS["s1"], **changes)}, LINKS)
         return next(check for check in found if (check.host, check.name) == ("s1", "SSH forwards connections"))
 
     assert row().ok
     barred = row(barred=((2376, "Administratively prohibited"),))
     assert not barred.ok and barred.code is Code.FORWARDING_REFUSED
     assert "not to 2376 (Administratively prohibited); set AllowTcpForwarding local" in barred.seen
-    assert not any(check.name == "SSH forwards connections" for check in rows())
+    assert not any(check.name == "SSH forwards connections" for check in run_checks())
 
 
-def test_what_does_not_arrive() -> None:
-    heard = {**HEARD, "s1": LinkResults({"s2": (Port("udp", 4789, "VXLAN"),)}, {"s2": False}, 9000)}
-    wrong = {check.name: check.seen for check in rows(heard) if not check.ok}
-    assert set(wrong) == {"ports of the others", "MTU to the others"}
+def test_closed_ports_and_mtu_problems_are_reported() -> None:
+    links = {**LINKS, "s1": LinkResults({"s2": (Port("udp", 4789, "VXLAN"),)}, {"s2": False}, 9000)}
+    failed = {check.name: check.seen for check in run_checks(links) if not check.ok}
+    assert set(failed) == {"ports of the others", "MTU to the others"}
     assert (
-        "4789/udp of s2; allow these ports from 10.0.0.1 to 10.0.0.2" in wrong["ports of the others"]
-        and "overlay_mtu" in wrong["MTU to the others"]
+        "4789/udp of s2; allow these ports from 10.0.0.1 to 10.0.0.2" in failed["ports of the others"]
+        and "overlay_mtu" in failed["MTU to the others"]
     )
     small = PARAMS.model_copy(update={"overlay_mtu": 1400})
-    assert [check.name for check in rows(heard, small) if not check.ok] == ["ports of the others"], (
-        "overlay_mtu is below it"
+    assert [check.name for check in run_checks(links, small) if not check.ok] == ["ports of the others"], (
+        "overlay_mtu is below the path's MTU"
     )
 
 
-def test_what_was_not_tried_is_not_said_to_be_reached() -> None:
-    def reported(heard: LinkResults) -> Check:
+def test_untested_ports_are_not_reported_as_reached() -> None:
+    def reported(links: LinkResults) -> Check:
         return next(
-            check for check in rows({**HEARD, "s1": heard}) if (check.host, check.name) == ("s1", "ports of the others")
+            check
+            for check in run_checks({**LINKS, "s1": links})
+            if (check.host, check.name) == ("s1", "ports of the others")
         )
 
-    assert reported(HEARD["s1"]).seen == "11 of 11 reached"
+    assert reported(LINKS["s1"]).seen == "11 of 11 reached"
     for tried in (0, 5):
         row = reported(LinkResults({}, {}, 1500, {"s2": tried}))
-        assert row.ok and row.seen.startswith(f"{tried} of {ALL} reached; the others not tried")
+        assert row.ok and row.seen.startswith(f"{tried} of {PORT_COUNT} reached; the others not tried")
 
 
-def test_an_mtu_that_was_not_tried_has_a_row_that_says_so() -> None:
-    found = rows({**HEARD, "s1": LinkResults({}, {}, 1500, {"s2": ALL})})
+def test_an_untested_mtu_is_reported_as_such() -> None:
+    found = run_checks({**LINKS, "s1": LinkResults({}, {}, 1500, {"s2": PORT_COUNT})})
     assert {check.host: check.seen for check in found if check.name == "MTU to the others"} == {
         "s1": "not tried to 1 of 1 node: ping is missing, or too slow to answer",
         "s2": "1500 bytes, to 1 node",
     }
 
 
-def test_a_wall_that_does_not_know_a_new_node_yet_is_no_failure() -> None:
-    """01 comes before 03, which tells the walls: the ports of the others are tried for nothing until then."""
-    shut = {**HEARD, "s1": LinkResults({"s2": (Port("tcp", 2377, "swarm"),)}, {}, 1500, {"s2": ALL})}
+def test_a_firewall_that_does_not_admit_a_new_node_yet_is_not_a_failure() -> None:
+    """Phase 01 runs before phase 03 updates the firewalls, so the connection tests cannot succeed yet."""
+    blocked = {**LINKS, "s1": LinkResults({"s2": (Port("tcp", 2377, "swarm"),)}, {}, 1500, {"s2": PORT_COUNT})}
 
     def row(admits: set[str]) -> Check:
-        seen = {**SEEN, "s2": replace(SEEN["s2"], admits=frozenset(admits))}
-        found = preflight_checks(PARAMS.view("01"), NODES, seen, shut)
+        facts = {**FACTS, "s2": replace(FACTS["s2"], admits=frozenset(admits))}
+        found = preflight_checks(PARAMS.view("01"), NODES, facts, blocked)
         return next(check for check in found if (check.host, check.name) == ("s1", "ports of the others"))
 
     assert (
@@ -236,8 +238,8 @@ def test_ports_follow_the_parameters() -> None:
     } <= reported
 
 
-def test_an_answer_is_read() -> None:
-    facts = read_facts(said(ANSWER), 1000.0, 1000.5)
+def test_probe_output_is_parsed() -> None:
+    facts = read_facts(parse_sections(ANSWER), 1000.0, 1000.5)
     assert facts.clock == (5.0 - 0.25, 0.25) and facts.init == "systemd" and facts.hostname == "s1" and facts.ours
     assert facts.addresses == {"10.0.0.1": "eth0", "172.17.0.1": "docker0"} and facts.mtu["eth0"] == 1500
     assert facts.kernel == {"overlay", "device-mapper"} and facts.free == 123456 and facts.names == {"s2": "10.0.0.2"}
@@ -305,61 +307,61 @@ os
 """
 
 
-def test_a_node_that_lies_is_refused() -> None:
+def test_malformed_probe_output_is_refused() -> None:
     probe = about_node(["s2"])
-    lies = {
+    corruptions = {
         "an address that is a command": ("10.0.0.1", "10.0.0.1;id"),
         "a name that leads to a command": ("s2 10.0.0.2", "s2 $(id)"),
         "a port that is none": ("0.0.0.0:4789", "0.0.0.0:99999"),
         "no clock": (" 1005.0", " tomorrow"),
         "no MTU": ("eth0 1500", "eth0 x"),
     }
-    for was, lie in lies.values():
+    for original, replacement in corruptions.values():
         with pytest.raises(Refused):
-            probe.answer(ANSWER.replace(was, lie), "s1")
+            probe.answer(ANSWER.replace(original, replacement), "s1")
     for cut in (0, 40, 200):
         with pytest.raises(Refused):
             probe.answer(ANSWER[:cut], "s1")
 
 
 def test_all_nodes_need_the_same_architecture():
-    seen = {"s1": replace(SEEN["s1"], architecture="amd64"), "s2": replace(SEEN["s2"], architecture="arm64")}
-    wrong = [
-        (check.host, check.name) for check in preflight_checks(PARAMS.view("01"), NODES, seen, HEARD) if not check.ok
+    facts = {"s1": replace(FACTS["s1"], architecture="amd64"), "s2": replace(FACTS["s2"], architecture="arm64")}
+    failed = [
+        (check.host, check.name) for check in preflight_checks(PARAMS.view("01"), NODES, facts, LINKS) if not check.ok
     ]
-    assert wrong == [("s2", "CPU architecture")]
+    assert failed == [("s2", "CPU architecture")]
 
 
 @pytest.mark.parametrize(("firewall", "passes"), [("always", True), ("never", False)])
 def test_ports_that_ufw_closes_pass_only_if_swarmbook_will_open_them(firewall, passes):
-    heard = {**HEARD, "s2": replace(HEARD["s2"], closed={"s1": (Port("tcp", 2377, "swarm"),)})}
-    checks = rows(heard, PARAMS.model_copy(update={"firewall": firewall}), host_firewall="ufw")
+    links = {**LINKS, "s2": replace(LINKS["s2"], closed={"s1": (Port("tcp", 2377, "swarm"),)})}
+    checks = run_checks(links, PARAMS.model_copy(update={"firewall": firewall}), host_firewall="ufw")
     assert all(check.ok for check in checks) is passes
 
 
 def test_a_shared_host_key_is_refused():
     clones = [replace(node, host_key="ssh-ed25519 K") for node in NODES]
-    failed = {check.name for check in preflight_checks(PARAMS.view("01"), clones, SEEN, HEARD) if not check.ok}
+    failed = {check.name for check in preflight_checks(PARAMS.view("01"), clones, FACTS, LINKS) if not check.ok}
     assert failed == {"a machine of its own"}
 
 
 def test_clients_inside_the_overlay_are_a_conflict():
-    checks = rows(params=PARAMS.model_copy(update={"mariadb_clients": ["10.200.0.128/25"]}))
+    checks = run_checks(params=PARAMS.model_copy(update={"mariadb_clients": ["10.200.0.128/25"]}))
     assert {(check.name, check.code) for check in checks if not check.ok} == {("overlay_subnet", Code.SUBNET_TAKEN)}
 
 
-def test_one_node_alone() -> None:
+def test_a_single_node_passes() -> None:
     only = [NODES[0]]
     assert [
         check
-        for check in preflight_checks(PARAMS.view("01"), only, {"s1": SEEN["s1"]}, {"s1": LinkResults(mtu=1500)})
+        for check in preflight_checks(PARAMS.view("01"), only, {"s1": FACTS["s1"]}, {"s1": LinkResults(mtu=1500)})
         if not check.ok
     ] == []
 
 
-def test_nodes_that_agree_with_each_other_may_all_be_wrong() -> None:
-    """Certificates are made here, and begin five minutes ago: on nodes that are 15 minutes behind, none would be valid."""
-    all_behind = {name: replace(facts, clock=(-900.0, 0.1)) for name, facts in SEEN.items()}
-    wrong = [check for check in preflight_checks(PARAMS.view("01"), NODES, all_behind, HEARD) if not check.ok]
-    assert {(check.host, check.name) for check in wrong} == {("s1", "clock, from here"), ("s2", "clock, from here")}
-    assert "900 s behind this computer" in wrong[0].seen and wrong[0].code is Code.CLOCKS_DIFFER
+def test_clocks_that_agree_with_each_other_are_also_compared_with_this_computer() -> None:
+    """Certificates are issued here and backdated by five minutes, so nodes 15 minutes behind would reject them."""
+    all_behind = {name: replace(facts, clock=(-900.0, 0.1)) for name, facts in FACTS.items()}
+    failed = [check for check in preflight_checks(PARAMS.view("01"), NODES, all_behind, LINKS) if not check.ok]
+    assert {(check.host, check.name) for check in failed} == {("s1", "clock, from here"), ("s2", "clock, from here")}
+    assert "900 s behind this computer" in failed[0].seen and failed[0].code is Code.CLOCKS_DIFFER
