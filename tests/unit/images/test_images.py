@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from swarmbook import images
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.images import delivery
@@ -28,6 +29,7 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.phases.swarm.delivery import deliver
 from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
 
 IMAGES = ["consul", "galera", "node"]
 CONTENT = "ab" * 32
@@ -133,7 +135,7 @@ def test_a_cluster_keeps_its_image_until_the_recipe_changes(tmp_path: Path) -> N
     assert pinned(tmp_path, recipe) == f"{recipe.tag}-{CONTENT[:12]}"
     assert pinned(tmp_path, Recipe("consul", "b")) == Recipe("consul", "b").tag
     (tmp_path / "images.json").write_text("[]")
-    with pytest.raises(WorldError, match="cannot be read"):
+    with raises(Code.UNEXPECTED, f"rm {tmp_path / 'images.json'}"):
         pinned(tmp_path, recipe)
 
 
@@ -286,7 +288,7 @@ def test_no_node_takes_an_image_from_a_worker(
     monkeypatch.setattr(book, "engines", lambda names=None: engines)
     monkeypatch.setattr(delivery, "local_engine", lambda: None)
     ensure_images(book, {"sw2": ["galera"]})  # a worker may keep using its own copy
-    with pytest.raises(WorldError, match="only on workers") as caught:
+    with raises(Code.UNEXPECTED, tag, "sw2") as caught:
         ensure_images(book, {target: ["galera"]})
     assert (caught.value.where, sent, image_of(book, "galera")) == (target, [], tag)
 
@@ -313,7 +315,7 @@ def test_a_node_with_the_wrong_content_under_a_tag_is_reported(
     monkeypatch.setattr(book, "engines", lambda names=None: engines)
     monkeypatch.setattr(delivery, "local_engine", lambda: FakeEngine("this computer", {tag: CONTENT}))
     monkeypatch.setattr(delivery, "send_images", lambda *_, **__: None)
-    with pytest.raises(WorldError, match="does not match its tag") as caught:
+    with raises(Code.UNEXPECTED, "swarmbook ssh sw1 df -h") as caught:
         ensure_images(book, {"sw1": ["consul"]})
     assert f"sw1: {tag}" in str(caught.value)
 

@@ -335,7 +335,7 @@ def test_undeclared_defaults_cause_no_errors_in_a_notebook(phase: str, namespace
 
 
 def test_a_namespace_error_names_the_notebook() -> None:
-    with pytest.raises(ParameterError, match=r"the parameters cell of 06_create_overlay") as caught:
+    with raises(Code.PARAMETERS_WRONG, "06_create_overlay") as caught:
         params_from_namespace("06", {"overlay_subnet": "all"})
     assert "overlay_subnet" in str(caught.value)
 

@@ -12,7 +12,6 @@ from typing import Any
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.components.host.disk_probe import Disk
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.health import EngineBefore
@@ -104,7 +103,7 @@ def test_the_plan_names_the_folders_to_be_emptied() -> None:
 @pytest.mark.parametrize("before", [EngineBefore.RUNNING, EngineBefore.HELD, None])
 def test_a_stopped_engine_is_not_treated_as_empty(before: EngineBefore | None) -> None:
     down = Installation(files=("/etc/docker/swarmbook", "/etc/swarmbook"), before=before)
-    with pytest.raises(WorldError, match="cannot be listed; nothing was removed"):
+    with raises(Code.UNEXPECTED, "swarmbook ssh sw1 systemctl start docker"):
         refuse_stopped_engine("sw1", down)
     refuse_stopped_engine("sw1", replace(down, up=True))
     refuse_stopped_engine("sw1", replace(down, before=EngineBefore.ABSENT))
@@ -114,7 +113,7 @@ def test_a_stopped_engine_is_not_treated_as_empty(before: EngineBefore | None) -
 
 def test_nothing_is_emptied_across_a_mount() -> None:
     mounted = replace(INSTALLED, mounts=("/var/lib/docker/volumes/x/_data",))
-    with pytest.raises(WorldError, match="mounted under Docker's data directories") as refused:
+    with raises(Code.UNEXPECTED, "sw1") as refused:
         refuse_mounted("sw1", mounted)
     assert "umount /var/lib/docker/volumes/x/_data" in str(refused.value.next)
     refuse_mounted("sw1", INSTALLED)
@@ -209,7 +208,7 @@ def test_tasks_that_do_not_stop_are_named(home: Path, monkeypatch: pytest.Monkey
         Change("cluster", Action.REMOVE_SERVICES, ("galera_sw1",), Word.DESTROY),
         Change("sw1", Action.LEAVE_SWARM, (), Word.DESTROY),
     ]
-    with pytest.raises(WaitTimeout, match="containers on sw1 have stopped") as caught:
+    with raises(Code.WAIT_TIMEOUT, "sw1") as caught:
         destroy.apply(book, None, {"sw1": INSTALLED}, changes)
     assert caught.value.seen == "galera_sw1.1.x"
     assert len(fleet["sw1"].ran) == 1

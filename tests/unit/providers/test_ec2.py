@@ -23,10 +23,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import (
     ConfirmationMissing,
     ForeignData,
-    HostKeyMismatch,
-    OrderUncertain,
     ProviderError,
-    UsageError,
     WaitTimeout,
 )
 from swarmbook.model.change import Action, Change
@@ -108,7 +105,7 @@ def test_an_order_with_a_lost_response_is_found(account: Account, link: FaultyLi
 def test_an_unconfirmed_order_is_resent_with_the_same_token(account: Account, link: FaultyLink) -> None:
     """EC2 accepts a client token once, so there is one instance whatever happened to the first request."""
     link.fail_when = "before"
-    with pytest.raises(OrderUncertain, match="its outcome is unknown") as caught:
+    with raises(Code.ORDER_UNCERTAIN, "n1") as caught:
         account.provider().provision(ORDER)
     assert "safe to run again" in (caught.value.next or "") and account.instances() == []
     link.fail_when = ""
@@ -229,13 +226,13 @@ def test_a_zone_without_the_instance_type_is_skipped_or_refused(
         "describe_instance_type_offerings",
         lambda *args: [each for each in offered(*args) if each["Location"] != f"{REGION}a"],
     )
-    with pytest.raises(UsageError, match=r"zones that offer t3\.medium"):
+    with raises(Code.USAGE, "ec2_subnets", "t3.medium", f"{REGION}a"):
         account.provider(ec2_subnets=subnets_in(account, "ab")).offers(["n1"])
     assert grow(account, "n1", "n2", "n3") == "bcb"
 
 
 def test_unusable_subnets_are_refused_before_ordering(account: Account) -> None:
-    with pytest.raises(UsageError, match="one VPC"):
+    with raises(Code.USAGE, "ec2_subnets", "vpc-"):
         grow(account, "n1", ec2_subnets=[*subnets_in(account, "a"), *subnets_in(account, "b")])
     with raises(Code.PROVIDER_SAYS_NO, "subnet-00000000"):
         grow(account, "n1", ec2_subnets=["subnet-00000000"])
@@ -261,7 +258,7 @@ def test_the_architecture_comes_from_the_image_and_must_match_the_type(
     assert account.provider().architecture() == "amd64"
     graviton = account.provider(ec2_type="t4g.medium")
     for call in (graviton.architecture, lambda: graviton.offers(["n1"]), lambda: graviton.provision(ORDER)):
-        with pytest.raises(UsageError, match=r"t4g\.medium cannot run the image"):
+        with raises(Code.USAGE, "t4g.medium", IMAGE, "arm64", "x86_64"):
             call()
     monkeypatch.setattr(ec2_backends[DEFAULT_ACCOUNT_ID][REGION].amis[IMAGE], "architecture", "arm64")
     assert account.provider(ec2_type="t4g.medium").architecture() == "arm64"
@@ -334,7 +331,7 @@ def test_an_unknown_region_is_reported(account: Account, monkeypatch: pytest.Mon
 
     provider = account.provider(ec2_endpoint="", ec2_region="mars-1")
     monkeypatch.setattr(socket, "getaddrinfo", unknown)
-    with pytest.raises(ProviderError, match="EC2 does not respond") as caught:
+    with raises(Code.PROVIDER_FAILED, "ec2.mars-1.amazonaws.com") as caught:
         provider.machines()
     assert "check ec2_region (mars-1)" in (caught.value.next or "")
 
@@ -347,7 +344,7 @@ def test_a_foreign_cluster_with_the_same_name_is_left_alone(account: Account, tm
     account.provider().provision(ORDER)
     foreign = Account(account.url, tmp_path / "another")
     for operation in (lambda p: p.machines(), lambda p: p.doomed(), lambda p: p.destroy()):
-        with pytest.raises(ForeignData, match="created with another SSH key") as caught:
+        with raises(Code.FOREIGN_DATA, account.id_of("n1")) as caught:
             operation(foreign.provider())
         assert "choose another name for `cluster`" in (caught.value.next or "")
     assert foreign.provider().states() == {} and foreign.provider().parts(["n1"]) == []
@@ -451,7 +448,7 @@ def test_the_host_key_is_verified_against_the_console_output(account: Account, m
     assert provider.wait(["n1"])[0].host_key == "ssh-ed25519 AAAATHEONE"
     assert "the console confirms the host key" in provider._book.transcript.since(0)[-1].text
     _set_console_keys(monkeypatch, "ssh-ed25519 AAAAOFTHEMACHINE root@ip")
-    with pytest.raises(HostKeyMismatch, match="address of n1 presented a host key"):
+    with raises(Code.HOST_KEY_CHANGED, "n1", "AAAAOFTHEMACHINE", "AAAATHEONE"):
         provider.wait(["n1"])
 
 
@@ -590,7 +587,7 @@ def test_a_missing_libcloud_package_is_reported(account: Account, monkeypatch: p
     provider = account.provider()
     ok, actual = _prerequisites(provider)["apache-libcloud"]
     assert not ok and "pip install 'swarmbook[ec2]'" in actual
-    with pytest.raises(UsageError, match="not installed"):
+    with raises(Code.USAGE, "pip install 'swarmbook[ec2]'"):
         provider.machines()
 
 

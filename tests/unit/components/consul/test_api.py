@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 import requests
 
-from swarmbook.base.errors import WaitTimeout, WorldError
+from swarmbook.base.codes import Code
 from swarmbook.base.secrets import Secret
 from swarmbook.components.consul import acl, agents, gossip
 from swarmbook.components.consul.api import ConsulApi, ConsulBusy, patiently, steadily
 from swarmbook.components.consul.tokens import known_tokens
 from swarmbook.model.node import Endpoint
 from swarmbook.state.pki import CertificateAuthority
+from swarmbook.testing.errors import raises
 
 if TYPE_CHECKING:
     from swarmbook.book.book import Book
@@ -87,11 +88,11 @@ def test_a_timeout_reports_the_last_error_and_a_refusal_is_not_retried(
     consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     script_responses(monkeypatch, *[(500, BUSY)] * 20)
-    with pytest.raises(WaitTimeout, match=r"after 0\.1 s waiting for: it does") as timeout:
+    with raises(Code.WAIT_TIMEOUT, "0.1 s", "it does") as timeout:
         patiently(book(0.1), "it does", lambda: consul.put("acl/token", {}))
     assert "6/7 nodes" in str(timeout.value)
     calls = script_responses(monkeypatch, (403, b"Permission denied"))
-    with pytest.raises(WorldError, match="refused PUT acl/token") as refused:
+    with raises(Code.UNEXPECTED, "PUT acl/token", "403 Permission denied") as refused:
         patiently(book(), "it does", lambda: consul.put("acl/token", {}))
     assert len(calls) == 1 and not isinstance(refused.value, ConsulBusy)
 
@@ -126,7 +127,7 @@ def test_an_agent_replaced_during_a_poll_is_awaited(consul: ConsulApi, monkeypat
     agents.wait_for_agents(book(), {"sw1": consul})
     assert len(calls) == 8
     script_responses(monkeypatch, LEADER, DISCONNECT)
-    with pytest.raises(WaitTimeout, match=r"Consul on sw1 does not respond: .*Remote end closed"):
+    with raises(Code.WAIT_TIMEOUT, "sw1", "Remote end closed"):
         agents.wait_for_agents(book(0), {"sw1": consul})
 
 

@@ -12,6 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.components.engine import restart
 from swarmbook.components.engine.api import api_address, api_names
@@ -20,6 +21,7 @@ from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
 from swarmbook.phases.engine import step
 from swarmbook.phases.engine.step import drop_in_for, merge_settings, settings_for
+from swarmbook.testing.errors import raises
 
 MakeNode = Callable[..., Node]
 scalars = st.none() | st.booleans() | st.integers(-9, 9) | st.text(max_size=8)
@@ -91,7 +93,7 @@ def test_an_empty_file_gets_only_the_managed_settings(managed: dict[str, Any], t
 
 @pytest.mark.parametrize("text", ["{", "[]", "null", "7", "{'a': 1}"])
 def test_an_invalid_file_is_refused(managed: dict[str, Any], text: str) -> None:
-    with pytest.raises(WorldError, match="configuration file is invalid; it was not changed"):
+    with raises(Code.ENGINE_SETTINGS_NOT_READ, "sw1", "/etc/docker/daemon.json"):
         merge_settings("sw1", text, managed)
 
 
@@ -111,7 +113,7 @@ def test_an_invalid_value_of_a_managed_key_is_replaced_or_refused(
 
 def test_hosts_in_daemon_json_is_refused(managed: dict[str, Any]) -> None:
     """dockerd refuses `hosts` in daemon.json together with the unit's -H; the API's address is in the unit."""
-    with pytest.raises(WorldError, match="hosts"):
+    with raises(Code.UNEXPECTED, "hosts", "unix:///var/run/docker.sock"):
         merge_settings("sw1", '{"hosts": ["unix:///var/run/docker.sock"]}', managed)
 
 

@@ -10,7 +10,6 @@ import pytest
 from docker.errors import APIError
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import WorldError
 from swarmbook.base.secrets import MASK
 from swarmbook.book.book import Book
 from swarmbook.components.swarm import autolock
@@ -109,7 +108,7 @@ def test_a_worker_that_reports_being_locked_never_receives_the_key(
     monkeypatch.setattr(book, "engine", lambda name: Engine(SimpleNamespace(api=swarm), name))
     autolock.lock(book, "sw1", True)
     swarm.locked = True
-    with pytest.raises(WorldError, match="sw2 requested the swarm's unlock key"):
+    with raises(Code.UNEXPECTED, "sw2", "swarm_managers"):
         autolock.unlock_manager(book, "sw2")
     assert swarm.locked
 

@@ -8,7 +8,7 @@ from typing import Any, cast
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import CheckFailed, OutOfOrder, WorldError
+from swarmbook.base.errors import CheckFailed, OutOfOrder
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import state
 from swarmbook.components.swarm.probe import NOT_INSTALLED, Local
@@ -20,6 +20,7 @@ from swarmbook.phases.scale import step as shrinking
 from swarmbook.phases.scale.observe import Topology
 from swarmbook.phases.swarm import nodes_table
 from swarmbook.phases.swarm.step import form
+from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
 
 UP = Local(SwarmState.ACTIVE, "a" * 25, manager=True)
@@ -83,7 +84,7 @@ def test_a_swarm_in_an_election_is_not_initialized_again() -> None:
 def test_an_election_timeout_reports_that_there_is_no_leader(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(state, "_ELECTION_TIMEOUT_S", 0.1)
     fake_book = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", "no leader")), params=Params(), ready=lambda: ["sw1"])
-    with pytest.raises(WorldError, match="the swarm has no leader"):
+    with raises(Code.UNEXPECTED, "sw1", "no leader", "swarmbook run PARAMS --to 03"):
         list_nodes(cast(Any, fake_book), "sw1")
 
 
@@ -125,7 +126,7 @@ def test_a_worker_that_claims_to_be_a_manager_receives_no_secret(reachable: list
     down, worker = (SwarmState.NONE, False), (SwarmState.ACTIVE, False)
     fleet = Fleet(sw1=Host("sw1", down), sw2=Host("sw2", ACTIVE_MANAGER), sw3=Host("sw3", worker))
     fake_book: Any = SimpleNamespace(fleet=fleet, params=Params(swarm_managers=1), ready=lambda: reachable)
-    with pytest.raises(WorldError, match="sw2 reports that it is a manager, but the parameters define it as a worker"):
+    with raises(Code.UNEXPECTED, "sw2", "swarm_managers"):
         require_swarm(fake_book)
 
 
@@ -133,5 +134,5 @@ def test_a_new_machine_does_not_join_the_swarm_of_a_worker() -> None:
     impostor = Local(SwarmState.ACTIVE, "id-sw2", manager=True, swarm="s" * 25)
     fleet = Fleet(sw2=Host("sw2", (node("sw2"),)))
     fake_book: Any = SimpleNamespace(fleet=fleet, params=Params(nodes=["sw1", "sw2"], swarm_managers=1), ready=list)
-    with pytest.raises(WorldError, match="sw2 reports that it is a manager"):
+    with raises(Code.UNEXPECTED, "sw2", "swarm_managers"):
         state.read(fake_book, {"sw1": Local(), "sw2": impostor})

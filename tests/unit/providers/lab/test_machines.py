@@ -14,6 +14,7 @@ from swarmbook.base.errors import ForeignData, WorldError
 from swarmbook.docker.api import Engine
 from swarmbook.providers.lab import privileges
 from swarmbook.providers.lab.machines import Machines
+from swarmbook.testing.errors import raises
 
 
 class Api:
@@ -218,7 +219,7 @@ def test_a_disk_whose_loop_device_stays_attached_is_kept(tmp_path: Path) -> None
     """Without the backing file, the device could not be found again. The next run retries the detach."""
     lab = RecordingApi({})
     lab.code = 1
-    with pytest.raises(WorldError, match="cannot be detached, so the volume was not removed"):
+    with raises(Code.UNEXPECTED, "swarmbook-lab-n1-disk", "losetup --list"):
         without_machines(lab, tmp_path).destroy("node:1")
     assert lab.calls_to("remove_volume") == [] and len(lab.calls_to("remove_container")) == 1
     lab.code = 0

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine
@@ -19,6 +20,7 @@ from swarmbook.providers.lab import provider
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.providers.lab.preload import with_images
 from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
 
 IMAGES = ["swarmbook/consul:1-a", "swarmbook/galera:2-b"]
 
@@ -107,7 +109,7 @@ def test_leftovers_of_a_killed_run_are_removed(tmp_path: Path) -> None:
 
 def test_a_failed_preload_leaves_nothing_behind(tmp_path: Path) -> None:
     api = Api(exit=1)
-    with pytest.raises(WorldError, match="cannot be preloaded") as caught:
+    with raises(Code.UNEXPECTED) as caught:
         with_images(machines(api, tmp_path), "node", IMAGES)
     assert caught.value.seen == "overlay2: not supported" and [*api.images] == ["node"]
     assert {"remove_container", "remove_volume"} <= {*api.calls}

@@ -79,7 +79,7 @@ def test_an_unanswered_write_has_an_uncertain_outcome(api: SoftLayerApi, error: 
 def test_a_failed_read_is_retried_with_backoff(api: SoftLayerApi, pauses: list[float], error: Exception) -> None:
     assert api._read("the thing", Failing(error, 4)) == "answer"
     assert pauses == [0.5, 1.0, 2.0, 4.0]
-    with pytest.raises(ProviderError, match=r"the thing: (SoftLayer does not respond|the API rate limit was exceeded)"):
+    with raises(Code.RATE_LIMITED if error in LIMITED else Code.PROVIDER_FAILED, "the thing"):
         api._read("the thing", Failing(error, 5))
 
 
@@ -103,6 +103,6 @@ def test_the_service_message_is_kept_with_secrets_masked(api: SoftLayerApi) -> N
 
 
 def test_an_unreachable_endpoint_fails_after_five_attempts(api: SoftLayerApi, pauses: list[float]) -> None:
-    with pytest.raises(ProviderError, match="a response within 60 s, in 5 attempts") as caught:
+    with raises(Code.PROVIDER_FAILED, "60 s", "5 attempts") as caught:
         api.keys("any")
     assert "Connection refused" in str(caught.value) and len(pauses) == 4

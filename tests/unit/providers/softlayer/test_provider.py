@@ -14,13 +14,10 @@ from swarmbook.api.session import Session
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import (  # fmt: skip
     ConfirmationMissing,
-    ForeignData,
     HostUnreachable,
     OrderUncertain,
-    PlanMismatch,
     ProviderError,
     SwarmbookError,
-    UsageError,
     WaitTimeout,
     WorldError,
 )
@@ -375,7 +372,7 @@ def test_a_rerun_tags_the_instances_of_an_interrupted_run(
 ) -> None:
     cloud.faults.add(Fault("rate-limit", "Virtual_Guest::setTags"))
     zero_timeout_book = Book("01", params().model_copy(update={"sl_wait_timeout": 0}), cluster=Cluster("lab", home))
-    with pytest.raises(WaitTimeout, match=r"(?s)instance \d+ is tagged.*Rate limit.*swarmbook run PARAMS"):
+    with raises(Code.WAIT_TIMEOUT, "RateLimitExceeded", "swarmbook run PARAMS"):
         up(book=zero_timeout_book)
     assert [guest.tags for guest in cloud.guests.values()] == [[], [], []]
     cloud.faults.clear()
@@ -407,9 +404,7 @@ def test_a_foreign_instance_with_the_name_of_a_node_is_refused(
     for guest in cloud.guests.values():
         guest.tags[:] = ["theirs"]
         guest.spec = {**guest.spec, "userData": []}
-    with pytest.raises(
-        ForeignData, match=r"sw[123]\.example\.com already exists and does not belong to this cluster"
-    ) as caught:
+    with raises(Code.FOREIGN_DATA, ".example.com") as caught:
         provider().machines()
     assert "tags: theirs" in str(caught.value) and "swarmbook-lab" in str(caught.value)
     assert [thing for thing in provider(phase="91").doomed() if "instance" in thing] == []
@@ -458,7 +453,7 @@ def test_a_cluster_of_the_same_name_in_another_folder_removes_nothing(
     provider()._key.ensure()
     assert other.destroy() == [] and len(cloud.keys) == 1
     provider().provision([Change("sw1", Action.ORDER)])
-    with pytest.raises(ForeignData, match=r"(?s)another SSH key.*slcli vs cancel"):
+    with raises(Code.FOREIGN_DATA, str(cluster.key_file), "slcli vs cancel"):
         other.destroy()
     other.remove(["sw1"])
     assert other.parts(["sw1"]) == [] and len(cloud.keys) == 1
@@ -522,11 +517,11 @@ def test_a_different_key_with_the_same_label_is_refused(
     provider()._key.ensure()
     for part in ("", ".pub"):
         Cluster("lab", home).key_file.with_suffix(part).unlink()
-    with pytest.raises(ForeignData, match="label swarmbook-lab belongs to another key") as caught:
+    with raises(Code.FOREIGN_DATA, "swarmbook-lab", "sl_ssh_key_label") as caught:
         provider().offers(NAMES)
     assert "the cluster has no key yet" in str(caught.value)
     generate_key(Cluster("lab", home).key_file, "another")
-    with pytest.raises(ForeignData, match="belongs to another key") as caught:
+    with raises(Code.FOREIGN_DATA, "swarmbook-lab", "id_ed25519.pub") as caught:
         provider().provision([Change("sw1", Action.ORDER)])
     assert next(iter(cloud.keys.values()))["fingerprint"] in str(caught.value)
     assert ordered(cloud) == []
@@ -548,7 +543,7 @@ def test_a_key_registered_under_another_label_can_be_used_by_that_label(
 ) -> None:
     public = (home / "clusters" / "lab" / "id_ed25519.pub").read_text()
     SoftLayerApi(provider()._api.endpoint, cloud.api_key).register_key(public, "laptop", "mine")
-    with pytest.raises(ProviderError, match="already exists") as caught:
+    with raises(Code.PROVIDER_SAYS_NO, "SSH Key already exists") as caught:
         provider().provision([Change("sw1", Action.ORDER)])
     assert "sl_ssh_key_label: laptop" in str(caught.value) and not cloud.guests
     provider(sl_ssh_key_label="laptop").provision([Change("sw1", Action.ORDER)])
@@ -730,7 +725,7 @@ def test_a_permanently_refused_cancellation_fails_and_keeps_the_key(
 ) -> None:
     up()
     cloud.faults.add(Fault("refused", "Virtual_Guest::deleteObject", text="REHEARSAL: you have no permission"))
-    with pytest.raises(ProviderError, match="you have no permission"):
+    with raises(Code.PROVIDER_SAYS_NO, "you have no permission"):
         provider(phase="91").destroy()
     assert len(cloud.guests) == 3 and len(cloud.keys) == 1, "the key is kept while instances use it"
 
@@ -823,7 +818,7 @@ def steps(
 
 
 def test_nothing_is_ordered_if_the_build_would_fail(steps, cloud, monkeypatch, tmp_path):
-    with pytest.raises(UsageError, match="docker_source: docker"):
+    with raises(Code.USAGE, "DEBIAN_12_64", "docker_source: docker"):
         provision.machines(steps(confirm="ORDER", sl_os="DEBIAN_12_64"))
     monkeypatch.setattr("platform.machine", lambda: "aarch64")
     monkeypatch.setattr("swarmbook.images.builder._EMULATORS", tmp_path)
@@ -851,7 +846,7 @@ def test_the_steps_price_order_and_cancel_with_confirmation(
     )
     assert [node.name for node in Cluster("lab", home).nodes] == NAMES
     assert provision.machines(steps()).changes == (), "a second run orders nothing and needs no confirmation"
-    with pytest.raises(ConfirmationMissing, match="would be removed"):
+    with raises(Code.NOT_CONFIRMED, "CANCEL", "sw1.example.com"):
         provision.cancel(steps("91"))
     cancelled = provision.cancel(steps("91", confirm="CANCEL"))
     assert len(cancelled.changes) == 5 and cloud.guests == {} and not Cluster("lab", home).folder.exists()
@@ -914,7 +909,7 @@ def test_a_price_that_differs_from_the_approved_plan_orders_nothing(
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(tmp_path))
     for price in ("0.080", "0.100"):
         approved(price)
-        with pytest.raises(PlanMismatch, match=r"not planned: sw1: REHEARSAL: instance ordered, 0\.090 an hour"):
+        with raises(Code.PLAN_MISMATCH, "sw1", "0.090"):
             provision.machines(steps(confirm="ORDER"))
     assert ordered(cloud) == []
     approved("0.090")
