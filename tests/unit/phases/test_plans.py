@@ -104,11 +104,11 @@ def test_every_case_folder_has_a_test() -> None:
         "swarm",
         "consul",
         "overlay",
-        "walls",
+        "firewall",
         "galera",
         "election",
         "endpoint",
-        "watch",
+        "monitoring",
         "destroy",
         "scale",
     }
@@ -349,7 +349,7 @@ def test_overlay_plans_match_their_cases(file: Path) -> None:
     check(file, "06", prepare)
 
 
-@pytest.mark.parametrize("file", cases("walls"))
+@pytest.mark.parametrize("file", cases("firewall"))
 def test_firewall_plans_match_their_cases(file: Path, node: MakeNode) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         nodes = [node(name) for name in params.nodes]
@@ -457,7 +457,7 @@ def test_endpoint_plans_match_their_cases(file: Path) -> None:
     check(file, "20", prepare)
 
 
-@pytest.mark.parametrize("file", cases("watch"))
+@pytest.mark.parametrize("file", cases("monitoring"))
 def test_monitoring_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = dict(case["observed"])

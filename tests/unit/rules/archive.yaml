@@ -1,4 +1,4 @@
-# Archived each minute, then no more; another database's archive does not count.
+# Archiving runs every minute, and then stops. Another database's archive is ignored.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

@@ -1,4 +1,4 @@
-# One was taken, of this database and of another one; only the other one's was restored.
+# Two databases have backups, but only the other database has had a test restore.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

@@ -1,4 +1,4 @@
-# There are no backups yet: nothing to miss.
+# The alert does not fire before the first backup.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

@@ -1,4 +1,4 @@
-# 25 hours are fine, 27 are not; after a new one it is silent, until nothing is known of it any more.
+# The alert fires at 27 hours but not at 25, resolves after a new backup, and fires again when the metric disappears.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

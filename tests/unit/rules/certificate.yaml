@@ -1,4 +1,4 @@
-# Ten days are too few: a run renews at thirty. Twenty are on their way.
+# Ten remaining days fire the alert, because a run renews at thirty. Twenty days do not.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

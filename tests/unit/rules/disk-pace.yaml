@@ -1,4 +1,4 @@
-# Far from full, and filling at a pace that fills it within four hours.
+# The disk is far from full, but will fill within four hours at the current rate.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

@@ -1,4 +1,4 @@
-# A tenth is left; a tmpfs does not count.
+# The alert fires with under a tenth of the disk free. A tmpfs is ignored.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

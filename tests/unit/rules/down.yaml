@@ -1,4 +1,4 @@
-# An exporter is away; and one that answers that its member does not.
+# One exporter is down, and another reports that its member is down.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

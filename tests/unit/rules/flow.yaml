@@ -1,4 +1,4 @@
-# Half of the time is felt; a twentieth is not.
+# Flow control fires the alert at 50% of the time, but not at 5%.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

@@ -1,4 +1,4 @@
-# No node knows a leader; one that alone does not is no matter.
+# The alert fires only if no node reports a leader, not if a single node reports none.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

@@ -1,4 +1,4 @@
-# A manager is away.
+# A manager is down.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

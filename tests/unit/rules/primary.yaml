@@ -1,4 +1,4 @@
-# A member loses the primary component, and comes back to it.
+# A member leaves the primary component and rejoins it.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

@@ -1,4 +1,4 @@
-# No member says anything: that is no member, and not nothing to say.
+# No member reports metrics, which counts as a cluster size of zero.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

@@ -1,4 +1,4 @@
-# A member is gone for two minutes: fires after half of one, and goes out when it is back.
+# A member is missing for two minutes. The alert fires after 30 seconds, and resolves when the member is back.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

@@ -1,4 +1,4 @@
-# A standby has no writer, and shall have none; then no member follows; then one does, far behind.
+# A standby needs no writer. Replication first stops, and then resumes with a large lag.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

@@ -1,4 +1,4 @@
-# Two members wait for a third, and then for the operator. Prometheus has renamed the label that clashes with the target's.
+# Two members wait for a third, then for the operator. Prometheus has renamed the label that clashes with the target's.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

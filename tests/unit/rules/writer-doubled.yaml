@@ -1,4 +1,4 @@
-# Someone opens a second member by hand, and closes it again.
+# Someone manually makes a second member writable, and then read-only again.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

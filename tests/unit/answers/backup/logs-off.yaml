@@ -1,4 +1,4 @@
-case: a member that writes none
+case: a member with the binary log disabled
 probe: swarmbook.components.backup.logs:written
 arguments: [c0ffee]
 answer: |2

@@ -1,4 +1,4 @@
-case: a member that writes its log
+case: a member with the binary log enabled
 probe: swarmbook.components.backup.logs:written
 arguments: [c0ffee]
 answer: |2

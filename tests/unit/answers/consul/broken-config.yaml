@@ -1,4 +1,4 @@
-case: a configuration that is no JSON
+case: a configuration that is not valid JSON
 probe: swarmbook.components.consul.probe:on_node
 answer: |
   files

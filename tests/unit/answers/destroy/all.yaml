@@ -1,4 +1,4 @@
-case: everything is there; a file that is not ours is not taken
+case: a complete installation; a foreign file is not listed
 probe: swarmbook.phases.destroy.probe:remains_on
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |

@@ -1,4 +1,4 @@
-case: an engine that does not run; what it held before the book came stays
+case: a stopped engine; the data that predates swarmbook is kept
 probe: swarmbook.phases.destroy.probe:remains_on
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |

@@ -1,4 +1,4 @@
-case: what the book has added to a Debian, what of it was changed or asked for since, and what lies on the disks
+case: the packages that swarmbook added on Debian, those changed or requested since, and the disks' contents
 probe: swarmbook.components.host.packages:added_on
 arguments: [/dev/disk/by-id/second]
 answer: |

@@ -1,4 +1,4 @@
-case: a note that says what no note of ours says
+case: a package record with an invalid file entry
 probe: swarmbook.components.host.packages:added_on
 arguments: ['']
 answer: |

@@ -1,4 +1,4 @@
-case: a node on which the book has added no package
+case: a node on which swarmbook has added no package
 probe: swarmbook.components.host.packages:added_on
 arguments: ['']
 answer: ''

@@ -1,4 +1,4 @@
-case: of the packages that could go, one is needed by what came later
+case: one removable package is required by a package installed later
 probe: swarmbook.components.host.packages:what_stays
 arguments: [debian, [docker.io, runc, iptables]]
 answer: |

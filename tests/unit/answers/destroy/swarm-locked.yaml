@@ -1,4 +1,4 @@
-case: a manager that asks for its unlock key is in a swarm
+case: a locked manager counts as a swarm member
 probe: swarmbook.phases.destroy.probe:remains_on
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |

@@ -1,4 +1,4 @@
-case: a node on its way into a swarm, which goes on trying until it leaves
+case: a node that is still trying to join a swarm, and keeps trying until it leaves
 probe: swarmbook.phases.destroy.probe:remains_on
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |

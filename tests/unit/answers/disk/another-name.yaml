@@ -1,4 +1,4 @@
-case: one partition of another name is not ours
+case: a single partition with another name is foreign
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

@@ -1,4 +1,4 @@
-case: ours, finished and mounted
+case: a complete, mounted swarmbook layout
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

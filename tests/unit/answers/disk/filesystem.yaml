@@ -1,4 +1,4 @@
-case: a disk that holds someone's ext4
+case: a disk with a foreign ext4 file system
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

@@ -1,4 +1,4 @@
-case: a volume group of someone else
+case: a foreign volume group
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

@@ -1,4 +1,4 @@
-case: another volume in our group
+case: a foreign volume in swarmbook's volume group
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

@@ -1,4 +1,4 @@
-case: 'none was named: one with data is never taken'
+case: auto-detection never selects a disk with data
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: ['']
 answer: |

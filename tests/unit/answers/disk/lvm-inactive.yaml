@@ -1,4 +1,4 @@
-case: the volume is there and not active
+case: an inactive logical volume
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

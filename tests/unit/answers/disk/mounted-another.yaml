@@ -1,4 +1,4 @@
-case: another file system is mounted there
+case: another file system is mounted at the mount point
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

@@ -1,4 +1,4 @@
-case: 'no answer at all: nothing is taken for empty'
+case: empty output is not treated as an empty disk
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: ''

@@ -1,4 +1,4 @@
-case: 'our own table, one partition, nothing on it: killed after the first layer'
+case: swarmbook's partition table with one empty partition, after a run was killed
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

@@ -1,4 +1,4 @@
-case: a member of an array
+case: a member of a RAID array
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

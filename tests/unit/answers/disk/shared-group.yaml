@@ -1,4 +1,4 @@
-case: a group that lies on another disk, too
+case: a volume group that spans another disk
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

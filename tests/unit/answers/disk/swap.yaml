@@ -1,4 +1,4 @@
-case: a disk with swap in use is the system's
+case: a disk with active swap counts as a system disk
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

@@ -1,4 +1,4 @@
-case: the disk that the machine runs from
+case: the system disk
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

@@ -1,4 +1,4 @@
-case: a partition table and nothing in it
+case: an empty partition table
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

@@ -1,4 +1,4 @@
-case: 'an answer that was cut off: nothing is taken for empty'
+case: truncated output is not treated as an empty disk
 probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |

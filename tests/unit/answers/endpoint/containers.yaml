@@ -1,4 +1,4 @@
-case: the writer's container is healthy, the reader's is not there, and someone listens on its port
+case: the writer's container is healthy; the reader's is missing, and another process uses its port
 probe: swarmbook.phases.endpoint.step:_containers_probe
 arguments:
 - params: {endpoint_reader_port: 3308}

@@ -1,4 +1,4 @@
-case: both names in a container of a node; recorded
+case: both service names, resolved in a container on a node; recorded
 probe: swarmbook.phases.endpoint.verify:names_of
 arguments:
 - params: {}

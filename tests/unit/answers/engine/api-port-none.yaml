@@ -1,4 +1,4 @@
-case: a node that 03 has not set up
+case: a node that phase 03 has not set up
 probe: swarmbook.components.engine.probe:API_PORT
 answer: |
   port

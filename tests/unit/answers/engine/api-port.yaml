@@ -1,4 +1,4 @@
-case: the port that our drop-in has
+case: the port in swarmbook's drop-in
 probe: swarmbook.components.engine.probe:API_PORT
 answer: |
   port

@@ -1,4 +1,4 @@
-case: nothing runs there
+case: no running tasks
 probe: swarmbook.components.engine.probe:tasks
 answer: |
   tasks

@@ -1,4 +1,4 @@
-case: systemd's stub, and the servers behind it
+case: systemd's stub resolver and its upstream servers
 probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os

@@ -1,4 +1,4 @@
-case: the engine that runs is the installed one, and has said its version itself
+case: the running engine is the installed version, and reports that version itself
 probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os

@@ -1,4 +1,4 @@
-case: an engine that runs
+case: a running engine
 probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os

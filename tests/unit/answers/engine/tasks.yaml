@@ -1,4 +1,4 @@
-case: what runs there; recorded
+case: the running tasks; recorded
 probe: swarmbook.components.engine.probe:tasks
 answer: |
   tasks

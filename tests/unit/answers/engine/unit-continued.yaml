@@ -1,4 +1,4 @@
-case: a start line over several lines, and a drop-in of someone's with another one
+case: a multi-line ExecStart, and a foreign drop-in that overrides it
 probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os

@@ -1,4 +1,4 @@
-case: options that only the running process knows
+case: options that appear only on the running process's command line
 probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os

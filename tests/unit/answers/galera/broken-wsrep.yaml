@@ -1,4 +1,4 @@
-case: wsrep is no JSON any more
+case: wsrep status that is not valid JSON
 probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: the folder is made, no one has started
+case: the folder exists, but no member has started
 probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: the founder is at its first initial script
+case: the bootstrap member is running its first init script
 probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}

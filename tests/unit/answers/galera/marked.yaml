@@ -1,4 +1,4 @@
-case: the mark is put and not used up
+case: the bootstrap marker is set and not yet consumed
 probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}

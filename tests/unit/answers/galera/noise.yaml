@@ -1,4 +1,4 @@
-case: the login shell prints a welcome
+case: the login shell prints a banner
 probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: its container has ended
+case: the member's container has exited
 probe: swarmbook.components.galera.sql:place_of
 arguments: [galera_sw1]
 answer: |

@@ -1,4 +1,4 @@
-case: there was none
+case: the member has no container
 probe: swarmbook.components.galera.sql:place_of
 arguments: [galera_sw1]
 answer: |

@@ -1,4 +1,4 @@
-case: where a member is reached from its node; recorded
+case: the member's address as seen from its node; recorded
 probe: swarmbook.components.galera.sql:place_of
 arguments: [galera_sw1]
 answer: |

@@ -1,4 +1,4 @@
-case: someone else listens on its port
+case: another process listens on the member's port
 probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: 'stopped cleanly: its position is written'
+case: a cleanly stopped member with a saved position
 probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}

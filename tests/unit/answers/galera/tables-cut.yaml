@@ -1,4 +1,4 @@
-case: a list that broke off says nothing
+case: a truncated list of tables gives no result
 probe: swarmbook.components.galera.tables:tables_of
 arguments: [galera_sw1]
 answer: |

@@ -1,4 +1,4 @@
-case: a member that began together with the founder; its log is recorded
+case: a member that started together with the bootstrap member; its log is recorded
 probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}

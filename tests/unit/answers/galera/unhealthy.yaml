@@ -1,4 +1,4 @@
-case: it runs and its healthcheck says no
+case: the container runs, but its health check fails
 probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: made by hand, without the option
+case: a network created manually, without the option
 probe: swarmbook.phases.overlay.step:network_named
 arguments: [backend]
 answer: |

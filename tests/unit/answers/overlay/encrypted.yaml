@@ -1,4 +1,4 @@
-case: an encrypted one; the engine takes 50 and 26 bytes off, and rounds down to 4
+case: an encrypted network; the engine subtracts 50 and 26 bytes, and rounds down to a multiple of 4
 probe: swarmbook.phases.overlay.step:network_named
 arguments: [backend]
 answer: |

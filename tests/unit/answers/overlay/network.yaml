@@ -1,4 +1,4 @@
-case: the network as 06 made it; recorded, shortened
+case: the network as phase 06 created it; recorded, shortened
 probe: swarmbook.phases.overlay.step:network_named
 arguments: [backend]
 answer: |

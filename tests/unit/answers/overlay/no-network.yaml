@@ -1,4 +1,4 @@
-case: there is none; recorded
+case: no network exists; recorded
 probe: swarmbook.phases.overlay.step:network_named
 arguments: [backend]
 answer: |

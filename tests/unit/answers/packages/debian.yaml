@@ -1,4 +1,4 @@
-case: a Debian; updates were not asked for
+case: a Debian host; updates were not requested
 probe: swarmbook.phases.post_provision.software:packages_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: no lists at all
+case: no package lists
 probe: swarmbook.phases.post_provision.software:packages_on
 arguments:
 - params: {system_update: true}

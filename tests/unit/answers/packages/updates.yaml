@@ -1,4 +1,4 @@
-case: seven updates, by lists of a minute ago
+case: seven updates, according to package lists that are a minute old
 probe: swarmbook.phases.post_provision.software:packages_on
 arguments:
 - params: {system_update: true}

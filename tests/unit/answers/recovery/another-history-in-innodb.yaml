@@ -1,4 +1,4 @@
-case: InnoDB holds a history that grastate.dat does not name
+case: InnoDB has a cluster UUID that grastate.dat does not name
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: a crash, and the member does not run
+case: a crashed member that is not running
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

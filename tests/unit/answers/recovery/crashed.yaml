@@ -1,4 +1,4 @@
-case: a crash, and InnoDB has been asked by the member that waits
+case: a crashed member that has recovered its position from InnoDB and is waiting
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

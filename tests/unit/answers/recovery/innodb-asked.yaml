@@ -1,4 +1,4 @@
-case: no container, and InnoDB says how far the data goes
+case: no container; InnoDB reports the position
 probe: swarmbook.phases.recovery.innodb:position_in
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: InnoDB holds a position of another history
+case: InnoDB has a position with another cluster UUID
 probe: swarmbook.phases.recovery.innodb:position_in
 arguments:
 - params: {}

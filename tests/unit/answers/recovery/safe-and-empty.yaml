@@ -1,4 +1,4 @@
-case: safe to bootstrap, and no history (mariadb-operator 1701)
+case: marked safe to bootstrap, but without a cluster UUID (mariadb-operator 1701)
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: it serves
+case: a serving member
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

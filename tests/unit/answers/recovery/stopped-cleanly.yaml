@@ -1,4 +1,4 @@
-case: the last to stop cleanly
+case: the last member to stop cleanly
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

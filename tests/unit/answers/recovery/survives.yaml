@@ -1,4 +1,4 @@
-case: its server runs, and lost the others
+case: the server runs, but has lost the other members
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: a state transfer broke off
+case: an interrupted state transfer
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: a state transfer had replaced its data, and it recorded its position before that
+case: a state transfer replaced the data after the member had recorded its position
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

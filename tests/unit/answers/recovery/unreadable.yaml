@@ -1,4 +1,4 @@
-case: a crash, after which the server does not open the data
+case: the server cannot open the data after a crash
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

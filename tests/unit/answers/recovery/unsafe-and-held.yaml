@@ -1,4 +1,4 @@
-case: a crash during a schema change; its supervisor has asked InnoDB, and holds
+case: a crash during a schema change; the supervisor has read InnoDB's position and is on hold
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

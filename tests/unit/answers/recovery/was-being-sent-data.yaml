@@ -1,4 +1,4 @@
-case: a state transfer had begun, and its member has started again since
+case: the member restarted during a state transfer
 probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: nothing is there
+case: a node without data
 probe: swarmbook.phases.restore.probe:place_on
 arguments:
 - params: {}

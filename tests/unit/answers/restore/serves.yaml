@@ -1,4 +1,4 @@
-case: a member with data, and what an earlier restore has replaced
+case: a member with data, and the data that an earlier restore replaced
 probe: swarmbook.phases.restore.probe:place_on
 arguments:
 - params: {}

@@ -1,4 +1,4 @@
-case: 'its certificate does not load: the engine''s own word is kept'
+case: the certificate does not load; the engine's message is kept
 probe: swarmbook.components.swarm.probe:LOCAL
 answer: |
   swarm

@@ -1,4 +1,4 @@
-case: 'no leader: the engine''s own words'
+case: no leader; the engine's message is kept
 probe: swarmbook.components.swarm.probe:LISTING
 answer: |
   nodes

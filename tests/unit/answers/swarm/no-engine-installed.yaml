@@ -1,4 +1,4 @@
-case: there is no engine on it
+case: no engine is installed
 probe: swarmbook.components.swarm.probe:LOCAL
 answer: |
   swarm

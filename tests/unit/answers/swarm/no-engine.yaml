@@ -1,4 +1,4 @@
-case: its engine is stopped
+case: the engine is stopped
 probe: swarmbook.components.swarm.probe:LOCAL
 answer: |
   swarm

@@ -1,4 +1,4 @@
-case: in no swarm
+case: a node outside any swarm
 probe: swarmbook.components.swarm.probe:LOCAL
 answer: |
   swarm

@@ -1,4 +1,4 @@
-case: the services say something else than the file
+case: the deployed services differ from the stack file
 observed:
   nodes: {sw1: {config: wanted, files: wanted, label: server, image: true, running: consul_server}}
   specs: {server: "0000", client: "0000"}

@@ -1,4 +1,4 @@
-case: from 1.8.15, 1.9.9 and 1.10.2 on, servers take raft from servers alone
+case: from 1.8.15, 1.9.9 and 1.10.2, servers accept Raft requests only from servers
 observed:
   nodes:
     sw1: {config: wanted, files: wanted, label: server, image: true, running: consul_server}

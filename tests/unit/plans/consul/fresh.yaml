@@ -1,4 +1,4 @@
-case: nothing of Consul is there
+case: Consul is not deployed
 observed:
   nodes: {sw1: {}, sw2: {}}
 changes:

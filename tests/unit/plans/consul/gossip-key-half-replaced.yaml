@@ -1,4 +1,4 @@
-case: a run was killed before agents forgot the gossip key that was replaced
+case: a run was killed before the agents removed the old gossip key
 observed:
   nodes:
     sw1: {config: wanted, files: wanted, label: server, image: true, running: consul_server}

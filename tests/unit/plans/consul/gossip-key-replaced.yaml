@@ -1,5 +1,4 @@
-case: >-
-  the gossip key was replaced in the cluster's folder, and agents accept the one before
+case: the gossip key was replaced in the cluster's folder, and the agents still accept the old key
 observed:
   nodes:
     sw1: {config: wanted, files: wanted, label: server, image: true, running: consul_server}

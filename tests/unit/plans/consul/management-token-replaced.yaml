@@ -1,4 +1,4 @@
-case: Consul does not know the management token any more, so it does not say what else is there
+case: Consul no longer accepts the management token, so its other state cannot be read
 observed:
   nodes:
     sw1: {config: wanted, files: wanted, label: server, image: true, running: consul_server}

@@ -1,4 +1,4 @@
-case: nodes have come back, and the swarm has not started their agents yet; one is drained, and is not waited for
+case: nodes are back and their agents have not started yet; a drained node is not awaited
 observed:
   nodes:
     sw1: {config: wanted, files: wanted, label: server, image: true, running: consul_server}

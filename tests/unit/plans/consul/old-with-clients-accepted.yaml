@@ -1,4 +1,4 @@
-case: it was asked for by name
+case: the parameters explicitly accept the old version
 params: {consul_source: debian}
 observed:
   nodes:

@@ -1,4 +1,4 @@
-case: servers of a Consul before 1.8.15 take raft from a client agent's certificate (CVE-2021-37219), so there are none
+case: before 1.8.15, servers accept Raft requests with a client's certificate (CVE-2021-37219), so clients are refused
 observed:
   nodes: {sw1: {image: true}, sw4: {role: client, image: true}}
   version: [1, 8, 7]

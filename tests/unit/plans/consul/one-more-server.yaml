@@ -1,4 +1,4 @@
-case: a server that joins later changes nothing on those that run
+case: adding a server changes nothing on the running servers
 observed:
   nodes:
     sw1: {config: {but: {retry_join: ["10.9.0.1"], bootstrap_expect: 1}}, files: wanted, label: server, image: true, running: consul_server}

@@ -1,4 +1,4 @@
-case: the secret with the servers' keys was replaced; one of another stack, and one that is named by no hash, are left alone
+case: the secret with the servers' keys was replaced; secrets of another stack or without a hash are kept
 observed:
   nodes:
     sw1: {config: wanted, files: wanted, label: server, image: true, running: consul_server}

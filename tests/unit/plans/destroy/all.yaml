@@ -1,4 +1,4 @@
-case: everything that the book put there
+case: a complete installation
 observed:
   sw1: {services: [consul_server, galera_sw1], swarm: true, containers: [c1], volumes: [galera-data], images: ["swarmbook/galera:1"], data: /srv/galera, files: [/etc/swarmbook], before: absent}
   sw2: {swarm: true}

@@ -1,4 +1,4 @@
-case: an engine that ran before the book came keeps running; without a record it is taken for one; what a stopped one held stays
+case: an engine that ran before swarmbook, or has no record, keeps running; a stopped engine keeps its data
 observed:
   sw1: {files: [/etc/swarmbook], before: running}
   sw2: {files: [/etc/swarmbook]}

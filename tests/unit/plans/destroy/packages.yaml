@@ -1,4 +1,4 @@
-case: packages that the book has added go last; what stays is named with the reason
+case: the packages that swarmbook added are removed last; kept packages are listed with the reason
 observed:
   sw1: {disk: /dev/sdb, layers: [btrfs:docker], family: debian, packages: [containerd, docker.io], lists: [/etc/apt/sources.list.d/docker.sources]}
   sw2: {family: debian, packages: [docker.io], needed: [[lvm2, for /dev/sdb], [nftables, needed by web]]}

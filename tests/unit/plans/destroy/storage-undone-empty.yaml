@@ -1,4 +1,4 @@
-case: an engine that the book has installed is emptied before its disk goes
+case: an engine that swarmbook installed is emptied before its disk layout is removed
 observed:
   sw1: {volumes: [galera-data], containers: [galera_sw1.1.x2y, galera_sw1.1.z3], files: [/etc/swarmbook], before: absent, disk: /dev/sdb, layers: ["gpt:swarmbook-docker", "btrfs:docker"]}
 changes:

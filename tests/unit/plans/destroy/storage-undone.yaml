@@ -1,4 +1,4 @@
-case: the layout of the second disk goes last, and by the disk that was found; what its owner has put into the engine since is named
+case: the layout of the detected second disk is removed last; objects that the user added to the engine are listed
 observed:
   sw1: {volumes: [galera-data], files: [/etc/swarmbook], before: absent, theirs: [volume blog], disk: /dev/sdb, layers: ["gpt:swarmbook-docker", "btrfs:docker"]}
 changes:

@@ -1,4 +1,4 @@
-case: there is an election, and another writer than the first
+case: the election is enabled, and the writer is not the first member
 observed:
   sw1: {reader: true, term: 7, writer_is: galera-sw3}
   sw2: {reader: true, term: 7, writer_is: galera-sw3}

@@ -1,4 +1,4 @@
-case: every member takes writes; the first one that is Synced is to be the writer
+case: every member accepts writes; the first Synced member becomes the writer
 observed:
   sw1: {reader: false, state: Donor/Desynced}
   sw2: {reader: true}

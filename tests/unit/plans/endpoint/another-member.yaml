@@ -1,4 +1,4 @@
-case: a member was added, so the settings are others
+case: a member was added, so the settings have changed
 observed:
   configs: [galera-writer-0123456789, galera-reader-0123456789]
   specs: {writer: before, reader: before}

@@ -1,4 +1,4 @@
-case: all is as wanted
+case: a second run
 observed:
   configs: wanted
   specs: wanted

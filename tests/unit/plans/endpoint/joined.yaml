@@ -1,4 +1,4 @@
-case: a node has joined, and the swarm waits with HAProxy until its image is there
+case: a node has joined, and HAProxy starts on it only once it has the image
 observed:
   configs: wanted
   specs: wanted

@@ -1,4 +1,4 @@
-case: someone listens on a port that is to be published
+case: another process listens on a port to be published
 params: {endpoint_writer_port: 3307}
 observed:
   taken: {sw2: 'LISTEN 0.0.0.0:3307 users:(("nc"))'}

@@ -1,4 +1,4 @@
-case: deployed, and a container still starts
+case: deployed, with one container still starting
 observed:
   configs: wanted
   specs: wanted

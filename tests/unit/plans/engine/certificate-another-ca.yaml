@@ -1,4 +1,4 @@
-case: a certificate that has to go (another ca); only this node is touched
+case: a certificate from another CA is replaced, on that node only
 observed:
   sw1: {version: "26.1", active: true, enabled: true, start_line: /usr/sbin/dockerd, drop_in: wanted, certificate: another ca, settings: wanted}
   sw2: {version: "26.1", active: true, enabled: true, start_line: /usr/sbin/dockerd, drop_in: wanted, certificate: wanted, settings: wanted}

@@ -1,4 +1,4 @@
-case: a certificate that has to go (other names); only this node is touched
+case: a certificate with other names is replaced, on that node only
 observed:
   sw1: {version: "26.1", active: true, enabled: true, start_line: /usr/sbin/dockerd, drop_in: wanted, certificate: other names, settings: wanted}
   sw2: {version: "26.1", active: true, enabled: true, start_line: /usr/sbin/dockerd, drop_in: wanted, certificate: wanted, settings: wanted}

@@ -1,4 +1,4 @@
-case: someone has removed the CA beside the certificate; the engine would not come up again
+case: the CA file was removed, so the engine would not start again
 observed:
   sw1: {version: 26.1.5, active: true, enabled: true, start_line: /usr/sbin/dockerd, settings: wanted, drop_in: wanted, certificate: wanted, authority: ""}
 changes:

@@ -1,4 +1,4 @@
-case: a manager that asks for the unlock key is given it; one that is restarted all the same is given it then
+case: a locked manager is unlocked; a manager that also needs a restart is unlocked afterwards
 observed:
   sw1: {version: "26.1", active: true, enabled: true, start_line: /usr/sbin/dockerd, drop_in: wanted, certificate: wanted, settings: wanted, swarm: locked}
   sw2: {version: "26.1", active: true, enabled: false, start_line: /usr/sbin/dockerd, drop_in: wanted, certificate: wanted, settings: wanted, swarm: locked}

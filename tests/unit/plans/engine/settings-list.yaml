@@ -1,4 +1,4 @@
-case: JSON, but no object
+case: a daemon.json that is not a JSON object
 observed:
   sw1: {version: "26.1", active: true, enabled: true, start_line: /usr/sbin/dockerd, drop_in: wanted, certificate: wanted, settings: "[]"}
 error: WorldError

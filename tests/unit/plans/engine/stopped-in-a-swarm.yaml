@@ -1,4 +1,4 @@
-case: a stopped engine holds the state of its owner's swarm
+case: a stopped engine has the state of a foreign swarm
 observed:
   sw1: {version: "26.1", start_line: /usr/sbin/dockerd, foreign_swarm: true}
 error: ForeignData

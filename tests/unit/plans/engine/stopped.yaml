@@ -1,4 +1,4 @@
-case: all in place, but it does not run
+case: the engine is configured but stopped
 observed:
   sw1: {version: "26.1", enabled: true, start_line: /usr/sbin/dockerd, drop_in: wanted, certificate: wanted, settings: wanted, active: false}
 changes:

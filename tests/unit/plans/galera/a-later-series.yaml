@@ -1,4 +1,4 @@
-case: members are of an earlier series than the parameters say, and are upgraded
+case: the members run an earlier series than the parameters specify, and are upgraded
 params: {mariadb_version: "11.8"}
 observed:
   members:

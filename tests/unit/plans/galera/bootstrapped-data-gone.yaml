@@ -1,4 +1,4 @@
-case: the record of the bootstrap is there, the data is gone
+case: the bootstrap record exists, but the data is missing
 observed:
   members: {sw1: {bootstrapped: true, used: true}, sw2: {}}
 error: WorldError

@@ -1,4 +1,4 @@
-case: the first member's machine was made again; it joins, and is never bootstrapped
+case: the first member's machine was recreated; it joins and is never bootstrapped
 observed:
   members: {sw1: {folder: false}, sw2: {serves: true}, sw3: {serves: true}}
 changes:

@@ -1,4 +1,4 @@
-case: the first member alone comes back after a restart
+case: only the first member is back after a restart
 observed:
   members:
     sw1: {data: true, used: true, bootstrapped: true, spec: wanted, running: true}

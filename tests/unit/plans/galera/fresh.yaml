@@ -1,4 +1,4 @@
-case: nothing is there; one member founds the cluster, the others join
+case: nothing is deployed; one member bootstraps the cluster, and the others join
 observed:
   there: false
   members:

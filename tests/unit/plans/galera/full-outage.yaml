@@ -1,4 +1,4 @@
-case: all members are down with data; no one guesses
+case: all members are down and have data; the plan does not choose between them
 observed:
   members:
     sw1: {data: true, used: true, bootstrapped: true, position: "u1:41", spec: wanted}

@@ -1,4 +1,4 @@
-case: killed when the first member served and no one had joined
+case: killed after the first member served, before any other joined
 observed:
   members: {sw1: {serves: true, used: true}, sw2: , sw3: }
 changes:

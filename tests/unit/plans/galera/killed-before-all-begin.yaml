@@ -1,4 +1,4 @@
-case: the run was killed when all had taken the first one's data, and none had started on it
+case: killed after all members had copied the first member's data, before any had started
 observed:
   members:
     sw1: {data: true, used: true, bootstrapped: true, spec: wanted, running: true, position: "u1:6"}

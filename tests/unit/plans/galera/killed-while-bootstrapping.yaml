@@ -1,4 +1,4 @@
-case: killed while the first member was bootstrapping; it goes on
+case: killed while the first member was bootstrapping; the bootstrap continues
 observed:
   members:
     sw1: {data: true, used: true, spec: wanted, running: true}

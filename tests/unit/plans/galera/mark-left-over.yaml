@@ -1,4 +1,4 @@
-case: a mark of a founding that failed before its service was deployed is withdrawn, and a new one put
+case: the marker of a bootstrap that failed before deployment is replaced
 observed:
   members:
     sw1: {mark: true}

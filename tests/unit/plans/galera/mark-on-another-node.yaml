@@ -1,4 +1,4 @@
-case: a mark that was left over on a node which is to join; it founds no second cluster
+case: a leftover marker on a joining node does not bootstrap a second cluster
 observed:
   members:
     sw1: {serves: true, used: true}

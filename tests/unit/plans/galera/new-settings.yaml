@@ -1,4 +1,4 @@
-case: settings were changed; one member after the other
+case: the settings were changed; members restart one at a time
 observed:
   members: {sw1: {serves: true, spec: old}, sw2: {serves: true, spec: old}}
 changes:

@@ -1,4 +1,4 @@
-case: members run with data, but none is Primary; they may find each other, and no one is bootstrapped
+case: members run with data, but none is Primary; they may still reconnect, so none is bootstrapped
 observed:
   members:
     sw1: {serves: true, data: true, wsrep: {state: Initialized, component: non-Primary}, position: "u1:-1"}

@@ -1,4 +1,4 @@
-case: one of two was away and is starting; the other has lost its quorum meanwhile
+case: one of two members is restarting, and the other has lost quorum
 observed:
   members:
     sw1: {data: true, used: true, bootstrapped: true, spec: wanted, running: true, wsrep: {state: Initialized, component: non-Primary}, position: "u1:-1"}

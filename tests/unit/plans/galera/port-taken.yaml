@@ -1,4 +1,4 @@
-case: someone listens on the port of the member
+case: another process listens on the member's port
 params: {mariadb_port: 3306}
 observed:
   members: {sw1: {}, sw2: {port_taken: "LISTEN 0 80 mysqld"}}

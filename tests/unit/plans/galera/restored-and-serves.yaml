@@ -1,4 +1,4 @@
-case: killed between the founding from a snapshot and the end of its mark
+case: killed after bootstrapping from a snapshot, before the restore marker was removed
 observed:
   members: {sw1: {serves: true, restored: 1a2b3c4d5e6f}, sw2: {serves: true}}
 changes:

@@ -1,4 +1,4 @@
-case: a restore has put data in place on a node that did not found the cluster
+case: a restore placed data on a node that did not bootstrap the cluster
 observed:
   members:
     sw1: {}

@@ -1,4 +1,4 @@
-case: a restore has put data in place; the cluster is founded from it, the others join
+case: a restore has placed data; the cluster is bootstrapped from it, and the others join
 observed:
   members:
     sw1: {data: true, bootstrapped: true, used: true, restored: 1a2b3c4d5e6f, position: "u9:0"}

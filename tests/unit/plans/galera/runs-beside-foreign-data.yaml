@@ -1,4 +1,4 @@
-case: one runs, and another holds data without a service of ours; no one waits for what will not come
+case: one member runs, and another node has data but no service; the plan does not wait for it
 observed:
   members:
     sw1: {data: true, used: true, bootstrapped: true, spec: wanted, running: true, position: "u1:-1"}

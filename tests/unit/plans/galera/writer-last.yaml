@@ -1,4 +1,4 @@
-case: all are restarted, the one that applications write to last; it hands over once
+case: all members restart, the writer last, so that there is only one switchover
 observed:
   members:
     sw1: {serves: true, spec: old, wsrep: {state: Synced, component: Primary, ready: true, writer: true}}

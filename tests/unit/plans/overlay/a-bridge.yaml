@@ -1,4 +1,4 @@
-case: a network of that name that is no overlay
+case: a network with that name exists, but is not an overlay
 observed:
   routes: {sw1: []}
   mtu: {sw1: 1500}

@@ -1,4 +1,4 @@
-case: encrypted by the parameters, and a kernel cannot
+case: the parameters require encryption, but a kernel lacks ESP
 params: {overlay_encrypted: always}
 observed:
   routes: {sw1: [], sw2: []}

@@ -1,4 +1,4 @@
-case: every kernel has ESP, so a new network is encrypted, and its MTU less ESP's bytes
+case: every kernel has ESP, so a new network is encrypted and its MTU is reduced by the ESP overhead
 observed:
   routes: {sw1: [10.9.0.0/24], sw2: []}
   mtu: {sw1: 1500, sw2: 1500}

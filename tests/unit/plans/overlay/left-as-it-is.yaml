@@ -1,4 +1,4 @@
-case: a network that was made before stays as it is
+case: an existing network is not changed
 observed:
   routes: {sw1: [], sw2: []}
   mtu: {sw1: 1500, sw2: 1500}

@@ -1,4 +1,4 @@
-case: the parameter's MTU is taken
+case: the MTU from the parameters is used
 params: {overlay_mtu: 1300, overlay_network: data, overlay_subnet: 172.31.0.0/20}
 observed:
   routes: {sw1: []}

@@ -1,4 +1,4 @@
-case: one kernel without ESP would cut its node off
+case: encryption would isolate the one node whose kernel lacks ESP
 observed:
   routes: {sw1: [], sw2: []}
   mtu: {sw1: 1500, sw2: 1500}

@@ -1,4 +1,4 @@
-case: one that is there cannot be encrypted later
+case: an existing network cannot be encrypted later
 params: {overlay_encrypted: always}
 observed:
   routes: {sw1: []}

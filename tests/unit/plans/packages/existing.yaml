@@ -1,4 +1,4 @@
-case: a disk that is not touched needs nothing
+case: an unmanaged disk needs no packages
 params: {storage_layout: existing}
 observed:
   sw1: {release: {ID: debian, VERSION_ID: "13"}}

@@ -1,4 +1,4 @@
-case: a machine of the lab, whose disk gets no partition
+case: a lab machine, whose disk is not partitioned
 observed:
   sw1: {release: {ID: debian, VERSION_ID: "13"}, installed: [], disk: {kernel: [btrfs], bare: true}}
 changes:

@@ -1,4 +1,4 @@
-case: thin pools are another package there
+case: Rocky has another package for thin pools
 params: {storage_layout: lvm-thin, storage_driver: devicemapper}
 observed:
   sw1: {release: {ID: rocky, VERSION_ID: "9.6"}, installed: [util-linux, lvm2, ca-certificates]}

@@ -1,4 +1,4 @@
-case: Ubuntu, with xfs asked for
+case: Ubuntu with an xfs layout
 params: {storage_layout: lvm-xfs}
 observed:
   sw1: {release: {ID: ubuntu, VERSION_ID: "22.04", ID_LIKE: debian}}

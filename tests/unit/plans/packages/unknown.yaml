@@ -1,4 +1,4 @@
-case: a system that the book does not know
+case: an unsupported system
 observed:
   sw1: {release: {ID: alpine, VERSION_ID: 3.20.1, PRETTY_NAME: Alpine Linux v3.20}}
   sw2: {release: {}}

@@ -1,4 +1,4 @@
-case: updates first, then what is missing
+case: updates are applied before missing packages are installed
 params: {system_update: true}
 observed:
   sw1: {release: {ID: debian, VERSION_ID: "13"}, installed: [fdisk, lvm2, ca-certificates], updates: 7}

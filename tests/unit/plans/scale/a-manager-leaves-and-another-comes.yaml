@@ -1,4 +1,4 @@
-case: a manager leaves, and a worker takes its place before that
+case: a worker is promoted before a manager leaves
 params:
   nodes: [sw2, sw3, sw4]
   swarm_managers: 3

@@ -1,4 +1,4 @@
-case: a node that the run goes on without is not one that leaves
+case: a node that is excluded from the run is not removed
 params:
   nodes: [sw1, sw2]
   swarm_managers: 1

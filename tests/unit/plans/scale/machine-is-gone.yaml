@@ -1,4 +1,4 @@
-case: the machine is not there any more, and its entries are
+case: the machine no longer exists, but its entries do
 params:
   nodes: [sw1, sw2, sw3]
   swarm_managers: 3

@@ -1,4 +1,4 @@
-case: 'more managers are wanted: 03 promotes them'
+case: additional managers are promoted by phase 03
 params:
   nodes: [sw1, sw2, sw3]
   swarm_managers: 3

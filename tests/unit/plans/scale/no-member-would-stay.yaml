@@ -1,4 +1,4 @@
-case: those that should stay have never joined
+case: the remaining members have never joined
 params:
   nodes: [sw1, sw2, sw3]
   swarm_managers: 3

@@ -1,4 +1,4 @@
-case: all that there is is named
+case: the cluster matches the parameters
 params:
   nodes: [sw1, sw2, sw3, sw4, sw5]
   swarm_managers: 3

@@ -1,4 +1,4 @@
-case: a member that stays donates
+case: a remaining member is a donor
 params:
   nodes: [sw1, sw2, sw3]
   swarm_managers: 3

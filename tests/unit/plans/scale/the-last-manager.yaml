@@ -1,4 +1,4 @@
-case: no manager that stays is in the swarm yet
+case: none of the remaining managers is in the swarm yet
 params:
   nodes: [sw8, sw9]
   swarm_managers: 1

@@ -1,4 +1,4 @@
-case: a host of your own leaves, and no machine is removed
+case: a generic host leaves, and no machine is removed
 params:
   nodes: [sw1, sw2, sw3]
   swarm_managers: 3

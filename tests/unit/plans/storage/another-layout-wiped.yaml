@@ -1,4 +1,4 @@
-case: another layout of ours that may go
+case: a different swarmbook layout that may be wiped
 params: {storage_layout: lvm-xfs, wipe_disks: [sw1]}
 observed:
   sw1: {content: [gpt:swarmbook-docker, btrfs:docker]}

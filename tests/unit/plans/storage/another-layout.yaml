@@ -1,4 +1,4 @@
-case: another layout of ours is not laid over
+case: a different swarmbook layout is not overwritten
 params: {storage_layout: lvm-xfs}
 observed:
   sw1: {content: LVM lv:data btrfs:docker, done: "noatime"}

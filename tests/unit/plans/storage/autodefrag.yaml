@@ -1,4 +1,4 @@
-case: an earlier swarmbook has mounted it with autodefrag, which does a database no good
+case: an earlier release mounted the disk with autodefrag, which is bad for a database
 observed:
   sw1: {content: LVM lv:data btrfs:docker, done: "noatime,autodefrag"}
 changes:

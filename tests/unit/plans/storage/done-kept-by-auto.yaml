@@ -1,4 +1,4 @@
-case: what is there is kept by auto, also where the kernel would now get another layout
+case: auto keeps the existing layout, even if it would now choose another for this kernel
 observed:
   sw1: {content: [gpt:swarmbook-docker, btrfs:docker], done: "noatime"}
   sw2: {content: LVM lv:data xfs:docker, done: "noatime,prjquota"}

@@ -1,4 +1,4 @@
-case: made by an earlier swarmbook, on the whole disk; only what was not wanted then is changed
+case: an earlier release formatted the whole disk; only the outdated settings are changed
 observed:
   sw1: {content: btrfs:docker, uuid: u1, mounts: [/var/lib/docker], options: "rw,relatime", fstab: defaults}
   sw2: {content: btrfs:docker, uuid: u1, mounts: [/var/lib/docker], options: "rw,noatime", fstab: noatime}

@@ -1,4 +1,4 @@
-case: our file system, mounted at another place
+case: swarmbook's file system is mounted at another path
 observed:
   sw1: {content: LVM lv:data btrfs:docker, uuid: u1, mounts: [/mnt], fstab: "noatime,nofail,x-swarmbook"}
 changes:

@@ -1,4 +1,4 @@
-case: fresh machines of the lab, no device-mapper of their own and no partitions
+case: fresh lab machines, without device-mapper or partitions
 observed:
   sw1: {kernel: [btrfs, xfs], bare: true}
 changes:

@@ -1,4 +1,4 @@
-case: btrfs without LVM gets a partition table where one can be had
+case: btrfs without LVM gets a partition table if the device supports it
 params: {storage_layout: btrfs}
 observed:
   sw1: {size: 3298534883328}

@@ -1,4 +1,4 @@
-case: nothing is touched, and nothing is looked for
+case: the existing layout is neither changed nor inspected
 params: {storage_layout: existing}
 observed:
   sw1: {device: "", size: 0, occupied: true}

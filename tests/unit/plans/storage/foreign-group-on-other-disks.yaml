@@ -1,4 +1,4 @@
-case: wiping it would tear a volume group apart
+case: wiping the disk would break a volume group that spans other disks
 params: {wipe_disks: [sw1]}
 observed:
   sw1: {content: [LVM2_member, "vg:system", volumes root], shared: system}

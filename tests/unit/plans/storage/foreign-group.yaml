@@ -1,4 +1,4 @@
-case: a volume group of someone else, on the whole disk
+case: a foreign volume group on the whole disk
 observed:
   sw1: {}
   sw2: {content: [LVM2_member, "vg:backup", volumes monday]}

@@ -1,4 +1,4 @@
-case: someone has put something else onto our partition
+case: foreign data on swarmbook's partition
 observed:
   sw1: {content: [gpt:swarmbook-docker, ext4 photos u9]}
 error: ForeignData

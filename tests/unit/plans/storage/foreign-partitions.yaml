@@ -1,4 +1,4 @@
-case: a partition table is data
+case: a partition table counts as data
 observed:
   sw1: {content: "gpt (2 partitions: vfat, ext4 root)"}
 error: ForeignData

@@ -1,4 +1,4 @@
-case: what blkid cannot decide is not empty
+case: a disk with ambiguous signatures is not empty
 observed:
   sw1: {content: several signatures}
 error: ForeignData

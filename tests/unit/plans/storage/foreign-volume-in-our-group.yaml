@@ -1,4 +1,4 @@
-case: someone has put a volume into our group
+case: a foreign volume in swarmbook's volume group
 observed:
   sw1: {content: [gpt:swarmbook-docker, LVM2_member, "vg:docker", volumes data mine]}
 error: ForeignData

@@ -1,4 +1,4 @@
-case: foreign data that may go, on the named node only
+case: foreign data is wiped on the named node only
 params: {wipe_disks: [sw1]}
 observed:
   sw1: {content: ext4 photos u9, mounts: [/photos], kernel: [btrfs], bare: true}

@@ -1,4 +1,4 @@
-case: killed between making and mounting
+case: killed between creating and mounting the file system
 observed:
   sw1: {content: LVM lv:data btrfs:docker, uuid: u1}
 changes:

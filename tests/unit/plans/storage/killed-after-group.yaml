@@ -1,4 +1,4 @@
-case: killed after group
+case: killed after creating the volume group
 observed:
   sw1: {content: [gpt:swarmbook-docker, LVM2_member, "vg:docker"]}
 changes:

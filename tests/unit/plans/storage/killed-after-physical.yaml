@@ -1,4 +1,4 @@
-case: killed after physical
+case: killed after creating the physical volume
 observed:
   sw1: {content: [gpt:swarmbook-docker, LVM2_member]}
 changes:

@@ -1,4 +1,4 @@
-case: killed after table
+case: killed after creating the partition table
 observed:
   sw1: {content: [gpt:swarmbook-docker]}
 changes:

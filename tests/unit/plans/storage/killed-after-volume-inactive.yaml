@@ -1,4 +1,4 @@
-case: killed after volume-inactive
+case: killed after creating the logical volume, which is inactive
 observed:
   sw1: {content: [gpt:swarmbook-docker, LVM2_member, "vg:docker", "lv:data (unfinished)"]}
 changes:

@@ -1,4 +1,4 @@
-case: killed after volume
+case: killed after creating the logical volume
 observed:
   sw1: {content: LVM lv:data}
 changes:

@@ -1,4 +1,4 @@
-case: a table of ours, and btrfs asked for
+case: killed after creating the partition table of a btrfs layout
 params: {storage_layout: btrfs}
 observed:
   sw1: {content: "gpt:swarmbook-docker"}

@@ -1,4 +1,4 @@
-case: killed while xfs was made; its superblock says so
+case: killed during mkfs.xfs, as the superblock shows
 params: {storage_layout: lvm-xfs}
 observed:
   sw1: {content: ["gpt:swarmbook-docker", "LVM2_member", "vg:docker", "lv:data", "xfs:docker (unfinished)"]}

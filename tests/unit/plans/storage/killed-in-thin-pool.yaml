@@ -1,4 +1,4 @@
-case: killed while the pool was put together
+case: killed while creating the thin pool
 params: {storage_layout: lvm-thin, storage_driver: devicemapper}
 observed:
   sw1: {content: ["gpt:swarmbook-docker", "LVM2_member", "vg:docker", "lv:thinpool (unfinished)"]}

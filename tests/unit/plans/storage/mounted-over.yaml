@@ -1,4 +1,4 @@
-case: another file system is mounted there
+case: another file system is mounted at the mount point
 observed:
   sw1: {taken: tmpfs tmpfs}
 error: ForeignData

@@ -1,4 +1,4 @@
-case: btrfs where the kernel has none
+case: btrfs is requested, but the kernel lacks it
 params: {storage_layout: lvm-btrfs}
 observed:
   sw1: {kernel: [xfs, dm, thin]}

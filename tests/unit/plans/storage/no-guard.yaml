@@ -1,4 +1,4 @@
-case: nothing keeps the engine from the bare folder
+case: nothing prevents the engine from using the unmounted folder
 observed:
   sw1: {content: LVM lv:data btrfs:docker, done: "noatime", guard: false}
 changes:

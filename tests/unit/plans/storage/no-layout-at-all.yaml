@@ -1,4 +1,4 @@
-case: a kernel that can carry nothing
+case: a kernel that supports no layout
 observed:
   sw1: {kernel: [xfs]}
 error: WorldError

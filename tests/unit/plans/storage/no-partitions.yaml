@@ -1,4 +1,4 @@
-case: LVM on a device of which the kernel reads no partitions
+case: LVM on a device without partition support
 params: {storage_layout: lvm-xfs}
 observed:
   sw1: {bare: true}

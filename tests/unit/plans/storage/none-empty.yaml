@@ -1,4 +1,4 @@
-case: the provider knows of no second disk, and no empty one is there for the requested layout
+case: the provider reports no second disk, and no empty disk exists for the requested layout
 params: {storage_layout: btrfs}
 observed:
   sw1: {device: "", size: 0, dispensable: true, others: ["/dev/disk/by-id/ata-A (20 GiB, system disk)"]}

@@ -1,4 +1,4 @@
-case: a machine that is still to be made
+case: a machine that has not been created yet
 observed:
   sw1: {device: the second disk, kernel: null}
 changes:

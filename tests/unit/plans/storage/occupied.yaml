@@ -1,4 +1,4 @@
-case: an engine has run on the first disk
+case: an engine has already stored data on the system disk
 observed:
   sw1: {occupied: true}
 error: ForeignData

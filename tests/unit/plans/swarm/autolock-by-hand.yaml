@@ -1,4 +1,4 @@
-case: autolock that a person has switched on, who keeps the key, stays
+case: autolock that the user enabled manually, with a key kept elsewhere, stays on
 params: {nodes: [sw1], swarm_managers: 1}
 observed:
   id: swarm1

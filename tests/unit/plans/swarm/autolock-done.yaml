@@ -1,4 +1,4 @@
-case: autolock is on, and its key is here
+case: autolock is on, and its key is saved
 params: {nodes: [sw1], swarm_managers: 1, swarm_autolock: true}
 observed:
   id: swarm1

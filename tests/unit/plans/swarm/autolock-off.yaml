@@ -1,4 +1,4 @@
-case: autolock that the book has switched on is switched off when no one wants it
+case: autolock that swarmbook enabled is disabled when the parameter is unset
 params: {nodes: [sw1], swarm_managers: 1}
 observed:
   id: swarm1

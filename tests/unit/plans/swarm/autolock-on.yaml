@@ -1,4 +1,4 @@
-case: autolock comes after all else; until the folder has the key it is switched on again
+case: autolock is enabled last, and again until the cluster's folder has the key
 params: {nodes: [sw1, sw2], swarm_managers: 1, swarm_autolock: true}
 observed:
   id: swarm1

@@ -1,4 +1,4 @@
-case: fewer managers than before is for scale
+case: reducing the number of managers requires swarmbook scale
 params: {swarm_managers: 1}
 observed:
   id: swarm1

@@ -1,4 +1,4 @@
-case: a node that is seen as down for a moment is not forgotten
+case: a node that is briefly reported as down is not removed
 observed:
   id: swarm1
   local: {sw1: [active, a], sw2: [active, b], sw3: [active, c]}

@@ -1,4 +1,4 @@
-case: a heartbeat that a person has set stays
+case: a manually set heartbeat is kept
 params: {nodes: [sw1], swarm_managers: 1}
 observed:
   id: swarm1

@@ -1,4 +1,4 @@
-case: a node that is gone is given no more tasks; one that a person has drained is left alone
+case: an excluded node is drained; a manually drained node is left alone
 params: {nodes: [sw1, sw2], swarm_managers: 1, without: [sw3, sw4]}
 observed:
   id: swarm1

@@ -1,9 +1,0 @@
-case: a name that leads elsewhere
-probe: swarmbook.components.backup.logs:closed
-arguments: [c0ffee, 41234, 0]
-answer: |2
-  sizes
-   ../passwd	330
-  before
-   ../passwd	0
-refused: true

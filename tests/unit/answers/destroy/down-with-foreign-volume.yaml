@@ -1,0 +1,30 @@
+case: a stopped engine whose data folder contains a foreign volume
+probe: swarmbook.phases.destroy.probe:remains_on
+arguments: [lab, /srv/galera, [consul, galera]]
+answer: |
+  up
+   
+  services
+   
+  swarm
+   
+  containers
+   
+  volumes
+   
+  images
+  kept
+   consul_data
+   galera-data
+   blog
+  data
+  files
+   /etc/swarmbook
+  mounts
+  wall
+  engine
+   absent
+gives:
+  up: false
+  theirs: [blog in /var/lib/docker]
+  running: false

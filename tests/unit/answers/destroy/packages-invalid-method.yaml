@@ -1,0 +1,9 @@
+case: a package record with an invalid removal method
+probe: swarmbook.components.host.packages:added_on
+arguments: ['']
+answer: |
+  family
+   debian
+  added
+   keep docker.io
+refused: true

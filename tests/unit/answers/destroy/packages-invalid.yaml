@@ -1,0 +1,9 @@
+case: a package record with an invalid package entry
+probe: swarmbook.components.host.packages:added_on
+arguments: ['']
+answer: |
+  family
+   debian
+  added
+   purge docker.io; reboot
+refused: true

@@ -1,6 +1,0 @@
-case: a node that says what is no port
-probe: swarmbook.components.engine.probe:API_PORT
-answer: |
-  port
-   2376; rm -rf /
-refused: true

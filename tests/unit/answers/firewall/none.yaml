@@ -1,0 +1,13 @@
+case: a host without nft that has never had a firewall
+probe: swarmbook.components.firewall.nftables:WALL
+answer: |
+  tool
+  trouble
+  listed
+  confirmed
+  rules
+  databases
+  boots
+  files
+  admits
+gives: {rules: '', loaded: false, intact: false, boots: false, files: [], admits: [], trouble: '', tool: false, databases: {}}

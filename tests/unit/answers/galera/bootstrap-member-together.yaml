@@ -1,0 +1,28 @@
+case: the bootstrap member of a cluster whose members started together; its log is recorded
+probe: swarmbook.components.galera.probe:found_on
+arguments:
+- params: {}
+- sw2
+answer: |
+  there
+   folder
+   data
+   bootstrap.used
+   bootstrapped
+  position
+   uuid 88c364e2-e9fd-11f1-b7bc-325049d6a10c
+   seqno -1
+  ended
+   abababababababababababababababababababababababababababababababab
+  port
+   LISTEN 0      4096   0.0.0.0:3306 0.0.0.0:* users:(("docker-proxy",pid=1688,fd=4))
+  running
+   healthy
+  log
+   2026-12-23T22:17:43.868728948Z 2026-12-23T22:17:43Z galera: founding the cluster galera
+   2026-12-23T22:17:44.872994194Z 2026-12-23 22:17:44 1 [Note] WSREP: Synchronized with group, ready for connections
+   2026-12-23T22:17:46.104076121Z 2026-12-23T22:17:46Z galera: going on with the others of the last view, 2 of 2, at 10.200.0.10,10.200.0.9, with data up to ad41687e-ff1e-11f1-a6e8-3e
+   2026-12-23T22:17:48.403617828Z 2026-12-23 22:17:48 2 [Note] WSREP: Synchronized with group, ready for connections
+  wsrep
+   {"state_comment": "Synced", "state": 4, "cluster_size": 3, "cluster_status": "Primary", "cluster_state_uuid": "88c364e2-e9fd-11f1-b7bc-325049d6a10c", "ready": true, "connected": true, "last_committed": 18, "local_index": 1, "node_name": "galera-sw2", "provider_version": "4.23(rXXXX)", "version": "11.8.9-MariaDB-0+deb13u1 from Debian"}
+gives: {folder: true, data: true, mark: false, used: true, bootstrapped: true, running: true, healthy: true, transfer: 'bootstrap, 4.5 s'}

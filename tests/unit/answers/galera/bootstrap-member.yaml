@@ -1,0 +1,28 @@
+case: the member that bootstrapped the cluster; recorded
+probe: swarmbook.components.galera.probe:found_on
+arguments:
+- params: {}
+- sw2
+answer: |
+  there
+   folder
+   data
+   bootstrap.used
+   bootstrapped
+  position
+   uuid 88c364e2-e9fd-11f1-b7bc-325049d6a10c
+   seqno -1
+  ended
+   abababababababababababababababababababababababababababababababab
+  port
+   LISTEN 0      4096   0.0.0.0:3306 0.0.0.0:* users:(("docker-proxy",pid=1688,fd=4))
+  running
+   healthy
+  log
+   2026-11-27T00:57:38.107830803Z 2026-11-27T00:57:38Z galera: founding the cluster galera
+   bootstrap.used
+   bootstrapped
+   2026-11-27T00:57:42.224450070Z 2026-11-27  0:57:42 2 [Note] WSREP: Synchronized with group, ready for connections
+  wsrep
+   {"state_comment": "Synced", "state": 4, "cluster_size": 3, "cluster_status": "Primary", "cluster_state_uuid": "88c364e2-e9fd-11f1-b7bc-325049d6a10c", "ready": true, "connected": true, "last_committed": 18, "local_index": 1, "node_name": "galera-sw2", "provider_version": "4.23(rXXXX)", "version": "11.8.9-MariaDB-0+deb13u1 from Debian"}
+gives: {folder: true, data: true, mark: false, used: true, bootstrapped: true, running: true, healthy: true, transfer: 'bootstrap, 4.1 s'}

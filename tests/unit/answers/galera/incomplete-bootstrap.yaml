@@ -1,0 +1,25 @@
+case: a killed bootstrap, with its marker consumed and partial data
+probe: swarmbook.components.galera.probe:found_on
+arguments:
+- params: {}
+- sw2
+answer: |
+  there
+   folder
+   data
+   bootstrap.used
+  ended
+  port
+gives:
+  folder: true
+  data: true
+  mark: false
+  used: true
+  bootstrapped: false
+  running: false
+  healthy: false
+  position: null
+  port_taken: ''
+  wsrep: null
+  transfer: ''
+  ended: []

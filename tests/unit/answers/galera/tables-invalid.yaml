@@ -1,0 +1,8 @@
+case: an invalid list of tables
+probe: swarmbook.components.galera.tables:tables_of
+arguments: [galera_sw1]
+answer: |
+  rows
+   {"app": 1}
+   whole
+refused: true

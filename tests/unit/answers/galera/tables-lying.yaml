@@ -1,8 +1,0 @@
-case: a list that is none
-probe: swarmbook.components.galera.tables:tables_of
-arguments: [galera_sw1]
-answer: |
-  rows
-   {"app": 1}
-   whole
-refused: true

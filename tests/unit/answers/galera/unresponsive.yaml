@@ -1,0 +1,29 @@
+case: the container runs, but the server does not respond
+probe: swarmbook.components.galera.probe:found_on
+arguments:
+- params: {}
+- sw2
+answer: |
+  there
+   folder
+   data
+  ended
+  port
+  running
+   starting
+  log
+  wsrep
+   {"error": "no answer within 5 s"}
+gives:
+  folder: true
+  data: true
+  mark: false
+  used: false
+  bootstrapped: false
+  running: true
+  healthy: false
+  position: null
+  port_taken: ''
+  wsrep: null
+  transfer: ''
+  ended: []

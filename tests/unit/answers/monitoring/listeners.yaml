@@ -1,0 +1,6 @@
+case: another process on the node listens on a monitoring port
+probe: swarmbook.phases.monitoring.verify:listeners
+answer: |
+  there
+   0.0.0.0:9100
+gives: ["0.0.0.0:9100"]

@@ -1,0 +1,10 @@
+case: output that is not valid JSON
+probe: swarmbook.phases.monitoring.access:login_of
+arguments: [galera_sw1]
+answer: |
+  container
+   0123456789ab
+  login
+   '; DROP USER root
+   whole
+refused: true

@@ -1,0 +1,10 @@
+case: the login exists and requires TLS
+probe: swarmbook.phases.monitoring.access:login_of
+arguments: [galera_sw1]
+answer: |
+  container
+   0123456789ab
+  login
+   {"access":0,"plugin":"mysql_native_password","authentication_string":"*6BB4837EB74329105EE4568DDA7DC67ED2CA2AD9","ssl_type":1}
+   whole
+gives: {container: 0123456789ab, hash: "*6BB4837EB74329105EE4568DDA7DC67ED2CA2AD9", node: ""}

@@ -1,0 +1,8 @@
+case: monitoring is not deployed
+probe: swarmbook.phases.monitoring.step:on_node
+arguments:
+- params: {}
+answer: |
+  line
+  running
+gives: {line: "", running: [], healthy: false}

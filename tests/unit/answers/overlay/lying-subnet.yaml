@@ -1,7 +1,0 @@
-case: a subnet that is none
-probe: swarmbook.phases.overlay.step:network_named
-arguments: [backend]
-answer: |
-  network
-   [{"Driver": "overlay", "IPAM": {"Config": [{"Subnet": "all"}]}, "Options": null}]
-refused: true

@@ -1,0 +1,14 @@
+case: an invalid UUID
+probe: swarmbook.phases.recovery.probe:standing_on
+arguments:
+- params: {}
+- sw1
+answer: |-
+  there
+   data
+  state
+   uuid ; rm -rf /
+   seqno 3
+  view
+   0
+refused: true

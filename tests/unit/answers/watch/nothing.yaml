@@ -1,8 +1,0 @@
-case: nothing watches yet
-probe: swarmbook.phases.monitoring.step:on_node
-arguments:
-- params: {}
-answer: |
-  line
-  running
-gives: {line: "", running: [], healthy: false}

@@ -1,8 +1,0 @@
-case: every certificate of its authority is a server's
-observed:
-  nodes: {sw1: {config: wanted, files: wanted, label: server, image: true, running: consul_server}}
-  specs: wanted
-  secrets: wanted
-  tokens: wanted
-  version: [1, 8, 7]
-changes: []

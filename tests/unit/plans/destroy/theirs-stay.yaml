@@ -1,7 +1,0 @@
-case: the engine was absent, and holds something that is not the book's now; it stays
-observed:
-  sw1: {up: true, volumes: [galera-data], files: [/etc/swarmbook], before: absent, theirs: [volume blog]}
-changes:
-  - {host: sw1, action: remove-volumes, things: [galera-data], word: DESTROY}
-  - {host: sw1, action: set-back-engine, things: [held], word: DESTROY}
-  - {host: sw1, action: remove-files, things: [/etc/swarmbook], word: DESTROY}

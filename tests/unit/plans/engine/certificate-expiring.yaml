@@ -1,0 +1,7 @@
+case: an expiring certificate is replaced, on that node only
+observed:
+  sw1: {version: "26.1", active: true, enabled: true, start_line: /usr/sbin/dockerd, drop_in: wanted, certificate: near its end, settings: wanted}
+  sw2: {version: "26.1", active: true, enabled: true, start_line: /usr/sbin/dockerd, drop_in: wanted, certificate: wanted, settings: wanted}
+changes:
+  - {host: sw1, action: certificate, things: [sw1, 10.9.0.1], because: expires in 8 days}
+  - {host: sw1, action: restart}

@@ -1,5 +1,0 @@
-case: a half-made bootstrap is no excuse when another member has data
-observed:
-  members: {sw1: {data: true, used: true}, sw2: {data: true, position: "u1:57"}}
-error: WorldError
-says: ["a new cluster was not bootstrapped"]

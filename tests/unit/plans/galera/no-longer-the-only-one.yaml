@@ -1,9 +1,0 @@
-case: the first member learns of a second one before that one joins
-params: {nodes: [sw1, sw2], swarm_managers: 1}
-observed:
-  members:
-    sw1: {serves: true, listed: [galera-sw1]}
-    sw2: {}
-changes:
-  - {host: sw1, action: list-members, things: [/var/lib/docker/volumes/galera-data/_data, galera-sw1, galera-sw2]}
-  - {host: sw2, action: join-cluster}

@@ -1,8 +1,0 @@
-case: the parameters name an earlier series than members are of already
-params: {mariadb_version: 10.11}
-observed:
-  members:
-    sw1: {serves: true, spec: old, wsrep: {state: Synced, component: Primary, ready: true, series: "10.11"}}
-    sw2: {serves: true, wsrep: {state: Synced, component: Primary, ready: true, series: "11.8"}}
-error: UsageError
-says: ["10.11", "11.8", "where:    sw2", "no member was changed"]

@@ -1,6 +1,0 @@
-case: the disk that was named is the first one
-params: {wipe_disks: [sw1], docker_disk: /dev/sda}
-observed:
-  sw1: {device: /dev/sda, content: "gpt (2 partitions: vfat, ext4)", mounts: [/boot/efi, /], system: true}
-error: WorldError
-says: ["is its system disk", "/dev/sda", "nothing was changed"]

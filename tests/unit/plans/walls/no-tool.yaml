@@ -1,5 +1,0 @@
-case: 02 was not run since walls are wanted
-params: {firewall: always, nodes: [sw1]}
-observed: {sw1: {tool: false}}
-error: OutOfOrder
-says: ["nft is not installed on sw1; run notebook 02 first"]
