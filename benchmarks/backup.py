@@ -24,7 +24,7 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.docker.containers import ExecResult
 from swarmbook.phases.backup.step import BACKUP
 from swarmbook.providers.lab.machines import Machines
@@ -64,7 +64,9 @@ def fill(book: Book, machines: Machines, gb: float) -> None:
 def baselines(book: Book, machines: Machines) -> tuple[float, float]:
     """Return the seconds for mariadb-backup alone and for a file copy, on the last node."""
     node = book.params.members()[-1]
-    container = _run(machines, node, sh("@!{running} -q", running=of_service(service_name(book.params, node)))).output
+    container = _run(
+        machines, node, sh("@!{running} -q", running=docker_ps_command(service_name(book.params, node)))
+    ).output
     folder = data_folder(book.params)
     began = time.monotonic()
     backup = sh("docker exec --user mysql @{container} sh -c @{backup} 2>/dev/null", container=container.strip(), backup=f"{BACKUP} >/dev/null")  # fmt: skip

@@ -17,10 +17,10 @@ from typing import Any
 from benchmarks.sampler import Sample
 from swarmbook.base.calls import Call, Kind
 from swarmbook.base.markup import Markup, tag
-from swarmbook.base.text import by_number, cut
+from swarmbook.base.text import by_number, truncate
 from swarmbook.base.titles import title_of
 from swarmbook.model.record import Record
-from swarmbook.render.drawing import busy, picture, stretches, words_at
+from swarmbook.render.drawing import busy, merge_spans, picture, text_at
 from tools.lab import columns
 
 #: The label for the time outside steps: kernel startup, imports and saving notebooks.
@@ -197,7 +197,7 @@ def text(run_profile: Profile) -> str:
     for cost in (*long, *together, run_profile.around, run_profile.whole):
         capacity = cost.work.seconds * run_profile.cores
         idle = max(1 - cost.work.cpu_s / capacity, 0.0) if capacity else 0.0
-        steps.append([cut(cost.what, 52), *_cells(cost.work), f"{idle:.0%}", cost.slowest])
+        steps.append([truncate(cost.what, 52), *_cells(cost.work), f"{idle:.0%}", cost.slowest])
     hosts = [["host", "seconds in calls", "CPU time", "MB received", "logins", "SSH", "docker"]]
     hosts += [[host, *_cells(work)] for host, work in run_profile.whole.hosts.items()]
     path = "\n  ".join(["Critical path, longest steps first:", *critical_path(run_profile)])
@@ -227,7 +227,7 @@ def _bars(spans: Iterable[tuple[float, float]], y: float, high: int, scale: floa
 
 def _figures(work: Work, y: float) -> Iterable[Markup]:
     for column, cell in enumerate(_cells(work), 1):
-        yield words_at("faint", _LEFT + _LANE + 54 * column, y, cell, "end")
+        yield text_at("faint", _LEFT + _LANE + 54 * column, y, cell, "end")
 
 
 def svg(record: Record, counted: Counted, run_profile: Profile, title: str) -> str:
@@ -235,12 +235,12 @@ def svg(record: Record, counted: Counted, run_profile: Profile, title: str) -> s
     began, seconds = counted.samples[0].at, max(run_profile.whole.work.seconds, 0.001)
     scale, intervals = _LANE / seconds, 240
     top = 62
-    drawn = [words_at("ink name", 16, 26, title)]
+    drawn = [text_at("ink name", 16, 26, title)]
     gap = seconds - run_profile.bound_s
     words = f"{seconds:.1f} s elapsed, {run_profile.whole.work.cpu_s:.1f} s of CPU time on {run_profile.cores} cores; per core: {run_profile.bound_s:.1f} s busy, {gap:.1f} s idle"
     drawn += [
-        words_at("faint", 16, 46, words),
-        words_at("ink", 16, top + _HEIGHT / 2, f"CPU use ({run_profile.cores} cores)"),
+        text_at("faint", 16, 46, words),
+        text_at("ink", 16, top + _HEIGHT / 2, f"CPU use ({run_profile.cores} cores)"),
     ]
     points = [f"M{_LEFT} {top + _HEIGHT}"]
     cpu_s = [
@@ -252,12 +252,12 @@ def svg(record: Record, counted: Counted, run_profile: Profile, title: str) -> s
         points.append(f"L{x:.1f} {top + _HEIGHT * (1 - share):.1f} H{x + _LANE / intervals:.1f}")
     drawn.append(tag("path", class_="work", d=" ".join([*points, f"V{top + _HEIGHT} Z"])))
     for column, head in enumerate(("seconds", "CPU", "MB", "logins", "SSH", "docker"), 1):
-        drawn.append(words_at("ink", _LEFT + _LANE + 54 * column, top + _HEIGHT, head, "end"))
+        drawn.append(text_at("ink", _LEFT + _LANE + 54 * column, top + _HEIGHT, head, "end"))
     y = top + _HEIGHT + 14
     for chapter in record.chapters:
         timed_steps = [step for step in chapter.steps if step.began]
         if timed_steps:
-            drawn.append(words_at("ink", 16, y + 13, cut(f"{chapter.number} {chapter.name}", 20)))
+            drawn.append(text_at("ink", 16, y + 13, truncate(f"{chapter.number} {chapter.name}", 20)))
             for step in timed_steps:
                 begin = step.began - began
                 drawn += _bars(
@@ -275,17 +275,17 @@ def svg(record: Record, counted: Counted, run_profile: Profile, title: str) -> s
     calls = _by_host(counted.calls)
     for host, work in run_profile.whole.hosts.items():
         spans = [(call.began - began, call.began + call.seconds - began) for call in calls[host]]
-        drawn.append(words_at("ink", 16, y + 11, cut(host, 18)))
-        drawn += _bars(stretches(spans, seconds / _LANE), y, 12, scale)
+        drawn.append(text_at("ink", 16, y + 11, truncate(host, 18)))
+        drawn += _bars(merge_spans(spans, seconds / _LANE), y, 12, scale)
         drawn += _figures(work, y + 11)
         y += 17
     for tick in range(5):
         x = _LEFT + _LANE * tick / 4
         drawn.append(tag("path", class_="grid", d=f"M{x:.0f} {top} V{y + 4}", fill="none"))
-        drawn.append(words_at("faint", f"{x:.0f}", y + 20, f"{seconds * tick / 4:.0f} s", "middle"))
+        drawn.append(text_at("faint", f"{x:.0f}", y + 20, f"{seconds * tick / 4:.0f} s", "middle"))
     y += 50
-    drawn.append(words_at("ink name", 16, y, "Critical path, longest steps first"))
+    drawn.append(text_at("ink name", 16, y, "Critical path, longest steps first"))
     for line in critical_path(run_profile):
         y += 18
-        drawn.append(words_at("ink", 16, y, line))
+        drawn.append(text_at("ink", 16, y, line))
     return str(picture(_WIDTH, y + 16, title, words, drawn)) + "\n"

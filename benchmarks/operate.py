@@ -36,11 +36,11 @@ import yaml
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
-from swarmbook.components.endpoint.addresses import writer_now
-from swarmbook.components.galera.members import member_name, of_service, service_name
+from swarmbook.components.endpoint.addresses import current_writer
+from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
 from swarmbook.components.workload.connections import login_of
-from swarmbook.components.workload.folder import claimed
-from swarmbook.components.workload.run import clean, held, run_it
+from swarmbook.components.workload.folder import workload_lock
+from swarmbook.components.workload.run import drop_tables, run_workload, verify_journals
 from swarmbook.model.node import Endpoint
 from swarmbook.params import load_params
 from swarmbook.ssh.commands import sh
@@ -114,9 +114,9 @@ def under_load(lab: Lab, what: str, act: Callable[[], float], max_s: float = _MA
         if time.monotonic() > ended[0] + _AFTER_S:
             raise KeyboardInterrupt  # stop the workload as Ctrl-C would
 
-    with contextlib.closing(Book("", load_params(lab.params))) as book, claimed(book.cluster.name):
+    with contextlib.closing(Book("", load_params(lab.params))) as book, workload_lock(book.cluster.name):
         try:
-            ran = run_it(book, max_s, on_progress, stoppable=True)
+            ran = run_workload(book, max_s, on_progress, stoppable=True)
             interrupted = ended[0] == float("inf")  # a real Ctrl-C, before the change finished
         finally:
             if thread.ident is not None:
@@ -126,9 +126,9 @@ def under_load(lab: Lab, what: str, act: Callable[[], float], max_s: float = _MA
     if failed:
         raise failed[0]
     with contextlib.closing(Book("", load_params(lab.params))) as book:  # reopen, because the nodes may have changed
-        checks = held(book, ran.folder)
+        checks = verify_journals(book, ran.folder)
         if not checks.failed:
-            clean(book)
+            drop_tables(book)
     figures = ran.figures
     wrong = tuple(f"{one.host}, {one.name}: expected {one.wanted}, actual {one.seen}" for one in checks.failed)
     if figures.undone:
@@ -157,7 +157,7 @@ def membership_id(lab: Lab) -> int:
     ask = "docker exec $(@!{running} -q | head -n 1) mariadb -u root -N -B -e \"SHOW GLOBAL STATUS LIKE 'wsrep_cluster_conf_id'\""
     with contextlib.closing(Book("", load_params(lab.params))) as book:
         node = book.params.members()[0]
-        output = book.fleet[node].run(sh(ask, running=of_service(service_name(book.params, node))))
+        output = book.fleet[node].run(sh(ask, running=docker_ps_command(service_name(book.params, node))))
     return int(output.stdout.split()[-1])
 
 
@@ -193,7 +193,7 @@ def proxy(lab: Lab, repeat: int) -> dict[str, list[float]]:
     """Return the oltp_read_write rates through the endpoint and directly at the writer, measured alternately."""
     with contextlib.closing(Book("", load_params(lab.params))) as book:
         nodes = {member_name(book.params, node.name): node for node in book.nodes}
-        writer = nodes[writer_now(book)]
+        writer = nodes[current_writer(book)]
         login, authority = login_of(book), book.authority(Purpose.DATABASE)
         client = operator(authority)
         # Use the node's own address. A published lab port would add a copy through this computer's engine.

@@ -30,7 +30,7 @@ from swarmbook.base.files import write_atomic
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.params import load_params
 from swarmbook.phases.drill.lab import machines_of
 from swarmbook.providers.lab.machines import Machines
@@ -59,7 +59,7 @@ def in_member(book: Book, node: str, command: str) -> Script:
     """Return the script that runs a command in a node's member container."""
     return sh(
         "docker exec $(@!{running} -q | head -n 1) sh -c @{command}",
-        running=of_service(service_name(book.params, node)),
+        running=docker_ps_command(service_name(book.params, node)),
         command=command,
     )
 

@@ -24,7 +24,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from swarmbook.images.labels import PREFIX
-from swarmbook.providers.lab.privileges import wanted_privileges
+from swarmbook.providers.lab.privileges import machine_privileges
 from tools.lab import Failed, columns, interrupt, managers_for
 
 _LABEL = "swarmbook.floor"
@@ -109,7 +109,7 @@ class Floor:
 
     def boot(self) -> None:
         """Start the machines, each with its disk and its engine."""
-        privileges = wanted_privileges()
+        privileges = machine_privileges()
         options = ["--privileged"] if privileges.all else [f"--cap-add={each}" for each in privileges.capabilities]
         options += [f"--security-opt={each}" for each in (*privileges.security, "systempaths=unconfined")]
         options += [f"--device-cgroup-rule={each}" for each in privileges.devices]

@@ -134,7 +134,7 @@ class Sampler:
         if (engine := local_engine()) is None:
             return
         api, prefix = engine.client.api, f"/swarmbook-{self._cluster}-"
-        with contextlib.closing(engine), contextlib.suppress(WorldError), engine.asked("docker ps"):
+        with contextlib.closing(engine), contextlib.suppress(WorldError), engine.request("docker ps"):
             for container_info in api.containers(filters={"label": f"{CLUSTER_LABEL}={self._cluster}", "name": prefix}):
                 if (name := container_info["Names"][0].removeprefix(prefix)) not in self._files:
                     process = Path(f"/proc/{api.inspect_container(container_info['Id'])['State']['Pid']}")

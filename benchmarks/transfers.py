@@ -30,8 +30,8 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import member_name, of_service, service_name
-from swarmbook.components.galera.probe import found_on
+from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
+from swarmbook.components.galera.probe import member_probe
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.ssh.commands import Script, sh
 from tools.lab import Failed, Lab, a_lab, columns, interrupt, machine
@@ -84,7 +84,7 @@ def transfer_seconds(lab: Lab, method: str) -> float:
     """
     with open_lab(lab) as (book, _):  # reopen, because its machine may have been off
         node = book.params.members()[-1]
-        transfer = book.fleet[node].ask(found_on(book.params, node)).transfer
+        transfer = book.fleet[node].ask(member_probe(book.params, node)).transfer
     if not transfer.startswith(method):
         raise Failed(f"expected {node} to receive its data by {method}", 1, transfer)
     return float(transfer.rsplit(", ", 1)[-1].removesuffix(" s"))
@@ -93,7 +93,7 @@ def transfer_seconds(lab: Lab, method: str) -> float:
 def force_sst(book: Book, machines: Machines) -> None:
     """Delete the last member's data, and wait until it serves again."""
     node = book.params.members()[-1]
-    running = of_service(service_name(book.params, node))
+    running = docker_ps_command(service_name(book.params, node))
     script = sh(
         "docker kill $(@!{running} -q) && rm -rf @{data}", running=running, data=f"{data_folder(book.params)}/data"
     )

@@ -21,7 +21,7 @@ from swarmbook.base.files import read_settled
 from swarmbook.base.hints import use_file
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import register_references
-from swarmbook.base.translate import border
+from swarmbook.base.translate import translate_errors
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
 from swarmbook.model.notebooks import INJECTED, OwnNotebook, reference
@@ -30,8 +30,8 @@ from swarmbook.model.rundir import RunFolder, home
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, params_from_record, phase_params
 from swarmbook.params.names import for_cluster
 from swarmbook.params.own import own_notebook
-from swarmbook.render.widgets import somebody_watches
-from swarmbook.state.active_params import followed
+from swarmbook.render.widgets import is_interactive_kernel
+from swarmbook.state.active_params import active_params
 
 if TYPE_CHECKING:
     from swarmbook.runner.interactive import InteractiveRecord
@@ -73,7 +73,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         _add_import_path(injected.notebook)
         injected.turn_to(phase if phase in PHASES else injected.phase)
         return injected
-    with border():
+    with translate_errors():
         if isinstance(earlier := namespace.get("book"), Book):  # the cell was run again, possibly with other parameters
             earlier.close()
         interactive, headless = _is_interactive(namespace), RunFolder.of_this_process() is not None
@@ -94,7 +94,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         book.notebook, book.checks_only = own, bool(headless and injected and injected["checks_only"])
         book.interactive = interactive
         _add_import_path(own)
-        if somebody_watches():  # a headless run avoids the imports of the status board
+        if is_interactive_kernel():  # a headless run avoids the imports of the status board
             from swarmbook.diagnosis import board
 
             board.watch(params, book.cluster)
@@ -166,7 +166,7 @@ def _is_interactive(namespace: Mapping[str, Any]) -> bool:
 
 def _parameter_file(namespace: Mapping[str, Any]) -> Path | None:
     default = str(Params.model_fields["cluster"].default)
-    return followed(home(), str(namespace.get("cluster", default)), default)
+    return active_params(home(), str(namespace.get("cluster", default)), default)
 
 
 def _require_matching_cluster(

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 
-def clothes(value: str) -> list[str]:
+def encodings(value: str) -> list[str]:
     """Return a value as is, in hex, in base64 at three alignments, and escaped for URLs, HTML and JSON (twice)."""
     data = value.encode()
     found = [
@@ -29,7 +29,7 @@ def clothes(value: str) -> list[str]:
 
 def search(canaries: Iterable[str], places: Mapping[str, bytes]) -> set[tuple[str, str]]:
     """Return a (canary, place) pair for every canary that occurs in a place's content."""
-    forms = [(canary, form.encode()) for canary in canaries for form in clothes(canary)]
+    forms = [(canary, form.encode()) for canary in canaries for form in encodings(canary)]
     return {(canary, place) for place, content in places.items() for canary, form in forms if form in content}
 
 

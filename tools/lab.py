@@ -202,7 +202,7 @@ def _engine() -> str:
     from swarmbook.docker.api import local_engine
 
     engine = local_engine()
-    return engine.about().version if engine is not None else ""
+    return engine.info().version if engine is not None else ""
 
 
 def warm_images() -> float:

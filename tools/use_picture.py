@@ -15,11 +15,11 @@ from pathlib import Path
 
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.book.book import Book
-from swarmbook.components.endpoint.addresses import writer_now
+from swarmbook.components.endpoint.addresses import current_writer
 from swarmbook.components.endpoint.switch import switch_writer
-from swarmbook.components.galera.members import member_name, of_service, service_name
-from swarmbook.components.workload.folder import claimed
-from swarmbook.components.workload.run import clean, figures_table, held, picture, run_it
+from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
+from swarmbook.components.workload.folder import workload_lock
+from swarmbook.components.workload.run import draw_workload, drop_tables, figures_table, run_workload, verify_journals
 from swarmbook.params import load_params
 from swarmbook.ssh.commands import sh
 from swarmbook.workload.tally import Counters
@@ -34,14 +34,14 @@ def main(path: str) -> int:
     book = Book("", load_params(path))
     params, events = book.params, list[tuple[float, str]]()
     node_of = {member_name(params, node): node for node in params.members()}
-    first = node_of[writer_now(book)]
+    first = node_of[current_writer(book)]
 
     def kill() -> None:
         service = service_name(params, first)
-        book.fleet[first].run(sh("docker kill $(@!{running} -q | head -n 1)", running=of_service(service)))
+        book.fleet[first].run(sh("docker kill $(@!{running} -q | head -n 1)", running=docker_ps_command(service)))
 
     def switch_over() -> None:
-        now = node_of[writer_now(book)]
+        now = node_of[current_writer(book)]
         switch_writer(book, next(node for node in params.members() if node not in (first, now)))
 
     todo = [(SWITCH_AT_S, "planned switchover", switch_over), (KILL_AT_S, "writer killed", kill)]
@@ -62,17 +62,17 @@ def main(path: str) -> int:
             threads[-1].start()
 
     try:
-        with claimed(book.cluster.name):
-            ran = run_it(book, END_AT_S, on_progress, stoppable=False)
+        with workload_lock(book.cluster.name):
+            ran = run_workload(book, END_AT_S, on_progress, stoppable=False)
             for thread in threads:
                 thread.join()
-            checks = held(book, ran.folder)
-            clean(book)
+            checks = verify_journals(book, ran.folder)
+            drop_tables(book)
     finally:
         book.close()
     description = ", ".join(f"{what} at {at:.0f} s" for at, what in events)
     title = f"Failover under load: {description}"
-    FILE.write_text(picture(ran.seen, title=title) + "\n", encoding="utf-8")
+    FILE.write_text(draw_workload(ran.seen, title=title) + "\n", encoding="utf-8")
     for error in failed:
         print(error)
     print(f"{figures_table(ran.figures).to_text()}\n\n{checks.to_text()}\n\n{FILE}")

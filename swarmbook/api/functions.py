@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any
 
 from swarmbook.api import selection
 from swarmbook.api.results import PlanResult, Run
-from swarmbook.api.session import Session, known_secrets, planned
+from swarmbook.api.session import Session, planned, register_secrets
 from swarmbook.base.errors import UsageError
 from swarmbook.base.hints import use_file
 from swarmbook.model.plan import Plan
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, load_params
-from swarmbook.params.without import left_out
+from swarmbook.params.without import without_nodes
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -113,7 +113,7 @@ def run(
             next="swarmbook run params/lab.yaml",
         )
     if without:  # the machines are left unchanged
-        given = left_out(given, without)
+        given = without_nodes(given, without)
         numbers = selection.with_03(selection.selected(given, first, last, only), given)
     else:
         numbers = selection.selected(given, first, last, only) if has_selection else selection.whole_run(given)
@@ -140,7 +140,7 @@ def status(params: Parameters) -> pandas.DataFrame:
     from swarmbook.diagnosis import status as diagnosis
 
     params = _load(params)
-    known_secrets(params)
+    register_secrets(params)
     with Book("", params) as book:
         rows = diagnosis.status(book)
     return diagnosis.status_table(rows).frame.assign(ok=[row.fine for row in rows])

@@ -10,7 +10,7 @@ from swarmbook import __version__
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import subject
 from swarmbook.model.notebooks import reference
-from swarmbook.model.phases import PHASES, ROTATIONS, Kind, numbers_of, rotation_chapters
+from swarmbook.model.phases import PHASES, ROTATIONS, Kind, numbers_of, rotation_phases
 from swarmbook.model.plan import Plan, read_plan
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, differing, params_from_record
@@ -31,7 +31,7 @@ COMMANDS = {
     "destroy": ["90"],
     "cancel": ["91"],
     "rebuild": ["90", *(number for number in PHASES["90"].takes_away if PHASES[number].kind is Kind.BUILD)],
-    "rotate": rotation_chapters(ROTATIONS),
+    "rotate": rotation_phases(ROTATIONS),
     "replace": ["23", *numbers_of(Kind.BUILD)],
     "restore": ["27", "07", "08"],
     "scale": ["21", *numbers_of(Kind.BUILD)],
@@ -57,15 +57,15 @@ def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
 
 
 def _rotation(params: Params) -> tuple[Params, list[str]]:
-    from swarmbook.components.galera.members import watch_stack
+    from swarmbook.components.galera.members import monitoring_stack
     from swarmbook.components.swarm.stack import saved_file
 
     everything = not params.rotate or "all" in params.rotate
     names = [name for name in ROTATIONS if everything or name in params.rotate]
-    numbers = dict.fromkeys(with_services(with_03(rotation_chapters(names), params), params))
+    numbers = dict.fromkeys(with_services(with_03(rotation_phases(names), params), params))
     numbers.pop(_ENDPOINT, None)  # HAProxy has no secrets
     # `run --only 24` deploys monitoring without with_watch.
-    if not params.with_watch and not saved_file(Cluster(params.cluster), watch_stack(params)).exists():
+    if not params.with_watch and not saved_file(Cluster(params.cluster), monitoring_stack(params)).exists():
         numbers.pop(_MONITORING, None)
     return params.model_copy(update={"rotate": ["all"] if everything else names}), list(numbers)
 
@@ -140,12 +140,12 @@ def _single_notebook(notebook: str | int | Path, allowed: list[str]) -> str:
 def run_to_resume(folder: Path, params: Params | None, named: Sequence[str]) -> tuple[Params, Parent]:
     """Read the run to resume and its parameters."""
     from swarmbook.record.resume import read_parent
-    from swarmbook.record.trust import require_believed_run
+    from swarmbook.record.trust import require_trusted_run
 
     parent = read_parent(folder)
     stored = params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters)
     _require_same_parameters(params, stored, named, "the run to resume", folder)
-    trusted = require_believed_run(folder, home(), parent.chapters, params.cluster if params else None)
+    trusted = require_trusted_run(folder, home(), parent.chapters, params.cluster if params else None)
     parent = read_parent(folder, trusted)
     return params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters), parent
 
@@ -155,13 +155,13 @@ def plan_to_apply(
 ) -> tuple[Params, Plan]:
     """Return the plan to apply and its parameters. A plan that is read from a file must be trusted."""
     from swarmbook.phases.planner import notebook_hash
-    from swarmbook.record.trust import require_believed_plan
+    from swarmbook.record.trust import require_trusted_plan
 
     loaded, file = (plan, Path("the plan")) if isinstance(plan, Plan) else (read_plan(plan), plan)
     stored = params_from_record(loaded.parameters, f"the plan {file}", loaded.notebooks)
     _require_same_parameters(params, stored, named, "the plan", file)
     if not isinstance(plan, Plan):
-        require_believed_plan(file, loaded, home(), given=params is not None, digest=bool(digest))
+        require_trusted_plan(file, loaded, home(), given=params is not None, digest=bool(digest))
     if loaded.swarmbook != __version__:
         raise UsageError(
             "the plan was created by a different version of swarmbook",

@@ -99,7 +99,7 @@ class Session:
             ConfirmationMissing: The plan was not confirmed.
         """
         plan = self.plan
-        if plan is None and not self.checks_only and (wants_approval(self.params, self.numbers) or self.approve):
+        if plan is None and not self.checks_only and (needs_approval(self.params, self.numbers) or self.approve):
             plan = planned(self.params, self.numbers, cluster)
             approvals = approve(plan, yes=self.yes, digest=self.approve, err=self.as_json)
             return (plan if self.approve else plan.approved_part()), approvals
@@ -155,12 +155,14 @@ class Session:
 
     def _signatures(self, cluster: Cluster) -> list[tuple[Path, Verdict]]:
         from swarmbook.record.approvals import signatures_of
-        from swarmbook.record.policy import named_list
+        from swarmbook.record.policy import signers_from_environment
         from swarmbook.record.signing import allowed_signers
 
         if self.plan is None or self.plan_file is None:
             return []
-        return signatures_of(self.plan_file, self.plan, allowed_signers(cluster.root, cluster.name, named_list()))
+        return signatures_of(
+            self.plan_file, self.plan, allowed_signers(cluster.root, cluster.name, signers_from_environment())
+        )
 
     def _show(self, cluster: Cluster, result: RunResult) -> None:
         if self.as_json:
@@ -230,14 +232,14 @@ class Session:
                 go_on=self._only_verifies,
             )
             if result.exit_code == 0:
-                cluster.note_generated()
+                cluster.record_generated()
                 if any(phase_of(number).serves for number in self.numbers):
                     forget_orders(cluster)
             if address := self.params.runs_store:
-                from swarmbook.record.store import copied
+                from swarmbook.record.store import copy_runs
 
                 console.line(f"copying the record to {address} (at most {self.params.wait_timeout} s)")
-                complete, message = copied(folder.parent, address, self.params.wait_timeout)
+                complete, message = copy_runs(folder.parent, address, self.params.wait_timeout)
                 if complete:
                     console.line(message)
                 else:  # report a failure even in quiet mode
@@ -245,7 +247,7 @@ class Session:
             return result
 
 
-def wants_approval(params: Params, numbers: Sequence[str]) -> bool:
+def needs_approval(params: Params, numbers: Sequence[str]) -> bool:
     """Tell whether these notebooks may order paid resources or destroy data, and so need an approval."""
     from swarmbook.providers import costs_money
 
@@ -262,9 +264,9 @@ def wants_approval(params: Params, numbers: Sequence[str]) -> bool:
 
 
 def _differs_from_last_run(result: RunResult) -> bool:
-    from swarmbook.record.outcome import is_news
+    from swarmbook.record.outcome import outcome_changed
 
-    return is_news(result.folder)
+    return outcome_changed(result.folder)
 
 
 def _excluded_nodes_note(params: Params) -> str:
@@ -302,7 +304,7 @@ def _referring_to(cluster: Cluster) -> list[str]:
 def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
     """Run the checks, beyond parameter validation, that are possible before any notebook starts."""
     allow_open_files()
-    known_secrets(params)
+    register_secrets(params)
     if {"07", "08"} & set(numbers):
         for user, reference in map(parse_user, params.mariadb_users):
             if reference != "generate":  # fails now if it is missing, and is masked from now on
@@ -357,14 +359,14 @@ def planned(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
         finished.set()
 
 
-def known_secrets(params: Params) -> None:
+def register_secrets(params: Params) -> None:
     """Register the secrets that the parameters refer to, so that they are masked.
 
     Raises:
         UsageError: A reference cannot be resolved, or its value is not acceptable as a secret.
     """
     from swarmbook.base import secrets
-    from swarmbook.model.names import keep_names
+    from swarmbook.model.names import exempt_names_from_masking
     from swarmbook.state.cluster import Cluster
 
     generators = {
@@ -373,7 +375,7 @@ def known_secrets(params: Params) -> None:
         "mariadb_password": secrets.password,
         "backup_password": secrets.password,
     }
-    keep_names(params.names())
+    exempt_names_from_masking(params.names())
     for name, make in generators.items():
         reference = getattr(params, name)
         if reference != "generate":

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 
 _COMMAND = re.compile(r"(\bswarmbook (?:--debug )?[a-z-]+ )PARAMS\b(?!\.\.\.)")
 _file = ""
@@ -33,4 +33,4 @@ def with_file(text: str, file: str = "") -> str:
         file: The file to insert instead of the one set by :func:`use_file`.
     """
     file = file or _file
-    return _COMMAND.sub(lambda match: match[1] + typed(file), text) if file else text
+    return _COMMAND.sub(lambda match: match[1] + shell_quoted(file), text) if file else text

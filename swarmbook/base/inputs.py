@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from swarmbook.base.text import cut
+from swarmbook.base.text import truncate
 
 MAX_BYTES = 256 << 10
 MAX_DEPTH = 100
@@ -46,7 +46,7 @@ class BadInput(ValueError):
 
 def listed(items: Sequence[object], separator: str = "\n") -> str:
     """Join items for a message of bounded length, and count the items that are left out."""
-    shown = ["\n".join(cut(line, 400) for line in str(item).split("\n")[:2]) for item in items[:_MAX_LISTED]]
+    shown = ["\n".join(truncate(line, 400) for line in str(item).split("\n")[:2]) for item in items[:_MAX_LISTED]]
     more = len(items) - len(shown)
     return separator.join([*shown, f"and {more:,} more"] if more else shown)
 

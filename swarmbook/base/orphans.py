@@ -13,7 +13,7 @@ import time
 _POLL_S = 1.0
 
 
-def end_with_runner() -> None:
+def exit_with_runner() -> None:
     """Exit this process when its parent exits. A kernel calls this before anything else."""
     runner = int(os.environ["JPY_PARENT_PID"])
 

@@ -42,7 +42,7 @@ def put(key: str, asked: float, answer: Any) -> None:
             _write(folder / _file_name(key), {"asked": asked, "answer": answer})
 
 
-def forget() -> None:
+def invalidate() -> None:
     """Invalidate the results of all probes that started before now. Call this after a change."""
     if (folder := _folder()) is not None:
         try:

@@ -60,11 +60,11 @@ def allow_open_files() -> None:
 
 
 @contextlib.contextmanager
-def absent(*names: str) -> Iterator[None]:
+def blocked_imports(*names: str) -> Iterator[None]:
     """Block the import of modules within the context. Modules that are already imported are not affected.
 
     Example:
-        >>> with absent("turtle"):
+        >>> with blocked_imports("turtle"):
         ...     import turtle
         Traceback (most recent call last):
         ModuleNotFoundError: import of turtle halted; None in sys.modules

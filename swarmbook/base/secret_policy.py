@@ -89,15 +89,15 @@ _SEQUENCES = ("abcdefghijklmnopqrstuvwxyz", "01234567890", "qwertyuiopasdfghjklz
 _LEET = str.maketrans("013457@$!", "oleastasi")
 
 
-def unfit(value: str, words: Iterable[str] = ()) -> str:
+def weakness(value: str, words: Iterable[str] = ()) -> str:
     """Return the reason why a value is unacceptable as a secret, or an empty string. The reason never quotes it.
 
     Example:
-        >>> unfit("galera")
+        >>> weakness("galera")
         'it has 6 characters'
-        >>> unfit("Galera-2026!")
+        >>> weakness("Galera-2026!")
         'it is based on a common word'
-        >>> unfit("Vo4ieghu8eeNgei")
+        >>> weakness("Vo4ieghu8eeNgei")
         ''
 
     Args:

@@ -28,11 +28,23 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_private
 from swarmbook.base.redaction import MASK, Finder, forms, pem_pieces
-from swarmbook.base.secret_policy import SHORTEST, unfit
+from swarmbook.base.secret_policy import SHORTEST, weakness
 
 __all__ = [
-    "MASK", "REFERENCE", "Secret", "StreamMask", "gossip_key", "mask", "mask_data", "password", "register",
-    "register_references", "resolve", "structure", "token", "watch",
+    "MASK",
+    "REFERENCE",
+    "Secret",
+    "StreamMask",
+    "exempt_names",
+    "gossip_key",
+    "mask",
+    "mask_data",
+    "password",
+    "register",
+    "register_references",
+    "resolve",
+    "token",
+    "watch",
 ]  # fmt: skip
 
 #: The pattern of a reference, in pydantic's regular expression syntax. It accepts the same paths as
@@ -43,7 +55,7 @@ _known: set[str] = set()
 _structure: set[str] = set()
 _finder, _in_finder = Finder(), set[str]()
 _watched: dict[Path, dict[str, tuple[int, int]]] = {}
-_seen: dict[Path, int] = {}
+_folder_mtimes: dict[Path, int] = {}
 _lock = threading.RLock()
 _FRESH_NS = 100_000_000  # a folder that changed this recently may change again within the same mtime
 
@@ -123,7 +135,7 @@ def _refresh() -> None:
         files = _watched[folder]
         try:
             changed = os.stat(folder).st_mtime_ns
-            if _seen.get(folder) == changed:
+            if _folder_mtimes.get(folder) == changed:
                 continue
             for entry in os.scandir(folder):
                 if folder.name == "pki" and entry.is_dir():  # each purpose has its own CA folder
@@ -142,7 +154,7 @@ def _refresh() -> None:
         except OSError:  # the folder does not exist yet, or is being removed
             continue
         if time.time_ns() - changed > _FRESH_NS:
-            _seen[folder] = changed
+            _folder_mtimes[folder] = changed
 
 
 def _current_finder() -> Finder | None:
@@ -164,7 +176,7 @@ def _current_finder() -> Finder | None:
     return _finder
 
 
-def structure(words: Iterable[str]) -> None:
+def exempt_names(words: Iterable[str]) -> None:
     """Register names that are never masked, such as those of files, notebooks, nodes and keys.
 
     :func:`resolve` refuses a secret that equals such a name. Earlier versions allowed it, and masking the name would
@@ -175,7 +187,7 @@ def structure(words: Iterable[str]) -> None:
 
 
 def mask(text: str) -> str:
-    """Mask every known secret in a text, except within a name that :func:`structure` registered."""
+    """Mask every known secret in a text, except within a name that :func:`exempt_names` registered."""
     with _lock:
         finder = _current_finder()
         return finder.mask(text, _structure) if finder else text
@@ -288,7 +300,7 @@ def resolve(name: str, reference: str, folder: Path, make: Callable[[], str] = p
                 code=Code.SECRET_NOT_THERE,
             ) from None
         check_format = _FORMAT_CHECKS.get(make)
-        if reason := unfit(value, _structure) or (check_format(value) if check_format is not None else ""):
+        if reason := weakness(value, _structure) or (check_format(value) if check_format is not None else ""):
             raise UsageError(
                 f"the secret {name} is too weak or has the wrong format; nothing was changed",
                 where=where,

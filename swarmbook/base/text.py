@@ -72,16 +72,16 @@ def gib(size: float) -> str:
     return f"{size:.0f} GiB" if size >= 10 else f"{round(size, 1):g} GiB"
 
 
-def cut(text: str, width: int, dots: str = "…") -> str:
+def truncate(text: str, width: int, dots: str = "…") -> str:
     """Truncate a text to ``width`` characters, including the ellipsis ``dots``."""
     return text if len(text) <= width else text[: width - len(dots)].rstrip() + dots
 
 
-def typed(word: object) -> str:
+def shell_quoted(word: object) -> str:
     """Quote a value, such as a path, for use in a suggested shell command.
 
     Example:
-        >>> typed("/srv/my book/clusters")
+        >>> shell_quoted("/srv/my book/clusters")
         "'/srv/my book/clusters'"
     """
     return shlex.quote(str(word))

@@ -1,6 +1,6 @@
 """Convert exceptions from libraries and the system to a ``SwarmbookError``.
 
-An adapter wraps its library calls in :func:`border`, and supplies the context. Other exceptions, mostly from local
+An adapter wraps its library calls in :func:`translate_errors`, and supplies the context. Other exceptions, mostly from local
 files, are converted at the end of a step, in parallel calls to hosts, and in the command line. A user therefore never
 sees a library's message without context. Any remaining exception is a bug in swarmbook.
 """
@@ -124,7 +124,7 @@ def foreign(error: BaseException) -> bool:
     return isinstance(error, (OSError, EOFError, UnicodeError)) or _kind_of(error) is not None
 
 
-def words(error: BaseException) -> str:
+def describe_error(error: BaseException) -> str:
     """Describe an exception, without secrets and without quoting any input that failed to parse."""
     name = type(error).__name__
     if isinstance(error, UnicodeError):  # the undecodable text may be a secret
@@ -143,7 +143,9 @@ def words(error: BaseException) -> str:
     return mask(f"{name}: {text}" if text else name)[:_MAX_MESSAGE_LENGTH]
 
 
-def ours(error: Exception, what: str = "", *, where: str = "", wanted: str = "", next: str = "") -> SwarmbookError:
+def to_swarmbook_error(
+    error: Exception, what: str = "", *, where: str = "", wanted: str = "", next: str = ""
+) -> SwarmbookError:
     """Convert any exception to a ``SwarmbookError``.
 
     Args:
@@ -181,7 +183,7 @@ def ours(error: Exception, what: str = "", *, where: str = "", wanted: str = "",
         what or default_what,
         where=where or (str(file) if file is not None else _raised_in(error)),
         wanted=wanted or None,
-        seen=words(error) + (f": {file}" if where and file is not None else ""),
+        seen=describe_error(error) + (f": {file}" if where and file is not None else ""),
         next=next or default_next,
         code=code,
     )
@@ -224,28 +226,28 @@ def own_fault(error: Exception) -> SwarmbookError:
             "a local file shadows a Python standard library module",
             where=", ".join(shadowing),
             wanted="the standard library module of that name",
-            seen=words(error),
+            seen=describe_error(error),
             next="rename the file, or remove its directory from PYTHONPATH: env -u PYTHONPATH swarmbook ...",
             code=Code.MODULE_SHADOWED,
         )
     return SwarmbookError(
         "internal error: this is a bug in swarmbook",
         where=_raised_in(error),
-        seen=words(error),
+        seen=describe_error(error),
         next="repeat the command with SWARMBOOK_DEBUG=1 set, and include the traceback in a bug report",
         code=Code.OWN_FAULT,
     )
 
 
 @contextlib.contextmanager
-def border(what: str = "", *, where: str = "", wanted: str = "", next: str = "") -> Iterator[None]:
+def translate_errors(what: str = "", *, where: str = "", wanted: str = "", next: str = "") -> Iterator[None]:
     """Wrap exceptions from libraries, codecs and the operating system in a `SwarmbookError`.
 
-    Exceptions caused by bugs in swarmbook propagate unchanged. The arguments are those of :func:`ours`.
+    Exceptions caused by bugs in swarmbook propagate unchanged. The arguments are those of :func:`to_swarmbook_error`.
     """
     try:
         yield
     except Exception as error:
         if not foreign(error):
             raise
-        raise ours(error, what, where=where, wanted=wanted, next=next) from error
+        raise to_swarmbook_error(error, what, where=where, wanted=wanted, next=next) from error

@@ -22,7 +22,7 @@ _PAST_PARTICIPLES = {
 }
 
 
-def held_plan() -> Plan | None:
+def enforced_plan() -> Plan | None:
     """Return the plan that limits this run, if there is one."""
     folder = RunFolder.of_this_process()
     return read_plan(folder.path / FILE) if folder is not None and (folder.path / FILE).exists() else None

@@ -17,18 +17,18 @@ from swarmbook.base.wait import scaled
 from swarmbook.book.display import display
 from swarmbook.book.result import StepResult
 from swarmbook.docker.api import Engine, connect
-from swarmbook.model.names import keep_names
+from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.notebooks import OwnNotebook
 from swarmbook.model.phases import phase_of
 from swarmbook.model.rundir import RunFolder
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
-from swarmbook.render.widgets import confirm_box, somebody_watches
+from swarmbook.render.widgets import confirm_box, is_interactive_kernel
 from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, Fleet, fan_out
-from swarmbook.ssh.hosts import PATIENCE_S, ChangeRefused, Host
+from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, ChangeRefused, Host
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, operator
 
@@ -56,7 +56,7 @@ class Book:
         self.transcript = Transcript()
         #: The time at which the book was opened, on the monotonic clock.
         self.opened = time.monotonic()
-        keep_names(params.names())
+        exempt_names_from_masking(params.names())
         self.cluster.register_secrets()
         self._fleet: Fleet | None = None
         #: The user's notebook that has opened this book, if any.
@@ -133,7 +133,7 @@ class Book:
                 self.nodes,
                 self.transcript,
                 lambda: self._read_only and not self._trusted,
-                max(PATIENCE_S, self._all.wait_timeout),
+                max(DEFAULT_TIMEOUT_S, self._all.wait_timeout),
             )
         return self._fleet
 
@@ -164,7 +164,7 @@ class Book:
     def engine(self, name: str) -> Engine:
         """Return a Docker client for a node's engine, connected over mutual TLS. The client is cached."""
         if name not in self._engines:
-            if not CertificateAuthority.there(self.cluster.pki_folder / Purpose.ENGINE.value):
+            if not CertificateAuthority.exists(self.cluster.pki_folder / Purpose.ENGINE.value):
                 raise EngineUnavailable(
                     f"the Docker API on {name} is not set up yet",
                     where=name,
@@ -175,7 +175,7 @@ class Book:
             engines = self.authority(Purpose.ENGINE)
             end = self.reach(name, self.params.docker_api_port)
             self._engines[name] = connect(
-                name, end, engines.file, operator(engines), scaled(PATIENCE_S, self._all.wait_timeout)
+                name, end, engines.file, operator(engines), scaled(DEFAULT_TIMEOUT_S, self._all.wait_timeout)
             )
         return self._engines[name]
 
@@ -213,7 +213,7 @@ class Book:
         if request in self._granted:
             self._granted.remove(request)
             return True
-        if somebody_watches():
+        if is_interactive_kernel():
             display(confirm_box(word, things, lambda: self._granted.add(request)))
         return False
 

@@ -57,7 +57,7 @@ class PlannedBook(Book):
             if self.notebook and any((each.phase, each.step) == (self.phase, step.name) for each in self.ahead.steps):
                 raise self.notebook.mistake(f"two steps are named {step.name}", next="give each step its own name")
             self.observing = True
-            foresee(self, step)
+            plan_step(self, step)
         self.observing, self.incomplete = False, True
         return StepResult((), CheckTable(()), (), 0, 0.0)
 
@@ -93,7 +93,7 @@ def _placeholder_node(name: str, position: int) -> Node:
     return Node(name, "", address, address, Endpoint(address, 22), "", disk="the second disk")
 
 
-def foresee(book: PlannedBook, step: Step[Any, Any]) -> None:
+def plan_step(book: PlannedBook, step: Step[Any, Any]) -> None:
     """Plan a step, and add it to the book's forecast.
 
     Raises:

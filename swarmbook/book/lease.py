@@ -16,13 +16,13 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
 from swarmbook.ssh.hosts import Host
-from swarmbook.ssh.lease import SILENCE_S, Lease
+from swarmbook.ssh.lease import LEASE_TIMEOUT_S, Lease
 from swarmbook.state.cluster import Cluster
 
 _MARGIN_S = 30
 
 
-def _folder(cluster: Cluster) -> str:
+def _folder_id(cluster: Cluster) -> str:
     """Return an ID that distinguishes the cluster's folder from any copy of it, on any computer."""
     stat = cluster.folder.stat()
     return hashlib.sha256(f"{uuid.getnode()} {socket.gethostname()} {stat.st_dev}:{stat.st_ino}".encode()).hexdigest()[
@@ -43,7 +43,7 @@ def leased(book: Book, what: str) -> Iterator[None]:
     since = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
     holder = f"{getpass.getuser()}@{socket.gethostname()}: {what}, since {since}"
     hosts = {host.name: host for host in book.asked}
-    folder = _folder(book.cluster)
+    folder = _folder_id(book.cluster)
     held: dict[str, Lease] = {}
 
     def acquire(host: Host) -> Lease:
@@ -54,7 +54,7 @@ def leased(book: Book, what: str) -> Iterator[None]:
         wait_for(
             f"{host.name} to release the lock of an earlier run",
             try_lock,
-            timeout_s=SILENCE_S + _MARGIN_S,
+            timeout_s=LEASE_TIMEOUT_S + _MARGIN_S,
             where=host.name,
             next="run it again",
             code=Code.LOCK_HELD,

@@ -14,7 +14,7 @@ from swarmbook.ssh.probe import Facts, Probe, understood
 T = TypeVar("T")
 
 
-def ask_lately(book: Book, host: Host, probe: Probe[T], *, quiet: bool = False) -> T:
+def ask_cached(book: Book, host: Host, probe: Probe[T], *, quiet: bool = False) -> T:
     """Run a probe, or reuse its recent result if no step has changed anything since.
 
     Results are reused only in the build notebooks of a run, because nothing else changes the nodes in between. An
@@ -34,12 +34,12 @@ def ask_lately(book: Book, host: Host, probe: Probe[T], *, quiet: bool = False) 
         with understood(host.name):
             return probe.read(facts)
     started, outputs = time.monotonic(), list[Facts]()
-    answer = host.ask(_noted(probe, outputs), quiet=quiet)
+    answer = host.ask(_capturing(probe, outputs), quiet=quiet)
     probe_cache.put(cache_key, started, outputs[0])
     return answer
 
 
-def _noted(probe: Probe[T], outputs: list[Facts]) -> Probe[T]:
+def _capturing(probe: Probe[T], outputs: list[Facts]) -> Probe[T]:
     """Return the same probe, modified to append its raw output to ``outputs``."""
 
     def read(facts: Facts) -> T:

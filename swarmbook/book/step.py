@@ -17,12 +17,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar, cast
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError, UsageError
-from swarmbook.base.probe_cache import forget
+from swarmbook.base.probe_cache import invalidate
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.base.titles import title_of
-from swarmbook.base.translate import foreign, ours
-from swarmbook.book.approval import confirm, held_plan
+from swarmbook.base.translate import foreign, to_swarmbook_error
+from swarmbook.book.approval import confirm, enforced_plan
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
 from swarmbook.book.lease import leased
@@ -35,7 +35,7 @@ from swarmbook.model.plan import Plan
 from swarmbook.params import Params
 from swarmbook.render.changes import refuse, sentence
 from swarmbook.render.drawing import timeline, with_here
-from swarmbook.render.progress import AtWork
+from swarmbook.render.progress import ActivityLine
 
 if TYPE_CHECKING:
     from swarmbook.book.forecast import Forecast
@@ -152,21 +152,22 @@ class Step(ABC, Generic[Seen, Wanted]):
             return planned
         execution = _Execution(book)
         if book.checks_only:
-            with execution, book.asking(), book.cluster.untouched():
+            with execution, book.asking(), book.cluster.read_only():
                 seen = self.observe(book)
                 wanted = self.want(book, seen)
                 pending = [
                     Check(c.host, "pending change", "none", sentence(c), False) for c in changes_of(self, wanted, seen)
                 ]
                 table = CheckTable(
-                    [*pending, *_checks_of(self, wanted, seen)], f"swarmbook run PARAMS --only {typed(book.phase)}"
+                    [*pending, *_checks_of(self, wanted, seen)],
+                    f"swarmbook run PARAMS --only {shell_quoted(book.phase)}",
                 )
             return execution.result((), table, self.hosts(book), looked=True)
         with execution:
-            done, wanted, seen = self._run_stage(book, held_plan())
+            done, wanted, seen = self._run_stage(book, enforced_plan())
             checks = _checks_of(self, wanted, seen)
             while all(check.ok for check in checks) and self.advance(book):
-                forget()
+                invalidate()
                 # The plan of the first stage also covers the later stages.
                 changes, wanted, seen = self._run_stage(book)
                 done += changes
@@ -201,7 +202,7 @@ class Step(ABC, Generic[Seen, Wanted]):
                     try:
                         new_state = self.apply(book, wanted, seen, changes)
                     finally:
-                        forget()
+                        invalidate()
         if changes:
             if new_state is None:
                 with book.asking():
@@ -295,7 +296,7 @@ class _Execution:
         self._book = book
         self._position = book.transcript.position()
         self._started = time.monotonic()
-        self._progress = AtWork()
+        self._progress = ActivityLine()
 
     def __enter__(self) -> _Execution:
         self._progress.__enter__()
@@ -305,7 +306,7 @@ class _Execution:
         self._progress.__exit__(kind, error, None)
         raw = error if error is not None and foreign(error) else None
         if isinstance(raw, Exception):
-            error = ours(raw)
+            error = to_swarmbook_error(raw)
         if isinstance(error, SwarmbookError) and not isinstance(error, CheckFailed):
             # The error ends the cell, so show the commands that ran before it now.
             commands = self._book.transcript.since(self._position)
@@ -341,7 +342,7 @@ class _Execution:
             phase = phase_of(book.phase)
             if phase.kind is Kind.OWN:
                 shown.raise_for_failures(
-                    f"fix the cause, then: swarmbook run PARAMS --only {typed(book.phase)}" if book.phase else ""
+                    f"fix the cause, then: swarmbook run PARAMS --only {shell_quoted(book.phase)}" if book.phase else ""
                 )
             notebook = phase.file.removesuffix(".ipynb")
             # Repeating a notebook that only checks would give the same result.

@@ -17,7 +17,7 @@ from swarmbook import __version__
 from swarmbook.base.hints import use_file
 from swarmbook.base.process import handled
 from swarmbook.base.terminal import say
-from swarmbook.base.translate import ours
+from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.runner.forks import start_ahead
 
 __all__ = ["main"]
@@ -105,7 +105,7 @@ class _Group(click.Group):
         except Exception as caught:
             if os.environ.get("SWARMBOOK_DEBUG"):
                 raise
-            error = ours(caught)
+            error = to_swarmbook_error(caught)
             say(f"{type(error).__name__}: {error}", err=True)
             ctx.exit(error.exit_code)
         finally:

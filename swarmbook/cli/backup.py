@@ -10,14 +10,14 @@ from typing import Any
 import click
 
 from swarmbook.api.selection import for_command
-from swarmbook.api.session import Session, known_secrets
+from swarmbook.api.session import Session, register_secrets
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
 from swarmbook.base.hints import current_file
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, finish, require_machines, say, screen, with_json, with_parameters
 from swarmbook.cli.run import approvals, record_options
 from swarmbook.model.checks import CheckTable
-from swarmbook.model.pitr import read_moment, shown
+from swarmbook.model.pitr import format_time, parse_target
 from swarmbook.params import Params, params_from_record
 
 #: Less than a minute, because cron starts the next run then, even if this one has not finished.
@@ -69,7 +69,7 @@ def archive(params: Params, as_json: bool) -> None:
     from swarmbook.runner.repeated import report
 
     require_machines(params, "archive")
-    known_secrets(params)
+    register_secrets(params)
     book = Book("26", params)
     hooks, database = hooks_of(params, book.cluster.root), params.mariadb_cluster_name
 
@@ -128,7 +128,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
     from swarmbook.phases.backup import find_statements
 
     try:
-        start = read_moment(since).at if since else None
+        start = parse_target(since).at if since else None
     except ValueError:
         start = None
     if (since and start is None) or not text.strip():
@@ -138,7 +138,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
             wanted="a part of a statement, and optionally a time such as 2026-11-28 14:03:07",
             next="swarmbook find-statement PARAMS TEXT --since 2026-11-28T14:03:07Z",
         )
-    known_secrets(params)
+    register_secrets(params)
     book, owner = Book("27", params), owner or params.restore_cluster
     try:
         contents = contents_of(book, required=True)
@@ -147,7 +147,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
         statements = list(find_statements(repository_of(book), segments, text, limit, start))
     finally:
         book.close()
-    file, of = typed(current_file()), f" --of {typed(owner)}" if owner else ""
+    file, of = shell_quoted(current_file()), f" --of {shell_quoted(owner)}" if owner else ""
     if as_json:
         say(
             json.dumps(
@@ -156,7 +156,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
         )
     else:
         for statement in statements:
-            say(f"{shown(statement.started)}, GTID {statement.gtid}: {statement.statement}")
+            say(f"{format_time(statement.started)}, GTID {statement.gtid}: {statement.statement}")
             say(f"  to restore the point before it: swarmbook restore {file}{of} --to {statement.before}")
     if not statements:
         say(

@@ -16,11 +16,11 @@ import click
 
 from swarmbook.api.approval import approve
 from swarmbook.api.selection import selected, whole_run
-from swarmbook.api.session import known_secrets, planned, wants_approval
+from swarmbook.api.session import needs_approval, planned, register_secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, Interrupted, ParameterError, SwarmbookError, UsageError
 from swarmbook.base.hints import with_file
-from swarmbook.base.text import cut, many
+from swarmbook.base.text import many, truncate
 from swarmbook.cli.common import example, given_option, say, screen, with_json
 from swarmbook.cli.run import only_option, reason_option
 from swarmbook.model import states
@@ -146,9 +146,9 @@ def _load_files(files: Sequence[str], given: Sequence[str], only: str | None) ->
 def _to_approve(params: Params, only: str | None) -> dict[str, Plan]:
     """Return a cluster's plan by its name if the plan needs approval; otherwise an empty mapping."""
     numbers = selected(params, None, None, only) if only is not None else whole_run(params)
-    if not wants_approval(params, numbers):
+    if not needs_approval(params, numbers):
         return {}
-    known_secrets(params)
+    register_secrets(params)
     plan = planned(params, numbers, Cluster(params.cluster))
     return {params.cluster: plan} if plan.words() else {}
 
@@ -283,7 +283,7 @@ def _location(outcome: Outcome, result: Mapping[str, Any]) -> str:
 def _failure_reason(outcome: Outcome, result: Mapping[str, Any]) -> str:
     """Explain a command's failure from its notebooks' errors, or else from its last stderr lines."""
     errors = [
-        f"  {chapter['number']} {chapter['name']}: {chapter['error']['ename']}: {cut(chapter['error']['evalue'], 600)}"
+        f"  {chapter['number']} {chapter['name']}: {chapter['error']['ename']}: {truncate(chapter['error']['evalue'], 600)}"
         for chapter in result.get("chapters", ())
         if chapter.get("error")
     ]

@@ -17,7 +17,7 @@ from swarmbook.base.terminal import say
 from swarmbook.cli.completion import node_names
 from swarmbook.params import Params, load_params
 from swarmbook.params.overrides import OPTION
-from swarmbook.params.without import left_out
+from swarmbook.params.without import without_nodes
 
 if TYPE_CHECKING:
     from swarmbook.api.results import Run
@@ -124,7 +124,7 @@ def can_leave_out(command: Callable[..., Any]) -> Callable[..., Any]:
     @without_option
     @wraps(command)
     def wrapped(params: Params, without: tuple[str, ...], **options: Any) -> Any:
-        return command(params=left_out(params, without) if without else params, **options)
+        return command(params=without_nodes(params, without) if without else params, **options)
 
     return wrapped
 

@@ -11,7 +11,7 @@ import time
 import click
 
 from swarmbook.base.errors import OutOfOrder
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, say, with_json
 from swarmbook.cli.completion import node_names
 from swarmbook.cli.status import cluster_option, find_node, select_cluster
@@ -95,7 +95,7 @@ def _write_certificates(cluster: Cluster) -> str:
     from swarmbook.state.pki import CertificateAuthority, Purpose, operator
 
     folder = cluster.folder / "pki" / Purpose.ENGINE.value
-    if not CertificateAuthority.there(folder):
+    if not CertificateAuthority.exists(folder):
         raise OutOfOrder(
             "the Docker API is not set up; run notebook 03 first",
             where=str(folder),
@@ -126,7 +126,7 @@ def tunnel(node: str, cluster: str | None) -> None:
     host = Host(find_node(selected, node), selected, Transcript())
     path = socket_path(selected.name, node)
     with serve(path, host):
-        say(f"forwarding the Docker API of {node}: export DOCKER_HOST=unix://{typed(path)}")
+        say(f"forwarding the Docker API of {node}: export DOCKER_HOST=unix://{shell_quoted(path)}")
         say("Press Ctrl-C to stop.")
         try:
             while True:

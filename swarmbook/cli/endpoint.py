@@ -20,13 +20,13 @@ def endpoint(params: Params, as_json: bool) -> None:
     Applications use one connection for writes and another for reads. For each connection, the command prints the host,
     port, user, database, CA file and password file.
     """
-    from swarmbook.components.endpoint.addresses import ways
+    from swarmbook.components.endpoint.addresses import endpoint_addresses
     from swarmbook.diagnosis.endpoint import endpoint_lines
 
     require_machines(params, "endpoint")
     book = open_book(params)
     try:
-        writer, addresses = ways(book)
+        writer, addresses = endpoint_addresses(book)
     finally:
         book.close()
     if as_json:

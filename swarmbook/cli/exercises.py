@@ -68,7 +68,7 @@ def challenge(
     A challenge is solved when all members serve the application again, and no acknowledged commit is lost.
     """
     from swarmbook.api.functions import run
-    from swarmbook.api.session import known_secrets
+    from swarmbook.api.session import register_secrets
     from swarmbook.exercises import challenge as current
     from swarmbook.exercises.challenge_lab import require_lab
 
@@ -81,7 +81,7 @@ def challenge(
         )
     require_lab(params)
     require_machines(params, "challenge")
-    known_secrets(params)
+    register_secrets(params)
     with open_book(params) as book:
         if actions["check"]:
             say(current.symptom(book) + "\n", err=as_json)

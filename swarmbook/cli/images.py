@@ -34,7 +34,7 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
     """
     from swarmbook.components.images.delivery import image_of
     from swarmbook.components.images.refresh import images_of, refresh_images
-    from swarmbook.docker.host_engine import engine_there
+    from swarmbook.docker.host_engine import running_engine
     from swarmbook.images.pins import download_notice
 
     book = open_book(params)
@@ -49,13 +49,13 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
             say("to deploy them: swarmbook run PARAMS", err=as_json)
     in_use = {image_of(book, name) for name in images_of(book)} if book.cluster.exists() else set()
     if sizes:
-        table = _sizes_table(engine_there(), in_use)
+        table = _sizes_table(running_engine(), in_use)
         empty_message = (
             f"Cluster {params.cluster} has no images on this computer. Build them with: swarmbook run PARAMS"
         )
     else:
         table, empty_message = (
-            _images_table(engine_there(), in_use, params.cluster),
+            _images_table(running_engine(), in_use, params.cluster),
             "No images have been built on this computer.",
         )
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()) if table.rows else empty_message)
@@ -102,10 +102,10 @@ def prune(as_json: bool) -> None:
 
     If swarmbook started the local Docker Engine and nothing is running on it, the engine is also stopped.
     """
-    from swarmbook.docker.host_engine import engine_there, stop_own_engine
+    from swarmbook.docker.host_engine import running_engine, stop_own_engine
     from swarmbook.images import remove_images
 
-    client = engine_there()
+    client = running_engine()
     removed = remove_images(client) if client else []
     stopped = stop_own_engine()
     if as_json:

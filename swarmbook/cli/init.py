@@ -12,7 +12,7 @@ from click.shell_completion import get_completion_class
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.text import many, typed
+from swarmbook.base.text import many, shell_quoted
 from swarmbook.cli.common import example, say, with_json
 from swarmbook.model.rundir import home
 
@@ -63,7 +63,7 @@ def init(folder: Path | None, diff: bool, upgrade: bool, conf: Path | None, as_j
         return
     if folder is None:
         raise UsageError("no directory was given", wanted="a directory for the project", next="swarmbook init mybook")
-    converted = _taken(folder, conf) if conf is not None else None
+    converted = _convert_walkthrough(folder, conf) if conf is not None else None
     written = copy_to(folder)
     if converted is not None:
         file, text = converted
@@ -75,11 +75,11 @@ def init(folder: Path | None, diff: bool, upgrade: bool, conf: Path | None, as_j
         say(
             f"{folder}: {many(len(written), 'file')} written"
             if written
-            else f"{folder}: all files already exist; to upgrade them, run: swarmbook init {typed(folder)} --upgrade"
+            else f"{folder}: all files already exist; to upgrade them, run: swarmbook init {shell_quoted(folder)} --upgrade"
         )
         say(
-            f"next: cd {typed(folder)} && "
-            + (f"swarmbook plan {typed(converted[0])}" if converted else "swarmbook run params/lab.yaml")
+            f"next: cd {shell_quoted(folder)} && "
+            + (f"swarmbook plan {shell_quoted(converted[0])}" if converted else "swarmbook run params/lab.yaml")
         )
 
 
@@ -119,11 +119,11 @@ def _upgrade(folder: Path, as_json: bool) -> None:
     if kept:
         say(f"not upgraded because of your changes: {', '.join(each.path for each in kept)}")
         say(
-            f"next: merge the diffs above; or, to get a new copy of a file, move it away and run: swarmbook init {typed(folder)}"
+            f"next: merge the diffs above; or, to get a new copy of a file, move it away and run: swarmbook init {shell_quoted(folder)}"
         )
 
 
-def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
+def _convert_walkthrough(folder: Path, conf: Path) -> tuple[Path, str]:
     """Convert the walkthrough's settings, and return the new parameter file's path and text.
 
     Raises:
@@ -132,10 +132,10 @@ def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
     """
     from swarmbook.base.inputs import BadInput, read_input
     from swarmbook.params import load_params
-    from swarmbook.params.kinds import near_name
-    from swarmbook.params.walkthrough import parameters_of, rendered
+    from swarmbook.params.kinds import suggest_node_name
+    from swarmbook.params.walkthrough import parameters_of, render_params
 
-    name = near_name(conf.stem) or "swarm"
+    name = suggest_node_name(conf.stem) or "swarm"
     file = Path("params", f"{name}.yaml")
     if (folder / file).exists():
         raise UsageError(
@@ -144,7 +144,7 @@ def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
             next="move the existing file, or rename the file that you pass to --from",
         )
     try:
-        text = rendered(parameters_of(read_input(conf), name), conf.name)
+        text = render_params(parameters_of(read_input(conf), name), conf.name)
     except BadInput as error:
         raise UsageError(
             "the settings file cannot be converted",

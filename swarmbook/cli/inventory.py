@@ -15,7 +15,7 @@ from swarmbook.cli.common import example, require_machines, say, with_json, with
 from swarmbook.inventory import FORMATS, read_hosts
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, mistakes_in
-from swarmbook.params.kinds import near_name
+from swarmbook.params.kinds import suggest_node_name
 from swarmbook.ssh.config_parser import look_up
 from swarmbook.state.cluster import Cluster
 
@@ -59,7 +59,7 @@ def hosts(source: Path, format: str | None, only: str, out: Path | None, as_json
                 where=str(out),
                 next="choose a different file with --out",
             )
-        values = {"cluster": near_name(out.stem), **values}
+        values = {"cluster": suggest_node_name(out.stem), **values}
         write_atomic(out, f"# Hosts from: {source}\n{_text(values)}")
         say(f"wrote {out}", err=as_json)
     if as_json or out is None:
@@ -109,7 +109,7 @@ def _inventory(params: Params) -> str:
 
 def _user_data(params: Params) -> str:
     """Return user data that authorizes the key for the configured users, with sudo for those other than root."""
-    from swarmbook.ssh.keys import public_beside, public_part
+    from swarmbook.ssh.keys import find_public_key, public_part
 
     file = home() / Path(params.ssh_key_file).expanduser() if params.ssh_key_file else Cluster(params.cluster).key_file
     if not file.is_file():
@@ -119,7 +119,7 @@ def _user_data(params: Params) -> str:
             wanted="the path of your private key in ssh_key_file",
             next="run ssh-keygen -t ed25519 -f KEY, and set ssh_key_file to that file",
         )
-    key = public_beside(file) or public_part(file)
+    key = find_public_key(file) or public_part(file)
     users = sorted({_user(entry.partition("=")[2], params) for entry in params.hosts} or {"root"})
     data: dict[str, Any] = {"ssh_pwauth": False}
     if "root" in users:

@@ -16,7 +16,7 @@ from swarmbook.api.selection import COMMANDS, with_services
 from swarmbook.api.session import Session
 from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import (
     example,
     finish,
@@ -30,10 +30,10 @@ from swarmbook.cli.common import (
 )
 from swarmbook.cli.run import record_options
 from swarmbook.cli.shipped import copy_to
-from swarmbook.components.backup.repository import contents_of, place_of_backups
-from swarmbook.model.pitr import reaches_of
+from swarmbook.components.backup.repository import contents_of, repository_address
+from swarmbook.model.pitr import coverage_of
 from swarmbook.params import Params, params_from_record
-from swarmbook.params.overrides import read_given
+from swarmbook.params.overrides import parse_overrides
 from swarmbook.state import kit as kits
 from swarmbook.state.cluster import Cluster
 
@@ -62,7 +62,7 @@ def export_kit(params: Params, recipients: tuple[str, ...], out: Path, as_json: 
     """
     require_machines(params, "export-kit")
     with open_book(params) as book, book.cluster.lock("export-kit"):
-        kits.export_kit(params, place_of_backups(book), recipients, out)
+        kits.export_kit(params, repository_address(book), recipients, out)
     say(json.dumps({"kit": str(out)}) if as_json else f"wrote {out}; store it away from this computer")
 
 
@@ -78,7 +78,7 @@ def import_kit(file: Path, identity: Path, as_json: bool) -> None:
     directory is never overwritten.
     """
     params = _unpack(kits.read_kit(file, identity), ())
-    say(json.dumps({"params": params}) if as_json else f"next: swarmbook status {typed(params)}")
+    say(json.dumps({"params": params}) if as_json else f"next: swarmbook status {shell_quoted(params)}")
 
 
 @click.command("restore-kit", epilog=example("swarmbook restore-kit lab.kit --identity ~/.ssh/id_ed25519 --as lab2"))
@@ -123,7 +123,7 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
             where=params.backup_repository,
             next="repeat the command with -p backup_repository=ADDRESS",
         )
-    latest = next((each.latest for each in reaches_of(backups[-1:], contents.pieces, owner) if each.pieces), "")
+    latest = next((each.latest for each in coverage_of(backups[-1:], contents.pieces, owner) if each.pieces), "")
     if (built := Session(params, ["01", "02", "03", "04", "05", "06"], "restore-kit", **options).run()).exit_code:
         finish(built)
     values = {"restore_cluster": original, "restore_to": params.restore_to or latest, "recovery_began": began}
@@ -139,9 +139,9 @@ def _unpack(kit: kits.Kit, given: Sequence[str]) -> str:
         raise UsageError(
             f"this project already has the cluster {cluster.name}; nothing was written",
             where=str(cluster.folder),
-            next=f"use an empty directory; or, after a failed restore-kit, first run: swarmbook cancel {typed(file)}",
+            next=f"use an empty directory; or, after a failed restore-kit, first run: swarmbook cancel {shell_quoted(file)}",
         )
-    overrides, mistakes = read_given(given)
+    overrides, mistakes = parse_overrides(given)
     if mistakes:
         raise UsageError(mistakes[0].what, where=mistakes[0].key, next=mistakes[0].fix)
     values = {**kit.values(cluster), **overrides}

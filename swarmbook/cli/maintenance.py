@@ -47,9 +47,9 @@ def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -
     The drill requires the endpoint, which is the proxy that routes all writes to one member. To deploy the endpoint,
     run `swarmbook run PARAMS --only 20`.
     """
-    from swarmbook.components.preconditions import labs_only
+    from swarmbook.components.preconditions import require_lab
 
-    labs_only(params)
+    require_lab(params)
     require_machines(params, "drill")
     given = {"drill_fault": fault, "drill_seed": seed}
     overrides = {key: value for key, value in given.items() if value is not None}

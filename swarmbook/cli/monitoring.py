@@ -80,12 +80,12 @@ def prometheus(params: Params) -> None:
 
     Runs until you press Ctrl-C. Requires monitoring, which you deploy with `swarmbook run PARAMS --only 24`.
     """
-    from swarmbook.components.monitoring.api import PORT, whereabouts
+    from swarmbook.components.monitoring.api import PORT, locate_prometheus
 
     require_machines(params, "prometheus")
     book = open_book(params)
     try:
-        node, address = whereabouts(book)
+        node, address = locate_prometheus(book)
         with book.fleet[node].forward(address, PORT) as port:
             say(f"forwarding Prometheus on {node}: http://127.0.0.1:{port}/alerts")
             say("Press Ctrl-C to stop.")

@@ -10,7 +10,7 @@ from pathlib import Path
 import click
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, say, with_json
 from swarmbook.model.notebooks import OWN_NUMBER, numbered, reference
 from swarmbook.model.rundir import home
@@ -58,7 +58,7 @@ def new(name: str, as_json: bool) -> None:
         raise UsageError("the notebook already exists", where=str(path), next="choose a different name")
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(writes(notebook) + "\n", "utf-8")
-    only = reference(path) if reference(path).isdigit() else typed(path)
+    only = reference(path) if reference(path).isdigit() else shell_quoted(path)
     text = f"created {os.path.relpath(path)}\nnext: swarmbook run params/lab.yaml --only {only}"
     say(json.dumps({"notebook": os.path.relpath(path)}) if as_json else text)
 

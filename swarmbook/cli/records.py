@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from swarmbook.base.errors import UsageError, WorldError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, say, with_json
 from swarmbook.model.rundir import home
 
@@ -63,7 +63,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
     from swarmbook.record.audit import audit as audit_run
     from swarmbook.record.index import write_index
     from swarmbook.record.manifest import FILE
-    from swarmbook.record.mismatch import UNVOUCHED
+    from swarmbook.record.mismatch import UNTRUSTED
     from swarmbook.record.report import write_report
     from swarmbook.record.runs import STAMP
 
@@ -76,7 +76,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
     if (run / FILE).is_file():
         audited = audit_run(run, home())
         signature = (
-            audited.signature if audited.exit_code in (0, UNVOUCHED) else f"failed verification: {audited.finding}"
+            audited.signature if audited.exit_code in (0, UNTRUSTED) else f"failed verification: {audited.finding}"
         )
     try:
         written = {"report": os.path.relpath(write_report(run, before=before, out=out, signature=signature))}
@@ -140,7 +140,7 @@ def audit(
     from swarmbook.model.ledger import FILE
     from swarmbook.record.audit import audit as audit_run
     from swarmbook.record.audit_all import audit_all
-    from swarmbook.record.mismatch import UNVOUCHED
+    from swarmbook.record.mismatch import UNTRUSTED
     from swarmbook.record.runs import runs_in
     from swarmbook.record.trust import remember_signer
 
@@ -150,12 +150,12 @@ def audit(
             raise UsageError(
                 "--run and --remember apply to a single run only",
                 where=str(folder),
-                next=f"name one run: swarmbook audit {typed(folder)}/RUN",
+                next=f"name one run: swarmbook audit {shell_quoted(folder)}/RUN",
             )
         report = audit_all(folder, home(), allowed_signers, cluster=cluster, second_approver=second)
     else:
         report = audit_run(folder, home(), allowed_signers, cluster=cluster, run=run, second_approver=second)
-        if remember and report.exit_code == UNVOUCHED:
+        if remember and report.exit_code == UNTRUSTED:
             remember_signer(folder, home(), cluster)
             report = audit_run(folder, home(), allowed_signers, cluster=cluster, run=run, second_approver=second)
     say(json.dumps(report.to_json(), indent=2) if as_json else report.to_text())

@@ -200,7 +200,7 @@ def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
     file.with_name(file.name + SIGNATURE).unlink(missing_ok=True)  # the signature of an earlier plan
     signing = Signing(cluster, key)
     try:
-        message = sign_plan(file, signing) if signing.at_hand() else "unsigned: there is no signing key yet"
+        message = sign_plan(file, signing) if signing.has_key() else "unsigned: there is no signing key yet"
     except Unsigned as reason:
         message = f"unsigned: {reason}"
     say(f"{file}: {message}", err=True)
@@ -285,7 +285,7 @@ def _verify_production(params: Params, quiet: bool, as_json: bool, options: dict
         verified = api.verify(params, quiet=quiet or as_json, **options)
     if verified.exit_code >= 128:  # interrupted
         return verified.exit_code
-    with open_book(params.model_copy(update={"backup_timeout": params.wait_timeout})) as book, book.cluster.untouched():
+    with open_book(params.model_copy(update={"backup_timeout": params.wait_timeout})) as book, book.cluster.read_only():
         findings = assess(Facts(book, verified.ok))
     ready = all(finding.ok for finding in findings)
     data = {"cluster": params.cluster, "ready": ready, "requirements": [asdict(finding) for finding in findings]}

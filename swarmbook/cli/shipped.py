@@ -17,7 +17,7 @@ from swarmbook import __version__
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, OutOfOrder, UsageError, WorldError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 
 #: The file in a project that records its swarmbook version and each file's original hash.
 MARK = ".swarmbook.json"
@@ -93,7 +93,7 @@ def _read_mark(folder: Path) -> tuple[str, dict[str, str]]:
             "the project's version file cannot be read",
             where=str(folder / MARK),
             seen=str(error),
-            next=f"delete the file, then run: swarmbook init {typed(folder)}",
+            next=f"delete the file, then run: swarmbook init {shell_quoted(folder)}",
         ) from None
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from swarmbook.base.errors import ForeignData, UsageError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, say, with_parameters
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, load_params
@@ -105,7 +105,7 @@ def _write_rehearsal_file(path: Path, out: Path, params: Params) -> None:
             where=str(path),
             wanted="provider: softlayer",
             seen=f"provider: {params.provider}",
-            next=f"a lab costs nothing, so run it directly: swarmbook run {typed(path)}"
+            next=f"a lab costs nothing, so run it directly: swarmbook run {shell_quoted(path)}"
             if params.provider == "lab"
             else "use a SoftLayer parameter file, such as params/softlayer.yaml",
         )
@@ -132,12 +132,12 @@ def _write_rehearsal_file(path: Path, out: Path, params: Params) -> None:
 
 
 def _serve(port: int) -> None:
-    from swarmbook.providers.softlayer.simulator.auth import shown_to_slcli
+    from swarmbook.providers.softlayer.simulator.auth import slcli_config_file
     from swarmbook.providers.softlayer.simulator.service import rehearse
 
     service = rehearse(home(), str(Params().lab_base_image), port)
     service.cloud.watch = lambda call: say(f"{call.name}{f' {call.id}' if call.id is not None else ''}", err=True)
-    with service, shown_to_slcli(home(), service.xmlrpc, service.key) as file:
+    with service, slcli_config_file(home(), service.xmlrpc, service.key) as file:
         say(f"# REHEARSAL: only you can read the settings; for example:\nslcli -C {file} vs list")
         try:
             threading.Event().wait()
@@ -157,7 +157,7 @@ def lab_hosts(params: Params, down: bool) -> None:
     for each host in PARAMS, reachable only over SSH. Each host must use the address 127.0.0.1 and a different port. If
     ssh_key_file does not exist, a key is generated.
     """
-    from swarmbook.providers.lab.hosts import stand_up, take_down
+    from swarmbook.providers.lab.hosts import create_hosts, remove_hosts
 
-    lines = take_down(params, home()) if down else stand_up(params, home())
+    lines = remove_hosts(params, home()) if down else create_hosts(params, home())
     say("\n".join(lines) or ("nothing to remove" if down else "the machines already exist"))

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import click
 
-from swarmbook.api.session import known_secrets
+from swarmbook.api.session import register_secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError, WorldError
 from swarmbook.cli.common import example, open_book, require_machines, say, screen, with_json, with_parameters
@@ -81,7 +81,7 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
     start = parse_since(since) if since else None
     require_machines(params, "logs")
     book = open_book(params)
-    known_secrets(params)
+    register_secrets(params)
     try:
         folder = out.absolute() if out else new_folder(home() / "logs" / params.cluster)
         collected = collect(book, folder, names=nodes, since=start, fresh=start)

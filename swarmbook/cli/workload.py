@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from swarmbook.api.session import known_secrets
+from swarmbook.api.session import register_secrets
 from swarmbook.cli.common import example, open_book, require_machines, say, screen, with_json, with_parameters
 from swarmbook.params import Params
 
@@ -44,19 +44,19 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
     If a check fails, the command keeps the tables and exits with code 1. The workload's log of its commits is stored in
     use/CLUSTER in the project directory.
     """
-    from swarmbook.components.workload.folder import claimed
-    from swarmbook.components.workload.run import clean, figures_table, held, run_it
+    from swarmbook.components.workload.folder import workload_lock
+    from swarmbook.components.workload.run import drop_tables, figures_table, run_workload, verify_journals
 
     require_machines(params, "use")
-    known_secrets(params)
+    register_secrets(params)
     book = open_book(params)
     try:
-        with claimed(book.cluster.name):
+        with workload_lock(book.cluster.name):
             with _progress() as report_progress:
-                ran = run_it(book, seconds or params.use_seconds, report_progress, stoppable=True)
-            checks = held(book, ran.folder)
+                ran = run_workload(book, seconds or params.use_seconds, report_progress, stoppable=True)
+            checks = verify_journals(book, ran.folder)
             if not (checks.failed or keep or params.use_keep):
-                clean(book)
+                drop_tables(book)
     finally:
         book.close()
     journals = os.path.relpath(ran.folder)
@@ -77,19 +77,19 @@ def _progress() -> Iterator[Callable[[Counters], None]]:
         from tqdm import tqdm
 
         with tqdm(total=0, bar_format="{desc}", file=sys.stderr, leave=True) as bar:
-            yield lambda counters: bar.set_description_str(words(counters))
+            yield lambda counters: bar.set_description_str(progress_line(counters))
         return
     latest = [-_PRINT_INTERVAL_S]
 
     def report_progress(counters: Counters) -> None:
         if counters.seconds - latest[0] >= _PRINT_INTERVAL_S:
             latest[0] = counters.seconds
-            say(words(counters), err=True)
+            say(progress_line(counters), err=True)
 
     yield report_progress
 
 
-def words(counters: Counters) -> str:
+def progress_line(counters: Counters) -> str:
     """Describe the workload's progress in one line."""
     from swarmbook.base.sanitize import plain
     from swarmbook.render.load import milliseconds

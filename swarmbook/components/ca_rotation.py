@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from swarmbook.book.book import Book
 from swarmbook.model.change import Action, Change
 from swarmbook.params import Params
-from swarmbook.state.pki import Purpose, Stage, forget_first
+from swarmbook.state.pki import Purpose, Stage, remove_legacy_ca
 
 
 def alarm_days(params: Params) -> int:
@@ -46,5 +46,5 @@ def advance(book: Book, *purposes: Purpose) -> bool:
     with book.cluster.lock(f"{book.phase}: {', '.join(purpose.value for purpose in rotating)} CA"):
         for purpose in rotating:
             book.authority(purpose).advance()
-        forget_first(book.cluster.pki_folder)
+        remove_legacy_ca(book.cluster.pki_folder)
     return True

@@ -10,10 +10,10 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.consul.agents import wait_for_agents
 from swarmbook.components.consul.api import api
-from swarmbook.components.galera.liveness import at_ease
+from swarmbook.components.galera.liveness import members_stable
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.state import late, observe
+from swarmbook.components.swarm.state import is_not_ready, observe
 from swarmbook.model.health import Role
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
@@ -36,7 +36,7 @@ echo "$found" | as services""",
     return Probe(script, read)
 
 
-def wait_until_whole(book: Book, where: str) -> None:
+def wait_until_healthy(book: Book, where: str) -> None:
     """Wait until the whole cluster is healthy.
 
     Every swarm node must be ready, every service complete, and every member Synced and keeping up. The Raft groups of
@@ -53,12 +53,12 @@ def wait_until_whole(book: Book, where: str) -> None:
         not_ready = [
             f"{node.name}: {node.state} {node.availability}"
             for node in swarm
-            if late(node) or node.availability != "active"
+            if is_not_ready(node) or node.availability != "active"
         ]
         if not_ready:
             return False, "; ".join(not_ready)
         incomplete = book.fleet[manager].ask(_incomplete_services(book.cluster.name), quiet=True)
-        return (False, "; ".join(incomplete)) if incomplete else at_ease(book, members, len(members))
+        return (False, "; ".join(incomplete)) if incomplete else members_stable(book, members, len(members))
 
     wait_for(
         "all nodes are ready, and all members are Synced and free of flow control",
@@ -78,7 +78,7 @@ def pass_gate(book: Book, before: str) -> None:
         WaitTimeout: The cluster does not become healthy in time. The error includes the last observed state.
     """
     try:
-        wait_until_whole(book, before)
+        wait_until_healthy(book, before)
     except WaitTimeout as error:
         raise WaitTimeout(
             f"the health check before {before} failed: {error.what}",

@@ -8,7 +8,7 @@ from typing import TypeVar
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError, WorldError
 from swarmbook.book.book import Book
-from swarmbook.book.shared_probes import ask_lately
+from swarmbook.book.shared_probes import ask_cached
 from swarmbook.model.health import SwarmState
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
@@ -47,7 +47,7 @@ _STATE_DESCRIPTIONS = {
 }
 
 
-def labs_only(params: Params) -> None:
+def require_lab(params: Params) -> None:
     """Refuse to inject faults unless the cluster is a lab."""
     if params.provider != "lab":
         raise UsageError(
@@ -60,7 +60,7 @@ def labs_only(params: Params) -> None:
         )
 
 
-def believed_manager(params: Params, claiming: Sequence[str]) -> str | None:
+def trusted_manager(params: Params, claiming: Sequence[str]) -> str | None:
     """Return the first node that reports being a manager and is one in the parameters; None if no node reports it.
 
     A manager receives secrets and admits nodes, so the claim of a worker, which may be compromised, is not trusted.
@@ -93,10 +93,10 @@ def require_swarm(book: Book) -> str:
         WorldError: Only workers report being managers.
     """
     first, *rest = book.ready()
-    states = {first: ask_lately(book, book.fleet[first], _MEMBERSHIP, quiet=True)}
+    states = {first: ask_cached(book, book.fleet[first], _MEMBERSHIP, quiet=True)}
     if not (states[first][1] and first in book.params.managers()):
         states |= book.fleet.each(lambda host: host.ask(_MEMBERSHIP, quiet=True), rest)
-    manager = believed_manager(book.params, [name for name, (_, is_manager) in states.items() if is_manager])
+    manager = trusted_manager(book.params, [name for name, (_, is_manager) in states.items() if is_manager])
     if manager is None:
         raise OutOfOrder(
             f"{first} is not a swarm manager; run notebook 03 first",
@@ -132,7 +132,7 @@ def ask_with_leader(book: Book, manager: str, probe: Probe[T]) -> T:
 
 def require_consul(book: Book) -> None:
     """Raise :class:`OutOfOrder` unless every node runs a Consul agent."""
-    agents = book.fleet.each(lambda host: ask_lately(book, host, _AGENTS, quiet=True))
+    agents = book.fleet.each(lambda host: ask_cached(book, host, _AGENTS, quiet=True))
     without = [name for name, ids in agents.items() if not ids]
     if without:
         raise OutOfOrder(

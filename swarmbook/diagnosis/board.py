@@ -22,7 +22,7 @@ from swarmbook.model.checks import Table
 from swarmbook.model.health import Agent, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.params import Params
 from swarmbook.render.drawing import Card, Part, as_image, topology
-from swarmbook.render.widgets import somebody_watches
+from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.state.cluster import Cluster
 
 _PARTS = ("machine", "engine", "swarm", "Consul", "Galera")
@@ -212,7 +212,7 @@ def watch(params: Params, cluster: Cluster) -> None:
     for board in _boards:
         board.stop()
     _boards.clear()
-    if not somebody_watches() or os.environ.get("SWARMBOOK_BOARD") == "off":
+    if not is_interactive_kernel() or os.environ.get("SWARMBOOK_BOARD") == "off":
         return
     from IPython.display import display
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.components.endpoint.addresses import Address
 from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.components.galera.members import endpoint_stack
@@ -44,8 +44,8 @@ def endpoint_lines(writer: str, addresses: Mapping[str, Address]) -> list[str]:
     user = f" --user={address.user} -p {address.database}" if address.user else ""
     protocol = "--protocol=tcp " if address.host == "localhost" else ""
     lines.append(
-        f"            mariadb {protocol}--host={address.host} --port={address.port} --ssl-ca={typed(address.ca)} --ssl-verify-server-cert{user}"
+        f"            mariadb {protocol}--host={address.host} --port={address.port} --ssl-ca={shell_quoted(address.ca)} --ssl-verify-server-cert{user}"
     )
     if address.password_file:
-        lines.append(f"            password: cat {typed(address.password_file)}")
+        lines.append(f"            password: cat {shell_quoted(address.password_file)}")
     return lines

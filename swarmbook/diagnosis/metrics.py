@@ -13,7 +13,7 @@ from swarmbook.diagnosis.status import Row, status
 from swarmbook.model.health import Component, ContainerState, EngineState, GaleraState, Role
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.pki import Purpose, end_of
+from swarmbook.state.pki import Purpose, expiry_of
 
 
 @dataclass(frozen=True)
@@ -83,7 +83,7 @@ def _expiry_metric(purpose: Purpose, file: Path) -> Metric:
     return Metric(
         "swarmbook_certificate_end_seconds",
         "Expiry time of a certificate in the cluster directory, in seconds since the Unix epoch.",
-        end_of(file.read_bytes()).timestamp(),
+        expiry_of(file.read_bytes()).timestamp(),
         {"purpose": purpose.value, "name": file.stem},
     )
 

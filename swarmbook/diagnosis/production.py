@@ -16,10 +16,16 @@ from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.services import backup_stack
 from swarmbook.components.consul.api import api
 from swarmbook.components.consul.version import MODERN
-from swarmbook.components.galera.members import endpoint_stack, rows_of, service_name, watch_service, watch_stack
+from swarmbook.components.galera.members import (
+    endpoint_stack,
+    monitoring_service,
+    monitoring_stack,
+    rows_of,
+    service_name,
+)
 from swarmbook.components.galera.sizing import machine_of, sizes_for
 from swarmbook.components.monitoring.alertmanager import deliveries
-from swarmbook.components.monitoring.api import whereabouts
+from swarmbook.components.monitoring.api import locate_prometheus
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import number, understood
@@ -92,8 +98,8 @@ class Facts:
     @cached_property
     def receivers(self) -> list[str]:
         """The receivers of the running Alertmanager."""
-        host = self.book.fleet[whereabouts(self.book)[0]]
-        counters, _ = host.ask(deliveries(watch_service(self.params, "prometheus")))
+        host = self.book.fleet[locate_prometheus(self.book)[0]]
+        counters, _ = host.ask(deliveries(monitoring_service(self.params, "prometheus")))
         return sorted({name for name, _ in counters})
 
     @cached_property
@@ -153,7 +159,9 @@ def _recent(facts: Facts, times: Sequence[datetime], limit: timedelta) -> Result
 
 
 def _receiving(facts: Facts, *kinds: str) -> Result:
-    receivers = [name for name in facts.receivers if name in kinds] if facts.services(watch_stack(facts.params)) else []
+    receivers = (
+        [name for name in facts.receivers if name in kinds] if facts.services(monitoring_stack(facts.params)) else []
+    )
     return bool(receivers), ", ".join(receivers) or "no receiver"
 
 
@@ -223,7 +231,7 @@ REQUIREMENTS = (
         "monitoring",
         "Prometheus monitors the cluster",
         f"set with_watch: true; {_RUN}",
-        lambda facts: _deployed(facts, watch_stack(facts.params), facts.params.with_watch),
+        lambda facts: _deployed(facts, monitoring_stack(facts.params), facts.params.with_watch),
     ),
     Requirement(
         "repository",

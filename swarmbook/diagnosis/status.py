@@ -7,11 +7,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
-from swarmbook.components.endpoint.addresses import ways
-from swarmbook.components.galera.agents import agents_of
-from swarmbook.components.galera.probe import Member, found_on
+from swarmbook.components.endpoint.addresses import endpoint_addresses
+from swarmbook.components.galera.agents import agent_status_probe
+from swarmbook.components.galera.probe import Member, member_probe
 from swarmbook.diagnosis.endpoint import deployed, endpoint_lines, role_of
 from swarmbook.model.checks import Table
 from swarmbook.model.health import Agent, Component, ContainerState, EngineState, GaleraState, Role, SwarmState
@@ -146,8 +146,8 @@ def status(book: Book) -> list[Row]:
             row = host.ask(row_of(host.name), quiet=True)
             if host.name not in members:
                 return replace(row, galera=GaleraState.NOT_WANTED)
-            row = _with_member(row, host.ask(found_on(book.params, host.name), quiet=True))
-            agent_status = host.ask(agents_of(book.params, host.name), quiet=True)
+            row = _with_member(row, host.ask(member_probe(book.params, host.name), quiet=True))
+            agent_status = host.ask(agent_status_probe(book.params, host.name), quiet=True)
             return replace(row, part=role_of(agent_status), full=agent_status is not None and agent_status.full)
         except SwarmbookError as error:
             return Row(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
@@ -198,7 +198,7 @@ def endpoints(book: Book) -> Table:
 def tunnel_command(cluster: Cluster, node: Node, ports: Iterable[int]) -> str:
     """Return the ssh command that forwards a node's ports to this computer's loopback."""
     forwards = " ".join(f"-L {port}:127.0.0.1:{port}" for port in ports)
-    return f"ssh -F {typed(cluster.ssh_config)} -N {forwards} {node.name}"
+    return f"ssh -F {shell_quoted(cluster.ssh_config)} -N {forwards} {node.name}"
 
 
 def how_to_reach(book: Book) -> str:
@@ -218,34 +218,34 @@ def how_to_reach(book: Book) -> str:
 
     consul = reach(params.consul_https_port)
     token = (
-        typed(folder / "secrets" / "consul-management-token")
+        shell_quoted(folder / "secrets" / "consul-management-token")
         if params.consul_management_token == "generate"  # noqa: S105 - the reference, not a token
         else "YOUR-TOKEN-FILE"
     )
     # curl reads the header from stdin, because other users could read the token from its command line.
     lines.append(
-        f"  consul    sed 's/^/X-Consul-Token: /' {token} | curl -H @- --cacert {typed(folder / 'pki' / 'consul' / 'ca.pem')} "
+        f"  consul    sed 's/^/X-Consul-Token: /' {token} | curl -H @- --cacert {shell_quoted(folder / 'pki' / 'consul' / 'ca.pem')} "
         f"--resolve {node.name}:{consul.port}:{consul.host} https://{node.name}:{consul.port}/v1/agent/members"
     )
     if params.mariadb_port:
         endpoint = reach(params.mariadb_port)
         client = (
             f"mariadb --protocol=tcp --host={'localhost' if endpoint.host == '127.0.0.1' else endpoint.host} --port={endpoint.port} "
-            f"--ssl-ca={typed(folder / 'pki' / 'database' / 'ca.pem')} --ssl-verify-server-cert"
+            f"--ssl-ca={shell_quoted(folder / 'pki' / 'database' / 'ca.pem')} --ssl-verify-server-cert"
         )
         if params.mariadb_user:
             lines.append(f"  mariadb   {client} --user={params.mariadb_user} -p")
             if params.mariadb_password == "generate":  # noqa: S105 - the reference, not a password
                 lines.append(
-                    f"            password: cat {typed(folder / 'secrets' / f'{params.mariadb_cluster_name}-password')}"
+                    f"            password: cat {shell_quoted(folder / 'secrets' / f'{params.mariadb_cluster_name}-password')}"
                 )
         if params.mariadb_admin:
             leaf = folder / "pki" / "database" / f"{params.mariadb_cluster_name}.{params.mariadb_admin}"
             lines.append(
-                f"  admin     {client} --user={params.mariadb_admin} --ssl-cert={typed(f'{leaf}.pem')} --ssl-key={typed(f'{leaf}.key')}"
+                f"  admin     {client} --user={params.mariadb_admin} --ssl-cert={shell_quoted(f'{leaf}.pem')} --ssl-key={shell_quoted(f'{leaf}.key')}"
             )
     if deployed(book.cluster, params):
         with contextlib.suppress(SwarmbookError):  # the endpoint was removed, or cannot be queried now
-            lines += endpoint_lines(*ways(book))
+            lines += endpoint_lines(*endpoint_addresses(book))
     lines.append(f"  a node    swarmbook ssh {node.name}")
     return "\n".join(lines)

@@ -17,12 +17,12 @@ from swarmbook.base.calls import Kind, note
 from swarmbook.base.catalog import recognise
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
-from swarmbook.base.translate import foreign, words
-from swarmbook.docker.credentials import client_config_error, without_missing_helpers
+from swarmbook.base.translate import describe_error, foreign
+from swarmbook.docker.credentials import client_config_error, drop_missing_helpers
 from swarmbook.docker.local import own_environment
 from swarmbook.docker.types import Info, JoinTokens, Service, SwarmNode, Task, labels, object_names
 from swarmbook.model.node import Endpoint
-from swarmbook.net.http import bound
+from swarmbook.net.http import limit_responses
 from swarmbook.net.tls import NamedAdapter, NamedContext
 from swarmbook.ssh.probe import number, understood
 from swarmbook.state.pki import Leaf
@@ -69,7 +69,7 @@ class Engine:
         return f"Engine({self.name})"
 
     @contextlib.contextmanager
-    def asked(self, what: str) -> Iterator[None]:
+    def request(self, what: str) -> Iterator[None]:
         """Translate the SDK's errors. ``what`` describes the request, as in ``creating the secret NAME``."""
         import docker.credentials
         import docker.errors
@@ -89,7 +89,7 @@ class Engine:
                 f"the Docker API on {self.name} does not respond",
                 where=self.name,
                 wanted=what,
-                seen=words(error),
+                seen=describe_error(error),
                 next=self._advice,
             ) from None
 
@@ -107,16 +107,16 @@ class Engine:
 
     def ping(self) -> None:
         """Raise unless the engine responds."""
-        with self.asked("a ping"):
+        with self.request("a ping"):
             self.client.ping()
 
     def close(self) -> None:
         """Close the client's connections."""
         self.client.close()
 
-    def about(self) -> Info:
+    def info(self) -> Info:
         """Return the result of ``docker info``."""
-        with self.asked("docker info"):
+        with self.request("docker info"):
             data = self.client.api.info()
         with understood(self.name):
             return Info.from_json(data)
@@ -169,21 +169,21 @@ class Engine:
             return None
 
     def _inspect_image(self, tag: str) -> dict[str, Any]:
-        with self.asked(f"docker image inspect {tag}"):
+        with self.request(f"docker image inspect {tag}"):
             return dict(self.client.api.inspect_image(tag))
 
     # -- the swarm (managers only) -------------------------------------------------------------------------------------
 
     def swarm_nodes(self) -> list[SwarmNode]:
         """List the nodes of the engine's swarm."""
-        with self.asked("docker node ls"):
+        with self.request("docker node ls"):
             data = self.client.api.nodes()
         with understood(self.name):
             return [SwarmNode.from_json(entry) for entry in data]
 
     def stack_services(self, stack: str) -> dict[str, Service]:
         """Return a stack's services, by name without the stack prefix."""
-        with self.asked(f"docker stack services {stack}"):
+        with self.request(f"docker stack services {stack}"):
             data = self.client.api.services(filters={"label": f"com.docker.stack.namespace={stack}"})
         with understood(self.name):
             services = [Service.from_json(entry) for entry in data]
@@ -191,38 +191,38 @@ class Engine:
 
     def tasks(self, stack: str) -> list[Task]:
         """List a stack's tasks, including the finished ones that the swarm still keeps."""
-        with self.asked(f"docker stack ps {stack}"):
+        with self.request(f"docker stack ps {stack}"):
             data = self.client.api.tasks(filters={"label": f"com.docker.stack.namespace={stack}"})
         with understood(self.name):
             return [Task.from_json(entry) for entry in data]
 
     def secrets(self) -> frozenset[str]:
         """Return the names of the swarm's secrets."""
-        with self.asked("docker secret ls"):
+        with self.request("docker secret ls"):
             data = self.client.api.secrets()
         with understood(self.name):
             return object_names(data)
 
     def configs(self) -> frozenset[str]:
         """Return the names of the swarm's configs."""
-        with self.asked("docker config ls"):
+        with self.request("docker config ls"):
             data = self.client.api.configs()
         with understood(self.name):
             return object_names(data)
 
     def create_secret(self, name: str, content: bytes, labels: Mapping[str, str]) -> None:
         """Create a swarm secret. Using the API keeps its content out of command lines and files."""
-        with self.asked(f"creating the secret {name}"):
+        with self.request(f"creating the secret {name}"):
             self.client.api.create_secret(name, content, labels=dict(labels))
 
     def create_config(self, name: str, content: bytes, labels: Mapping[str, str]) -> None:
         """Create a swarm config."""
-        with self.asked(f"creating the config {name}"):
+        with self.request(f"creating the config {name}"):
             self.client.api.create_config(name, content, labels=dict(labels))
 
     def join_tokens(self) -> JoinTokens:
         """Return the tokens that a node needs to join the engine's swarm."""
-        with self.asked("docker swarm join-token"):
+        with self.request("docker swarm join-token"):
             data = self.client.api.inspect_swarm()
         with understood(self.name):
             return JoinTokens.from_json(data)
@@ -236,7 +236,7 @@ class Engine:
             listen: The address and port to listen on.
             advertise: The address that other nodes use for control and overlay traffic.
         """
-        with self.asked(f"joining the swarm at {remote}"):
+        with self.request(f"joining the swarm at {remote}"):
             self.client.api.join_swarm(
                 [remote], token, listen_addr=listen, advertise_addr=advertise, data_path_addr=advertise
             )
@@ -248,7 +248,7 @@ class Engine:
             EngineUnavailable: The manager did not respond in ``within_s`` seconds.
         """
         api = self.client.api
-        with self.asked("querying the swarm"):
+        with self.request("querying the swarm"):
             return bool(api._get(api._url("/swarm"), timeout=within_s).ok)
 
 
@@ -278,7 +278,7 @@ def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeou
         client = docker.DockerClient(base_url=f"tcp://{endpoint}", tls=tls, timeout=timeout_s, version="1.44")
         client.api.mount("https://", NamedAdapter(context))
         client.api.trust_env = False  # REQUESTS_CA_BUNDLE in the environment would replace our CA
-        bound(client.api)
+        limit_responses(client.api)
         _record_calls(client, name)
         _negotiate(client)
     except docker.errors.InvalidConfigFile as error:
@@ -290,7 +290,7 @@ def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeou
             f"the Docker API on {name} does not respond",
             where=f"{name} ({endpoint})",
             wanted=f"the Docker API over mutual TLS, with a certificate for {name} from the engine CA",
-            seen=words(error),
+            seen=describe_error(error),
             next="swarmbook run PARAMS --only 03",
         ) from None
     return Engine(client, name)
@@ -313,7 +313,7 @@ def local_engine() -> Engine | None:
         if not foreign(error):
             raise
         return None
-    without_missing_helpers(client)
+    drop_missing_helpers(client)
     return Engine(client, _HERE)
 
 

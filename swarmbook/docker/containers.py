@@ -127,26 +127,26 @@ class Containers:
 
     def all(self, *labels: str) -> list[Container]:
         """List the containers, in any state, that have all these labels (``name`` or ``name=value``)."""
-        with self._engine.asked("docker ps"):
+        with self._engine.request("docker ps"):
             data = self._engine.client.containers.list(all=True, filters={"label": list(labels)}, ignore_removed=True)
         with understood(self._engine.name, _ENGINE_NEXT):
             return [_container(entry.attrs) for entry in data]
 
     def any_running(self) -> bool:
         """Tell whether any container is running on the engine, including those that swarmbook did not create."""
-        with self._engine.asked("docker ps"):
+        with self._engine.request("docker ps"):
             return bool(self._api.containers())
 
     def get(self, name: str) -> Container:
         """Return a container by name or ID. A missing container raises ``not-found``."""
-        with self._engine.asked(f"docker inspect {name}"):
+        with self._engine.request(f"docker inspect {name}"):
             data = self._api.inspect_container(name)
         with understood(self._engine.name, _ENGINE_NEXT):
             return _container(data)
 
     def create(self, spec: ContainerSpec) -> str:
         """Create a container; return its id."""
-        with self._engine.asked(f"docker create {spec.name or spec.image}"):
+        with self._engine.request(f"docker create {spec.name or spec.image}"):
             created = self._api.create_container(
                 spec.image,
                 list(spec.command) or None,
@@ -189,7 +189,7 @@ class Containers:
             WorldError: The start failed. The code is ``capabilities-refused`` if the engine lacks a capability.
         """
         try:
-            with self._engine.asked(f"docker start {name}"):
+            with self._engine.request(f"docker start {name}"):
                 self._api.start(name)
         except WorldError as error:
             if "apply caps" in (error.seen or ""):  # runc's message
@@ -198,33 +198,33 @@ class Containers:
 
     def kill(self, name: str) -> None:
         """Kill a container, like a power cut. It can be started again."""
-        with self._engine.asked(f"docker kill {name}"):
+        with self._engine.request(f"docker kill {name}"):
             self._api.kill(name)
 
     def put(self, name: str, folder: str, archive: bytes | Iterable[bytes]) -> None:
         """Extract a tar archive, given whole or in chunks, into an existing directory of a container."""
-        with self._engine.asked(f"docker cp - {name}:{folder}"):
+        with self._engine.request(f"docker cp - {name}:{folder}"):
             self._api.put_archive(name, folder, archive)
 
     def run(self, name: str, command: Sequence[str]) -> ExecResult:
         """Run a command in a running container."""
-        with self._engine.asked(f"docker exec {name}"):
+        with self._engine.request(f"docker exec {name}"):
             code, output = run_in(self._api, name, command)
         return ExecResult(code, output.decode(errors="replace"))
 
-    def said(self, name: str) -> str:
+    def logs(self, name: str) -> str:
         """Return the last lines of a container's log."""
-        with self._engine.asked(f"docker logs {name}"):
+        with self._engine.request(f"docker logs {name}"):
             return bytes(self._api.logs(name, tail=_LAST_LINES)).decode(errors="replace")
 
     def wait(self, name: str, timeout_s: float) -> int:
         """Wait until a container exits, and return its exit code."""
-        with self._engine.asked(f"docker wait {name}"):
+        with self._engine.request(f"docker wait {name}"):
             return int(self._api.wait(name, timeout=timeout_s)["StatusCode"])
 
     def remove(self, name: str, *, volumes: bool = False) -> None:
         """Remove a container, even if it is running. With ``volumes``, also remove its anonymous volumes."""
-        with self._engine.asked(f"docker rm {name}"):
+        with self._engine.request(f"docker rm {name}"):
             self._api.remove_container(name, force=True, v=volumes)
 
     # -- networks ----------------------------------------------------------------------------------------------
@@ -232,7 +232,7 @@ class Containers:
     def networks(self, *, label: str = "", name: str = "") -> list[Network]:
         """List the networks that carry a label, or have exactly this name."""
         filters = {"label": label} if label else None
-        with self._engine.asked("docker network ls"):
+        with self._engine.request("docker network ls"):
             data = self._api.networks(names=[f"^{name}$"] if name else None, filters=filters)
         return [_network(entry) for entry in data]
 
@@ -245,36 +245,36 @@ class Containers:
         import docker.types
 
         pool = docker.types.IPAMConfig(pool_configs=[docker.types.IPAMPool(subnet=subnet)]) if subnet else None
-        with self._engine.asked(f"docker network create {name}"):
+        with self._engine.request(f"docker network create {name}"):
             created = self._api.create_network(name, driver="bridge", labels=dict(labels), ipam=pool)
             return _network(self._api.inspect_network(created["Id"]))
 
     def connect(self, container: str, network: str, address: str) -> None:
         """Give a container an interface with a static address in another network."""
-        with self._engine.asked(f"docker network connect {network} {container}"):
+        with self._engine.request(f"docker network connect {network} {container}"):
             self._api.connect_container_to_network(container, network, ipv4_address=address)
 
     def remove_network(self, network: Network) -> None:
         """Remove a network."""
-        with self._engine.asked(f"docker network rm {network.name}"):
+        with self._engine.request(f"docker network rm {network.name}"):
             self._api.remove_network(network.id)
 
     # -- volumes -----------------------------------------------------------------------------------------------
 
     def volumes(self, *labels: str) -> list[str]:
         """List the names of the volumes that carry all these labels."""
-        with self._engine.asked("docker volume ls"):
+        with self._engine.request("docker volume ls"):
             data = self._api.volumes(filters={"label": list(labels)})["Volumes"]
         return [str(entry["Name"]) for entry in data or ()]
 
     def create_volume(self, name: str, labels: Mapping[str, str]) -> None:
         """Create a volume, unless it exists."""
-        with self._engine.asked(f"docker volume create {name}"):
+        with self._engine.request(f"docker volume create {name}"):
             self._api.create_volume(name, labels=dict(labels))
 
     def remove_volume(self, name: str) -> None:
         """Remove a volume."""
-        with self._engine.asked(f"docker volume rm {name}"):
+        with self._engine.request(f"docker volume rm {name}"):
             self._api.remove_volume(name, force=True)
 
 

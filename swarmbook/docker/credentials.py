@@ -7,11 +7,11 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable
-from swarmbook.base.text import typed
-from swarmbook.base.translate import words
+from swarmbook.base.text import shell_quoted
+from swarmbook.base.translate import describe_error
 
 
-def without_missing_helpers(client: Any) -> None:
+def drop_missing_helpers(client: Any) -> None:
     """Remove credential helpers that are not installed from an SDK client, as the docker command does."""
     credentials = client.api._auth_configs
     if (store := credentials.creds_store) and not _has_helper(store):
@@ -34,7 +34,7 @@ def client_config_error(what: str, error: Exception) -> EngineUnavailable:
         f"{what}: the current user's Docker configuration or credentials cannot be used",
         where=str(file),
         wanted="a valid Docker client configuration and a working credential helper",
-        seen=words(error),
-        next=f"fix {typed(file)} and test it with docker info; to bypass the file: export DOCKER_CONFIG=$(mktemp -d)",
+        seen=describe_error(error),
+        next=f"fix {shell_quoted(file)} and test it with docker info; to bypass the file: export DOCKER_CONFIG=$(mktemp -d)",
         code=Code.CREDENTIALS_REFUSED if type(error).__name__ == "StoreError" else Code.ENGINE_SETTINGS_NOT_READ,
     )

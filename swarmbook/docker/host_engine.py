@@ -23,7 +23,7 @@ _PID = Path("/run/swarmbook-dockerd.pid")
 _LOG = Path("/var/log/swarmbook-dockerd.log")
 
 
-def engine_there() -> Engine | None:
+def running_engine() -> Engine | None:
     """Return this computer's engine, or None if it is not running. This never starts an engine.
 
     Raises:
@@ -48,7 +48,7 @@ def ensure_engine(timeout_s: float = 60) -> Engine:
     Raises:
         EngineUnavailable: No engine is running, and none can be started.
     """
-    engine = engine_there()
+    engine = running_engine()
     if engine is not None:
         return engine
     if os.geteuid() != 0:
@@ -70,7 +70,7 @@ def ensure_engine(timeout_s: float = 60) -> Engine:
     return _start(timeout_s)
 
 
-def engine_outlook() -> Check:
+def check_engine_available() -> Check:
     """Check whether an engine is running or :func:`ensure_engine` could start one, without starting it."""
     engine = local_engine()
     if engine is not None:

@@ -49,7 +49,7 @@ class Image:
 
 def labelled_images(engine: Engine, label: str) -> list[Image]:
     """List the images that carry a label (``name``, or ``name=value``), the newest first."""
-    with engine.asked("docker images"):
+    with engine.request("docker images"):
         entries = engine.client.api.images(filters={"label": label})
     return [
         Image(
@@ -65,20 +65,20 @@ def labelled_images(engine: Engine, label: str) -> list[Image]:
 
 def remove_image(engine: Engine, image: Image) -> None:
     """Remove an image with all its tags."""
-    with engine.asked(f"docker rmi {image.names[0]}"):
+    with engine.request(f"docker rmi {image.names[0]}"):
         engine.client.api.remove_image(image.id, force=True)
 
 
 def tag_image(engine: Engine, image: str, tag: str) -> None:
     """Add a tag to an image."""
     repository, _, version = tag.rpartition(":")
-    with engine.asked(f"docker tag {image} {tag}"):
+    with engine.request(f"docker tag {image} {tag}"):
         engine.client.api.tag(image, repository, version)
 
 
 def untag_image(engine: Engine, tag: str) -> None:
     """Remove one tag from an image that has others."""
-    with engine.asked(f"docker rmi {tag}"):
+    with engine.request(f"docker rmi {tag}"):
         engine.client.api.remove_image(tag, noprune=True)
 
 
@@ -89,7 +89,7 @@ def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, by
     with _reader_container(engine, image) as container:
         for path in paths:
             try:
-                with engine.asked(f"docker cp {container[:12]}:{path} -"):
+                with engine.request(f"docker cp {container[:12]}:{path} -"):
                     chunks, _ = api.get_archive(container, path)
                     archive = bytearray()
                     for chunk in chunks:
@@ -106,7 +106,7 @@ def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, by
 
 def export_files(engine: Engine, image: str) -> Generator[bytes, None, None]:
     """Yield an image's file system as a tar archive, in chunks, without running the image."""
-    with _reader_container(engine, image) as container, engine.asked(f"docker export {container[:12]}"):
+    with _reader_container(engine, image) as container, engine.request(f"docker export {container[:12]}"):
         yield from engine.client.api.export(container)
 
 
@@ -125,12 +125,12 @@ def remove_readers(engine: Engine) -> list[str]:
 @contextlib.contextmanager
 def _reader_container(engine: Engine, image: str) -> Iterator[str]:
     """Create a temporary container for reading an image's files, and yield its ID. It is never started."""
-    with engine.asked(f"docker create {image}"):
+    with engine.request(f"docker create {image}"):
         container = str(engine.client.api.create_container(image, ["true"], labels=[_READER])["Id"])
     try:
         yield container
     finally:
-        with engine.asked(f"docker rm {container[:12]}"):
+        with engine.request(f"docker rm {container[:12]}"):
             engine.client.api.remove_container(container, v=True, force=True)
 
 
@@ -149,7 +149,7 @@ def pull_image(engine: Engine, name: str, *, again: bool = False, architecture: 
     if present and not again:
         return True
     try:
-        with engine.asked(f"docker pull {name}"):
+        with engine.request(f"docker pull {name}"):
             engine.client.images.pull(name, platform=_platform(architecture))
     except WorldError:  # not an error, because the caller can bootstrap a base image instead
         return present
@@ -165,12 +165,12 @@ def import_image(engine: Engine, archive: Path, tag: str, label: str, architectu
     """
     # `docker import` ignores the platform before Docker 23, so this loads an image with one layer instead.
     digest = hashlib.sha256()
-    with engine.asked(f"docker load {tag}"), archive.open("rb") as layer:
+    with engine.request(f"docker load {tag}"), archive.open("rb") as layer:
         while data := layer.read(1 << 20):
             digest.update(data)
     created = datetime.now(timezone.utc).isoformat()
     config = {
-        "architecture": architecture or engine.about().architecture,
+        "architecture": architecture or engine.info().architecture,
         "os": "linux",
         "created": created,
         "config": {"Labels": dict([label.split("=", 1)])},
@@ -178,7 +178,7 @@ def import_image(engine: Engine, archive: Path, tag: str, label: str, architectu
         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{digest.hexdigest()}"]},
     }
     manifest = [{"Config": "config.json", "RepoTags": [tag], "Layers": ["layer.tar"]}]
-    with engine.asked(f"docker load {tag}"), tempfile.TemporaryFile() as image:
+    with engine.request(f"docker load {tag}"), tempfile.TemporaryFile() as image:
         with tarfile.open(fileobj=image, mode="w") as tar:
             tar.add(archive, "layer.tar")
             for name, content in (("config.json", json.dumps(config)), ("manifest.json", json.dumps(manifest))):
@@ -198,7 +198,7 @@ def commit_image(engine: Engine, container: str, tag: str, *, like: str, labels:
     """
     repository, _, version = tag.rpartition(":")
     api = engine.client.api
-    with engine.asked(f"docker commit {container[:12]} {tag}"):
+    with engine.request(f"docker commit {container[:12]} {tag}"):
         settings = api.inspect_image(like)["Config"]
         settings["Labels"] = {**(settings.get("Labels") or {}), **labels}
         api.commit(container, repository, version, conf=settings)
@@ -230,7 +230,7 @@ def build_image(
         WorldError: The build failed (``build-failed``). The error includes the last lines of output.
     """
     lines: list[str] = []
-    with engine.asked(f"docker build -t {tag}"):
+    with engine.request(f"docker build -t {tag}"):
         for event in engine.client.api.build(
             fileobj=io.BytesIO(context),
             custom_context=True,

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from swarmbook.base.catalog import recognise
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.translate import words
+from swarmbook.base.translate import describe_error
 from swarmbook.docker.api import Engine
 
 _CHUNK = 1 << 20
@@ -28,7 +28,7 @@ _GZIP = 16 + zlib.MAX_WBITS
 def archive_of(source: Engine, names: Sequence[str]) -> Iterator[Iterator[bytes]]:
     """Export images from an engine, and yield the chunks of one archive, in which shared layers appear once."""
     api = source.client.api
-    with source.asked("docker save " + " ".join(names)):
+    with source.request("docker save " + " ".join(names)):
         response = api._get(api._url("/images/get"), params={"names": list(names)}, stream=True)
         with contextlib.closing(response):
             api._raise_for_status(response)
@@ -68,7 +68,7 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
                         f"the engine received the image, but did not finish loading it within {_UNPACK_S} s"
                     )
         except Exception as error:  # catch everything, or the sender would block on a full queue
-            failures[name] = words(error)
+            failures[name] = describe_error(error)
         for _ in chunks:  # drain the queue; this does nothing if the iterator is exhausted
             pass
 

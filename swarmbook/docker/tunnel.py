@@ -18,7 +18,7 @@ from typing import Any
 
 from swarmbook.base.errors import WorldError
 from swarmbook.base.files import is_private, runtime_folder
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.net.server import QuietServer, serving
 from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
@@ -60,7 +60,7 @@ def serve(path: Path, host: Host) -> Iterator[None]:
             with contextlib.closing(channel):
                 channel.exec_command(command)
                 responses = threading.Thread(
-                    target=_forward_output, args=(channel, self.request, frame.begins), daemon=True
+                    target=_forward_output, args=(channel, self.request, frame.start_marker), daemon=True
                 )
                 responses.start()
                 with contextlib.suppress(OSError):
@@ -117,5 +117,5 @@ def _prepare(path: Path) -> None:
     raise WorldError(
         "another process is already forwarding this Docker Engine",
         where=str(path),
-        next=f"use the existing socket: export DOCKER_HOST=unix://{typed(path)}",
+        next=f"use the existing socket: export DOCKER_HOST=unix://{shell_quoted(path)}",
     )

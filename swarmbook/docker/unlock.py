@@ -17,7 +17,7 @@ _KEY = re.compile(r"SWMKEY-1-[A-Za-z0-9+/=]{20,100}")
 
 def unlock_key(engine: Engine) -> Secret:
     """Read the unlock key from an unlocked manager of a swarm with autolock."""
-    with engine.asked("docker swarm unlock-key"):
+    with engine.request("docker swarm unlock-key"):
         data = engine.client.api.get_unlock_key()
     with understood(engine.name):
         key = str(data["UnlockKey"])
@@ -38,13 +38,13 @@ def replace_unlock_key(engine: Engine) -> None:
 
 def unlock(engine: Engine, key: Secret) -> None:
     """Unlock a locked manager. A wrong key raises ``WorldError``."""
-    with engine.asked("docker swarm unlock"):
+    with engine.request("docker swarm unlock"):
         engine.client.api.unlock_swarm(key.reveal())
 
 
 def _update(engine: Engine, what: str, autolock: bool | None = None, **rotate: bool) -> None:
     """Change one swarm setting. The SDK's own ``update`` would reset all the others."""
-    with engine.asked(what):
+    with engine.request(what):
         data: dict[str, Any] = engine.client.api.inspect_swarm()
         spec = data["Spec"]
         if autolock is not None:

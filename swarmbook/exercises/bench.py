@@ -13,9 +13,9 @@ from swarmbook import Book, sh, wait_for
 from swarmbook.agent.paths import SOCKET
 from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.base.sanitize import plain
-from swarmbook.base.translate import border
+from swarmbook.base.translate import translate_errors
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import member_name, of_service, running_of, service_name
+from swarmbook.components.galera.members import docker_ps_command, member_name, running_containers_probe, service_name
 from swarmbook.ssh.commands import Script
 
 T = TypeVar("T")
@@ -106,7 +106,7 @@ class Bench:
 
     def inside(self, node: str, command: Script, *filters: str) -> str:
         """Return the output of a command in a member's container; it is empty if the command fails."""
-        running = of_service(service_name(self.book.params, node), *filters)
+        running = docker_ps_command(service_name(self.book.params, node), *filters)
         script = sh(
             'c=$(@!{running} -q | head -n 1); [ -n "$c" ] && docker exec "$c" @!{command}',
             running=running,
@@ -124,7 +124,7 @@ class Bench:
     def session(self, node: str) -> Iterator[Session]:
         """Open a session as root, which can write on a read-only member too."""
         host, timeout_s = self.book.fleet[node], self.book.params.wait_timeout
-        containers = host.ask(running_of(service_name(self.book.params, node)), quiet=True)
+        containers = host.ask(running_containers_probe(service_name(self.book.params, node)), quiet=True)
         if not containers:
             raise WorldError(f"the member on {node} is not running", where=node, next=_REPAIR)
         connection = pymysql.connect(
@@ -132,7 +132,7 @@ class Bench:
             read_timeout=timeout_s, write_timeout=timeout_s,
         )  # fmt: skip
         with (
-            border("a SQL session failed", where=node, next="swarmbook status PARAMS"),
+            translate_errors("a SQL session failed", where=node, next="swarmbook status PARAMS"),
             host.stream("docker", "exec", "-i", containers[0], "socat", "-", f"UNIX-CONNECT:{SOCKET}") as stream,
         ):
             connection.connect(stream)
@@ -172,7 +172,10 @@ class Bench:
         try:
             scale(0)
             host = book.fleet[self.other]
-            self.wait("the member has stopped", lambda: (not host.ask(running_of(service), quiet=True), "running"))
+            self.wait(
+                "the member has stopped",
+                lambda: (not host.ask(running_containers_probe(service), quiet=True), "running"),
+            )
             if empty:
                 book.run(sh("rm -rf @{data}", data=f"{data_folder(book.params)}/data"), self.other)
             yield

@@ -20,7 +20,7 @@ from swarmbook.model.checks import CheckTable
 from swarmbook.model.health import MachineState
 from swarmbook.params import Params
 from swarmbook.phases.drill.lab import machines_of
-from swarmbook.phases.recovery.collect import look_around
+from swarmbook.phases.recovery.collect import collect_states
 
 __all__ = ["check", "debrief", "hint", "reset", "start", "symptom", "wait_for_service"]
 
@@ -175,7 +175,7 @@ def _repair(book: Book, params: Params, say: Callable[[str], None], yes: bool) -
             lab.attempt.mtu, lab.attempt.created = earlier.mtu, earlier.created
     with book.cluster.lock("challenge"):
         lab.perform(reset_steps("machines"))
-    members = look_around(book)
+    members = collect_states(book)
     if not any(member.serves for member in members.values()):
         ranks = {
             name: (len(member.forks), member.position.seqno)

@@ -13,9 +13,9 @@ from swarmbook.base.errors import CommandFailed, OutOfOrder, SwarmbookError, Usa
 from swarmbook.base.sanitize import plain
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import member_name, of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
 from swarmbook.components.galera.stack import certificate_names
-from swarmbook.components.workload.connections import ThroughSsh, login_of, of_members
+from swarmbook.components.workload.connections import SshConnector, login_of, member_connectors
 from swarmbook.exercises.incidents import MEMBER, Attempt, Steps, node_checks
 from swarmbook.model.checks import Check
 from swarmbook.params import Params
@@ -149,7 +149,7 @@ class Lab:
 
     def place_orders(self) -> None:
         """Commit a batch of orders as the application, and add each acknowledged order to the journal."""
-        orders, connectors = self.attempt.orders, of_members(self.book)
+        orders, connectors = self.attempt.orders, member_connectors(self.book)
         batch = len(orders) // _BATCH + 1
 
         def placed() -> tuple[bool, str]:
@@ -160,7 +160,7 @@ class Lab:
                         contextlib.closing(connectors[node]) as connector,
                         contextlib.closing(connector.open()) as session,
                     ):
-                        while len(orders) < batch * _BATCH and session.ask(_WRITABLE)[0][0]:
+                        while len(orders) < batch * _BATCH and session.query(_WRITABLE)[0][0]:
                             orders.append(_order(session, batch))
                             self.attempt.save(self.book.cluster.folder)
                 except SwarmbookError as error:
@@ -180,7 +180,7 @@ class Lab:
         # OpenSSL reads the part that it needs from each file. SSH keeps the key off the command line.
         script = sh(
             "docker exec -i -w /run/galera/tls $(@!{running} -q) tee server_cert.pem server_key.pem >/dev/null",
-            running=of_service(service_name(self._params, node)),
+            running=docker_ps_command(service_name(self._params, node)),
         )
         book.fleet[node].run(script, quiet=True, flow=Flow(sent=[leaf.certificate + leaf.key]))
 
@@ -195,7 +195,7 @@ class Lab:
         """Check the nodes, and the application's access to each healthy member."""
         checks = self.node_checks()
         if healthy := [check.host for check in checks if check.name == MEMBER and check.ok]:
-            connectors = of_members(self.book)
+            connectors = member_connectors(self.book)
             results = fan_out(_try_application, {node: connectors[node] for node in healthy})
             checks += [
                 Check(node, "application access", "reads or commits", result, result in ("reads", "commits"))
@@ -219,18 +219,18 @@ class Lab:
 
 def _order(session: Session, batch: int) -> str:
     order = uuid.uuid4().hex
-    session.ask("INSERT INTO challenge_orders (id, batch) VALUES (%s, %s)", order, batch)
+    session.query("INSERT INTO challenge_orders (id, batch) VALUES (%s, %s)", order, batch)
     session.commit()
     return order
 
 
-def _try_application(connector: ThroughSsh) -> str:
+def _try_application(connector: SshConnector) -> str:
     """Use a member as the application does. Return ``commits``, ``reads`` or the error."""
     try:
         with contextlib.closing(connector), contextlib.closing(connector.open()) as session:
-            session.ask("SET SESSION lock_wait_timeout = 5, innodb_lock_wait_timeout = 5")
-            session.ask("SELECT COUNT(*) FROM challenge_orders")
-            if not session.ask(_WRITABLE)[0][0]:
+            session.query("SET SESSION lock_wait_timeout = 5, innodb_lock_wait_timeout = 5")
+            session.query("SELECT COUNT(*) FROM challenge_orders")
+            if not session.query(_WRITABLE)[0][0]:
                 return "reads"
             _order(session, 0)
             return "commits"

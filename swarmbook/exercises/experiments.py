@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from swarmbook import Book, Check, look, sh
 from swarmbook.base.errors import UsageError
 from swarmbook.book.display import display, show_picture
-from swarmbook.components.galera.probe import found_on
+from swarmbook.components.galera.probe import member_probe
 from swarmbook.exercises.bench import DATABASE, Bench, Session, bench
 from swarmbook.exercises.preconditions import require_lab
 from swarmbook.model.checks import CheckTable, Table, equal
@@ -244,7 +244,7 @@ def _rejoin(lab: Bench, *, empty: bool) -> tuple[str, Points]:
 
     lab.wait(f"the member on {lab.other} is Synced", synced)
     lab.wait_healthy()
-    member = lab.book.fleet[lab.other].ask(found_on(lab.book.params, lab.other, port=False))
+    member = lab.book.fleet[lab.other].ask(member_probe(lab.book.params, lab.other, port=False))
     return member.transfer[:3].upper() if member.transfer.startswith(("IST", "SST")) else "unknown", received
 
 

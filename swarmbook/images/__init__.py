@@ -25,7 +25,7 @@ from swarmbook.images.labels import ARCHITECTURE, BASE, CONSUL_VERSION, LABEL, P
 from swarmbook.images.releases import build_of, consul_versions
 from swarmbook.ssh.fleet import fan_out
 
-__all__ = ["LABEL", "Recipe", "carries", "ensure_image", "node_image", "rebuild_images", "remove_images"]
+__all__ = ["LABEL", "Recipe", "ensure_image", "has_verified_image", "node_image", "rebuild_images", "remove_images"]
 
 #: The length of each hash in a tag (48 bits). The content hash is verified against the image itself.
 _DIGITS = 12
@@ -98,7 +98,7 @@ def _context(name: str) -> dict[str, bytes]:
     }
 
 
-def carries(engine: Engine, tag: str) -> bool:
+def has_verified_image(engine: Engine, tag: str) -> bool:
     """Tell whether an engine has an image whose content matches the hash in its tag."""
     _, dash, content = tag.rpartition(":")[2].partition("-")
     return bool(dash) and engine.image_content(tag)[:_DIGITS] == content
@@ -115,7 +115,7 @@ def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
         if image.labels.get(ARCHITECTURE, "") != recipe.architecture:
             continue
         for tag in image.tags:
-            if recipe.made(tag) and image.labels.get(CONSUL_VERSION) in versions and carries(engine, tag):
+            if recipe.made(tag) and image.labels.get(CONSUL_VERSION) in versions and has_verified_image(engine, tag):
                 return tag, False
     return _build_and_tag(
         engine, recipe, find_base(engine, recipe.base, architecture=recipe.architecture), fresh=False

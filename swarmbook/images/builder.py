@@ -8,7 +8,7 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
 from swarmbook.docker.api import Info, local_engine
-from swarmbook.docker.host_engine import engine_outlook
+from swarmbook.docker.host_engine import check_engine_available
 from swarmbook.docker.types import docker_architecture
 
 _EMULATORS = Path("/proc/sys/fs/binfmt_misc")
@@ -53,7 +53,7 @@ def require_builder(nodes: str) -> None:
         WorldError: The engine cannot build for that architecture.
     """
     engine = local_engine()
-    if engine is None and not (outlook := engine_outlook()).ok:
+    if engine is None and not (outlook := check_engine_available()).ok:
         raise EngineUnavailable(
             "no Docker Engine is available to build the nodes' images; nothing was ordered or changed",
             where="this computer",
@@ -61,4 +61,4 @@ def require_builder(nodes: str) -> None:
             next="start Docker on this computer, or set DOCKER_HOST, and run again",
             code=Code.ENGINE_NOT_THERE,
         )
-    foreign_architecture(engine.about() if engine else None, nodes)
+    foreign_architecture(engine.info() if engine else None, nodes)

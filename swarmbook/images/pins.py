@@ -9,9 +9,9 @@ from pathlib import Path
 
 from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.docker.api import Engine
-from swarmbook.images import Recipe, carries
+from swarmbook.images import Recipe, has_verified_image
 from swarmbook.images.labels import CONSUL_VERSION
 from swarmbook.images.releases import licence_notice
 from swarmbook.params import Params
@@ -50,7 +50,7 @@ def _read_pins(folder: Path) -> dict[str, str]:
             where=str(path),
             wanted='{"images": {NAME: TAG}}',
             seen=text[:200],
-            next=f"rm {typed(path)}; the next run then updates the services to the most recently built images",
+            next=f"rm {shell_quoted(path)}; the next run then updates the services to the most recently built images",
         ) from None
 
 
@@ -73,7 +73,7 @@ def keeping_version(folder: Path, recipe: Recipe, engines: Iterable[Engine]) -> 
     if recipe.name != "consul" or recipe.version or recipe.source == "debian":
         return recipe
     tag = current_tag(folder, recipe.name)
-    source = next((engine for engine in engines if carries(engine, tag)), None) if tag else None
+    source = next((engine for engine in engines if has_verified_image(engine, tag)), None) if tag else None
     return replace(recipe, current=source.image_labels(tag).get(CONSUL_VERSION, "")) if source else recipe
 
 

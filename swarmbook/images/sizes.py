@@ -12,8 +12,8 @@ from collections import Counter
 from contextlib import closing
 from typing import IO
 
-from swarmbook.base.text import typed
-from swarmbook.base.translate import border
+from swarmbook.base.text import shell_quoted
+from swarmbook.base.translate import translate_errors
 from swarmbook.docker.api import Engine
 from swarmbook.docker.images import export_files
 
@@ -30,7 +30,7 @@ def sizes_in(engine: Engine, tag: str) -> list[tuple[str, int]]:
         WorldError: The engine cannot export the image, or the temporary folder is too small (``no-room-here``).
     """
     folder = tempfile.gettempdir()
-    with border(where=folder, next=f"df -h {typed(folder)}"), tempfile.TemporaryFile() as archive:
+    with translate_errors(where=folder, next=f"df -h {shell_quoted(folder)}"), tempfile.TemporaryFile() as archive:
         with closing(export_files(engine, tag)) as chunks:
             archive.writelines(chunks)
         archive.seek(0)

@@ -13,15 +13,15 @@ import yaml
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.inputs import BadInput, listed, read_input
-from swarmbook.base.text import many, typed
-from swarmbook.base.translate import words
+from swarmbook.base.text import many, shell_quoted
+from swarmbook.base.translate import describe_error
 from swarmbook.inventory.ansible import read_ini, read_yaml
 from swarmbook.inventory.host import MAX_NODES, InventoryHost, Problem, Reading, check_count
 from swarmbook.inventory.nodes import compose, entries
 from swarmbook.inventory.table import read_table
 from swarmbook.inventory.terraform import read_outputs
 from swarmbook.params import mistakes_in
-from swarmbook.params.kinds import near_name
+from swarmbook.params.kinds import suggest_node_name
 from swarmbook.ssh.config_parser import look_up
 
 #: The values of ``--format``.
@@ -50,7 +50,7 @@ def read_hosts(
         raise UsageError(
             "the list of hosts cannot be read",
             where=str(path),
-            seen=words(error),
+            seen=describe_error(error),
             next="specify an Ansible inventory, OpenTofu or Terraform outputs, an SSH configuration or a table",
         ) from None
     except BadInput as error:
@@ -77,7 +77,7 @@ def read_hosts(
         if format.startswith("ansible") and (path.parent / folder).is_dir():
             note(
                 f"{path.parent / folder} was not read; to include its variables, import the output of: "
-                f"ansible-inventory -i {typed(path)} --list"
+                f"ansible-inventory -i {shell_quoted(path)} --list"
             )
     return {**values, **({"ssh_config": str(path)} if format == "ssh" else {})}
 
@@ -139,7 +139,7 @@ def _parameters(selected: Iterable[InventoryHost], problems: list[Problem], *, b
         if not host.name:
             problems.append(Problem(host.line, "a host has no name", "give the host a name"))
             continue
-        name = near_name(host.name)
+        name = suggest_node_name(host.name)
         if name in hosts:
             problems.append(Problem(host.line, f"{host.name}: the name {name} is used twice (first on line {hosts[name].line})", "give each host a unique name"))  # fmt: skip
             continue

@@ -102,7 +102,7 @@ def tags_of(segment: Segment) -> list[str]:
     return [MARK, *(f"{key}={value}" for key, value in values.items() if value)]
 
 
-def read_pieces(rows: Any) -> list[Segment]:
+def read_segments(rows: Any) -> list[Segment]:
     """Parse the segments from the output of ``restic snapshots --json``, oldest first.
 
     Raises:
@@ -147,7 +147,7 @@ def _parse_span(text: str) -> Span:
     return int(found[1]), int(found[2])
 
 
-def lacking(pieces: Iterable[Segment], after: int, through: int) -> list[Span]:
+def missing_spans(pieces: Iterable[Segment], after: int, through: int) -> list[Span]:
     """List the ranges of numbers from ``after + 1`` to ``through`` that no segment covers."""
     found, at = [], after
     for first, last in [*sorted(segment.span for segment in pieces if segment.span), (through + 1, through + 1)]:
@@ -169,7 +169,7 @@ def superseded(pieces: Sequence[Segment]) -> list[Segment]:
     def repeats(whole: Segment, part: Segment) -> bool:
         if not (whole.since and whole.until and part.since and part.until) or whole.history != part.history:
             return False
-        logs = part.span is None or not lacking([whole], part.span[0] - 1, part.span[1])
+        logs = part.span is None or not missing_spans([whole], part.span[0] - 1, part.span[1])
         return logs and whole.since <= part.since and part.until <= whole.until
 
     following = ((segment, bisect.bisect(times, segment.time)) for segment in pieces)

@@ -24,7 +24,7 @@ from typing import Any
 
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.model.formats import Format
 from swarmbook.model.rundir import RunFolder
 
@@ -108,7 +108,7 @@ class Ledger:
                 "the run's ledger could not be written",
                 where=str(self.path),
                 seen=error.strerror or repr(error),
-                next=f"df -h {typed(self.path.parent)}",
+                next=f"df -h {shell_quoted(self.path.parent)}",
             ) from error
 
     def _write(self, events: list[tuple[str, dict[str, Any]]]) -> None:
@@ -277,17 +277,17 @@ def read_run(folder: Path) -> Chain:
             "the ledger's hash chain is broken",
             where=str(path),
             seen=str(error),
-            next=f"swarmbook audit {typed(folder)}",
+            next=f"swarmbook audit {shell_quoted(folder)}",
         ) from None
     if not chain.run:
         raise UsageError(
-            "the ledger does not identify its run", where=str(path), next=f"swarmbook audit {typed(folder)}"
+            "the ledger does not identify its run", where=str(path), next=f"swarmbook audit {shell_quoted(folder)}"
         )
     if not _matches_manifest(folder, chain):
         raise UsageError(
             "the ledger was truncated or modified after the run was sealed",
             where=str(path),
-            next=f"swarmbook audit {typed(folder)}",
+            next=f"swarmbook audit {shell_quoted(folder)}",
         )
     return chain
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from swarmbook.base.codes import Code
-from swarmbook.base.secrets import structure
+from swarmbook.base.secrets import exempt_names
 from swarmbook.model import states
 from swarmbook.model.change import Action
 from swarmbook.model.ledger import EVENTS
@@ -25,9 +25,9 @@ _FILES = (
 )
 
 
-def keep_names(more: Iterable[str] = ()) -> None:
+def exempt_names_from_masking(more: Iterable[str] = ()) -> None:
     """Exempt the built-in names from masking, and also ``more``: the names of the cluster, nodes and databases."""
-    structure({*_built_in_names(), *filter(None, more)})
+    exempt_names({*_built_in_names(), *filter(None, more)})
 
 
 def _built_in_names() -> Iterator[str]:

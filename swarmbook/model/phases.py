@@ -174,7 +174,7 @@ ROTATIONS: Mapping[str, tuple[str, ...]] = MappingProxyType({
 })  # fmt: skip
 
 
-def rotation_chapters(names: Iterable[str]) -> list[str]:
+def rotation_phases(names: Iterable[str]) -> list[str]:
     """List the phases that rotate and deploy the named :data:`ROTATIONS`."""
     return ["29", *sorted({number for name in names for number in ROTATIONS[name]})]
 

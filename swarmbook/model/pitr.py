@@ -10,7 +10,7 @@ from datetime import datetime, timedelta, timezone
 from enum import Enum
 from functools import cached_property
 
-from swarmbook.model.archive import Segment, Span, lacking, number_at, number_of, read_index, span_in_words
+from swarmbook.model.archive import Segment, Span, missing_spans, number_at, number_of, read_index, span_in_words
 from swarmbook.model.gtids import ahead_of
 from swarmbook.model.snapshots import Snapshot, kept_by
 
@@ -40,7 +40,7 @@ class RecoveryTarget:
     history: str = ""
 
     def __str__(self) -> str:
-        return shown(self.at) if self.at else f"{self.source}-{self.number}@{self.history}".rstrip("@")
+        return format_time(self.at) if self.at else f"{self.source}-{self.number}@{self.history}".rstrip("@")
 
     @property
     def word(self) -> str:
@@ -48,16 +48,16 @@ class RecoveryTarget:
         return str(self).removesuffix(" UTC").replace(" ", "T").replace("@", "~")
 
 
-def shown(when: datetime) -> str:
+def format_time(when: datetime) -> str:
     """Format a time for the user."""
     return when.astimezone(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
-def read_moment(text: str) -> RecoveryTarget:
+def parse_target(text: str) -> RecoveryTarget:
     """Parse a target.
 
     Example:
-        >>> read_moment("7-7-812").number, str(read_moment("2026-11-28T15:03:07.25+01:00"))
+        >>> parse_target("7-7-812").number, str(parse_target("2026-11-28T15:03:07.25+01:00"))
         (812, '2026-11-28 14:03:07 UTC')
 
     Args:
@@ -174,7 +174,7 @@ class Coverage:
     @cached_property
     def gap(self) -> Span | None:
         """The first range of missing numbers."""
-        return next(iter(lacking(self.pieces, self.number, self.end)), None)
+        return next(iter(missing_spans(self.pieces, self.number, self.end)), None)
 
     @property
     def last(self) -> int:
@@ -195,7 +195,7 @@ class Coverage:
         return self._target(until, self.last if len(own) == len(self.pieces) else number)
 
     def _target(self, when: datetime, number: int) -> str:
-        return f"{shown(when)}, GTID {self.source}-{number}@{self.base.history[:8]}"
+        return f"{format_time(when)}, GTID {self.source}-{number}@{self.base.history[:8]}"
 
     def lacks_replicated(self, followed: str) -> bool:
         """Tell whether the backup lacks some of these GTIDs, which the cluster received as a standby."""
@@ -225,7 +225,7 @@ class Coverage:
         return Refusal(Obstacle.AFTER_THE_END, self.latest)
 
 
-def reaches_of(snapshots: Sequence[Snapshot], pieces: Sequence[Segment], owner: str) -> list[Coverage]:
+def coverage_of(snapshots: Sequence[Snapshot], pieces: Sequence[Segment], owner: str) -> list[Coverage]:
     """Return the coverage of each complete backup that has a GTID, oldest first.
 
     ``snapshots`` and ``pieces`` must be sorted oldest first. For ``owner``, see :attr:`Snapshot.owner`.
@@ -243,7 +243,7 @@ def reaches_of(snapshots: Sequence[Snapshot], pieces: Sequence[Segment], owner: 
     return found
 
 
-def way_to(
+def plan_restore(
     moment: RecoveryTarget,
     snapshots: Sequence[Snapshot],
     pieces: Sequence[Segment],
@@ -259,7 +259,7 @@ def way_to(
         owner: See :attr:`Snapshot.owner`.
         index_of: Reads the index of a segment.
     """
-    coverages = reaches_of(snapshots, pieces, owner)
+    coverages = coverage_of(snapshots, pieces, owner)
     if moment.at is None:
         return _to_number(moment, coverages)
     at, owned = moment.at, [segment for segment in pieces if segment.owner == owner]
@@ -293,7 +293,9 @@ def _to_indexed_time(
     number = number_at(index, second)
     if number is None:
         earlier = max((last for _, last in index.values() if last < second), default=None)
-        return Refusal(Obstacle.UNRECORDED, shown(datetime.fromtimestamp(earlier, timezone.utc)) if earlier else "")
+        return Refusal(
+            Obstacle.UNRECORDED, format_time(datetime.fromtimestamp(earlier, timezone.utc)) if earlier else ""
+        )
     own = [coverage for coverage in coverages if coverage.base.history == history]
     usable = [coverage for coverage in own if coverage.number <= number and coverage.base.ended <= at]
     # A backup that ended later is usable if it has no later commit. On a standby, its number cannot prove that.
@@ -333,7 +335,7 @@ def expired(
     """
     own = [item for item in snapshots if item.complete and item.owner == owner]
     coverages = [
-        each for each in reaches_of(own, pieces, owner) if any(segment.time >= start for segment in each.pieces)
+        each for each in coverage_of(own, pieces, owner) if any(segment.time >= start for segment in each.pieces)
     ]
     needed: list[Coverage] = []
     for coverage in coverages:

@@ -189,7 +189,7 @@ def _parse_time(text: str) -> datetime:
     return local.astimezone(timezone.utc)
 
 
-def chosen(snapshots: Sequence[Snapshot], wanted: str, owner: str) -> Snapshot | None:
+def select_snapshot(snapshots: Sequence[Snapshot], wanted: str, owner: str) -> Snapshot | None:
     """Select a complete backup, or return None if there is no unique match.
 
     ``wanted`` is ``latest`` for the latest backup of ``owner``, or an ID prefix, which matches backups of any owner.

@@ -18,7 +18,9 @@ _TOTAL_TIMEOUT_S = 120.0
 _CHUNK_BYTES = 65536
 
 
-def bound(session: requests.Session, most: int = MAX_RESPONSE_BYTES, whole_s: float = _TOTAL_TIMEOUT_S) -> None:
+def limit_responses(
+    session: requests.Session, most: int = MAX_RESPONSE_BYTES, whole_s: float = _TOTAL_TIMEOUT_S
+) -> None:
     """Limit the size and duration of a session's responses, and disable redirects.
 
     The limits do not apply to responses that the caller streams.

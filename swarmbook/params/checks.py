@@ -10,7 +10,7 @@ from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
 from swarmbook.base.text import many
-from swarmbook.model.pitr import read_moment
+from swarmbook.model.pitr import parse_target
 from swarmbook.params.accounts import ALL, PRIVILEGES, databases_of, parse_grant, parse_user
 from swarmbook.params.server_settings import refusals
 
@@ -323,7 +323,7 @@ def _check_restore_target(p: Params, bad: set[str]) -> Iterator[Mistake]:
     if not p.restore_to or "restore_to" in bad:
         return
     try:
-        read_moment(p.restore_to)
+        parse_target(p.restore_to)
     except ValueError as error:
         yield Mistake(0, "restore_to", f"{p.restore_to}: {error}", "a time such as 2026-11-28 14:03:07, or a GTID")
     if p.restore_snapshot != "latest" and "restore_snapshot" not in bad:

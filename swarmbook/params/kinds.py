@@ -31,7 +31,7 @@ def kind(pattern: str, description: str, max_length: int = 255) -> Any:
     return StringConstraints(pattern=pattern, max_length=max_length)
 
 
-def near_name(text: str) -> str:
+def suggest_node_name(text: str) -> str:
     """Derive a valid node name from a host name: DB_1.example.com becomes db-1."""
     short = text if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else text.partition(".")[0]  # keep all of an IP address
     label = re.sub("[^a-z0-9-]+", "-", short.lower()).strip("-")

@@ -16,7 +16,7 @@ from swarmbook.params.schema import Params
 OPTION = "-p"
 
 
-def read_given(given: Iterable[str]) -> tuple[dict[str, Any], list[Mistake]]:
+def parse_overrides(given: Iterable[str]) -> tuple[dict[str, Any], list[Mistake]]:
     """Parse ``NAME=VALUE`` overrides.
 
     A string parameter takes the value literally, so ``mariadb_version=10.11`` needs no quotes. Other values are parsed

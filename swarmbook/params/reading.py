@@ -14,16 +14,16 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import ParameterError
 from swarmbook.base.inputs import BadInput, listed, read_input
 from swarmbook.base.secrets import REFERENCE
-from swarmbook.base.text import cut, many
+from swarmbook.base.text import many, truncate
 from swarmbook.model.notebooks import reference
 from swarmbook.model.phases import PHASES
 from swarmbook.params.checks import Mistake, cross_checks
 from swarmbook.params.flat import RETIRED, read_flat
 from swarmbook.params.kinds import (
     DESCRIPTIONS,
-    near_name,
+    suggest_node_name,
 )  # fmt: skip
-from swarmbook.params.overrides import OPTION, read_given
+from swarmbook.params.overrides import OPTION, parse_overrides
 from swarmbook.params.own import ExtendedParams, declarations, own_mistakes
 from swarmbook.params.schema import Params, phase_params
 from swarmbook.params.server_settings import as_entries
@@ -74,7 +74,7 @@ def load_params(
             code=Code.PARAMETERS_NOT_READ,
         ) from None
     values, lines, mistakes = read_flat(text)
-    overrides, override_mistakes = read_given(given)
+    overrides, override_mistakes = parse_overrides(given)
     values |= overrides
     mistakes += override_mistakes
     if "mariadb_settings" in values:
@@ -241,7 +241,7 @@ def _name_suggestion(key: str, given: str) -> str:
     name, equals, rest = given.partition("=") if key in ("hosts", "private_addresses") else (given, "", "")
     if key not in ("nodes", "galera_nodes", "wipe_disks", "without", "hosts", "private_addresses") or not name:
         return ""
-    if (suggestion := near_name(name)) == name or (key in ("hosts", "private_addresses") and not rest):
+    if (suggestion := suggest_node_name(name)) == name or (key in ("hosts", "private_addresses") and not rest):
         return ""
     return f"{suggestion}{equals}{rest}; this name is used only by swarmbook, so the host can keep its hostname"
 
@@ -258,7 +258,7 @@ def _mistake(key: str, item: Any) -> Mistake:
     at = "".join(f"[{part}]" for part in item["loc"][1:])
     secret = key == "mariadb_users" or any(getattr(limit, "pattern", "") == REFERENCE for limit in field.metadata)
     # An invalid reference may be the secret itself, so it is not shown.
-    actual = "" if secret else f" (seen: {cut(repr(item['input']), 200)})"
+    actual = "" if secret else f" (seen: {truncate(repr(item['input']), 200)})"
     fix = f"{field.description}; default {field.default!r}"
     if isinstance(item["input"], str) and "pattern" in item.get("ctx", {}):
         fix = _name_suggestion(key, item["input"]) or fix

@@ -55,11 +55,11 @@ _MANAGED = (
 )  # fmt: skip
 
 
-def normal(name: str) -> str:
+def canonical_name(name: str) -> str:
     """Return a setting's canonical name, with underscores and without an option prefix such as ``loose``.
 
     Example:
-        >>> normal("Max-Connections"), normal("loose_skip-name-resolve")
+        >>> canonical_name("Max-Connections"), canonical_name("loose_skip-name-resolve")
         ('max_connections', 'skip_name_resolve')
     """
     plain = name.strip().lower().replace("-", "_")
@@ -71,7 +71,7 @@ def refusals(names: Iterable[str]) -> list[str]:
     problems, seen = [], set[str]()
     for entry in names:
         name, _, value = (part.strip() for part in entry.partition("="))
-        plain = normal(name)
+        plain = canonical_name(name)
         bare = plain.removeprefix("skip_")
         reason = next(
             (reason for pattern, reason in _MANAGED if re.fullmatch(pattern, plain) or re.fullmatch(pattern, bare)), ""

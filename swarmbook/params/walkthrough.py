@@ -167,7 +167,7 @@ def _text(value: str | list[str]) -> str:
     return value if isinstance(value, str) else "".join(value[:1])
 
 
-def rendered(settings: ImportedSettings, source: str) -> str:
+def render_params(settings: ImportedSettings, source: str) -> str:
     """Render imported settings as a parameter file. ``source`` is the name of the original file."""
     head = [
         f"# Converted from {source}, the settings of the 2016 walkthrough. Review this file, then run swarmbook plan on it.",

@@ -9,11 +9,11 @@ from swarmbook.base.text import subject
 from swarmbook.params.schema import Params
 
 
-def left_out(params: Params, names: Iterable[str]) -> Params:
+def without_nodes(params: Params, names: Iterable[str]) -> Params:
     """Return the parameters without the named nodes. The remaining nodes keep their roles.
 
     Example:
-        >>> left_out(Params(nodes=["sw1", "sw2", "sw3"]), ["sw1"]).managers()
+        >>> without_nodes(Params(nodes=["sw1", "sw2", "sw3"]), ["sw1"]).managers()
         ['sw2', 'sw3']
 
     Raises:

@@ -12,7 +12,7 @@ from swarmbook.components.ca_rotation import alarm_days
 from swarmbook.components.galera.members import member_name
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.pki import CertificateAuthority, Purpose, days_left, end_of
+from swarmbook.state.pki import CertificateAuthority, Purpose, days_left, expiry_of
 
 __all__ = ["checks", "left", "of_members", "summary"]
 
@@ -30,7 +30,7 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
     def check(host: str, what: str, certificate: bytes, advice: str = "") -> Check:
         left = days_left(certificate)
         actual = (
-            f"{_describe_days(left, 'day')}, until {end_of(certificate):%Y-%m-%d}"
+            f"{_describe_days(left, 'day')}, until {expiry_of(certificate):%Y-%m-%d}"
             if left >= 0
             else _describe_days(left)
         )
@@ -44,7 +44,7 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
 
     for purpose in purposes:
         folder = book.cluster.pki_folder / purpose.value
-        if not CertificateAuthority.there(folder):
+        if not CertificateAuthority.exists(folder):
             continue
         authority = book.authority(purpose)
         found.append(check("cluster", f"{purpose.value}: its CA", authority.certificate, _ca_advice(book, authority)))
@@ -82,7 +82,7 @@ def summary(cluster: Cluster) -> str:
     parts, expired = [], False
     for purpose in Purpose:
         folder = cluster.pki_folder / purpose.value
-        if CertificateAuthority.there(folder):
+        if CertificateAuthority.exists(folder):
             days = [days_left(file.read_bytes()) for file in _leaves(folder)]
             expired |= min(days, default=0) < 0
             first = f"{_describe_days(min(days), 'day')}, " if days else ""

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.components.images.delivery import image_there
+from swarmbook.components.images.delivery import deployed_image
 from swarmbook.components.preconditions import require_consul, require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.checks import Check, CheckTable, equal
@@ -63,7 +63,7 @@ def _query_in_containers(book: Book) -> dict[str, list[str]]:
     command = sh(
         "docker run --rm --label @{label} --entrypoint sh @{image} -c @{script} 2>&1",
         label=f"{stack.CLUSTER_LABEL}={book.cluster.name}",
-        image=image_there(book, "consul"),
+        image=deployed_image(book, "consul"),
         script=_QUERY,
     )
     return book.fleet.each(lambda host: host.run(command, check=False).stdout.splitlines())

@@ -16,7 +16,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.wait import scaled
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.ssh.commands import Script, sh
 
 __all__ = ["shell", "show", "show_file", "show_member", "sql"]
@@ -34,7 +34,7 @@ def show(book: Book, command: str) -> None:
 def show_member(book: Book, command: str) -> None:
     """Display the output of a read-only command in the first member's container, also in a headless run."""
     node = book.params.members()[0]
-    running = of_service(service_name(book.params, node))
+    running = docker_ps_command(service_name(book.params, node))
     script = sh(
         """c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || { echo "The member on this node is not running."; exit; }

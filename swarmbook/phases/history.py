@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import by_number, typed
+from swarmbook.base.text import by_number, shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
@@ -59,7 +59,7 @@ def of_run(folder: Path) -> Work:
             "the hash chain of this run's ledger is broken",
             where=str(path),
             seen=str(error),
-            next=f"swarmbook audit {typed(folder)}",
+            next=f"swarmbook audit {shell_quoted(folder)}",
         ) from None
     steps = [
         (step.began - record.began, step.began - record.began + step.seconds) for step in record.steps if step.began

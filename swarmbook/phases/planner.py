@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook import __version__
-from swarmbook.book.forecast import PlannedBook, foresee
+from swarmbook.book.forecast import PlannedBook, plan_step
 from swarmbook.book.notebook_plan import plan_notebook
 from swarmbook.book.step import Look, Step
 from swarmbook.model.change import NEW_NODE
@@ -47,7 +47,7 @@ def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
     hashes = {number: notebook_hash(cluster.root, number) for number in numbers}
     book = PlannedBook(numbers[0], params, cluster)
     try:
-        with cluster.untouched():
+        with cluster.read_only():
             for number in numbers:
                 if number not in PHASES:
                     plan_notebook(own_notebook(number), params, book)
@@ -55,7 +55,7 @@ def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
                 book.turn_to(number)
                 for step in steps_of(number):
                     if isinstance(step, Step):
-                        foresee(book, step)
+                        plan_step(book, step)
             costs: tuple[Cost, ...] = ()
             if orders := next((number for number in numbers if phase_of(number).orders), None):
                 book.turn_to(orders)

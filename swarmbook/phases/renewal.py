@@ -22,7 +22,7 @@ from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.consul.config import FOLDER as AGENT
 from swarmbook.components.engine.probe import tasks
-from swarmbook.components.engine.restart import is_well
+from swarmbook.components.engine.restart import is_healthy
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
@@ -30,7 +30,7 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
-from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, describe, end_of
+from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, alternative_names, expiry_of
 
 __all__ = ["renew"]
 
@@ -73,7 +73,7 @@ class Renew(Step[Mapping[str, Expiries], DesiredCertificates]):
     name = "certificates that have ended"
 
     def observe(self, book: Book) -> Mapping[str, Expiries]:
-        return book.fleet.each(lambda host: host.ask(_ends(book.params.mariadb_data_path)), book.ready())
+        return book.fleet.each(lambda host: host.ask(_expiry_probe(book.params.mariadb_data_path)), book.ready())
 
     def want(self, book: Book, seen: Mapping[str, Expiries]) -> DesiredCertificates:
         return DesiredCertificates({
@@ -139,7 +139,7 @@ renew = Renew()
 # -- observing ---
 
 
-def _ends(data_path: str) -> Probe[Expiries]:
+def _expiry_probe(data_path: str) -> Probe[Expiries]:
     """Return the probe for the expiry dates of the certificates in use on a node.
 
     A renewed certificate stored next to a member's data counts as that member's certificate.
@@ -159,10 +159,10 @@ done | as members""",
     def read(facts: Facts) -> Expiries:
         found = {}
         if agent := "".join(facts["agent"]):
-            found[Holder(AGENT)] = end_of(base64.b64decode(agent, validate=True))
+            found[Holder(AGENT)] = expiry_of(base64.b64decode(agent, validate=True))
         for folder, end, renewed in (each.split(" ") for each in facts["members"] if each):
             expiries = [datetime.fromtimestamp(number(end, 1 << 40), timezone.utc)]
-            expiries += [end_of(base64.b64decode(renewed, validate=True))] if renewed else []
+            expiries += [expiry_of(base64.b64decode(renewed, validate=True))] if renewed else []
             found[_holder(folder, data_path)] = max(expiries)
         return found
 
@@ -216,10 +216,10 @@ def _reissue(book: Book, purpose: Purpose, name: str, use: KeyUsage) -> Leaf | N
     """Reissue a stored certificate for the same names. Return None if there is no stored certificate."""
     folder = book.cluster.pki_folder / purpose.value
     stored = folder / f"{name}.pem"
-    if not CertificateAuthority.there(folder) or not stored.exists():
+    if not CertificateAuthority.exists(folder) or not stored.exists():
         return None
     life = timedelta(days=book.params.certificate_days)
-    return book.authority(purpose).leaf(name, describe(stored.read_bytes()), use, life=life, renew=LATE)
+    return book.authority(purpose).leaf(name, alternative_names(stored.read_bytes()), use, life=life, renew=LATE)
 
 
 def _put(host: Host, holders: Mapping[Holder, Mapping[str, bytes]]) -> None:
@@ -257,7 +257,7 @@ def _wait(book: Book, services: Mapping[str, Sequence[str]], timeout_s: float) -
             f"{host}: {each}: {found[host].get(each, 'not started')}"
             for host, names in services.items()
             for each in names
-            if not is_well(found[host].get(each, ""))
+            if not is_healthy(found[host].get(each, ""))
         ]
         return not unhealthy, "; ".join(unhealthy)
 

@@ -11,7 +11,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.galera.members import service_name
-from swarmbook.components.galera.probe import Member, found_on
+from swarmbook.components.galera.probe import Member, member_probe
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.state import list_nodes
 from swarmbook.model.change import Action, Change, Todo, Word
@@ -73,7 +73,7 @@ class Discard(Step[Others, Params]):
         try:
             nodes = list_nodes(others, require_swarm(others))
             members = others.fleet.each(
-                lambda host: host.ask(found_on(others.params, host.name, port=False)),
+                lambda host: host.ask(member_probe(others.params, host.name, port=False)),
                 [name for name in book.params.members() if name in others.params.nodes],
             )
         finally:

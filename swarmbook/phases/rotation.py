@@ -12,7 +12,7 @@ from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.galera.declared import users_of
-from swarmbook.components.galera.members import watch_stack
+from swarmbook.components.galera.members import monitoring_stack
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.autolock import rotate_unlock_key
 from swarmbook.components.swarm.state import NEW_JOIN_TOKENS
@@ -102,7 +102,7 @@ begin = BeginRotation()
 def two_stages(book: Book) -> list[str]:
     """List the credentials whose old value is valid until a second rotation, each with the action to take first."""
     actions = []
-    if CertificateAuthority.there(folder := book.cluster.pki_folder / Purpose.DATABASE.value):
+    if CertificateAuthority.exists(folder := book.cluster.pki_folder / Purpose.DATABASE.value):
         authority = CertificateAuthority(folder, "")
         if authority.stage is Stage.INTRODUCED:
             actions.append(f"database: give the database clients the CA bundle in {authority.file}")
@@ -181,7 +181,7 @@ _ADVICE = {
 
 def _rotate_ca(book: Book, name: str) -> bool:
     purpose = Purpose(name)
-    if not CertificateAuthority.there(book.cluster.pki_folder / name):
+    if not CertificateAuthority.exists(book.cluster.pki_folder / name):
         raise OutOfOrder(
             f"the {name} CA does not exist yet, so it cannot be rotated",
             where=str(book.cluster.pki_folder),
@@ -205,7 +205,7 @@ def _rotate_tokens(book: Book, name: str) -> bool:
     names = [f"consul-agent-{node}-token" for node in book.params.nodes]
     names += ["consul-dns-token", f"{book.params.mariadb_cluster_name}-consul-token"]
     if book.params.with_watch:  # otherwise notebook 24 does not run to deploy them
-        names += [f"{watch_stack(book.params)}-{what}-token" for what in ("reads", "registers")]
+        names += [f"{monitoring_stack(book.params)}-{what}-token" for what in ("reads", "registers")]
     if book.params.consul_management_token == "generate":  # noqa: S105 - the reference, not a token
         names.append("consul-management-token")
     for each in names:
@@ -225,7 +225,7 @@ def _rotate_password(book: Book, name: str) -> bool:
 def _rotate_monitoring_password(book: Book, name: str) -> bool:
     # Only the exporter uses this password. Notebook 24 updates it right after the server, so it misses one scrape at
     # most.
-    book.cluster.replace_secret(f"{watch_stack(book.params)}-password", secrets.password)
+    book.cluster.replace_secret(f"{monitoring_stack(book.params)}-password", secrets.password)
     return False
 
 

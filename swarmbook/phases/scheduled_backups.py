@@ -20,13 +20,13 @@ from swarmbook.components.backup.repository import (
     PASSWORD,
     contents_of,
     owner_of,
-    place_of_backups,
     record_repository_use,
+    repository_address,
     repository_of,
 )
 from swarmbook.components.backup.scheduler import STATUS
 from swarmbook.components.backup.services import backup_stack, document, metrics_folder, node_repository
-from swarmbook.components.galera.members import member_name, of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
 from swarmbook.components.galera.users import NATIVE, Logins, logins_of, password_hash, run_sql_file_command
 from swarmbook.components.images.delivery import (
     ensure_images,
@@ -37,7 +37,7 @@ from swarmbook.components.images.delivery import (
 )
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.node_labels import changes_for, nodes_with, prepare
+from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, plan_labels
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.deployed import Material
@@ -81,7 +81,7 @@ def report_of(service: str) -> Probe[Report]:
 
     script = sh(
         'docker exec "$(@!{running} -q | head -n 1)" cat @{file} 2>/dev/null | as status',
-        running=of_service(service),
+        running=docker_ps_command(service),
         file=STATUS,
     )
     return Probe(script, read)
@@ -124,19 +124,19 @@ class ScheduleBackups(Step[_CurrentState, _DesiredState]):
         if others := sorted(owners - {owner_of(book)}):
             raise UsageError(
                 "scheduled backups require a repository for this cluster alone, because its nodes can read all of it",
-                where=place_of_backups(book),
+                where=repository_address(book),
                 seen=f"backups of {', '.join(others)}",
                 next="set backup_repository to a new address; then: swarmbook run PARAMS --only 11",
                 code=Code.SNAPSHOT_OF_ANOTHER,
             )
         return _CurrentState(
-            place_of_backups(book),
+            repository_address(book),
             contents is not None,
             _account(book, members),
             tuple(nodes_without_image(book.engines(members), image_of(book, "backup"))),
             engine.secrets(),
             stack.specs(engine, name),
-            nodes_with(engine, name),
+            labelled_nodes(engine, name),
             _reports(book),
             sum(each.complete for each in contents.snapshots) if contents else 0,
         )
@@ -188,7 +188,7 @@ class ScheduleBackups(Step[_CurrentState, _DesiredState]):
         ]
         if surplus := sorted(set(seen.specs) - {*params.members(), *params.without}):
             changes.append(Change("cluster", Action.REMOVE_SERVICES, tuple(f"{name}_{node}" for node in surplus)))
-        changes += changes_for(name, params.members(), seen.prepared)
+        changes += plan_labels(name, params.members(), seen.prepared)
         if not changes and _pending(params, seen.reports):
             changes.append(Change("cluster", Action.AWAIT_BACKUPS))
         if not params.without and (old := stack.replaced_secrets(seen.secrets, wanted.secrets)):
@@ -218,7 +218,7 @@ class ScheduleBackups(Step[_CurrentState, _DesiredState]):
                 book.fleet[manager].run(sh("docker service rm @{names} >/dev/null", names=change.things))
             if todo.take(Action.DEPLOY):
                 stack.deploy(book, manager, backup_stack(params), wanted.document)
-            prepare(book, manager, labels)
+            apply_labels(book, manager, labels)
             todo.take(Action.AWAIT_BACKUPS)
             _wait(book)
             for change in todo.take(Action.REMOVE_SECRETS):

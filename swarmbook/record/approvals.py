@@ -10,7 +10,7 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.model.plan import DIGEST, FILE, Plan
 from swarmbook.model.record import Record
 from swarmbook.record.mismatch import AuditMismatch
@@ -35,7 +35,7 @@ def sign_approval(file: Path, plan: Plan, signing: Signing) -> Path:
     except Unsigned as reason:
         raise UsageError(
             "the plan was not approved", seen=str(reason),
-            next=f"swarmbook approve {typed(file)} --signing-key ~/.ssh/id_ed25519"
+            next=f"swarmbook approve {shell_quoted(file)} --signing-key ~/.ssh/id_ed25519"
         ) from None  # fmt: skip
     target = file.with_name(f"{file.name}.approval-{suffix}.sig")
     write_atomic(target, signature)
@@ -57,7 +57,7 @@ def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple
                 "the approval is for a different plan; nothing was changed",
                 where=str(path),
                 seen=str(error),
-                next=f"delete that file, and have the plan approved again: swarmbook approve {typed(file)}",
+                next=f"delete that file, and have the plan approved again: swarmbook approve {shell_quoted(file)}",
                 code=Code.APPROVED_ANOTHER_PLAN,
             ) from None
     return approvals

@@ -17,14 +17,14 @@ from swarmbook.model.ledger import RUN_FORMAT, BrokenChain, Chain, read_chain
 from swarmbook.record import chain as links
 from swarmbook.record import envelope, manifest
 from swarmbook.record.approvals import audit_approvals
-from swarmbook.record.mismatch import CHANGED, UNREADABLE, UNVOUCHED, AuditMismatch
+from swarmbook.record.mismatch import CHANGED, UNREADABLE, UNTRUSTED, AuditMismatch
 from swarmbook.record.policy import Policy, policy_for
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import BadSignature, Verdict, fingerprint, verify
 
 __all__ = ["Report", "audit"]
 
-_HEADLINES = {CHANGED: "failed verification", UNREADABLE: "cannot be audited", UNVOUCHED: "intact, but not trusted"}
+_HEADLINES = {CHANGED: "failed verification", UNREADABLE: "cannot be audited", UNTRUSTED: "intact, but not trusted"}
 
 
 @dataclass(frozen=True)
@@ -74,10 +74,10 @@ class Report:
         """Render the report as text."""
         notes = [f"  note:      {note}" for note in self.notes]
         advice = [f"  next:      {self.next}"] if self.next else []
-        if self.exit_code not in (0, UNVOUCHED):
+        if self.exit_code not in (0, UNTRUSTED):
             head = _HEADLINES.get(self.exit_code, "could not be audited")
             return "\n".join([f"{self.folder}: {head}: {self.finding}", *notes, *advice])
-        verdict = f"{_HEADLINES[UNVOUCHED]}: {self.finding}" if self.exit_code else "unchanged since it was recorded"
+        verdict = f"{_HEADLINES[UNTRUSTED]}: {self.finding}" if self.exit_code else "unchanged since it was recorded"
         lines = [
             f"{self.folder}: {verdict}",
             f"  run:       {self.run} of cluster {self.cluster or '(none)'}: {self.status}",
@@ -183,11 +183,11 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
 def _require_trust(key: str, policy: Policy) -> None:
     if not key:
         what = "unsigned, and there is no allowed signers file: anyone with write access to the directory could have created this record"
-        raise AuditMismatch(what, UNVOUCHED, Code.RECORD_NOT_VOUCHED)
+        raise AuditMismatch(what, UNTRUSTED, Code.RECORD_NOT_VOUCHED)
     if not policy.signers:
         raise AuditMismatch(
             f"signed by {key}, but there is no allowed signers file to check the key against",
-            UNVOUCHED,
+            UNTRUSTED,
             Code.RECORD_NOT_VOUCHED,
             "confirm the key with the signer, then run: swarmbook audit RUN --allowed-signers FILE; or pass --remember to trust the key",
         )

@@ -15,7 +15,7 @@ from swarmbook.model.ledger import BrokenChain, Chain, read_chain
 from swarmbook.record.audit import Report, audit
 from swarmbook.record.chain import previous_link
 from swarmbook.record.journal import Journal
-from swarmbook.record.mismatch import CHANGED, UNREADABLE, UNVOUCHED
+from swarmbook.record.mismatch import CHANGED, UNREADABLE, UNTRUSTED
 from swarmbook.record.policy import policy_for
 from swarmbook.record.runs import runs_in
 
@@ -37,7 +37,7 @@ class HistoryAudit:
     def exit_code(self) -> int:
         """The most severe exit code, in this order: mismatch, unreadable, no ssh-keygen, not trusted."""
         codes = {report.exit_code for report in self.reports} | ({CHANGED} if self.findings else set())
-        return next((code for code in (CHANGED, UNREADABLE, 3, UNVOUCHED) if code in codes), 0)
+        return next((code for code in (CHANGED, UNREADABLE, 3, UNTRUSTED) if code in codes), 0)
 
     def to_json(self) -> dict[str, Any]:
         """Return the report as JSON data."""
@@ -53,7 +53,7 @@ class HistoryAudit:
 
     def to_text(self) -> str:
         """Render the report as text."""
-        head = {0: "all of them unchanged, and none missing", UNVOUCHED: "all intact, but some are not trusted"}
+        head = {0: "all of them unchanged, and none missing", UNTRUSTED: "all intact, but some are not trusted"}
         lines = [f"{self.folder}: {many(len(self.reports), 'run')}: {head.get(self.exit_code, 'verification failed')}"]
         for report in self.reports:
             state = f"{report.status}, {report.signature}" if report.exit_code == 0 else report.finding

@@ -11,7 +11,7 @@ from enum import Enum
 from pathlib import Path
 from typing import Any
 
-from swarmbook.base.text import cut
+from swarmbook.base.text import truncate
 from swarmbook.base.titles import title_of
 from swarmbook.model.checks import Check, Table
 from swarmbook.model.record import Record
@@ -122,7 +122,7 @@ class Comparison:
 
 
 def _short(text: str) -> str:
-    return cut(" ".join(text.split()), 60)
+    return truncate(" ".join(text.split()), 60)
 
 
 def compare_folders(before: Path, after: Path) -> Comparison:

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 BY_HAND = "BY HAND"
 
 
-def circumstances(root: Path) -> dict[str, Any]:
+def run_context(root: Path) -> dict[str, Any]:
     """Return the run's context: the user, host, command, git commit and software versions."""
     return {
         "user": user(),
@@ -197,7 +197,7 @@ class Evidence:
         self._append(
             "run",
             **fields,
-            **circumstances(root),
+            **run_context(root),
             parameters=parameters,
             chapters=sources,
             **{"host_keys": {}, "addresses": {}, **self._changed_nodes()},

@@ -26,7 +26,7 @@ def outcome(record: Record) -> Outcome:
     return frozenset(checks | aborted)
 
 
-def is_news(folder: Path) -> bool:
+def outcome_changed(folder: Path) -> bool:
     """Tell whether a run's failures differ from those of the last run of the same notebooks.
 
     A difference is a new, changed or resolved problem. Interrupted runs are skipped. If there is no earlier run, any

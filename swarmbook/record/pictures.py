@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from swarmbook.base.markup import Markup, joined, tag
-from swarmbook.base.text import by_number, cut, many
+from swarmbook.base.text import by_number, many, truncate
 from swarmbook.model import states
 from swarmbook.model.phases import PHASES
 from swarmbook.model.record import Record
 from swarmbook.model.results import StepRecord
 from swarmbook.record.page import muted, verdict
-from swarmbook.render.drawing import HERE, busy, stretches, without
+from swarmbook.render.drawing import HERE, busy, merge_spans, without
 
 _WIDTH = 1000
 _NOT_FAILED = (states.COMPLETED, *states.UNREACHED)
@@ -76,10 +76,10 @@ def lanes(record: Record) -> Markup:
         parts += [tag("h3", "Commands, host by host"), muted(caption)]
         steps = [(step.began - begin, step.began + step.seconds - begin) for step in timed]
         local_work = without(steps, [span for spans in hosts.values() for span in spans])
-        work = [(*bar, "work", "") for bar in stretches(local_work, seconds / _WIDTH)]
+        work = [(*bar, "work", "") for bar in merge_spans(local_work, seconds / _WIDTH)]
         parts.append(_lane(HERE, work, seconds, f"{busy(local_work):.1f} s"))
     for host, spans in sorted(hosts.items(), key=lambda item: by_number(item[0])):
-        work = [(*bar, "work", "") for bar in stretches(spans, seconds / _WIDTH)]
+        work = [(*bar, "work", "") for bar in merge_spans(spans, seconds / _WIDTH)]
         parts.append(_lane(f"{host}, {many(len(spans), 'command')}", work, seconds, f"{busy(spans):.1f} s"))
     ticks = tag("span", *(tag("span", f"{seconds * part / 4:.0f} s") for part in range(5)), class_="axis")
     parts.append(tag("div", tag("span", class_="name"), ticks, tag("span"), class_="lane", aria_hidden="true"))
@@ -136,13 +136,13 @@ def _card(node: str, address: str, roles: list[str], checks: int, bad: int, plac
     height, bus = 86 + 30 * len(roles), 78 + 30 * len(roles)
     drawn: list[object] = [
         tag("rect", class_="box boxbad" if bad else "box", x=6, y=4, width=198, height=bus - 20, rx=8),
-        tag("text", cut(node, 14), class_="h", x=18, y=26),
+        tag("text", truncate(node, 14), class_="h", x=18, y=26),
         tag("text", address, class_="s", x=192, y=26, text_anchor="end"),
     ]
     for row, role in enumerate(roles):
         y = 36 + 30 * row
         drawn.append(tag("rect", class_="role", x=16, y=y, width=178, height=25, rx=4))
-        drawn.append(tag("text", cut(role, 24), x=26, y=y + 17))
+        drawn.append(tag("text", truncate(role, 24), x=26, y=y + 17))
     sign, result, kind = ("", "not checked", "s") if not checks else ("✔ ", f"{many(checks, 'check')} ok", "tg")
     if bad:
         sign, result, kind = "✘ ", f"{bad} of {many(checks, 'check')} failed", "tb"

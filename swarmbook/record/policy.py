@@ -62,12 +62,12 @@ def policy_for(
             seen=resolved.parent.name,
             next="omit --cluster, or choose a run of that cluster",
         )
-    signers = signers or named_list()
+    signers = signers or signers_from_environment()
     return Policy(
         root, run or resolved.name, name, in_place, tuple(allowed_signers(root, name, signers)), bool(signers)
     )
 
 
-def named_list() -> str | None:
+def signers_from_environment() -> str | None:
     """Return the allowed_signers file that the environment specifies, or None."""
     return os.environ.get("SWARMBOOK_ALLOWED_SIGNERS") or None

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.model import ledger, states
 from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import BrokenChain, Chain, read_chain, read_run
@@ -50,7 +50,9 @@ def read_record(folder: Path) -> Record:
         raise
     except (LookupError, TypeError, ValueError, AttributeError) as error:
         what, details = "the record of this run cannot be read: it is damaged", repr(error)[:200]
-        raise UsageError(what, where=str(folder), seen=details, next=f"swarmbook audit {typed(folder)}") from error
+        raise UsageError(
+            what, where=str(folder), seen=details, next=f"swarmbook audit {shell_quoted(folder)}"
+        ) from error
 
 
 def read_unbroken(folder: Path) -> Record:
@@ -68,7 +70,9 @@ def read_unbroken(folder: Path) -> Record:
         return from_chain(folder, chain)
     except (LookupError, TypeError, ValueError, AttributeError) as error:
         what, details = "the run's ledger is intact, but has an unexpected format", repr(error)[:200]
-        raise UsageError(what, where=str(folder), seen=details, next=f"swarmbook audit {typed(folder)}") from error
+        raise UsageError(
+            what, where=str(folder), seen=details, next=f"swarmbook audit {shell_quoted(folder)}"
+        ) from error
 
 
 def from_chain(folder: Path, chain: Chain) -> Record:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.model import states
 from swarmbook.model.ledger import Chain
 from swarmbook.model.phases import PHASES
@@ -85,7 +85,7 @@ def read_parent(folder: Path, trusted: Chain | None = None) -> Parent:
             "the run's ledger does not record what was run",
             where=str(folder),
             seen="its first event names no notebooks" if record.run else "its first event names no run",
-            next=f"swarmbook audit {typed(folder)}",
+            next=f"swarmbook audit {shell_quoted(folder)}",
         )
     return Parent(
         folder,

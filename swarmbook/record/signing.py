@@ -166,9 +166,9 @@ class Signing:
     @property
     def personal(self) -> bool:
         """Whether the key is the user's own, and not the cluster's."""
-        return self.at_hand() and not self._private
+        return self.has_key() and not self._private
 
-    def at_hand(self) -> bool:
+    def has_key(self) -> bool:
         """Tell whether a key is available already. The cluster's own key may not have been created yet."""
         return bool(self._public or self._path)
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import many
-from swarmbook.base.translate import words
+from swarmbook.base.translate import describe_error
 from swarmbook.model import ledger
 from swarmbook.model.ledger import BrokenChain, read_chain
 from swarmbook.record.evidence import BY_HAND
@@ -28,7 +28,7 @@ def is_address(text: str) -> bool:
     return "://" in text
 
 
-def copied(parent: Path, address: str, limit_s: float) -> tuple[bool, str]:
+def copy_runs(parent: Path, address: str, limit_s: float) -> tuple[bool, str]:
     """Copy a cluster's runs that are missing from the store, and write the store's index.
 
     A run that is already in the store is never overwritten.
@@ -50,7 +50,7 @@ def copied(parent: Path, address: str, limit_s: float) -> tuple[bool, str]:
         except UsageError as error:
             result = False, f"not copied: {error.seen}; {error.next}"
         except Exception as error:  # each kind of store has its own exceptions
-            result = False, f"not copied: {words(error)}"
+            result = False, f"not copied: {describe_error(error)}"
 
     thread = threading.Thread(target=work, daemon=True)
     thread.start()
@@ -121,7 +121,7 @@ def fetched(address: str) -> Iterator[Path]:
             raise
         except Exception as error:  # each kind of store has its own exceptions
             raise UsageError(
-                "no run can be read from this address", where=address, seen=words(error),
+                "no run can be read from this address", where=address, seen=describe_error(error),
                 next="use the address of a run directory, or of a cluster's runs directory"
             ) from error  # fmt: skip
         yield folder

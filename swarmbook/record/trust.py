@@ -12,7 +12,7 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.model.ledger import Chain, read_run
 from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import FILE as PLAN_FILE
@@ -21,8 +21,8 @@ from swarmbook.record import chain as links
 from swarmbook.record import manifest
 from swarmbook.record.audit import audit
 from swarmbook.record.journal import Journal
-from swarmbook.record.mismatch import UNVOUCHED, AuditMismatch
-from swarmbook.record.policy import named_list, policy_for
+from swarmbook.record.mismatch import UNTRUSTED, AuditMismatch
+from swarmbook.record.policy import policy_for, signers_from_environment
 from swarmbook.record.signing import CLUSTER_KEY, BadSignature, Signing, allowed_signers, remember, verify
 
 #: The suffix of a plan's signature file.
@@ -30,7 +30,7 @@ SIGNATURE = ".sig"
 _REPLAN = "swarmbook plan PARAMS --out FILE"
 
 
-def require_believed_run(folder: Path, root: Path, numbers: Iterable[str], cluster: str | None = None) -> Chain:
+def require_trusted_run(folder: Path, root: Path, numbers: Iterable[str], cluster: str | None = None) -> Chain:
     """Refuse to resume a run that fails verification or is not trusted.
 
     A killed run is trusted through this computer's journal. A finished run, from any computer, is trusted through a
@@ -53,14 +53,16 @@ def require_believed_run(folder: Path, root: Path, numbers: Iterable[str], clust
             return journaled
     except AuditMismatch as mismatch:
         raise _not_trusted(
-            "the run", folder, str(mismatch), mismatch.code, f"swarmbook audit {typed(folder)}"
+            "the run", folder, str(mismatch), mismatch.code, f"swarmbook audit {shell_quoted(folder)}"
         ) from None
     if (folder / manifest.FILE).exists():
         report = audit(folder, root, cluster=cluster)
         if report.exit_code == 0:
             return chain
-        if report.exit_code != UNVOUCHED:
-            raise _not_trusted("the run", folder, report.finding, Code(report.code), f"swarmbook audit {typed(folder)}")
+        if report.exit_code != UNTRUSTED:
+            raise _not_trusted(
+                "the run", folder, report.finding, Code(report.code), f"swarmbook audit {shell_quoted(folder)}"
+            )
         reason = report.finding
     else:
         reason = "it was killed before it was signed, and it was not started on this computer"
@@ -71,7 +73,7 @@ def require_believed_run(folder: Path, root: Path, numbers: Iterable[str], clust
     return chain
 
 
-def require_believed_plan(file: Path, plan: Plan, root: Path, *, given: bool, digest: bool) -> None:
+def require_trusted_plan(file: Path, plan: Plan, root: Path, *, given: bool, digest: bool) -> None:
     """Refuse an untrusted plan, because a plan contains the parameters for the run.
 
     Args:
@@ -86,11 +88,11 @@ def require_believed_plan(file: Path, plan: Plan, root: Path, *, given: bool, di
         report = audit(file.parent, root)
         if report.exit_code == 0:
             return
-        if report.exit_code != UNVOUCHED:
+        if report.exit_code != UNTRUSTED:
             raise _not_trusted("the plan", file, report.finding, Code(report.code), f"swarmbook audit {file.parent}")
         reason = report.finding
     elif signature.exists():
-        signer_files = allowed_signers(root, plan.cluster, named_list())
+        signer_files = allowed_signers(root, plan.cluster, signers_from_environment())
         try:
             verdict = verify(file.read_bytes(), signature, signer_files, cluster=plan.cluster)
         except BadSignature as error:
@@ -136,7 +138,7 @@ def remember_signer(folder: Path, root: Path, cluster: str | None = None) -> Non
             where=str(folder),
             wanted=f"{manifest.SIGNATURE} and {manifest.SIGNER}",
             seen="an unsigned run",
-            next=f"swarmbook audit {typed(folder)}",
+            next=f"swarmbook audit {shell_quoted(folder)}",
         )
     try:
         signers_file = Journal(root, policy.cluster).signers

@@ -25,7 +25,7 @@ _LAYERS: Mapping[str, str] = {
 }
 
 
-def layers_in_words(layers: Iterable[str], unfinished: bool = False) -> str:
+def describe_layers(layers: Iterable[str], unfinished: bool = False) -> str:
     """Describe a disk's layers, from the bottom up. ``unfinished`` marks the top layer as incomplete."""
     return ", ".join(_LAYERS.get(layer, layer) for layer in layers) + (" (unfinished)" if unfinished else "")
 
@@ -36,7 +36,7 @@ def _describe_layout(change: Change) -> str:
         return f"{device} formatted as lvm-btrfs, lvm-xfs or btrfs, depending on kernel support"
     layout, *layers = rest
     finished = change.because == "finished"
-    several = f": {layers_in_words(layers)}" if finished or len(layers) > 1 else ""
+    several = f": {describe_layers(layers)}" if finished or len(layers) > 1 else ""
     return f"{layout} {'completed' if finished else 'created'} on {device}{several}"
 
 
@@ -144,7 +144,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.REMOVE: _template("{} removed"),
     Action.UPDATE: _with_reason("packages upgraded"),
     Action.INSTALL: _template("installed {}"),
-    Action.WIPE_DISK: lambda change: f"{change.things[0]} wiped ({layers_in_words(change.things[1:])})",
+    Action.WIPE_DISK: lambda change: f"{change.things[0]} wiped ({describe_layers(change.things[1:])})",
     Action.LAY_OUT: _describe_layout,
     Action.MOUNT: lambda change: f"mounted at {change.things[1]}",
     Action.REMOUNT: lambda change: f"mounted with {change.things[1]}",
@@ -269,7 +269,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.SET_BACK_ENGINE: _describe_revert,
     Action.REMOVE_FILES: _template("files {}"),
     Action.UNDO_LAYOUT: lambda change: (
-        f"the disk layout and all data on {change.things[0]}: {layers_in_words(change.things[1:])}, "
+        f"the disk layout and all data on {change.things[0]}: {describe_layers(change.things[1:])}, "
         "its mount and its fstab entry"
     ),
 }

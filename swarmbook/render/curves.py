@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from swarmbook.base.markup import tag
-from swarmbook.base.text import cut
-from swarmbook.render.drawing import picture, words_at
+from swarmbook.base.text import truncate
+from swarmbook.render.drawing import picture, text_at
 
 _LEFT, _PLOT_WIDTH, _PLOT_HEIGHT, _TOP, _PAGE_WIDTH = 64, 600, 120, 44, 800
 _DAY = 86400
@@ -50,15 +50,15 @@ def curves(
     def y(value: float) -> float:
         return _TOP + _PLOT_HEIGHT * (1 - max(value, 0.0) / top)
 
-    parts = [words_at("ink name", 16, 26, title)]
+    parts = [text_at("ink name", 16, 26, title)]
     for share in (0.0, 0.5, 1.0):
         height = y(top * share)
         parts.append(tag("path", class_="grid", d=f"M{_LEFT} {height:.0f} H{_LEFT + _PLOT_WIDTH}", fill="none"))
-        parts.append(words_at("faint", _LEFT - 8, f"{height + 4:.0f}", f"{top * share:.3g}{unit}", "end"))
+        parts.append(text_at("faint", _LEFT - 8, f"{height + 4:.0f}", f"{top * share:.3g}{unit}", "end"))
     for share in (0.0, 0.5, 1.0):
         at = first + span * share
         label = f"{at:.0f} s" if elapsed else _time_label(at, span, now)
-        parts.append(words_at("faint", f"{x(at):.0f}", _TOP + _PLOT_HEIGHT + 20, label, "middle"))
+        parts.append(text_at("faint", f"{x(at):.0f}", _TOP + _PLOT_HEIGHT + 20, label, "middle"))
     label_positions: list[float] = []
     summary = []
     for number, curve in enumerate(drawn):
@@ -80,8 +80,11 @@ def curves(
             height += 14
         label_positions.append(height)
         parts.append(
-            words_at(
-                "ink", _LEFT + _PLOT_WIDTH + 8, f"{height + 4:.0f}", f"{cut(curve.name, 12)} {values[-1]:.3g}{unit}"
+            text_at(
+                "ink",
+                _LEFT + _PLOT_WIDTH + 8,
+                f"{height + 4:.0f}",
+                f"{truncate(curve.name, 12)} {values[-1]:.3g}{unit}",
             )
         )
         summary.append(f"{curve.name}: {min(values):.3g} to {max(values):.3g}{unit}, {values[-1]:.3g} at the end")

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from swarmbook.base.markup import Markup, joined, tag
-from swarmbook.base.text import by_number, cut
+from swarmbook.base.text import by_number, truncate
 
 #: The name of the control host's lane.
 HERE = "this computer"
@@ -48,7 +48,7 @@ def picture(width: int, height: int, title: str, summary: str, elements: Iterabl
     )
 
 
-def words_at(kind: str, x: object, y: object, text: object, anchor: str | None = None) -> Markup:
+def text_at(kind: str, x: object, y: object, text: object, anchor: str | None = None) -> Markup:
     """Build a text element with CSS classes ``kind`` and its baseline at ``y``. ``anchor`` is its ``text-anchor``."""
     return tag("text", text, class_=kind, x=x, y=y, text_anchor=anchor)
 
@@ -105,17 +105,17 @@ def topology(cards: Sequence[Card], title: str = "Components by node") -> str:
     rows = (len(cards) + _CARDS_PER_ROW - 1) // _CARDS_PER_ROW
     across = min(len(cards), _CARDS_PER_ROW) or 1
     card_height = 40 + 22 * max((len(card.parts) for card in cards), default=0)
-    elements = [words_at("ink name", _GAP, 26, title)]
+    elements = [text_at("ink name", _GAP, 26, title)]
     for at, card in enumerate(cards):
         x, y = _GAP + (at % _CARDS_PER_ROW) * (_CARD_WIDTH + _GAP), 42 + (at // _CARDS_PER_ROW) * (card_height + _GAP)
         sign = " ✘" if card.bad else ""
         edge = "card edge-bad" if card.bad else "card"
         elements.append(tag("rect", class_=edge, x=x, y=y, width=_CARD_WIDTH, height=card_height, rx=6))
-        elements.append(words_at("ink name", x + 12, y + 22, f"{cut(card.name, 20)}{sign}"))
+        elements.append(text_at("ink name", x + 12, y + 22, f"{truncate(card.name, 20)}{sign}"))
         for row, part in enumerate(card.parts):
             line = y + 46 + 22 * row
-            elements.append(words_at("faint", x + 12, line, part.name))
-            elements.append(words_at(part.how, x + 84, line, cut(str(part), 18)))
+            elements.append(text_at("faint", x + 12, line, part.name))
+            elements.append(text_at(part.how, x + 84, line, truncate(str(part), 18)))
     summary = "; ".join(f"{card.name}: " + ", ".join(f"{part.name} {part}" for part in card.parts) for card in cards)
     return picture(
         max(across * (_CARD_WIDTH + _GAP) + _GAP, 2 * _CARD_WIDTH),
@@ -134,7 +134,7 @@ def _axis(seconds: float, height: int) -> list[Markup]:
     for tick in range(5):
         x = _LABEL_WIDTH + _LANE_WIDTH * tick / 4
         elements.append(tag("path", class_="grid", d=f"M{x:.0f} 40 V{height - 26}", fill="none"))
-        elements.append(words_at("faint", f"{x:.0f}", height - 10, f"{seconds * tick / 4:.1f} s", "middle"))
+        elements.append(text_at("faint", f"{x:.0f}", height - 10, f"{seconds * tick / 4:.1f} s", "middle"))
     return elements
 
 
@@ -151,14 +151,14 @@ def states(samples: Sequence[tuple[float, str, str]], title: str = "Members' sta
     height = 66 + 34 * len(members)
     used_kinds = {_STATES.get(state, "wait") for _, _, state in samples}
     elements = [
-        words_at("ink name", 16, 26, title),
+        text_at("ink name", 16, 26, title),
         *_legend([kind for kind in _LEGEND if kind in used_kinds]),
         *_axis(seconds, height),
     ]
     summary = []
     for lane, member in enumerate(members):
         y = 46 + 34 * lane
-        elements.append(words_at("ink", 16, y + 17, cut(member, 13)))
+        elements.append(text_at("ink", 16, y + 17, truncate(member, 13)))
         spans = _spans([(at, state) for at, name, state in samples if name == member], seconds)
         summary.append(f"{member}: " + ", ".join(f"{state} from {begin:.1f} s" for begin, _, state in spans))
         for begin, end, state in spans:
@@ -175,7 +175,7 @@ def states(samples: Sequence[tuple[float, str, str]], title: str = "Members' sta
                 )
             )
             if width > 7 * len(state):
-                elements.append(words_at("bar", f"{x + width / 2:.1f}", y + 16, state, "middle"))
+                elements.append(text_at("bar", f"{x + width / 2:.1f}", y + 16, state, "middle"))
     return picture(_PAGE_WIDTH, height, title, "; ".join(summary), elements)
 
 
@@ -187,7 +187,7 @@ def _legend(kinds: Sequence[str]) -> list[Markup]:
         # The label's width is an estimate.
         right -= 6.5 * len(_LEGEND[kind]) + 16
         elements.append(tag("rect", class_=kind, x=f"{right:.0f}", y=16, width=11, height=11))
-        elements.append(words_at("faint", f"{right + 16:.0f}", 26, _LEGEND[kind]))
+        elements.append(text_at("faint", f"{right + 16:.0f}", 26, _LEGEND[kind]))
         right -= 14
     return elements
 
@@ -201,7 +201,7 @@ def _spans(samples: Sequence[tuple[float, str]], last: float) -> list[tuple[floa
     return [(at, end, state) for (at, state), end in zip(changes, ends)]
 
 
-def stretches(spans: Iterable[tuple[float, float]], near: float) -> list[tuple[float, float]]:
+def merge_spans(spans: Iterable[tuple[float, float]], near: float) -> list[tuple[float, float]]:
     """Merge time spans that are at most ``near`` apart."""
     joined: list[tuple[float, float]] = []
     for begin, end in sorted(spans):
@@ -214,13 +214,13 @@ def stretches(spans: Iterable[tuple[float, float]], near: float) -> list[tuple[f
 
 def busy(spans: Iterable[tuple[float, float]]) -> float:
     """Return the total length of the spans, counting overlaps once."""
-    return sum(end - begin for begin, end in stretches(spans, 0.0))
+    return sum(end - begin for begin, end in merge_spans(spans, 0.0))
 
 
 def without(spans: Iterable[tuple[float, float]], others: Iterable[tuple[float, float]]) -> list[tuple[float, float]]:
     """Return the parts of ``spans`` that do not overlap ``others``."""
-    taken, left = stretches(others, 0.0), []
-    for begin, end in stretches(spans, 0.0):
+    taken, left = merge_spans(others, 0.0), []
+    for begin, end in merge_spans(spans, 0.0):
         for other, until in taken:
             if other < end and until > begin:
                 if other > begin:
@@ -248,14 +248,14 @@ def timeline(work: Sequence[tuple[str, float, float]], title: str = "Timeline") 
     hosts = sorted({host for host, _, _ in work}, key=lambda host: (host != HERE, by_number(host)))
     seconds = max((end for _, _, end in work), default=0.0) or 1.0
     height = 62 + 24 * len(hosts)
-    elements = [words_at("ink name", 16, 26, title), *_axis(seconds, height)]
+    elements = [text_at("ink name", 16, 26, title), *_axis(seconds, height)]
     summary = []
     for lane, host in enumerate(hosts):
         y = 44 + 24 * lane
         spans = [(begin, end) for name, begin, end in work if name == host]
-        bars, worked = stretches(spans, seconds / _LANE_WIDTH), busy(spans)
-        elements.append(words_at("ink", 16, y + 13, cut(host, 13)))
-        elements.append(words_at("faint", _PAGE_WIDTH - 8, y + 13, f"{worked:.1f} s", "end"))
+        bars, worked = merge_spans(spans, seconds / _LANE_WIDTH), busy(spans)
+        elements.append(text_at("ink", 16, y + 13, truncate(host, 13)))
+        elements.append(text_at("faint", _PAGE_WIDTH - 8, y + 13, f"{worked:.1f} s", "end"))
         elements += [
             tag(
                 "rect",

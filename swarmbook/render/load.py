@@ -6,8 +6,8 @@ import math
 from collections.abc import Sequence
 
 from swarmbook.base.markup import Markup, tag
-from swarmbook.base.text import cut
-from swarmbook.render.drawing import picture, words_at
+from swarmbook.base.text import truncate
+from swarmbook.render.drawing import picture, text_at
 
 _WIDTH, _LEFT, _LANE = 800, 72, 708
 _RATE_TOP, _RATE_HEIGHT = 76, 116
@@ -53,7 +53,7 @@ def load(
     def at(moment: float) -> float:
         return _LEFT + _LANE * (min(max(moment, begin), end) - begin) / (end - begin)
 
-    elements = [words_at("ink name aside", 16, 26, title), *_axes(begin, end, max_rate)]
+    elements = [text_at("ink name aside", 16, 26, title), *_axes(begin, end, max_rate)]
     shown = [
         (max(gap_start, begin), min(gap_end, end)) for gap_start, gap_end in gaps if gap_end > begin and gap_start < end
     ]
@@ -95,21 +95,21 @@ def load(
 
 def _axes(begin: float, end: float, max_rate: float) -> list[Markup]:
     elements = [
-        words_at("faint key", _LEFT, 212, "latency"),
-        words_at("faint aside", _LEFT + 52, 212, "dot: median; line: up to the maximum"),
-        words_at("faint key", 8, 48, "commits/s"),
+        text_at("faint key", _LEFT, 212, "latency"),
+        text_at("faint aside", _LEFT + 52, 212, "dot: median; line: up to the maximum"),
+        text_at("faint key", 8, 48, "commits/s"),
     ]
     for part in (0.0, 0.5, 1.0):
         y = _RATE_TOP + _RATE_HEIGHT * (1 - part)
         elements.append(tag("path", class_="grid", d=f"M{_LEFT} {y:.1f} H{_LEFT + _LANE}", fill="none"))
-        elements.append(words_at("faint key", _LEFT - 6, f"{y + 4:.1f}", f"{max_rate * part:g}", "end"))
+        elements.append(text_at("faint key", _LEFT - 6, f"{y + 4:.1f}", f"{max_rate * part:g}", "end"))
     for decade in range(_DECADES + 1):
         seconds = _FASTEST_S * 10**decade
         elements.append(tag("path", class_="grid", d=f"M{_LEFT} {_height(seconds):.1f} H{_LEFT + _LANE}", fill="none"))
         text = f"{seconds:g} s" if seconds >= 1 else f"{seconds * 1000:g} ms"
         text += "+" if decade == _DECADES else ""  # longer latencies are drawn at this level too
         elements.append(
-            words_at(
+            text_at(
                 f"faint {'aside' if decade % _DECADES else 'key'}",
                 _LEFT - 6,
                 f"{_height(seconds) + 4:.1f}",
@@ -120,7 +120,7 @@ def _axes(begin: float, end: float, max_rate: float) -> list[Markup]:
     for tick in range(6):
         anchor = "start" if tick == 0 else "end" if tick == 5 else "middle"
         text = f"{begin + (end - begin) * tick / 5:.0f} s"
-        elements.append(words_at("faint key", f"{_LEFT + _LANE * tick / 5:.1f}", _HEIGHT - 10, text, anchor))
+        elements.append(text_at("faint key", f"{_LEFT + _LANE * tick / 5:.1f}", _HEIGHT - 10, text, anchor))
     return elements
 
 
@@ -142,11 +142,11 @@ def _writer_marks(places: Sequence[tuple[float, str]]) -> list[Markup]:
         elements.append(
             tag("path", class_="mark", d=f"M{x:.1f} {_RATE_TOP - 5} V{_LATENCY_TOP + _LATENCY_HEIGHT}", fill="none")
         )
-        for text in (f"{cut(name, 24)} is the writer", cut(name, 18)):
+        for text in (f"{truncate(name, 24)} is the writer", truncate(name, 18)):
             wide = _CHAR_WIDTH * len(text)
             begin = min(x, _LEFT + _LANE - wide)  # the last label may start left of its line
             if begin + wide <= room:
-                elements.append(words_at("ink aside", f"{begin:.1f}", _RATE_TOP - 8, text))
+                elements.append(text_at("ink aside", f"{begin:.1f}", _RATE_TOP - 8, text))
                 room = begin - _CHAR_WIDTH
                 break
     return elements
@@ -155,7 +155,7 @@ def _writer_marks(places: Sequence[tuple[float, str]]) -> list[Markup]:
 def _label(kind: str, x: float, y: float, text: str) -> Markup:
     """Centre a label at ``x``, but keep it inside the picture."""
     half = _CHAR_WIDTH * len(text) / 2
-    return words_at(kind, f"{min(max(x, _LEFT + half), _LEFT + _LANE - half):.1f}", y, text, "middle")
+    return text_at(kind, f"{min(max(x, _LEFT + half), _LEFT + _LANE - half):.1f}", y, text, "middle")
 
 
 def _height(seconds: float) -> float:

@@ -12,9 +12,9 @@ from typing import Any
 from swarmbook.base import activity
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import cut
+from swarmbook.base.text import truncate
 from swarmbook.model.rundir import RunFolder
-from swarmbook.render.widgets import somebody_watches
+from swarmbook.render.widgets import is_interactive_kernel
 
 _MAX_LENGTH = 150
 
@@ -59,7 +59,7 @@ class Progress:
                     self._handle.update(data, raw=True)
 
 
-class AtWork:
+class ActivityLine:
     """A line below a cell that shows a step's elapsed time and current activity.
 
     The line is updated every ``every_s`` seconds, and disappears when the step ends.
@@ -75,12 +75,12 @@ class AtWork:
         self._progress = Progress()
         self._run: RunFolder | None = None
 
-    def __enter__(self) -> AtWork:
+    def __enter__(self) -> ActivityLine:
         self._run = RunFolder.of_this_process()
         if self._run is not None:
             self._thread = threading.Thread(target=self._write, args=(self._run.at_work,), daemon=True)
             self._thread.start()
-        elif somebody_watches():
+        elif is_interactive_kernel():
             self._thread = threading.Thread(target=self._display, args=(time.monotonic(),), daemon=True)
             # Create the output at once, so that a step has the same outputs however long it takes.
             self._progress.show("")
@@ -118,4 +118,4 @@ def work() -> str:
     at_work = [mask(f"{where}: {what}" if where else what) for where, what in activity.now()]
     text = "; ".join(" ".join(words.split()) for words in at_work) or "working"
     # Mask before truncating, because a truncated secret would not be recognized.
-    return cut(text, _MAX_LENGTH)
+    return truncate(text, _MAX_LENGTH)

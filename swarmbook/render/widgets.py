@@ -11,7 +11,7 @@ from swarmbook.base.text import many
 from swarmbook.model.rundir import RunFolder
 
 
-def somebody_watches() -> bool:
+def is_interactive_kernel() -> bool:
     """Tell whether this is a kernel that no run has started, so that a user may be able to respond to widgets."""
     if RunFolder.of_this_process() is not None:
         return False

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, TextIO
 from swarmbook.base.hints import with_file
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import cut, many
+from swarmbook.base.text import many, truncate
 from swarmbook.base.titles import title_of
 from swarmbook.model import states
 
@@ -69,7 +69,7 @@ class Console:
     def step_started(self, number: str, name: str, title: str) -> None:
         self._last_output = time.monotonic()
         if self._bar is not None:
-            self._bar.set_description_str(f"{number} {cut(title_of('step', title) or name, 30, self.dots)} ")
+            self._bar.set_description_str(f"{number} {truncate(title_of('step', title) or name, 30, self.dots)} ")
 
     def waiting(self, title: str, seconds: float, at: Callable[[], str] = str) -> None:
         """Show that a step is still running: in the bar on a terminal, otherwise in a periodic line.
@@ -77,17 +77,17 @@ class Console:
         ``at`` returns the current activity, and is called only when the activity is shown.
         """
         if self._bar is not None:
-            self._bar.set_postfix_str(cut(plain(at()), _ACTIVITY_WIDTH, self.dots), refresh=True)
+            self._bar.set_postfix_str(truncate(plain(at()), _ACTIVITY_WIDTH, self.dots), refresh=True)
         elif not self.tty and time.monotonic() - self._last_output >= PROGRESS_INTERVAL_S:
             doing = plain(at())
             self.line(
                 f"{self.dots} still running: {title_of('step', title)} ({seconds:.0f} s)"
-                + (f": {cut(doing, _ACTIVITY_WIDTH, self.dots)}" if doing else "")
+                + (f": {truncate(doing, _ACTIVITY_WIDTH, self.dots)}" if doing else "")
             )
 
     def step_finished(self, step: StepRecord) -> None:
         seconds, mark = f"{step.seconds:.1f} s".rjust(8), self._mark(step.status)
-        title = cut(step.heading, _TITLE_WIDTH, self.dots)
+        title = truncate(step.heading, _TITLE_WIDTH, self.dots)
         acted = step.hosts or step.changes or step.checks
         columns = [
             f"{step.number} {step.chapter}".ljust(self._label_width),

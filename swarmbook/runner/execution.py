@@ -18,7 +18,7 @@ from swarmbook.base.errors import Interrupted, WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.hints import with_file
 from swarmbook.base.secrets import StreamMask, mask, mask_data
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.model.states import COMPLETED, FAILED, INTERRUPTED, KERNEL_DIED, NOT_RUN, PENDING, RUNNING, TIMEOUT
 from swarmbook.runner.kernels import Kernel, KernelPool, log
 from swarmbook.runner.stop import StopSignals
@@ -71,7 +71,7 @@ def save_notebook(nb: Any, path: Path) -> None:
             "the executed notebook could not be saved",
             where=str(path),
             seen=f"{type(error).__name__}: {error.strerror or error}; the last version that could be saved is kept",
-            next=f"df -h {typed(path.parent)}",
+            next=f"df -h {shell_quoted(path.parent)}",
         ) from error
 
 

@@ -18,7 +18,7 @@ import sys
 import time
 from typing import Any
 
-from swarmbook.base.process import absent
+from swarmbook.base.process import blocked_imports
 
 #: The poll interval, in seconds, that detects a kernel that has exited while one of its children keeps its pipe open.
 _POLL_S = 1.0
@@ -31,7 +31,7 @@ def serve() -> None:
     gc.disable()  # imported objects are never freed; each kernel enables the collector again
     _warm("01")  # takes about as long as the runner's own startup; importing all phases would delay it
     # A headless notebook needs no debugger, and importing it takes a tenth of a second.
-    with absent("debugpy"):
+    with blocked_imports("debugpy"):
         from ipykernel.kernelapp import launch_new_instance
 
         with contextlib.suppress(ImportError):  # otherwise each kernel would retry this import

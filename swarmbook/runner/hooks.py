@@ -18,10 +18,10 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WaitTimeout
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask, mask_data, resolve
-from swarmbook.base.translate import foreign, words
+from swarmbook.base.translate import describe_error, foreign
 from swarmbook.base.wait import wait_for
 from swarmbook.model.results import RunResult
-from swarmbook.net.http import bound
+from swarmbook.net.http import limit_responses
 from swarmbook.params import Params
 
 #: The format version of the summary that a hook receives.
@@ -142,7 +142,7 @@ def deliver(hooks: Sequence[Hook], report: Mapping[str, Any], folder: str, timeo
         except Exception as error:  # a hook's failure must not change the run's result
             if not foreign(error):
                 raise
-            problem = words(error)
+            problem = describe_error(error)
         if problem:
             lines.append(plain(mask(f"{hook.name}: {problem}")))
     return lines
@@ -181,7 +181,7 @@ def _post_webhook(hook: Hook, report: Mapping[str, Any], timeout_s: float) -> st
     """
 
     session = requests.Session()
-    bound(session, most=_MAX_RESPONSE_BYTES)
+    limit_responses(session, most=_MAX_RESPONSE_BYTES)
     session.max_redirects = 1  # redirects are not followed; their status is reported
 
     def attempt() -> tuple[bool, str]:

@@ -15,7 +15,7 @@ from nbformat import v4
 
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.titles import title_of
-from swarmbook.base.translate import border
+from swarmbook.base.translate import translate_errors
 from swarmbook.model import states
 from swarmbook.model.ledger import Ledger
 from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord
@@ -108,7 +108,7 @@ class InteractiveRecord:
         self._title = step[0] if step else self._titles.get(source, _EXTRA_CELL)
         if step:
             self._skipped.remove(step)
-        with contextlib.suppress(SwarmbookError), border():
+        with contextlib.suppress(SwarmbookError), translate_errors():
             if self._evidence is None:
                 self._begin()
             assert self._evidence is not None
@@ -149,7 +149,7 @@ class InteractiveRecord:
         timing.duration = (datetime.now(timezone.utc) - datetime.fromisoformat(timing.start_time)).total_seconds()
         step = recorded_step(cell, self._record.number, self._record.name, self._title)
         self._record = replace(self._record, steps=(*self._record.steps, step))
-        with contextlib.suppress(SwarmbookError), border():
+        with contextlib.suppress(SwarmbookError), translate_errors():
             self._evidence.step_ended(step)
             self._save()
         if not self._by_hand and (error is not None or not self._skipped):
@@ -203,7 +203,7 @@ class InteractiveRecord:
             seconds=round(time.monotonic() - self._began, 3),
             error=None if status == states.COMPLETED else self._record.error,
         )
-        with contextlib.suppress(SwarmbookError), border():
+        with contextlib.suppress(SwarmbookError), translate_errors():
             self._save()
             for step in skipped:
                 self._evidence.step_ended(step)

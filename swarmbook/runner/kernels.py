@@ -40,7 +40,7 @@ WARM_UP = "try:\n    __import__('swarmbook.notebook')\nexcept Exception:\n    pa
 _LONGEST_FOLDER = 96
 _PREFIX = "swbk-"
 # Runs after a kernel's imports, and also defines no names.
-_EXIT_WITH_RUNNER = "__import__('swarmbook.base.orphans', fromlist=['*']).end_with_runner()"
+_EXIT_WITH_RUNNER = "__import__('swarmbook.base.orphans', fromlist=['*']).exit_with_runner()"
 #: The kernel name in the book's notebooks. It always means this interpreter, regardless of any installed kernelspec.
 OWN = "python3"
 # Seconds that a kernel gets for its ``atexit`` functions and threads before it is killed.

@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from swarmbook.base.process import absent
+from swarmbook.base.process import blocked_imports
 from swarmbook.runner.execution import COMPLETED, Execution, Listener
 from swarmbook.runner.kernels import KernelPool
 from swarmbook.runner.stop import StopSignals
@@ -22,7 +22,7 @@ from swarmbook.runner.stop import StopSignals
 
 def register() -> None:
     """Register ``engine_name="swarmbook"`` with papermill, even if the entry point is not installed."""
-    with absent("boto3"):  # papermill imports it for notebooks in S3, which takes 0.1 s of CPU time
+    with blocked_imports("boto3"):  # papermill imports it for notebooks in S3, which takes 0.1 s of CPU time
         from papermill.engines import papermill_engines
 
     papermill_engines.register("swarmbook", SwarmbookEngine)

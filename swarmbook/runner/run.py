@@ -20,9 +20,9 @@ from swarmbook.base.errors import ERROR_MIME, Interrupted, exit_code_for
 from swarmbook.base.files import write_atomic
 from swarmbook.base.secrets import mask, mask_data, register_references, watch
 from swarmbook.base.shadows import shadows
-from swarmbook.base.translate import ours
+from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.model import states
-from swarmbook.model.names import keep_names
+from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.notebooks import INJECTED
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.model.results import Chapter, ChapterRecord, RunResult
@@ -137,7 +137,7 @@ def run_chapters(
     folder = folder.absolute()
     folder.mkdir(parents=True, exist_ok=True)
     console = console if console is not None else Console(io.StringIO())
-    keep_names()
+    exempt_names_from_masking()
     register_references([chapter.parameters for chapter in chapters], Path(cwd) if cwd else None)
     if cluster is not None:
         watch(cluster)
@@ -293,7 +293,7 @@ def _execute(
         status, exit_code = states.INTERRUPTED, failure.exit_code
     except Exception as failure:
         log.debug("chapter %s", chapter.notebook, exc_info=True)
-        translated = ours(failure)
+        translated = to_swarmbook_error(failure)
         error = {"ename": type(translated).__name__, "evalue": mask(str(translated)), "code": translated.code.value}
         status, exit_code = states.FAILED, translated.exit_code
     record = ChapterRecord(chapter.number, chapter.name, status, notebook=chapter.notebook, error=error)

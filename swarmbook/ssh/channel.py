@@ -13,7 +13,7 @@ from typing import Any, Protocol
 from swarmbook.base.sanitize import plain
 
 #: A command's maximum output in bytes, on both streams together. A healthy node's longest is below a hundredth of it.
-MOST = 16 << 20
+MAX_OUTPUT_BYTES = 16 << 20
 #: Read paramiko's whole window at once. After a smaller read, it would copy the rest of its buffer each time.
 _CHUNK_BYTES = 2 << 20
 

@@ -14,13 +14,13 @@ from swarmbook.ssh.channel import Sink
 from swarmbook.ssh.commands import sh
 
 #: The commands with which a node compresses and decompresses. Level 1 keeps up with the data.
-PACK, UNPACK = sh("zstd -1 --quiet --stdout"), sh("zstd --decompress --quiet --stdout")
+COMPRESS, DECOMPRESS = sh("zstd -1 --quiet --stdout"), sh("zstd --decompress --quiet --stdout")
 #: The maximum size of a decompressed chunk, however far a node's input expands.
 _CHUNK_BYTES = 1 << 20
 
 
-def packed(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    """Compress chunks for a node to decompress with :data:`UNPACK`."""
+def compress(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    """Compress chunks for a node to decompress with :data:`DECOMPRESS`."""
     compressor = zstandard.ZstdCompressor(level=1, write_checksum=True).compressobj()
     for chunk in chunks:
         yield compressor.compress(chunk)
@@ -38,8 +38,8 @@ class _SinkFile:
         return len(chunk)
 
 
-def unpacked(sink: Sink, garbled: Callable[[str], SwarmbookError]) -> Sink:
-    """Return a sink that decompresses a node's :data:`PACK` output into ``sink``.
+def decompressing(sink: Sink, garbled: Callable[[str], SwarmbookError]) -> Sink:
+    """Return a sink that decompresses a node's :data:`COMPRESS` output into ``sink``.
 
     The caller must detect truncation from the data. ``garbled`` builds the error for corrupt input from a message.
     """

@@ -19,8 +19,8 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.inputs import BadInput, read_input
-from swarmbook.base.text import typed
-from swarmbook.base.translate import words
+from swarmbook.base.text import shell_quoted
+from swarmbook.base.translate import describe_error
 
 #: The settings that determine how to reach a host. All others are ignored.
 _SUPPORTED = frozenset(
@@ -242,8 +242,8 @@ def _lines(file: Path, entry: Entry, by: str) -> list[str]:
         raise config_error(
             "an SSH configuration file cannot be read",
             f"{file}, included by {by}" if by else str(file),
-            seen=words(error),
-            next=f"ls -l {typed(file)}; correct {'the Include line' if by else 'ssh_config in the parameters'}",
+            seen=describe_error(error),
+            next=f"ls -l {shell_quoted(file)}; correct {'the Include line' if by else 'ssh_config in the parameters'}",
         ) from None
     entry.sizes.append(len(text))
     if len(entry.sizes) > _MAX_FILES or sum(entry.sizes) > _MAX_BYTES:

@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TypeVar
 
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.base.translate import border
+from swarmbook.base.translate import translate_errors
 from swarmbook.model.node import Node
 from swarmbook.model.transcript import Transcript
-from swarmbook.ssh.hosts import PATIENCE_S, Host
+from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, Host
 from swarmbook.state.cluster import Cluster
 
 T = TypeVar("T")
@@ -29,11 +29,11 @@ class Fleet:
         cluster: Cluster,
         nodes: Iterable[Node],
         transcript: Transcript,
-        only_asked: Callable[[], bool] = lambda: False,
-        patience_s: float = PATIENCE_S,
+        read_only: Callable[[], bool] = lambda: False,
+        timeout_s: float = DEFAULT_TIMEOUT_S,
     ) -> None:
         self.hosts: dict[str, Host] = {
-            node.name: Host(node, cluster, transcript, only_asked=only_asked, patience_s=patience_s) for node in nodes
+            node.name: Host(node, cluster, transcript, read_only=read_only, timeout_s=timeout_s) for node in nodes
         }
 
     def __getitem__(self, name: str) -> Host:
@@ -81,7 +81,7 @@ K = TypeVar("K")
 
 
 def _call_translating_errors(work: Callable[[K], T], name: str, item: K) -> T:
-    with border(where=name):
+    with translate_errors(where=name):
         return work(item)
 
 

@@ -60,11 +60,11 @@ class Frame:
         return " ".join(map(shlex.quote, arguments))
 
     def reader(self, *, data: bool = False) -> tuple[str, ...]:
-        """Return the arguments of a shell that runs the script from its standard input; see :meth:`sent`."""
+        """Return the arguments of a shell that runs the script from its standard input; see :meth:`stdin_chunks`."""
         return ("sh", "-c", _READ_LINE if data else _READ, f"{self.mark}-end")
 
     @staticmethod
-    def sent(script: str, data: Iterable[bytes] | None = None) -> Iterator[bytes]:
+    def stdin_chunks(script: str, data: Iterable[bytes] | None = None) -> Iterator[bytes]:
         """Yield the standard input for :meth:`reader`: the script, and then the chunks of its own input ``data``."""
         encoded = script.encode(errors="surrogateescape")
         if data is None:
@@ -74,16 +74,16 @@ class Frame:
         yield from data
 
     @property
-    def begins(self) -> bytes:
+    def start_marker(self) -> bytes:
         """The marker immediately before the command's output."""
         return f"{self.mark}-root\n".encode()
 
     @property
-    def ends(self) -> bytes:
+    def end_marker(self) -> bytes:
         """The marker immediately after the command's output."""
         return f"{self.mark}-end\n".encode()
 
-    def own(self, output: Output) -> tuple[Stage, Output]:
+    def extract(self, output: Output) -> tuple[Stage, Output]:
         """Return how far the login got, and the command's own output without the login's.
 
         If the command did not run, the output is the login's.
@@ -110,7 +110,7 @@ class FrameFilter:
     _MAX_LOGIN_BYTES = 64 << 10
 
     def __init__(self, frame: Frame, sink: Sink) -> None:
-        self._begins, self._ends, self._sink = frame.begins, frame.ends, sink
+        self._begins, self._ends, self._sink = frame.start_marker, frame.end_marker, sink
         self._head = bytearray()
         self._tail = deque[bytes]()
         self._held = 0
@@ -133,7 +133,7 @@ class FrameFilter:
             self._held -= len(self._tail[0])
             self._sink(self._tail.popleft())
 
-    def rest(self, output: Output) -> Output:
+    def finish(self, output: Output) -> Output:
         """Flush the held-back data to the sink, and return the output with only the markers and the login's text."""
         own, mark, after = b"".join(self._tail).rpartition(self._ends)
         if self._began:

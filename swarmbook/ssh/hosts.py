@@ -20,11 +20,11 @@ from swarmbook.base.calls import Kind, calling
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostKeyMismatch, HostUnreachable, SwarmbookError
 from swarmbook.base.secrets import mask
-from swarmbook.base.translate import border, words
+from swarmbook.base.translate import describe_error, translate_errors
 from swarmbook.base.wait import scaled
 from swarmbook.model.node import Endpoint, Identity, Jump, Node
 from swarmbook.model.transcript import Transcript
-from swarmbook.ssh.channel import MOST, Flow, Output, OutputTooLarge, execute, read_chunks
+from swarmbook.ssh.channel import MAX_OUTPUT_BYTES, Flow, Output, OutputTooLarge, execute, read_chunks
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.forwarding import forwarded
 from swarmbook.ssh.framing import Frame, FrameFilter, Stage
@@ -40,10 +40,10 @@ from swarmbook.ssh.login_errors import (
     no_common_algorithms,
 )
 from swarmbook.ssh.probe import MOST_ANSWER, Probe
-from swarmbook.ssh.upload import taking
+from swarmbook.ssh.upload import receive_command
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["PATIENCE_S", "ChangeRefused", "Host", "Output", "login_limit", "server_login_limit", "transport"]
+__all__ = ["DEFAULT_TIMEOUT_S", "ChangeRefused", "Host", "Output", "login_limit", "server_login_limit", "transport"]
 
 #: Concurrent logins to one server. This is below sshd's limit of ten, because sshd is slow to notice a completed login.
 _LOGINS_PER_SERVER = 5
@@ -60,7 +60,7 @@ _CONNECT_S = 10
 #: Extra seconds for the remote `timeout` to end a command before the channel is closed.
 GRACE_S = 5.0
 #: The default command timeout in seconds. A book uses its ``wait_timeout`` if that is longer.
-PATIENCE_S = 60.0
+DEFAULT_TIMEOUT_S = 60.0
 #: The lowest upload rate, in bytes per second, that the timeout for a large file allows.
 _MIN_UPLOAD_RATE = 64 << 10
 _NO_EXIT = -1  # paramiko's status for a command that was ended by a signal or a lost connection
@@ -77,7 +77,7 @@ class Host:
     """A node's SSH connection, which is opened on first use and then reused."""
 
     #: The default command timeout, in seconds.
-    patience_s: float = PATIENCE_S
+    timeout_s: float = DEFAULT_TIMEOUT_S
 
     def __init__(
         self,
@@ -85,8 +85,8 @@ class Host:
         cluster: Cluster,
         transcript: Transcript,
         known_hosts: Path | None = None,
-        only_asked: Callable[[], bool] = lambda: False,
-        patience_s: float = PATIENCE_S,
+        read_only: Callable[[], bool] = lambda: False,
+        timeout_s: float = DEFAULT_TIMEOUT_S,
         identities: Sequence[Identity] = (),
     ) -> None:
         #: The login key. If there are several candidates, this becomes the accepted one after connecting.
@@ -97,8 +97,8 @@ class Host:
         self._cluster = cluster
         self._transcript = transcript
         self._known_hosts = known_hosts or cluster.known_hosts
-        self._only_asked = only_asked
-        self.patience_s = patience_s
+        self._read_only = read_only
+        self.timeout_s = timeout_s
         self._connection: Any = None
         self._opening = threading.Lock()
 
@@ -138,14 +138,18 @@ class Host:
         user = keys.user
         logging.getLogger("paramiko.transport").setLevel(logging.CRITICAL)  # it logs tracebacks of refused handshakes
         where = f"{name} ({user}@{endpoint})"
-        with border(f"cannot connect to {name} over SSH", where=where), server_login_limit(endpoint), login_limit:
+        with (
+            translate_errors(f"cannot connect to {name} over SSH", where=where),
+            server_login_limit(endpoint),
+            login_limit,
+        ):
             return self._log_in(name, endpoint, keys, gateway, where)
 
     def _log_in(self, name: str, endpoint: Endpoint, keys: KeySequence, gateway: Any, where: str) -> Any:
         import fabric
         import paramiko
 
-        user, connect_s = keys.user, scaled(_CONNECT_S, self.patience_s)
+        user, connect_s = keys.user, scaled(_CONNECT_S, self.timeout_s)
         connection = fabric.Connection(
             endpoint.host,
             user=user,
@@ -165,7 +169,7 @@ class Host:
         # fabric accepts unknown host keys by default. These two calls before open() make it strict.
         connection.client.set_missing_host_key_policy(paramiko.RejectPolicy())
         if self._known_hosts.exists():
-            with border(
+            with translate_errors(
                 "the file of pinned host keys cannot be read",
                 where=str(self._known_hosts),
                 next="restore the file; or, to pin the host keys again: swarmbook run PARAMS --only 01",
@@ -233,7 +237,7 @@ class Host:
         check: bool = True,
         timeout_s: float | None = None,
         quiet: bool = False,
-        most: int = MOST,
+        most: int = MAX_OUTPUT_BYTES,
         flow: Flow | None = None,
     ) -> Output:
         """Run a shell command as root.
@@ -254,11 +258,11 @@ class Host:
             WorldError: The user cannot become root.
         """
         self._refuse_changes()
-        limit_s = timeout_s or self.patience_s
+        limit_s = timeout_s or self.timeout_s
         return self._run(command, check=check, timeout_s=limit_s, quiet=quiet, most=most, flow=flow or Flow())
 
     def _refuse_changes(self) -> None:
-        if self._only_asked():
+        if self._read_only():
             raise ChangeRefused(f"{self.name} is read-only while a step observes; only probes are allowed")
 
     def _run(
@@ -268,7 +272,7 @@ class Host:
         check: bool = True,
         timeout_s: float,
         quiet: bool,
-        most: int = MOST,
+        most: int = MAX_OUTPUT_BYTES,
         flow: Flow = Flow(),  # noqa: B008 - frozen
     ) -> Output:
         started = time.monotonic()
@@ -279,12 +283,12 @@ class Host:
         progress = contextlib.nullcontext() if quiet else doing(self.name, command)
         try:
             with progress, calling(Kind.SSH, self.name):
-                channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.patience_s))
+                channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.timeout_s))
                 line = frame.command(self.node.user, *bounded)
                 output = execute(
-                    channel, line, timeout_s + GRACE_S, most, frame.sent(command, flow.sent), output_filter
+                    channel, line, timeout_s + GRACE_S, most, frame.stdin_chunks(command, flow.sent), output_filter
                 )
-            stage, output = frame.own(output_filter.rest(output) if output_filter else output)
+            stage, output = frame.extract(output_filter.finish(output) if output_filter else output)
             if output.exit == _NO_EXIT and not self.connection().transport.is_active():
                 raise EOFError("the connection closed before the command finished")
         except OutputTooLarge:
@@ -305,7 +309,7 @@ class Host:
             raise HostUnreachable(
                 f"the connection to {self.name} was lost",
                 where=f"{self.name}: {mask(command)[:200]}",
-                seen=words(error),
+                seen=describe_error(error),
                 next="run it again",
                 code=Code.CONNECTION_BROKE,
             ) from None
@@ -351,7 +355,7 @@ class Host:
             CommandFailed: The probe timed out or exceeded the output limit.
         """
         return probe.answer(
-            self._run(probe.command, timeout_s=timeout_s or self.patience_s, quiet=quiet, most=MOST_ANSWER).stdout,
+            self._run(probe.command, timeout_s=timeout_s or self.timeout_s, quiet=quiet, most=MOST_ANSWER).stdout,
             self.name,
         )
 
@@ -371,20 +375,20 @@ class Host:
             size, chunks = len(data), iter([data])
         # Use the command's standard input, because the server may not offer SFTP.
         self._run(
-            taking({path: (size, mode)}),
-            timeout_s=self.patience_s + size / _MIN_UPLOAD_RATE,
+            receive_command({path: (size, mode)}),
+            timeout_s=self.timeout_s + size / _MIN_UPLOAD_RATE,
             quiet=False,
             flow=Flow(chunks),
         )
 
-    def refuses_forward(self, address: str, port: int) -> str:
+    def forwarding_error(self, address: str, port: int) -> str:
         """Return the reason why the host's SSH server refuses to forward a connection.
 
         The result is empty if forwarding is allowed, whether or not anything listens at the destination.
         """
         try:
             channel = self.connection().transport.open_channel(
-                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_S, self.patience_s)
+                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_S, self.timeout_s)
             )
         except Exception as error:  # paramiko raises many exception types
             return (str(error) or type(error).__name__) if is_forwarding_prohibited(error) else ""
@@ -404,7 +408,7 @@ class Host:
 
         def open_channel() -> Any:  # uses the new transport after a reconnect
             return self.connection().transport.open_channel(
-                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_S, self.patience_s)
+                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_S, self.timeout_s)
             )
 
         with forwarded(open_channel) as local:
@@ -414,12 +418,12 @@ class Host:
     def stream(self, *words: str) -> Iterator[Any]:
         """Start a command as root, and yield a socket-like object for its standard input and output."""
         frame = Frame()
-        channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.patience_s))
+        channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.timeout_s))
         with contextlib.closing(channel):
-            channel.settimeout(self.patience_s)
+            channel.settimeout(self.timeout_s)
             channel.exec_command(frame.command(self.node.user, *words))
             banner = b""
-            while not banner.endswith(frame.begins):
+            while not banner.endswith(frame.start_marker):
                 byte = channel.recv(1)
                 if not byte or len(banner) > MOST_ANSWER:
                     raise cannot_become_root(

@@ -15,8 +15,8 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import many, typed
-from swarmbook.base.translate import foreign, words
+from swarmbook.base.text import many, shell_quoted
+from swarmbook.base.translate import describe_error, foreign
 from swarmbook.model.node import Identity
 from swarmbook.state.ssh_config import ENVIRONMENT
 
@@ -38,7 +38,7 @@ def sha256_fingerprint(public: str) -> str:
     return f"SHA256:{base64.b64encode(digest).decode().rstrip('=')}"
 
 
-def in_words(identity: Identity) -> str:
+def describe_identity(identity: Identity) -> str:
     """Describe a key for a message."""
     if identity.own:
         return "the cluster's key"
@@ -54,7 +54,7 @@ def agent_error(what: str, agent: str, *, wanted: str, seen: str, next: str) -> 
     return WorldError(what, where=named, wanted=wanted, seen=seen, next=next, code=Code.SSH_AGENT_LACKS_KEY)
 
 
-def held_by(agent: str) -> list[AgentKey]:
+def list_agent_keys(agent: str) -> list[AgentKey]:
     """List the keys in an agent.
 
     Raises:
@@ -104,7 +104,7 @@ def _agent_keys(agent: str) -> Iterator[Sequence[Any]]:
                 "the SSH agent does not respond",
                 agent,
                 wanted=f"an agent at {path}",
-                seen=words(error),
+                seen=describe_error(error),
                 next='check the agent with ssh-add -l; to start a new agent: eval "$(ssh-agent)" && ssh-add',
             ) from None
         yield keys
@@ -128,7 +128,7 @@ class KeySequence:
         return all(identity.own for identity in self._identities)
 
     def __str__(self) -> str:
-        return "; ".join(map(in_words, self._identities))
+        return "; ".join(map(describe_identity, self._identities))
 
     def authenticate(self, transport: Any) -> list[str]:
         """Log in. paramiko calls this instead of its default authentication.
@@ -157,7 +157,7 @@ class KeySequence:
                         raise agent_error(
                             "the SSH agent did not sign the login request",
                             identity.agent,
-                            wanted=f"a signature by {in_words(identity)}",
+                            wanted=f"a signature by {describe_identity(identity)}",
                             seen=str(error),
                             next="check whether the agent is waiting for a confirmation (ssh-add -c) or a security key, then run again",
                         ) from None
@@ -183,8 +183,8 @@ class KeySequence:
             raise agent_error(
                 "the key is no longer loaded in the SSH agent",
                 identity.agent,
-                wanted=in_words(identity),
+                wanted=describe_identity(identity),
                 seen=f"the agent has only {many(len(agents[identity.agent]), 'other key')}",
-                next=f"load the key with ssh-add FILE, and check that ssh-add -l lists {typed(sha256_fingerprint(identity.public))}",
+                next=f"load the key with ssh-add FILE, and check that ssh-add -l lists {shell_quoted(sha256_fingerprint(identity.public))}",
             )
         return key

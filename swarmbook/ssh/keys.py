@@ -14,7 +14,7 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import HostUnreachable, UsageError
 from swarmbook.base.files import write_atomic, write_private
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.base.translate import foreign
 from swarmbook.model.node import Endpoint, known_name
 from swarmbook.ssh.login_errors import describe_no_response, forwarding_refused
@@ -55,7 +55,7 @@ def read_private(path: Path) -> Any:
             where=str(path),
             wanted="a private key without a passphrase, because runs log in unattended",
             next=(
-                f"for your own hosts, run ssh-add {typed(path)} and set ssh_agent: SSH_AUTH_SOCK; "
+                f"for your own hosts, run ssh-add {shell_quoted(path)} and set ssh_agent: SSH_AUTH_SOCK; "
                 "otherwise leave ssh_key_file empty to generate a key for the cluster"
             ),
             code=Code.SSH_KEY_UNUSABLE,
@@ -71,7 +71,7 @@ def usable(path: Path) -> bool:
     return True
 
 
-def public_beside(path: Path) -> str:
+def find_public_key(path: Path) -> str:
     """Return the public key from a public key file, or for a passphrase-protected private key; empty if unknown.
 
     OpenSSH's private key format stores the public key unencrypted (PROTOCOL.key). For other formats, it is read from
@@ -103,7 +103,7 @@ def public_part(path: Path) -> str:
     return bytes(public.public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)).decode()
 
 
-def take_key(source: Path, target: Path, comment: str) -> None:
+def import_key(source: Path, target: Path, comment: str) -> None:
     """Copy a private key into the cluster's folder, and write its public key next to it."""
     from cryptography.hazmat.primitives import serialization
 

@@ -13,7 +13,7 @@ from typing import Any
 
 from swarmbook.base.calls import Kind, calling
 from swarmbook.base.errors import HostUnreachable
-from swarmbook.base.translate import words
+from swarmbook.base.translate import describe_error
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
@@ -22,7 +22,7 @@ from swarmbook.ssh.probe import line
 _FOLDER = "/run"  # cleared by a reboot, which also ends every holder
 _HEARTBEAT_S = 20.0
 #: The node releases the lease after this many seconds without a heartbeat.
-SILENCE_S = 90
+LEASE_TIMEOUT_S = 90
 _RESPONSE_TIMEOUT_S = 30.0
 #: The maximum number of bytes that the login may print before the response.
 _MAX_BANNER_BYTES = 1 << 20
@@ -46,7 +46,9 @@ class Lease:
         HostUnreachable: The node did not respond.
     """
 
-    def __init__(self, host: Host, cluster: str, holder: str, folder: str = "", silence_s: int = SILENCE_S) -> None:
+    def __init__(
+        self, host: Host, cluster: str, holder: str, folder: str = "", silence_s: int = LEASE_TIMEOUT_S
+    ) -> None:
         self._released = threading.Event()
         path = f"{_FOLDER}/swarmbook-{cluster}.lease"
         script = sh(_SCRIPT, file=path, note=f"{path}.holder", holder=f"{folder} {holder}", silence=silence_s)
@@ -57,15 +59,15 @@ class Lease:
             self._channel = connection.transport.open_session(timeout=_RESPONSE_TIMEOUT_S)
             self._channel.settimeout(_RESPONSE_TIMEOUT_S)
             self._channel.exec_command(command)
-            self._channel.sendall(b"".join(frame.sent(sh("exec bash -c @{script}", script=script), ())))
+            self._channel.sendall(b"".join(frame.stdin_chunks(sh("exec bash -c @{script}", script=script), ())))
             with calling(Kind.SSH, host.name):
-                answer = _first_line(self._channel, frame.begins)
+                answer = _first_line(self._channel, frame.start_marker)
         except Exception as error:  # paramiko raises many exception types, as when sshd refuses another session
             raise HostUnreachable(
                 f"cannot check whether another run holds the lock on {host.name}",
                 where=host.name,
                 wanted=f"an additional SSH session that runs bash and flock and responds within {_RESPONSE_TIMEOUT_S:.0f} s",
-                seen=words(error),
+                seen=describe_error(error),
                 next=f"check that flock is installed: swarmbook ssh {host.name} flock --version; then run again",
             ) from None
         holder_folder, _, description = answer.removeprefix("busy ").partition(" ")

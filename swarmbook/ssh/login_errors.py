@@ -8,7 +8,7 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import HostKeyMismatch, HostUnreachable, LoginRefused, SwarmbookError, WorldError
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.model.node import Endpoint, known_name
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.identities import KeySequence
@@ -70,7 +70,7 @@ def key_refused(
             where=where,
             wanted=f"{keys.own}.pub in {user}'s authorized_keys, and an sshd that allows this user to log in",
             seen=actual,
-            next=f"restore {typed(keys.own)}; if you replaced the key on purpose: swarmbook run PARAMS --only 01",
+            next=f"restore {shell_quoted(keys.own)}; if you replaced the key on purpose: swarmbook run PARAMS --only 01",
         )
     return LoginRefused(
         f"{name} accepts none of the {keys.tried} keys that were tried",
@@ -95,7 +95,7 @@ def host_key_changed(
         seen=actual,
         next=(
             f"verify which machine is at {endpoint}; if you reinstalled the machine: "
-            f"ssh-keygen -f {typed(known_hosts)} -R '{known_name(endpoint)}' && swarmbook run PARAMS --only 01"
+            f"ssh-keygen -f {shell_quoted(known_hosts)} -R '{known_name(endpoint)}' && swarmbook run PARAMS --only 01"
         ),
     )
 

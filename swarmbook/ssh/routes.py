@@ -14,11 +14,11 @@ from pathlib import Path
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.model.node import Endpoint, Identity
 from swarmbook.ssh.config_parser import Entry, Setting, config_error, expand_tokens, look_up
-from swarmbook.ssh.identities import agent_error, held_by
-from swarmbook.ssh.keys import public_beside, read_private
+from swarmbook.ssh.identities import agent_error, list_agent_keys
+from swarmbook.ssh.keys import find_public_key, read_private
 from swarmbook.ssh.logins import Login
 from swarmbook.state.ssh_config import ENVIRONMENT
 
@@ -77,15 +77,15 @@ class RouteSettings:
     agent: str = ""
     jump: str = ""
 
-    def ways(self, hosts: Iterable[str]) -> dict[str, Route]:
+    def routes(self, hosts: Iterable[str]) -> dict[str, Route]:
         """Resolve the route for each entry of the form ``NAME=[USER@]HOST[:PORT]``.
 
         Raises:
             UsageError: The SSH configuration cannot be read, or does not determine a route.
         """
-        return {name: self.way(login) for name, _, login in (entry.partition("=") for entry in hosts)}
+        return {name: self.route(login) for name, _, login in (entry.partition("=") for entry in hosts)}
 
-    def way(self, login: str, jump: str | None = None, depth: int = 0) -> Route:
+    def route(self, login: str, jump: str | None = None, depth: int = 0) -> Route:
         """Resolve the route to one host.
 
         Args:
@@ -135,7 +135,7 @@ class RouteSettings:
                 next="correct the ProxyJump lines",
             )
         *earlier, last = jump.split(",")
-        return replace(route, jump=self.way(last, ",".join(earlier) or None, depth + 1))
+        return replace(route, jump=self.route(last, ",".join(earlier) or None, depth + 1))
 
     def _path(self, named: str) -> Path:
         return self.root / Path(named).expanduser()
@@ -258,7 +258,7 @@ def _refuse_unknown(entry: Entry, file: Path) -> None:
             + (f"; similar names in the file: {', '.join(similar)}" if similar else ""),
             next=(
                 "add HostName, or correct hosts or ssh_jump in the parameters; "
-                f"to see the effective settings: ssh -G -F {typed(file)} {entry.name}"
+                f"to see the effective settings: ssh -G -F {shell_quoted(file)} {entry.name}"
             ),
         ) from None
 
@@ -277,7 +277,7 @@ def identities_of(route: Route, name: str) -> list[Identity]:
     unusable: list[str] = []
     problem: WorldError | None = None
     try:
-        agent_keys = [each.public for each in held_by(route.agent)] if route.agent else []
+        agent_keys = [each.public for each in list_agent_keys(route.agent)] if route.agent else []
     except WorldError as error:
         agent_keys, problem = [], error
     for setting in route.files:
@@ -288,7 +288,7 @@ def identities_of(route: Route, name: str) -> list[Identity]:
             continue
         except UsageError as error:
             reason = error.seen or error.what
-        public = public_beside(path)
+        public = find_public_key(path)
         if public in agent_keys:
             identities.append(Identity(public=public, agent=route.agent))
         elif not public:
@@ -314,7 +314,7 @@ def identities_of(route: Route, name: str) -> list[Identity]:
             if route.files
             else "a key",
             seen=details,
-            next=f"ssh-add {typed(route.files[0].value)}" if route.files else "ssh-add",
+            next=f"ssh-add {shell_quoted(route.files[0].value)}" if route.files else "ssh-add",
         )
     raise UsageError(
         f"no usable SSH key was found for {name}",

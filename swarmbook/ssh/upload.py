@@ -19,7 +19,7 @@ _RECEIVE = """(umask 022; mkdir -p @{folder}) && umask 077 && rm -f @{new} && he
 chmod @{mode} @{new} || exit 1"""
 
 
-def taking(files: Mapping[str, tuple[int, int]]) -> Script:
+def receive_command(files: Mapping[str, tuple[int, int]]) -> Script:
     """Build the command that reads consecutive files from standard input.
 
     Each file is written under a temporary name, given its mode, synced and renamed. A power cut therefore leaves the
@@ -48,4 +48,4 @@ def put_all(host: Host, files: Mapping[str, tuple[bytes, int]]) -> None:
         files: Each file's content, which is never logged, and permissions, by absolute path.
     """
     sizes = {path: (len(content), mode) for path, (content, mode) in files.items()}
-    host.run(taking(sizes), flow=Flow([content for content, _ in files.values()]))
+    host.run(receive_command(sizes), flow=Flow([content for content, _ in files.values()]))

@@ -13,7 +13,7 @@ VARIABLE = "SWARMBOOK_PARAMS"
 _LAST_SAVED = Path("clusters", ".notebooks-follow")
 
 
-def follow(root: Path, file: Path) -> str:
+def set_active_params(root: Path, file: Path) -> str:
     """Make ``file`` the notebooks' parameter file, and return a message that says which file they will use."""
     write_atomic(root / _LAST_SAVED, f"{os.path.relpath(file, root)}\n")
     named = os.environ.get(VARIABLE, "")
@@ -24,7 +24,7 @@ def follow(root: Path, file: Path) -> str:
     )
 
 
-def followed(root: Path, cluster: str, default: str) -> Path | None:
+def active_params(root: Path, cluster: str, default: str) -> Path | None:
     """Return the parameter file for a notebook's cluster, or None.
 
     If the notebook's cell has the ``default`` cluster name, this is the file in ``SWARMBOOK_PARAMS``, or else the file

@@ -249,7 +249,7 @@ class Cluster:
         return (self._staging or self.folder) / "secrets"
 
     @contextlib.contextmanager
-    def untouched(self) -> Iterator[None]:
+    def read_only(self) -> Iterator[None]:
         """Leave the folder unchanged: keys and secrets generated in this context go to a temporary copy."""
         with self.staged():
             yield
@@ -295,7 +295,7 @@ class Cluster:
             private = (staging / path).stat().st_mode & 0o077 == 0
             (write_private if private else write_atomic)(target, content)
 
-    def note_generated(self) -> None:
+    def record_generated(self) -> None:
         """Record which CAs and secrets exist that cannot be regenerated without an outage; see :meth:`refuse_lost`."""
         existing = sorted(
             str(file.relative_to(self.folder)) for each in _IRREPLACEABLE for file in self.folder.glob(each)

@@ -148,7 +148,7 @@ class CertificateAuthority:
             write_atomic(self.file, self.bundle)
 
     @classmethod
-    def there(cls, folder: Path) -> bool:
+    def exists(cls, folder: Path) -> bool:
         """Tell whether a folder contains a CA."""
         return (folder / _STATE).exists()
 
@@ -253,7 +253,7 @@ class CertificateAuthority:
         return Leaf(name, _pem(certificate), _key_pem(key))
 
 
-def forget_first(pki: Path) -> None:
+def remove_legacy_ca(pki: Path) -> None:
     """Remove the single CA of an earlier version, and all certificates that it signed.
 
     This happens only once each purpose has its own CA. The database CA keeps a copy of the old one in ``pki/database``,
@@ -261,7 +261,7 @@ def forget_first(pki: Path) -> None:
     """
     for purpose in Purpose:
         folder = pki / purpose.value
-        if not CertificateAuthority.there(folder):
+        if not CertificateAuthority.exists(folder):
             return
         trusted = json.loads((folder / _STATE).read_text(encoding="utf-8"))["trusted"]
         if 0 in trusted and purpose is not Purpose.DATABASE:
@@ -301,7 +301,7 @@ def reason_to_renew(
         return f"expires in {max(remaining.days, 0)} days"
     if _extended_usages(parsed) != set(use.value):
         return "has a different extended key usage"
-    actual, expected = set(describe(certificate)), set(names)
+    actual, expected = set(alternative_names(certificate)), set(names)
     if expected - actual:
         return f"does not name {', '.join(sorted(expected - actual))}"
     return f"names {', '.join(sorted(actual - expected))}" if actual - expected else None
@@ -319,7 +319,7 @@ def _extended_usages(certificate: x509.Certificate) -> set[ObjectIdentifier]:
     return set()
 
 
-def describe(certificate: bytes) -> list[str]:
+def alternative_names(certificate: bytes) -> list[str]:
     """List the alternative names in a PEM certificate."""
     with contextlib.suppress(x509.ExtensionNotFound):
         extension = x509.load_pem_x509_certificate(certificate).extensions.get_extension_for_class(
@@ -331,10 +331,10 @@ def describe(certificate: bytes) -> list[str]:
 
 def days_left(certificate: bytes) -> int:
     """Return the whole days until the first certificate in the PEM data expires; negative if it has expired."""
-    return (end_of(certificate) - datetime.now(timezone.utc)).days
+    return (expiry_of(certificate) - datetime.now(timezone.utc)).days
 
 
-def end_of(certificate: bytes) -> datetime:
+def expiry_of(certificate: bytes) -> datetime:
     """Return a PEM certificate's expiry time."""
     return x509.load_pem_x509_certificate(certificate).not_valid_after_utc
 

@@ -41,9 +41,11 @@ class Bank:
 def prepare(session: Session) -> None:
     """Create the tables, replacing those of an earlier run, and insert the accounts."""
     drop(session)
-    session.ask(f"CREATE TABLE {_ACCOUNT} (id INT PRIMARY KEY, balance BIGINT NOT NULL) ENGINE=InnoDB COMMENT='{MARK}'")
+    session.query(
+        f"CREATE TABLE {_ACCOUNT} (id INT PRIMARY KEY, balance BIGINT NOT NULL) ENGINE=InnoDB COMMENT='{MARK}'"
+    )
     # The primary key prevents duplicates when a client resends a transfer after losing its connection.
-    session.ask(
+    session.query(
         f"CREATE TABLE {_TRANSFER} (writer INT, number INT, source INT NOT NULL, target INT NOT NULL, amount BIGINT NOT NULL, "
         f"PRIMARY KEY (writer, number)) ENGINE=InnoDB COMMENT='{MARK}'"
     )
@@ -56,7 +58,7 @@ def prepare(session: Session) -> None:
 
 def drop(session: Session) -> None:
     """Drop the workload's tables, or raise ForeignData and drop none if one was not created by the workload."""
-    rows = session.ask(
+    rows = session.query(
         "SELECT TABLE_NAME, TABLE_COMMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME IN (%s, %s)",
         *TABLES,
     )
@@ -69,7 +71,7 @@ def drop(session: Session) -> None:
             next="rename the listed tables, then: swarmbook use PARAMS",
         )
     for table in TABLES:
-        session.ask(f"DROP TABLE IF EXISTS {table}")
+        session.query(f"DROP TABLE IF EXISTS {table}")
 
 
 def plan_transfer(one: int, other: int, amount: int, balances: Mapping[int, int]) -> Transfer:
@@ -84,7 +86,7 @@ def begin_transfer(session: Session, writer: int, number: int, one: int, other: 
     The new balances are computed in the client, so that a lost update would be detected.
     """
     first, second = sorted((one, other))
-    rows = session.ask(
+    rows = session.query(
         f"SELECT id, balance FROM {_ACCOUNT} WHERE id IN (%s, %s) ORDER BY id FOR UPDATE",  # noqa: S608
         first,
         second,
@@ -92,9 +94,9 @@ def begin_transfer(session: Session, writer: int, number: int, one: int, other: 
     balances = {int(id): int(balance) for id, balance in rows}
     transfer = plan_transfer(one, other, amount, balances)
     update = f"UPDATE {_ACCOUNT} SET balance = %s WHERE id = %s"  # noqa: S608
-    session.ask(update, balances[transfer.source] - transfer.amount, transfer.source)
-    session.ask(update, balances[transfer.target] + transfer.amount, transfer.target)
-    session.ask(
+    session.query(update, balances[transfer.source] - transfer.amount, transfer.source)
+    session.query(update, balances[transfer.target] + transfer.amount, transfer.target)
+    session.query(
         f"INSERT INTO {_TRANSFER} VALUES (%s, %s, %s, %s, %s)",  # noqa: S608
         writer,
         number,
@@ -107,7 +109,7 @@ def begin_transfer(session: Session, writer: int, number: int, one: int, other: 
 
 def transfer_exists(session: Session, writer: int, number: int) -> bool:
     """Tell whether a transfer is in the database."""
-    rows = session.ask(f"SELECT 1 FROM {_TRANSFER} WHERE writer = %s AND number = %s", writer, number)  # noqa: S608
+    rows = session.query(f"SELECT 1 FROM {_TRANSFER} WHERE writer = %s AND number = %s", writer, number)  # noqa: S608
     # End the snapshot. Within it, locking a row that another session has since changed fails with error 1020.
     session.commit()
     return bool(rows)
@@ -115,7 +117,7 @@ def transfer_exists(session: Session, writer: int, number: int) -> bool:
 
 def read_transfer_and_total(session: Session, writer: int, number: int) -> tuple[bool, int]:
     """Read in one statement whether a transfer exists, and the total of all balances."""
-    rows = session.ask(
+    rows = session.query(
         f"SELECT (SELECT COUNT(*) FROM {_TRANSFER} WHERE writer = %s AND number = %s), (SELECT SUM(balance) FROM {_ACCOUNT})",  # noqa: S608
         writer,
         number,
@@ -126,9 +128,9 @@ def read_transfer_and_total(session: Session, writer: int, number: int) -> tuple
 
 def read_bank(session: Session) -> Bank:
     """Read all accounts and transfers in one snapshot, after the member has applied all earlier commits."""
-    session.ask("SET SESSION wsrep_sync_wait = 1")
-    session.ask("START TRANSACTION WITH CONSISTENT SNAPSHOT")
-    balances = {int(id): int(balance) for id, balance in session.ask(f"SELECT id, balance FROM {_ACCOUNT}")}  # noqa: S608
-    rows = session.ask(f"SELECT writer, number, source, target, amount FROM {_TRANSFER}")  # noqa: S608
+    session.query("SET SESSION wsrep_sync_wait = 1")
+    session.query("START TRANSACTION WITH CONSISTENT SNAPSHOT")
+    balances = {int(id): int(balance) for id, balance in session.query(f"SELECT id, balance FROM {_ACCOUNT}")}  # noqa: S608
+    rows = session.query(f"SELECT writer, number, source, target, amount FROM {_TRANSFER}")  # noqa: S608
     session.commit()
     return Bank(balances, tuple((int(w), int(n), Transfer(int(s), int(t), int(a))) for w, n, s, t, a in rows))

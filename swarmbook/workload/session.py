@@ -14,7 +14,7 @@ import pymysql
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.secrets import Secret
-from swarmbook.base.translate import foreign, words
+from swarmbook.base.translate import describe_error, foreign
 from swarmbook.base.wait import wait_for
 
 #: Timeout for the server's greeting, a statement or a COMMIT. The endpoint holds a new client for up to 10 s.
@@ -63,7 +63,7 @@ class Session:
     def __init__(self, connection: Any, where: str) -> None:
         self._connection, self._where = connection, where
 
-    def ask(self, sql: str, *values: object) -> list[tuple[Any, ...]]:
+    def query(self, sql: str, *values: object) -> list[tuple[Any, ...]]:
         """Execute a statement and return its rows."""
         try:
             with self._connection.cursor() as cursor:
@@ -103,7 +103,7 @@ def _translate(error: Exception, what: str, where: str) -> Exception:
     number = error.args[0] if isinstance(error, pymysql.MySQLError) and error.args else 0
     # Numbers from 2000 to 2999 are client errors, which reveal nothing about what the server did.
     server = number if isinstance(number, int) and not 2000 <= number < 3000 else 0
-    return Failed(what, number=server, where=where, seen=words(error), next="swarmbook status PARAMS")
+    return Failed(what, number=server, where=where, seen=describe_error(error), next="swarmbook status PARAMS")
 
 
 def log_in(where: str, host: str, port: int, login: Login, context: ssl.SSLContext) -> Session:
@@ -194,8 +194,8 @@ class Client:
                 session = connector.open()
                 try:
                     for setting in self._settings:
-                        session.ask(setting)
-                    member = str(session.ask("SELECT @@wsrep_node_name")[0][0])
+                        session.query(setting)
+                    member = str(session.query("SELECT @@wsrep_node_name")[0][0])
                     session.commit()
                 except SwarmbookError:
                     session.close()

@@ -26,7 +26,7 @@ from .conftest import BOUND_S, SOON_S, Done, Lab, Running, until
 from .identity import Identity
 from .kills import DISK, HELPER, KERNEL, LIMIT, RUNNER, Kill, traced_cells
 from .processes import helpers_of
-from .truth import Line, Trace, leftovers, steps_of, untruths
+from .truth import Line, Trace, false_claims, leftovers, steps_of
 
 _POLL_S = 0.002
 _BETWEEN_S = 0.03
@@ -130,7 +130,7 @@ class Fire:
         ran = {
             number: path for number, path in self.sources.items() if set(steps_of(path)) & trace.places("begin")
         } or self.sources
-        return untruths(folder, trace, {**self.sources, **ran}, done.code, done.said)
+        return false_claims(folder, trace, {**self.sources, **ran}, done.code, done.said)
 
     def _record_durations(self, trace: Trace) -> None:
         """Record the shortest duration of each cell, which is its duration when it has nothing to do."""

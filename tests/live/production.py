@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 from swarmbook.base.secrets import Secret
 from swarmbook.components.backup.restic import Restic
-from swarmbook.model.pitr import reaches_of
+from swarmbook.model.pitr import coverage_of
 
 from .conftest import free_ports, until
 from .receivers import mail_server, outside_address, server, webhook_server
@@ -73,7 +73,7 @@ def archived(lab):
 
     def covering():
         found = repository(lab).contents()
-        reach = reaches_of(found.snapshots, found.pieces, f"{lab.name}/galera")[-1]
+        reach = coverage_of(found.snapshots, found.pieces, f"{lab.name}/galera")[-1]
         return not reach.gap and next((one for one in reach.pieces if one.until and one.until.timestamp() > now), None)
 
     return until(covering, pause=3, why="no scheduler archives the binary logs")

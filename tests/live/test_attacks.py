@@ -604,11 +604,11 @@ def test_a_firewall_that_blocks_ssh_is_rolled_back_automatically(lab: Lab, monke
             raise AssertionError("the firewall was confirmed")
 
     def install_and_probe_ssh(host: Host, rules: str) -> None:
-        host.patience_s = 15  # after which the firewall is rolled back
-        apply.put_up(host, rules)
+        host.timeout_s = 15  # after which the firewall is rolled back
+        apply.load_rules(host, rules)
         shut[host.name] = gets_into(lab, [address_of(lab, host.name)], [22])
 
-    monkeypatch.setattr(step, "put_up", install_and_probe_ssh)
+    monkeypatch.setattr(step, "load_rules", install_and_probe_ssh)
     with contextlib.closing(book), raises(Code.WALL_TAKEN_BACK, "a3", "swarmbook explain wall-taken-back"):
         BuildBlockingSsh()(book)
     assert shut == {"a3": []}, "the rules did not block SSH"

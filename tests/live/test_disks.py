@@ -23,7 +23,7 @@ from swarmbook.phases import destroy
 from swarmbook.phases.post_provision import disks as storage
 from swarmbook.phases.post_provision import software
 from swarmbook.render.changes import sentence
-from swarmbook.ssh.upload import taking
+from swarmbook.ssh.upload import receive_command
 
 from . import uml
 
@@ -233,7 +233,9 @@ def test_completed_changes_survive_a_power_cut(machine: uml.Machine, tmp_path: P
     remove_layout(machine, tmp_path)
     machine.sh("echo old > /root/renewed; sync")
     lay_out(machine, tmp_path, "lvm-btrfs")
-    machine.sh(f"printf onetwo | {{ {taking({'/root/renewed': (3, 0o600), '/root/folder/new': (3, 0o600)})}; }}")
+    machine.sh(
+        f"printf onetwo | {{ {receive_command({'/root/renewed': (3, 0o600), '/root/folder/new': (3, 0o600)})}; }}"
+    )
     machine.pull_the_plug()
     machine.boot()
     assert machine.sh("cat /root/renewed /root/folder/new; rm -r /root/renewed /root/folder") == "onetwo"

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from swarmbook.components.firewall.outside import looked_at
-from swarmbook.components.firewall.ports import wanted_ports
+from swarmbook.components.firewall.outside import check_ports
+from swarmbook.components.firewall.ports import cluster_ports
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
 from swarmbook.record.reader import read_record
@@ -284,12 +284,12 @@ def test_generic_hosts_get_a_firewall_by_default(lab: Lab) -> None:
         Node(name, name, address, address, Endpoint(address, 22), "", tunnel=True)
         for name, address in zip(("h1", "h2"), addresses)
     ]
-    ports = wanted_ports(Params().view("05"))
+    ports = cluster_ports(Params().view("05"))
     assert [
-        check.seen for check in looked_at(Params(firewall="always").view("05"), nodes, ports, before_wall=False)
+        check.seen for check in check_ports(Params(firewall="always").view("05"), nodes, ports, before_wall=False)
     ] == ["shut"] * 2
     lab.host("h2").sh("nft flush chain inet swarmbook entrance")
-    found = looked_at(Params(firewall="always").view("05"), nodes, ports, before_wall=False)[1]
+    found = check_ports(Params(firewall="always").view("05"), nodes, ports, before_wall=False)[1]
     assert not found.ok and "7946/tcp (swarm gossip)" in found.seen, "so that the look can tell"
     lab.book("run", "--only", "03").expect(0)
 

@@ -14,9 +14,9 @@ import pytest
 from swarmbook.book.book import Book
 from swarmbook.params import Params
 from swarmbook.providers.generic.provider import GenericProvider
-from swarmbook.providers.lab.hosts import stand_up, take_down
+from swarmbook.providers.lab.hosts import create_hosts, remove_hosts
 from swarmbook.providers.lab.provider import LabProvider
-from swarmbook.ssh.keys import generate_key, take_key
+from swarmbook.ssh.keys import generate_key, import_key
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.provider import ProviderContract, World
 
@@ -93,7 +93,7 @@ class TestGeneric(ProviderContract):
         def make(name: str) -> GenericProvider:
             cluster = Cluster(f"t-{mark}-{name}", tmp_path)
             cluster.folder.mkdir(parents=True, exist_ok=True)
-            take_key(tmp_path / "key", cluster.key_file, name)
+            import_key(tmp_path / "key", cluster.key_file, name)
             return GenericProvider(Book("01", params(name), cluster=cluster))
 
         def container(node: str) -> str:
@@ -109,7 +109,7 @@ class TestGeneric(ProviderContract):
 
             return unharmed
 
-        stand_up(params("one"), tmp_path)
+        create_hosts(params("one"), tmp_path)
         yield World(
             make,
             stop=lambda name, node: docker_engine.api.stop(container(node), timeout=30),
@@ -118,4 +118,4 @@ class TestGeneric(ProviderContract):
             start=lambda name, node: docker_engine.api.start(container(node)),
             theirs=True,
         )
-        take_down(params("one"), tmp_path)
+        remove_hosts(params("one"), tmp_path)

@@ -45,7 +45,7 @@ def power_cut(lab: Lab, nodes: Sequence[str]) -> None:
         lab.docker.api.kill(lab.machine(node).inspect()["Id"])
 
 
-def all_serve(lab: Lab) -> None:
+def wait_until_all_serve(lab: Lab) -> None:
     until(
         lambda: set(states(lab).values()) == {"Synced, Primary"},
         timeout=RESUME_TIMEOUT_S,
@@ -67,7 +67,7 @@ def test_all_members_resume_automatically_after_a_power_cut(lab: Lab) -> None:
     power_cut(lab, NODES)
     for node in ("r3", "r1", "r2"):
         lab.machine(node).start()
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert count_rows(lab) == before, "nothing that was acknowledged may be gone"
     lab.book("run", "--from", "07").expect(0)
     assert not [step for chapter in lab.summary()["chapters"] for step in chapter["steps"] if step["changes"]]
@@ -80,7 +80,7 @@ def test_a_member_that_was_scaled_to_zero_is_reported_and_started_again(lab):
     until(lambda: states(lab)["r1"] == "no member")
     lab.book("recover").refused(3, "galera_r1", "swarmbook run PARAMS --from 07")
     lab.book("run", "--from", "07").expect(0)
-    all_serve(lab)
+    wait_until_all_serve(lab)
 
 
 @pytest.mark.long
@@ -101,7 +101,7 @@ def test_a_donor_failure_detected_late_by_one_member_does_not_stop_the_cluster(l
     )
     assert "ERROR" not in as_root(lab, third, raise_timeouts)
     lab.machine(donor).sh(f"docker kill {MEMBER}")
-    all_serve(lab)
+    wait_until_all_serve(lab)
 
 
 def start_state_transfer(lab: Lab) -> str:
@@ -126,7 +126,7 @@ def test_a_power_cut_in_the_middle_of_a_state_transfer_heals_by_itself(lab: Lab)
     power_cut(lab, NODES)
     for node in NODES:
         lab.machine(node).start()
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert count_rows(lab) == before
 
 
@@ -146,7 +146,7 @@ def test_a_member_failure_with_unequal_suspect_timeouts_does_not_stop_the_cluste
         until(lambda: ask(lab, "r1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "2")
     finally:
         lab.machine("r2").sh(agent.format("CONT"))
-    all_serve(lab)
+    wait_until_all_serve(lab)
 
 
 @pytest.mark.long
@@ -157,7 +157,7 @@ def test_donor_and_joiner_killed_at_once_heal_by_themselves(lab: Lab) -> None:
     donor = start_state_transfer(lab)
     for node in ("r3", donor):
         lab.machine(node).sh(f"docker kill {MEMBER}")
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert count_rows(lab) == before
 
 
@@ -210,7 +210,7 @@ def recover_from(lab: Lab, node: str, text: str = "LOSE UNKNOWN") -> None:
     lab.book("recover", "--member", node, "--approve", digest[1]).expect(0)
 
 
-def history(lab: Lab, node: str) -> str:
+def cluster_uuid(lab: Lab, node: str) -> str:
     return str(ask(lab, node, "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")[0][1])
 
 
@@ -234,7 +234,7 @@ def assert_ids_everywhere(lab: Lab, ids: range) -> None:
         assert [row[0] for row in ask(lab, node, "SELECT id FROM app.early ORDER BY id")] == list(ids), node
 
 
-def forked(lab: Lab) -> list[str]:
+def remove_diverged_data(lab: Lab) -> list[str]:
     """Remove the datadirs that members have set aside; return their nodes."""
     aside = f"{DATA.removesuffix('data')}forked-*"
     return [node for node in NODES if lab.machine(node).try_sh(f"test -d {aside}/mysql && rm -r {aside}")[0] == 0]
@@ -243,7 +243,7 @@ def forked(lab: Lab) -> list[str]:
 def test_a_staggered_outage_loses_nothing(lab: Lab) -> None:
     """Only r1 has applied ten acknowledged commits. The others formed the last primary component, and come back first."""
     lab.need()
-    before = history(lab, "r1")
+    before = cluster_uuid(lab, "r1")
     apply_only_on_r1(lab, range(10))
     stage_staggered_outage(lab)
     status = lab.book("status")
@@ -251,15 +251,15 @@ def test_a_staggered_outage_loses_nothing(lab: Lab) -> None:
     metrics = lab.machine("r2").sh(f"docker exec {MEMBER} curl -s 127.0.0.1:9200/metrics")
     assert 'swarmbook_member_waiting_for{member="galera-r1"} 1' in metrics
     start(lab, "r1")
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert_ids_everywhere(lab, range(10))
-    assert history(lab, "r2") == before and not forked(lab)
+    assert cluster_uuid(lab, "r2") == before and not remove_diverged_data(lab)
 
 
 def test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside(lab: Lab) -> None:
     """The cluster has passed r1's seqno when r1 returns. With the old UUID, Galera would send it only an IST."""
     lab.need()
-    before = history(lab, "r1")
+    before = cluster_uuid(lab, "r1")
     apply_only_on_r1(lab, range(10))
     stage_staggered_outage(lab)
     lab.book("recover").refused(
@@ -267,13 +267,13 @@ def test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside(lab: La
     )
     lab.book("recover", "--member", "r9").refused(2, "r9 has no Galera member", "r1, r2, r3")
     recover_from(lab, "r2")
-    assert history(lab, "r2") == history(lab, "r3") != before
+    assert cluster_uuid(lab, "r2") == cluster_uuid(lab, "r3") != before
     insert(lab, "r2", range(100, 130))
     start(lab, "r1")
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert_ids_everywhere(lab, range(100, 130))
     lab.book("verify").refused(1, "forked-")
-    assert forked(lab) == ["r1"]
+    assert remove_diverged_data(lab) == ["r1"]
     lab.book("verify").expect(0)
 
 
@@ -287,9 +287,9 @@ def test_an_operators_choice_outlasts_a_second_outage(lab: Lab) -> None:
     insert(lab, "r2", range(100, 102))
     power_cut(lab, ["r2", "r3"])
     start(lab, *NODES)
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert_ids_everywhere(lab, range(100, 102))
-    assert forked(lab) == ["r1"]
+    assert remove_diverged_data(lab) == ["r1"]
 
 
 @pytest.mark.long
@@ -311,7 +311,7 @@ def test_members_with_discarded_commits_rejoin_by_sst(lab: Lab) -> None:
         lab.machine(node).start()
         until(lambda node=node: states(lab)[node] == "Synced, Primary", timeout=RESUME_TIMEOUT_S)
     assert_ids_everywhere(lab, range(100, 130))
-    assert forked(lab) == ["r2", "r3"]
+    assert remove_diverged_data(lab) == ["r2", "r3"]
 
 
 def stop_and_hold(lab: Lab) -> None:
@@ -340,13 +340,13 @@ def test_a_view_is_not_primary_without_all_of_its_servers(lab: Lab) -> None:
         assert set(states(lab).values()) == {"starting"}
     finally:
         lab.machine("r3").sh(signal_r3.format("CONT"))
-    all_serve(lab)
+    wait_until_all_serve(lab)
 
 
 @pytest.mark.long
 def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: Lab) -> None:
     lab.need()
-    before, uuid = count_rows(lab), history(lab, "r1")
+    before, uuid = count_rows(lab), cluster_uuid(lab, "r1")
     stop_and_hold(lab)
     lab.book("run", "--only", "07", wait_timeout=10).refused(
         3, "no member is serving", "swarmbook recover PARAMS", "swarmbook explain nobody-serves"
@@ -367,9 +367,9 @@ def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: La
     assert first.wait().code == -signal.SIGKILL
     until(lambda: not lab.kernels(), why=lambda: f"kernels left behind: {lab.kernels()}")
     lab.book("recover").expect(0, "Recover the cluster")
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert count_rows(lab) == before
-    assert {history(lab, node) for node in NODES} == {uuid}
+    assert {cluster_uuid(lab, node) for node in NODES} == {uuid}
     for node in NODES:  # this test's own holds do not expire
         lab.machine(node).sh(f"rm -f {data}/hold")
     lab.book("verify").expect(0)
@@ -384,7 +384,7 @@ def test_members_that_all_stopped_cleanly_resume_by_themselves(lab: Lab) -> None
     for node in NODES:
         lab.machine(node).stop()
     start(lab, *NODES)
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert count_rows(lab) == before
 
 
@@ -404,8 +404,8 @@ def test_an_operator_chooses_after_a_crash_during_a_schema_change(lab: Lab) -> N
     start(lab, *NODES)
     wait_for_log(lab, "no member has data that Galera considers safe", "r1")
     recover_from(lab, "r1", "LOSE")  # the other members may count the unfinished change
-    all_serve(lab)
-    assert count_rows(lab) == before and "r1" not in forked(lab)
+    wait_until_all_serve(lab)
+    assert count_rows(lab) == before and "r1" not in remove_diverged_data(lab)
     as_root(lab, "r1", "DROP TABLE app.slow")
 
 
@@ -428,7 +428,7 @@ def test_a_member_with_unreadable_data_reports_the_cause_and_rejoins_by_sst(lab:
     )
     lab.book("recover").refused(3, "no position is known for r3", "its log gives the reason", "--member NODE")
     recover_from(lab, "r1", "LOSE UNKNOWN typed at the prompt")
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert count_rows(lab) == before
     lab.book("verify").expect(0)
 
@@ -454,7 +454,7 @@ def test_recover_reads_the_position_of_a_member_whose_container_cannot_start(lab
     assert states(lab)["r3"] != "Synced, Primary"
     lab.machine("r3").sh("systemctl -q disable --now taken.socket taken.service")
     recovering.wait().expect(0)
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert count_rows(lab) == before
 
 
@@ -470,7 +470,7 @@ def test_a_member_evicted_by_galera_is_restarted(lab: Lab) -> None:
     machine.sh(f"docker exec {member} mariadb -e \"SET GLOBAL wsrep_cluster_address = ''\"")
     until(lambda: machine.sh(find_member).strip() not in ("", member), timeout=60, why=lambda: f"{states(lab)}")
     assert "cannot rejoin; sending SIGTERM" in machine.sh(f"docker logs {member} 2>&1")
-    all_serve(lab)
+    wait_until_all_serve(lab)
 
 
 @pytest.mark.long
@@ -483,8 +483,8 @@ def test_a_survivor_is_chosen_while_the_swarm_has_no_leader(lab: Lab) -> None:
     recover_from(lab, "r1")
     until(lambda: states(lab)["r1"] == "Synced, Primary", why=lambda: f"{states(lab)}")
     start(lab, "r2", "r3")
-    all_serve(lab)
-    assert not forked(lab)
+    wait_until_all_serve(lab)
+    assert not remove_diverged_data(lab)
 
 
 @pytest.mark.long
@@ -503,7 +503,7 @@ def test_a_second_node_loss_behaves_as_notebook_08_describes(lab: Lab) -> None:
     until(lambda: lab.machine("r1").try_sh("docker node ls")[0] != 0, why="the swarm's last manager still takes orders")
     for node in ("r2", "r3"):
         lab.machine(node).sh("systemctl start docker")
-    all_serve(lab)
+    wait_until_all_serve(lab)
 
     power_cut(lab, ["r3"])
     until(lambda: size() == "2")
@@ -515,7 +515,7 @@ def test_a_second_node_loss_behaves_as_notebook_08_describes(lab: Lab) -> None:
     wait_for_log(lab, "waiting for galera-r2.", "r3")
     assert "non-Primary" in states(lab)["r1"], "the one that was lost first does not help by itself"
     lab.machine("r2").start()
-    all_serve(lab)
+    wait_until_all_serve(lab)
 
 
 @pytest.mark.long
@@ -529,7 +529,7 @@ def test_the_last_member_that_ran_waits_for_the_others(lab: Lab) -> None:
     start(lab, "r1", "r2")
     wait_for_log(lab, "waiting for galera-r3.", "r1")
     start(lab, "r3")
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert count_rows(lab) == before
 
 
@@ -546,7 +546,7 @@ def test_a_swarm_without_a_leader_is_not_treated_as_empty(lab: Lab) -> None:
     finally:
         lab.book("run", "--to", "03").expect(0)
     lab.book("recover").expect(0)
-    all_serve(lab)
+    wait_until_all_serve(lab)
 
 
 @pytest.mark.long
@@ -557,5 +557,5 @@ def test_the_only_member_survives_every_stop(make_lab: Callable[..., Lab]) -> No
     for stop in (machine.stop, lambda: power_cut(lab, ["r1"]), machine.stop):
         stop()
         machine.start()
-        all_serve(lab)
+        wait_until_all_serve(lab)
     lab.book("verify").expect(0)

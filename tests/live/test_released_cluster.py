@@ -4,7 +4,7 @@ import pytest
 
 from .conftest import until
 from .releases import Release
-from .test_recovery import MEMBER, NODES, all_serve, as_root, forked, history, states
+from .test_recovery import MEMBER, NODES, as_root, cluster_uuid, remove_diverged_data, states, wait_until_all_serve
 from .writer import SQL
 
 pytestmark = pytest.mark.long
@@ -42,20 +42,20 @@ def test_members_that_still_run_the_released_image_are_verified_and_recovered(re
         lab.machine(node).start()
     until(lambda: set(states(lab).values()) == {"starting"}, pause=1)
     lab.book("recover").expect(0)
-    all_serve(lab)
+    wait_until_all_serve(lab)
     assert rows(lab) == {"1,2,3"}
 
 
 def test_the_released_notebooks_upgrade_the_members_in_place(released):
     lab, _ = released
-    before = history(lab, "r1")
+    before = cluster_uuid(lab, "r1")
     lab.book("run").expect(0)
     for node in NODES:
         assert "python" in lab.machine(node).sh(f"docker exec {MEMBER} head -n 1 /usr/local/bin/galera-entrypoint")
     for node in NODES:
         lab.machine(node).sh(f"docker kill {MEMBER}")
-    all_serve(lab)
-    assert rows(lab) == {"1,2,3"} and history(lab, "r1") == before and not forked(lab)
+    wait_until_all_serve(lab)
+    assert rows(lab) == {"1,2,3"} and cluster_uuid(lab, "r1") == before and not remove_diverged_data(lab)
 
 
 def test_the_released_backup_and_archive_restore(released):

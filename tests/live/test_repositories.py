@@ -117,11 +117,11 @@ def test_a_backup_is_stored_and_read_back(
     assert repository.contents() is None
     repository.make()
     assert repository.contents() == Contents([], [])
-    with pytest.raises(ZeroDivisionError), repository.intake("lab", tags_of(NEW_SNAPSHOT), FILE) as intake:
+    with pytest.raises(ZeroDivisionError), repository.open_snapshot("lab", tags_of(NEW_SNAPSHOT), FILE) as intake:
         intake.write(STREAM[: 20 << 20])
         _ = 1 / 0
     assert repository.contents() == Contents([], []), "an interrupted stream must not leave a snapshot"
-    with repository.intake("lab", tags_of(NEW_SNAPSHOT), FILE) as intake:
+    with repository.open_snapshot("lab", tags_of(NEW_SNAPSHOT), FILE) as intake:
         intake.write(STREAM)
         intake.commit(120)
     assert b"".join(repository.stream(intake.id, FILE)) == STREAM

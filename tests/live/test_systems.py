@@ -185,11 +185,11 @@ echo 'deb [trusted=yes] file:/srv/repo ./' > /etc/apt/sources.list.d/test.list &
 def test_an_image_is_built_for_nodes_of_another_architecture(docker_engine):
     """Requires qemu-user-static, registered with the kernel."""
     engine = local_engine()
-    other = "arm64" if engine.about().architecture == "amd64" else "amd64"
+    other = "arm64" if engine.info().architecture == "amd64" else "amd64"
     recipe = Recipe("haproxy", "debian:trixie-slim")
-    foreign, _ = ensure_image(engine, replace(recipe, architecture=foreign_architecture(engine.about(), other)))
+    foreign, _ = ensure_image(engine, replace(recipe, architecture=foreign_architecture(engine.info(), other)))
     native, _ = ensure_image(engine, recipe)
-    for tag, architecture in ((foreign, other), (native, engine.about().architecture)):
+    for tag, architecture in ((foreign, other), (native, engine.info().architecture)):
         assert docker_engine.api.inspect_image(tag)["Architecture"] == architecture
         output = docker_engine.containers.run(tag, entrypoint=["dpkg", "--print-architecture"], remove=True)
         assert output.decode().strip() == architecture

@@ -132,7 +132,7 @@ def test_monitoring_works_end_to_end(lab: Lab) -> None:
     board = json.loads(lab.swarmbook("dashboard").expect(0).out)
     assert board == json.loads(files("swarmbook.components.monitoring").joinpath("dashboard.json").read_text())
     queries = [target["expr"] for panel in board["panels"] for target in panel["targets"]]
-    counts = query_prometheus(lab, f"[(query, len(asked.value(query))) for query in {queries!r}]")
+    counts = query_prometheus(lab, f"[(query, len(asked.query(query))) for query in {queries!r}]")
     assert not [query for query, count in counts if not count], counts
 
     # `swarmbook metrics` works without Prometheus, and the Prometheus client can parse its output.

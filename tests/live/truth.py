@@ -62,7 +62,7 @@ def leftovers(folder: Path) -> list[str]:
     return sorted(path.name for path in folder.rglob(".*") if path.is_file())
 
 
-def untruths(folder: Path, trace: Trace, sources: Mapping[str, Path], exit_code: int, said: str) -> list[str]:
+def false_claims(folder: Path, trace: Trace, sources: Mapping[str, Path], exit_code: int, output: str) -> list[str]:
     """Return the claims in a run's folder and terminal output that the trace contradicts.
 
     ``sources`` are the notebooks that the run was given, by number.
@@ -87,9 +87,9 @@ def untruths(folder: Path, trace: Trace, sources: Mapping[str, Path], exit_code:
     found += [
         f"the terminal: ✔ for {number} {title}"
         for (number, title), place in steps.items()
-        if place not in ended and _has_check_mark(said, number, title)
+        if place not in ended and _has_check_mark(output, number, title)
     ]
-    if "How to connect" in said and exit_code != 0:
+    if "How to connect" in output and exit_code != 0:
         found.append("the terminal: says how to reach what was not finished")
     return found
 
@@ -107,12 +107,12 @@ def _check_report(folder: Path, exit_code: int) -> Iterator[str]:
             yield f"{name}: its verdict is {verdict and verdict[2]}, and the exit code {exit_code}"
 
 
-def _has_check_mark(said: str, number: str, title: str) -> bool:
+def _has_check_mark(output: str, number: str, title: str) -> bool:
     title = title_of("step", title)
     head = title if len(title) <= 38 else title[:37].rstrip()
     return any(
         line.startswith(f"{number} ") and f"  {head}" in line and line.rstrip().endswith("✔")
-        for line in said.splitlines()
+        for line in output.splitlines()
     )
 
 

@@ -23,7 +23,7 @@ from swarmbook.book.book import Book
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
-from swarmbook.ssh.channel import MOST, Flow
+from swarmbook.ssh.channel import MAX_OUTPUT_BYTES, Flow
 from swarmbook.ssh.hosts import Host, Output
 from swarmbook.state.cluster import Cluster
 
@@ -186,7 +186,7 @@ class Machine(Host):
             with image.open("wb") as file:
                 file.truncate(size)
         self._registers = all_registers(folder)
-        self._only_asked = lambda: False
+        self._read_only = lambda: False
         self._process: subprocess.Popen[bytes] | None = None
         self._count = 0
         self.ran: list[str] = []
@@ -251,7 +251,7 @@ class Machine(Host):
         check: bool = True,
         timeout_s: float = 60,
         quiet: bool = False,
-        most: int = MOST,
+        most: int = MAX_OUTPUT_BYTES,
         flow: Flow = Flow(),  # noqa: B008 - frozen
     ) -> Output:
         """Run a command through the shared folder. All of a host's commands and probes use this method."""

@@ -20,7 +20,7 @@ from swarmbook.runner.console import Console
 from swarmbook.runner.run import run_chapters
 
 from ..live import kills as fire
-from ..live.truth import Trace, leftovers, untruths
+from ..live.truth import Trace, false_claims, leftovers
 
 LIVE = Path(fire.__file__).parent
 
@@ -85,16 +85,16 @@ class Ran:
         self.code = run_chapters(chapters, self.folder, env=env, console=Console(stream)).exit_code
         self.said = stream.getvalue()
 
-    def untruths(self, **but: Any) -> list[str]:
+    def false_claims(self, **but: Any) -> list[str]:
         about = {
             "folder": self.folder,
             "trace": self.trace,
             "sources": self.sources,
             "exit_code": self.code,
-            "said": self.said,
+            "output": self.said,
             **but,
         }
-        return untruths(**about)
+        return false_claims(**about)
 
 
 @pytest.fixture(scope="module")
@@ -103,7 +103,7 @@ def ran(tmp_path_factory: pytest.TempPathFactory) -> Ran:
 
 
 def test_an_accurate_record_has_no_findings(ran: Ran) -> None:
-    assert ran.code == 3 and ran.untruths() == [] and leftovers(ran.folder) == []
+    assert ran.code == 3 and ran.false_claims() == [] and leftovers(ran.folder) == []
     assert [(line.word, line.place) for line in ran.trace.lines()] == [
         ("begin", "01:0"), ("end", "01:0"), ("begin", "01:1"), ("end", "01:1"), ("begin", "02:0"), ("end", "02:0"), ("begin", "02:1"),
     ]  # fmt: skip
@@ -119,7 +119,7 @@ def test_a_completed_cell_without_a_trace_is_detected(ran: Ran, tmp_path: Path) 
             line for line in ran.trace.path.read_text().splitlines(keepends=True) if not line.startswith("end 01:1 ")
         )
     )
-    said = "\n".join(ran.untruths(trace=Trace(less)))
+    said = "\n".join(ran.false_claims(trace=Trace(less)))
     for part in (
         "01_one.ipynb: cell 01:1 is completed and did not end", "01_one.ipynb: is completed, and 01:1 did not end",
         "summary.json: 01 is completed, and 01:1", "summary.json: the step 01 Step 1 of one is completed",
@@ -129,14 +129,14 @@ def test_a_completed_cell_without_a_trace_is_detected(ran: Ran, tmp_path: Path) 
 
 
 def test_a_false_exit_code_is_detected(ran: Ran) -> None:
-    reported = "\n".join(ran.untruths(exit_code=0))
+    reported = "\n".join(ran.false_claims(exit_code=0))
     for part in (
         "summary.json: exit code 3, and it was 0", "ledger: its end says exit code 3, and it was 0", "the exit code is 0 and summary.json says failed",
         "the exit code is 0 and the ledger has no such end", "report.html: its verdict is ✘ Failed in 02 two, and the exit code 0",
         "the report made now: its verdict is ✘ Failed in 02 two, and the exit code 0",
     ):  # fmt: skip
         assert part in reported, reported
-    assert ran.untruths(said=f"{ran.said}\nHow to connect:") == [
+    assert ran.false_claims(output=f"{ran.said}\nHow to connect:") == [
         "the terminal: says how to reach what was not finished"
     ]
 
@@ -186,7 +186,7 @@ def test_a_falsified_record_is_detected(ran: Ran, tmp_path: Path, case: str) -> 
     folder = tmp_path / "run"
     shutil.copytree(ran.folder, folder)
     doctor(folder)
-    found = ran.untruths(folder=folder)
+    found = ran.false_claims(folder=folder)
     assert re.search(re.escape(part), "\n".join(found)), found
 
 

@@ -11,7 +11,7 @@ import nbformat
 import pytest
 
 from swarmbook.base import secrets
-from swarmbook.model.names import keep_names
+from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.results import Chapter
 from swarmbook.record.audit import audit
 from swarmbook.record.evidence import Evidence
@@ -20,7 +20,7 @@ from swarmbook.runner.console import Console
 from swarmbook.runner.run import run_chapters
 from swarmbook.state.cluster import Cluster
 
-from ..canaries import clothes, files_below, search
+from ..canaries import encodings, files_below, search
 
 FROM_FOLDER, LATE, FROM_ENV, FROM_FILE = (
     "canary-in-folder-41",
@@ -72,7 +72,7 @@ def test_no_canary_reaches_the_run_folder(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, masked: bool
 ) -> None:
     pytest.importorskip("ipywidgets")
-    for name, value in (("_known", set()), ("_watched", {}), ("_seen", {})):
+    for name, value in (("_known", set()), ("_watched", {}), ("_folder_mtimes", {})):
         monkeypatch.setattr(secrets, name, value)
     cluster, folder = tmp_path / "cluster", tmp_path / "run"
     (cluster / "secrets").mkdir(parents=True)
@@ -110,7 +110,7 @@ def test_no_canary_reaches_the_run_folder(
         found = search(CANARIES, files_below(folder))
         if masked:
             assert found == set()
-            assert not any(form in terminal_output[-1] for canary in CANARIES for form in clothes(canary))
+            assert not any(form in terminal_output[-1] for canary in CANARIES for form in encodings(canary))
         else:
             assert {canary for canary, _ in found} == set(CANARIES)
             assert {"04_leak.ipynb", "summary.json"} <= {name for _, name in found}
@@ -140,7 +140,7 @@ WORDS = (
 def test_a_record_stays_valid_if_an_old_secret_equals_a_built_in_name(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for name, value in (("_known", set()), ("_watched", {}), ("_seen", {}), ("_structure", set())):
+    for name, value in (("_known", set()), ("_watched", {}), ("_folder_mtimes", {}), ("_structure", set())):
         monkeypatch.setattr(secrets, name, value)
     root = tmp_path / "home"
     cluster = Cluster("lab", root)
@@ -153,7 +153,7 @@ def test_a_record_stays_valid_if_an_old_secret_equals_a_built_in_name(
     chapter = Chapter(path, {"pw": "env:MY_PW", "nodes": ["sw1-north"]}, "07", "bootstrap_galera")
     folder = root / "runs" / "lab" / "2026-11-27T10-00-00Z"
     stream = io.StringIO()
-    keep_names(["sw1-north"])
+    exempt_names_from_masking(["sw1-north"])
     result = run_chapters(
         [chapter],
         folder,

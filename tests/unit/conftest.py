@@ -65,7 +65,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     # No unit test simulates a power cut, and fsync would take 5% of their time.
     monkeypatch.setattr("os.fsync", lambda _: None)
     # The real check depends on the user who runs the tests.
-    monkeypatch.setattr(builder, "engine_outlook", lambda: Check("here", "engine", "", "", True))
+    monkeypatch.setattr(builder, "check_engine_available", lambda: Check("here", "engine", "", "", True))
     return tmp_path
 
 
@@ -80,7 +80,7 @@ def _known_secrets() -> Iterator[None]:
     yield
     secrets._structure.update(names)
     secrets._watched.clear()
-    secrets._seen.clear()
+    secrets._folder_mtimes.clear()
     secrets._known.clear()
     secrets._known.update(before)
 

@@ -10,7 +10,7 @@ from typing import Any
 class Host:
     """Records commands and probes. Probes get the given answers in order, and the last answer is repeated."""
 
-    patience_s = 60.0
+    timeout_s = 60.0
 
     def __init__(self, name: str, *answers: Any) -> None:
         self.name, self.answers, self.ran, self.asked = name, list(answers), list[str](), list[str]()

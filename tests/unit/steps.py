@@ -13,7 +13,7 @@ def nothing(*_: Any) -> None:
     return None
 
 
-def made_step(
+def make_step(
     name: str,
     *,
     plan: Callable[[Any, Any], list[Change]],

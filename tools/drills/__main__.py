@@ -28,7 +28,7 @@ from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
 from swarmbook.params import load_params
 from swarmbook.phases.drill.faults import FAULTS
-from swarmbook.phases.drill.run import Result, hold
+from swarmbook.phases.drill.run import Result, run_drill
 from tools.drills.page import page, rows
 from tools.lab import ROOT, Failed, a_lab, columns, interrupt, machine
 
@@ -104,7 +104,7 @@ def main(arguments: Sequence[str]) -> int:
             for seed in range(options.first, options.first + options.seeds):
                 for name in options.only:
                     with contextlib.closing(Book("", load_params(params))) as book:
-                        results.append(hold(book, name, seed, lambda counters: None).result)
+                        results.append(run_drill(book, name, seed, lambda counters: None).result)
                     print(f"{name}, seed {seed}: {json.dumps(asdict(results[-1]))}", flush=True)
                     _write(options.out, results, notes, options.docs)
     except (SwarmbookError, Failed) as error:

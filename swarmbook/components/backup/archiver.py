@@ -19,14 +19,14 @@ from swarmbook.components.backup.binlog import InvalidStream, Reader, StreamCont
 from swarmbook.components.backup.logs import (
     BinlogPosition,
     Member,
-    closed,
+    binlogs_probe,
     followed_by_any,
     logs_for_gap,
     stream_index_command,
     stream_logs_command,
 )
 from swarmbook.components.backup.restic import LOGS, Restic
-from swarmbook.model.archive import Index, Segment, Span, index_text, lacking, read_index, tags_of
+from swarmbook.model.archive import Index, Segment, Span, index_text, missing_spans, read_index, tags_of
 from swarmbook.model.pitr import Coverage
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.probe import Probe, Refused
@@ -97,7 +97,7 @@ class ArchiveRun:
         """List the sequence numbers that the archive lacks between consecutive backups, and after the last backup."""
         ends = [*(each.number for each in self.coverages[1:]), self.log.number]
         pairs = zip(self.coverages, ends, strict=True)
-        return [gap for each, end in pairs for gap in lacking([*each.pieces, *self.new], each.number, end)]
+        return [gap for each, end in pairs for gap in missing_spans([*each.pieces, *self.new], each.number, end)]
 
     def archive(self) -> None:
         """Store the logs and the index that the archive lacks."""
@@ -127,7 +127,7 @@ class ArchiveRun:
         for node in self.members:
             try:
                 for gap in gaps:
-                    while missing := lacking(stored, gap[0] - 1, gap[1]):
+                    while missing := missing_spans(stored, gap[0] - 1, gap[1]):
                         attempts = (
                             self._store_logs(node, each, *((bare, b"") if stored else (head, text))) for each in missing
                         )
@@ -192,7 +192,7 @@ class ArchiveRun:
         if gap[0] > gap[1] or log.oldest >= gap[1]:
             return None
         for rotate in (False, True) if segment.merged or gap[1] < self.log.number else (True,):
-            listed = self.source.ask(node, closed(container, log.domain, gap[0] - 1, rotate=rotate))
+            listed = self.source.ask(node, binlogs_probe(container, log.domain, gap[0] - 1, rotate=rotate))
             logs, span = logs_for_gap(listed, gap)
             if span[1] >= gap[1]:
                 break

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, SwarmbookError, UsageError, WorldError
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.backup import binlog
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader
@@ -18,7 +18,7 @@ from swarmbook.model.archive import Segment
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.ssh.compression import UNPACK, packed
+from swarmbook.ssh.compression import DECOMPRESS, compress
 
 __all__ = [
     "BACKUP_SETTINGS",
@@ -142,13 +142,13 @@ def fetch(book: Book, restic: Restic, node: str, snapshot: Snapshot, image: str,
     try:
         # Keep the pipe outside the folder. The mysql user owns the folder, and root would follow a symlink in it.
         pipe = f"{folder}.stream"
-        extract = sh("@!{unpack} < /pipe | mbstream -x -C @{to}", unpack=UNPACK, to=MOUNT_POINT)
+        extract = sh("@!{unpack} < /pipe | mbstream -x -C @{to}", unpack=DECOMPRESS, to=MOUNT_POINT)
         unpack = container_command(name, folder, image, "bash", ["-o", "pipefail", "-c", extract], pipe=pipe)
         result = host.run(
             stream_into_pipe(unpack, pipe),
             check=False,
             timeout_s=timeout_s,
-            flow=Flow(sent=packed(_validated_stream(restic, snapshot))),
+            flow=Flow(sent=compress(_validated_stream(restic, snapshot))),
         )
         if not result.ok:
             raise _prepare_error(node, snapshot, result.stderr)
@@ -193,7 +193,7 @@ def stream_segment(restic: Restic, segment: Segment, reader: binlog.Reader) -> I
             where=f"snapshot {segment.short}",
             wanted="complete binary logs",
             seen=str(error),
-            next=f"remove it with: restic -r {typed(restic.repository)} forget {segment.short}; "
+            next=f"remove it with: restic -r {shell_quoted(restic.repository)} forget {segment.short}; "
             "then fetch the logs again from the members: swarmbook archive PARAMS",
             code=Code.SNAPSHOT_DAMAGED,
         ) from None

@@ -10,7 +10,7 @@ from itertools import pairwise
 from swarmbook.agent.commit_index import FOLDER, UNLOGGED
 from swarmbook.model.archive import Span
 from swarmbook.model.gtids import followed_in, number_in
-from swarmbook.model.pitr import read_moment
+from swarmbook.model.pitr import parse_target
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
@@ -103,7 +103,7 @@ _POSITION_SQL = (
 )
 
 
-def written(container: str, *, wait: bool = False) -> Probe[BinlogPosition | None]:
+def position_probe(container: str, *, wait: bool = False) -> Probe[BinlogPosition | None]:
     """Build a probe for a member's position. It gives None if the member is not ready for queries.
 
     With ``wait``, the member first applies everything that the cluster has committed.
@@ -123,7 +123,7 @@ q -e 'SHOW BINARY LOGS' </dev/null 2>/dev/null | sed -n '1s/\\t.*//p' | @!{befor
 
 
 def parse_position(facts: Facts) -> BinlogPosition | None:
-    """Parse the output of :func:`written`, or raise ValueError if it is malformed."""
+    """Parse the output of :func:`position_probe`, or raise ValueError if it is malformed."""
     values = {key: value for key, _, value in (each.partition("\t") for each in facts["said"] if each)}
     if values.get("on") != "1":
         return BinlogPosition(False) if "on" in values else None
@@ -132,7 +132,7 @@ def parse_position(facts: Facts) -> BinlogPosition | None:
     history, (folder, _, _) = values["wsrep_cluster_state_uuid"], values["log"].rpartition("/")
     if not _UUID.fullmatch(history) or not _PATH.fullmatch(folder):
         raise ValueError(f"invalid cluster UUID or log folder: {line(history)!r}, {line(folder)!r}")
-    last_seen = read_moment(values["seen"])
+    last_seen = parse_target(values["seen"])
     domain = int(last_seen.source.partition("-")[0])
     return BinlogPosition(
         True,
@@ -172,7 +172,7 @@ echo "$needed" | as before
 echo "$all" | grep -F -A @{most} "$(echo "$needed" | head -n 1 | cut -f 1)" | head -n @{most} | as sizes"""
 
 
-def closed(container: str, domain: int, after: int, *, rotate: bool = True) -> Probe[tuple[Log, ...]]:
+def binlogs_probe(container: str, domain: int, after: int, *, rotate: bool = True) -> Probe[tuple[Log, ...]]:
     """Build a probe that lists a member's binary logs, starting with the one that holds transaction ``after + 1``.
 
     With ``rotate``, the current log is closed first, so that it can be archived.
@@ -191,7 +191,7 @@ def closed(container: str, domain: int, after: int, *, rotate: bool = True) -> P
 
 
 def parse_binlogs(facts: Facts) -> tuple[Log, ...]:
-    """Parse the output of :func:`closed`, or raise ValueError if it is malformed."""
+    """Parse the output of :func:`binlogs_probe`, or raise ValueError if it is malformed."""
     sizes = dict(each.split("\t")[:2] for each in facts["sizes"] if each)
     before = dict(each.split("\t") for each in facts["before"] if each)
     if not sizes or list(sizes) != list(before) or not all(map(_LOG.fullmatch, sizes)):

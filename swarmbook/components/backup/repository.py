@@ -12,7 +12,7 @@ import filelock
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.backup.restic import FILE, LOGS, Contents, Restic
 from swarmbook.model.checks import Table
@@ -27,8 +27,8 @@ __all__ = [
     "contents_of",
     "describe_snapshot",
     "owner_of",
-    "place_of_backups",
     "record_repository_use",
+    "repository_address",
     "repository_of",
     "snapshots_table",
     "used_by",
@@ -40,7 +40,7 @@ PASSWORD = "backup-password"  # noqa: S105  # not a password
 _USED_FILE = "repositories"
 
 
-def place_of_backups(book: Book) -> str:
+def repository_address(book: Book) -> str:
     """Return the repository's address for restic. A local directory is returned as an absolute path."""
     setting = book.params.backup_repository
     if not setting:
@@ -52,7 +52,7 @@ def repository_of(book: Book, lock_s: float | None = None) -> Restic:
     """Return the cluster's backup repository. The lock timeout ``lock_s`` defaults to ``backup_timeout``."""
     params = book.params
     password = book.cluster.secret(PASSWORD, params.backup_password)
-    return Restic(place_of_backups(book), password, params.backup_timeout, lock_s or params.backup_timeout)
+    return Restic(repository_address(book), password, params.backup_timeout, lock_s or params.backup_timeout)
 
 
 def used_by(cluster: Cluster) -> list[str]:
@@ -63,7 +63,7 @@ def used_by(cluster: Cluster) -> list[str]:
 
 def record_repository_use(book: Book) -> None:
     """Record that the repository holds backups, so that it is not silently created again if it disappears."""
-    used, address = used_by(book.cluster), place_of_backups(book)
+    used, address = used_by(book.cluster), repository_address(book)
     if address not in used:
         write_atomic(book.cluster.folder / _USED_FILE, "".join(f"{each}\n" for each in (*used, address)))
 
@@ -76,14 +76,14 @@ def contents_of(book: Book, *, required: bool = False) -> Contents | None:
     Raises:
         WorldError: The repository cannot be opened, or has disappeared.
     """
-    with book.cluster.untouched():
+    with book.cluster.read_only():
         contents = repository_of(book).contents()
-    used = place_of_backups(book) in used_by(book.cluster)
+    used = repository_address(book) in used_by(book.cluster)
     if contents is None and (used or required):
-        start_over = f"to start an empty repository there, run: rm {typed(book.cluster.folder / _USED_FILE)}"
+        start_over = f"to start an empty repository there, run: rm {shell_quoted(book.cluster.folder / _USED_FILE)}"
         raise WorldError(
             "the repository was not found" + (", although this cluster has been backed up to it" if used else ""),
-            where=place_of_backups(book),
+            where=repository_address(book),
             wanted="a restic repository with backups",
             seen="none",
             next="mount its storage or correct backup_repository; "

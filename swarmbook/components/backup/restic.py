@@ -26,11 +26,11 @@ from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.base.secrets import Secret, mask
-from swarmbook.base.text import typed
-from swarmbook.base.translate import border
+from swarmbook.base.text import shell_quoted
+from swarmbook.base.translate import translate_errors
 from swarmbook.base.wait import wait_for
 from swarmbook.model import archive
-from swarmbook.model.archive import Segment, read_pieces
+from swarmbook.model.archive import Segment, read_segments
 from swarmbook.model.snapshots import MARK, OLD_MARK, Snapshot, read_snapshots, tags_of
 
 T = TypeVar("T")
@@ -123,7 +123,7 @@ class Restic:
             raise self._error("the repository cannot be opened", code, stderr)
         try:
             rows = json.loads(out)
-            return Contents(read_snapshots(rows), read_pieces(rows))
+            return Contents(read_snapshots(rows), read_segments(rows))
         except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
             raise self._error("the repository's snapshot list cannot be parsed", 0, str(error)) from None
 
@@ -132,7 +132,7 @@ class Restic:
     def make(self) -> None:
         """Initialize the repository."""
         if ":" not in self.repository:
-            with border("the repository directory cannot be created", where=self.repository):
+            with translate_errors("the repository directory cannot be created", where=self.repository):
                 Path(self.repository).mkdir(mode=0o700, parents=True, exist_ok=True)
         code, _, stderr = self._call("init")
         # Another cluster may have created it in the meantime.
@@ -198,7 +198,7 @@ class Restic:
         """
 
         def attempt_once() -> T:
-            with self.intake(cluster, tags, file) as intake:
+            with self.open_snapshot(cluster, tags, file) as intake:
                 result = produce(intake.write)
                 intake.commit(self._timeout_s)
             return result
@@ -206,7 +206,7 @@ class Restic:
         return self.retrying(attempt_once)
 
     @contextlib.contextmanager
-    def intake(self, cluster: str, tags: Sequence[str], file: str) -> Iterator[BackupStream]:
+    def open_snapshot(self, cluster: str, tags: Sequence[str], file: str) -> Iterator[BackupStream]:
         """Yield a stream that becomes a new snapshot once :meth:`BackupStream.commit` is called.
 
         Without that call, restic is stopped before it sees the end of its input, so it saves nothing.
@@ -259,7 +259,7 @@ class Restic:
         self, arguments: Sequence[str], stdin: int = subprocess.DEVNULL, stdout: int | None = None
     ) -> Iterator[tuple[subprocess.Popen[bytes], IO[bytes], IO[bytes]]]:
         with contextlib.ExitStack() as stack:
-            with border("restic could not be started", where="here"):
+            with translate_errors("restic could not be started", where="here"):
                 out, err = (stack.enter_context(tempfile.TemporaryFile()) for _ in range(2))
                 read, write = os.pipe()
                 try:
@@ -331,7 +331,7 @@ class Restic:
             where=f"the repository {self.repository}",
             wanted="restic succeeds",
             seen=mask(stderr.strip()[-_MAX_OUTPUT_CHARS:]) or f"exit code {exit_code}",
-            next=next_.replace("REPOSITORY", typed(self.repository)),
+            next=next_.replace("REPOSITORY", shell_quoted(self.repository)),
             code=code,
         )
 
@@ -377,7 +377,7 @@ class BackupStream:
 @contextlib.contextmanager
 def _guarded(process: subprocess.Popen[bytes]) -> Iterator[subprocess.Popen[bytes]]:
     """Run :data:`_GUARD` for a restic process, in its own session so that it survives a signal to the process group."""
-    with border("restic could not be started", where="here"):
+    with translate_errors("restic could not be started", where="here"):
         guard = subprocess.Popen(
             ["/bin/sh", "-c", _GUARD, "sh", str(process.pid)],
             stdin=subprocess.PIPE, stdout=process.stdin, stderr=subprocess.DEVNULL, start_new_session=True,

@@ -28,11 +28,11 @@ from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.components.backup.append_only import APPEND_ONLY, environment, protection
 from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
-from swarmbook.components.backup.logs import SCHEDULER_LOGIN, BinlogPosition, Member, followed_by_any, written
+from swarmbook.components.backup.logs import SCHEDULER_LOGIN, BinlogPosition, Member, followed_by_any, position_probe
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader
 from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import Segment
-from swarmbook.model.pitr import reaches_of
+from swarmbook.model.pitr import coverage_of
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Probe
@@ -162,7 +162,7 @@ class _Scheduler:
                 )
         owner = f"{schedule.cluster}/{schedule.database}"
         contents = contents.until(now)
-        coverages = reaches_of(contents.snapshots, contents.pieces, owner)
+        coverages = coverage_of(contents.snapshots, contents.pieces, owner)
         reaches = base_backups(coverages, log, schedule.archive_days) if log.on else []
         backups = [
             each for each in contents.snapshots if each.complete and (each.owner, each.history) == (owner, history)
@@ -186,7 +186,7 @@ class _Scheduler:
             run.merge(all_members=False)
 
     def _position(self) -> BinlogPosition | None:
-        return self.ask(self.schedule.node, written("", wait=True))
+        return self.ask(self.schedule.node, position_probe("", wait=True))
 
     def _anyone_busy(self) -> bool:
         for service in self.schedule.services:

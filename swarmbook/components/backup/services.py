@@ -13,7 +13,7 @@ from swarmbook.components.backup.pipes import MYSQL
 from swarmbook.components.backup.scheduler import METRICS, STATUS, Schedule
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.node_labels import only_prepared
+from swarmbook.components.swarm.node_labels import labelled_placement
 from swarmbook.params import Params
 
 
@@ -62,7 +62,7 @@ def document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]
             ],
             "deploy": {
                 "endpoint_mode": "dnsrr",
-                "placement": {"constraints": [f"node.labels.name == {node}", *only_prepared(name)["constraints"]]},
+                "placement": {"constraints": [f"node.labels.name == {node}", *labelled_placement(name)["constraints"]]},
                 "restart_policy": {"condition": "any", "delay": "5s"},
                 "update_config": {"order": "stop-first", "failure_action": "continue", "monitor": "1s"},
             },

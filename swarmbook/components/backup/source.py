@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostUnreachable, WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.backup.logs import BinlogPosition, Member, written
-from swarmbook.components.galera.agents import AgentStatus, agents_of, ask_agents, writer_among
+from swarmbook.components.backup.logs import BinlogPosition, Member, position_probe
+from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, ask_agents, writer_among
 from swarmbook.ssh.hosts import Host
 
 
@@ -22,8 +22,8 @@ def responding_members(book: Book) -> dict[str, Member]:
 
     def ask(host: Host) -> tuple[AgentStatus, BinlogPosition] | None:
         try:
-            agent = host.ask(agents_of(book.params, host.name), quiet=True)
-            log = host.ask(written(agent.container), quiet=True) if agent else None
+            agent = host.ask(agent_status_probe(book.params, host.name), quiet=True)
+            log = host.ask(position_probe(agent.container), quiet=True) if agent else None
         except (CommandFailed, HostUnreachable):
             return None
         return (agent, log) if agent and log else None
@@ -48,7 +48,7 @@ def first_caught_up(book: Book, members: Mapping[str, Member]) -> tuple[str, Bin
         WorldError: No member catches up within Galera's timeout for causal reads.
     """
     for node, member in members.items():
-        if log := book.fleet[node].ask(written(member.container, wait=True)):
+        if log := book.fleet[node].ask(position_probe(member.container, wait=True)):
             return node, log
     raise _no_member_ready_error(", ".join(members))
 

@@ -18,7 +18,7 @@ _SOCKET = "/tmp/trial.sock"  # noqa: S108  # private to the container
 LOGIN = ("--user=mysql", f"--socket={_SOCKET}")
 
 
-def starts(name: str) -> Probe[tuple[bool, str]]:
+def readiness_probe(name: str) -> Probe[tuple[bool, str]]:
     """Build a probe that tells whether the server in a container responds, and gives its last log lines."""
     script = sh(
         "docker exec @{name} mariadb @{login} -e 'SELECT 1' >/dev/null 2>&1 && echo yes | as alive\ndocker logs --tail 3 @{name} 2>&1 | as log",
@@ -52,7 +52,7 @@ def start_server(book: Book, host: Host, name: str, image: str, folder: str, opt
     host.run(sh("@!{run} >/dev/null", run=run))
     wait_for(
         "a server has started on the restored data",
-        lambda: host.ask(starts(name), quiet=True),
+        lambda: host.ask(readiness_probe(name), quiet=True),
         timeout_s=book.params.wait_timeout,
         where=host.name,
         next=next,

@@ -23,7 +23,7 @@ _MANAGEMENT_DESCRIPTION = "swarmbook management"
 _RESET_INDEX = re.compile(r"reset index: (\d{1,19})\b")
 
 
-def begin(book: Book, server: str) -> str:
+def bootstrap_acl(book: Book, server: str) -> str:
     """Install the cluster's management token in Consul, unless it is already installed.
 
     Returns:
@@ -49,7 +49,7 @@ def begin(book: Book, server: str) -> str:
         if leader_node not in consuls:
             consuls[leader_node] = api(book, leader_node)
         consul = consuls[leader_node]
-        if let_in(consul):
+        if token_accepted(consul):
             _delete_other_management_tokens(consul)
             return True, ""
         response = consul.request_bootstrap_token()
@@ -82,13 +82,13 @@ def replace_bootstrap_token(consul: ConsulApi, bootstrap_token: Mapping[str, str
     secrets.register(bootstrap_token["SecretID"])
     policies = [{"ID": _GLOBAL_MANAGEMENT}]
     management_token = {"SecretID": token.reveal(), "Description": _MANAGEMENT_DESCRIPTION, "Policies": policies}
-    consul.holding(Secret("consul-first-token", bootstrap_token["SecretID"])).put("acl/token", management_token)
+    consul.with_token(Secret("consul-first-token", bootstrap_token["SecretID"])).put("acl/token", management_token)
     _delete_other_management_tokens(consul)
 
 
-def let_in(consul: ConsulApi) -> bool:
+def token_accepted(consul: ConsulApi) -> bool:
     """Tell whether Consul accepts the client's token."""
-    return consul.allowed("acl/token/self") is not None
+    return consul.get_if_allowed("acl/token/self") is not None
 
 
 def _delete_other_management_tokens(consul: ConsulApi) -> None:

@@ -9,7 +9,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.consul.api import ConsulApi, ConsulUnreachable
 from swarmbook.components.consul.config import STACK
-from swarmbook.components.consul.probe import on_node
+from swarmbook.components.consul.probe import node_probe
 from swarmbook.components.swarm.updates import Updates
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.hosts import Host
@@ -19,7 +19,7 @@ def wait_for_container(book: Book, host: Host, service: str) -> None:
     """Wait until the swarm has restarted a node's Consul agent."""
 
     def is_running() -> tuple[bool, str]:
-        running = host.ask(on_node(), quiet=True).running
+        running = host.ask(node_probe(), quiet=True).running
         return running == service, running or "no agent is running"
 
     wait_for(
@@ -93,7 +93,7 @@ def wait_for_updates(book: Book, manager: str, services: Sequence[str]) -> None:
 
     def updated() -> tuple[bool, str]:
         deployed = {service.name: service for service in book.engine(manager).stack_services(STACK).values()}
-        pending = updates.late(deployed, services)
+        pending = updates.unfinished(deployed, services)
         return not pending, "; ".join(f"{name}: {state}" for name, state in pending.items())
 
     if services:

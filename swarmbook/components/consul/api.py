@@ -14,11 +14,11 @@ from swarmbook.base import secrets
 from swarmbook.base.errors import WorldError
 from swarmbook.base.sanitize import plain_data
 from swarmbook.base.secrets import Secret
-from swarmbook.base.translate import border, foreign, words
+from swarmbook.base.translate import describe_error, foreign, translate_errors
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.model.node import Endpoint
-from swarmbook.net.http import bound
+from swarmbook.net.http import limit_responses
 from swarmbook.net.tls import NamedAdapter, NamedContext
 from swarmbook.ssh.probe import understood
 from swarmbook.state.pki import Purpose
@@ -53,10 +53,12 @@ class ConsulApi:
         self.name, self._endpoint, self._ca, self._adapter = name, endpoint, ca, adapter
         self._base = f"https://{endpoint}/v1"
         self._session = requests.Session()
-        bound(self._session)
+        limit_responses(self._session)
         self._session.trust_env = False  # REQUESTS_CA_BUNDLE in the environment would replace our CA
         self._session.verify = str(ca)
-        with border(f"the Consul CA cannot be loaded to connect to {name}", next="swarmbook run PARAMS --only 04"):
+        with translate_errors(
+            f"the Consul CA cannot be loaded to connect to {name}", next="swarmbook run PARAMS --only 04"
+        ):
             self._session.mount("https://", adapter or NamedAdapter(NamedContext.of(name, ca.read_bytes())))
         self._session.headers[_HEADER] = token.reveal()
 
@@ -68,7 +70,7 @@ class ConsulApi:
         """
         return self._send(method, path, {}, body, query)
 
-    def holding(self, token: Secret) -> ConsulApi:
+    def with_token(self, token: Secret) -> ConsulApi:
         """Return a client for the same agent that uses another token."""
         return ConsulApi(self.name, self._endpoint, self._ca, token, self._adapter)
 
@@ -76,7 +78,7 @@ class ConsulApi:
         """Request the bootstrap token, which Consul issues only once."""
         return self._send("PUT", "acl/bootstrap", {_HEADER: None}, None, {})
 
-    def as_stranger(self, path: str) -> int:
+    def anonymous_status(self, path: str) -> int:
         """Return the HTTP status of a GET request without a token."""
         return self._send("GET", path, {_HEADER: None}, None, {}).status_code  # None removes the session's header
 
@@ -96,7 +98,7 @@ class ConsulApi:
                 f"Consul on {self.name} does not respond",
                 where=self._base,
                 wanted="its HTTPS API",
-                seen=words(error),
+                seen=describe_error(error),
                 next=f"swarmbook ssh {self.name} docker service logs --tail 20 consul_server",
             ) from None
 
@@ -105,7 +107,7 @@ class ConsulApi:
         with understood(self.name):
             return plain_data(self._checked_request("GET", path, None, **query).json())
 
-    def allowed(self, path: str) -> Any:
+    def get_if_allowed(self, path: str) -> Any:
         """Send a GET request and return its JSON response, or None if Consul denies access."""
         response = self.request("GET", path)
         if response.status_code < 500 and not response.ok:
@@ -156,7 +158,7 @@ class ConsulApi:
             time.sleep(0.05)
 
 
-def patiently(book: Book, what: str, operation: Callable[[], T]) -> T:
+def retry_while_busy(book: Book, what: str, operation: Callable[[], T]) -> T:
     """Run an idempotent operation, and retry it for up to ``wait_timeout`` while Consul is busy.
 
     The whole operation is repeated, because a request that returned an error may still have taken effect. ``what``
@@ -175,9 +177,9 @@ def patiently(book: Book, what: str, operation: Callable[[], T]) -> T:
     return results[0]
 
 
-def steadily(book: Book, consul: ConsulApi, what: str, query_consul: Callable[[], T]) -> T:
+def retry_if_leader(book: Book, consul: ConsulApi, what: str, query_consul: Callable[[], T]) -> T:
     """Run a query with retries if Consul has a leader. Without a leader, try once so that it fails immediately."""
-    return patiently(book, what, query_consul) if consul.leader() else query_consul()
+    return retry_while_busy(book, what, query_consul) if consul.leader() else query_consul()
 
 
 def api(book: Book, name: str) -> ConsulApi:

@@ -107,7 +107,7 @@ def agent_config(
     return config
 
 
-def document(cluster: str, image: str, server_secret: str, client_secret: str) -> dict[str, Any]:
+def stack_file(cluster: str, image: str, server_secret: str, client_secret: str) -> dict[str, Any]:
     """Build the stack file: two global services, distinguished by a node label.
 
     ``server_secret`` and ``client_secret`` are the full names of the swarm secrets with each role's keys.
@@ -184,7 +184,7 @@ def certificate_names(node: Node, role: str, datacenter: str) -> list[str]:
 _DNS_TOKEN_SINCE = (1, 17)
 
 
-def wanted(
+def desired_consul(
     book: Book,
     nameservers: Mapping[str, tuple[str, ...]],
     managers: Sequence[str],
@@ -227,7 +227,7 @@ def wanted(
         tokens[agent.name] = agent
     return DesiredConsul(
         book.cluster.name,
-        document(book.cluster.name, image, names["server"], names["client"]),
+        stack_file(book.cluster.name, image, names["server"], names["client"]),
         configs,
         private,
         {names[r]: keys[r] for r in keys},

@@ -11,13 +11,13 @@ from typing import Any
 from swarmbook.base import secrets
 from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
-from swarmbook.components.consul.api import ConsulApi, patiently
+from swarmbook.components.consul.api import ConsulApi, retry_while_busy
 from swarmbook.ssh.probe import understood
 
 _PATH = "operator/keyring"
 
 
-def key_mark(key: str) -> str:
+def key_fingerprint(key: str) -> str:
     """Return a fingerprint of a key that is safe to display."""
     return hashlib.sha256(key.encode()).hexdigest()[:12]
 
@@ -32,26 +32,26 @@ def known_keys(consul: ConsulApi) -> frozenset[str]:
     https://github.com/hashicorp/consul/blob/v1.8.7/agent/consul/internal_endpoint.go
     """
     response = consul.request("GET", _PATH, **{"local-only": "true"})
-    return frozenset(key_mark(key) for key in _keys(consul, response.json())) if response.ok else frozenset()
+    return frozenset(key_fingerprint(key) for key in _keys(consul, response.json())) if response.ok else frozenset()
 
 
-def introduce(book: Book, consul: ConsulApi, key: Secret) -> None:
+def install_key(book: Book, consul: ConsulApi, key: Secret) -> None:
     """Install a key on all agents and make it the primary key. Older keys remain valid for decryption."""
     body = {"Key": key.reveal()}
-    patiently(book, "all Consul agents have installed the gossip key", lambda: consul.write("POST", _PATH, body))
-    patiently(
+    retry_while_busy(book, "all Consul agents have installed the gossip key", lambda: consul.write("POST", _PATH, body))
+    retry_while_busy(
         book, "all Consul agents use the gossip key as their primary key", lambda: consul.write("PUT", _PATH, body)
     )
 
 
-def forget_others(book: Book, consul: ConsulApi, key: Secret) -> None:
+def remove_other_keys(book: Book, consul: ConsulApi, key: Secret) -> None:
     """Remove all other keys from the agents. Call this only after every agent has restarted with ``key``."""
 
     def remove() -> None:
         for other in _keys(consul, consul.get(_PATH)) - {key.reveal()}:
             consul.write("DELETE", _PATH, {"Key": other})
 
-    patiently(book, "all Consul agents have removed the old gossip keys", remove)
+    retry_while_busy(book, "all Consul agents have removed the old gossip keys", remove)
 
 
 def _keys(consul: ConsulApi, rings: Any) -> set[str]:

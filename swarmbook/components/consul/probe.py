@@ -33,7 +33,7 @@ class Listener:
         address, _, port = line.split()[4].rpartition(":")
         return cls(address.partition("%")[0], port, line[:200])
 
-    def in_the_way_of(self, config: Mapping[str, Any]) -> bool:
+    def conflicts_with(self, config: Mapping[str, Any]) -> bool:
         """Tell whether this socket occupies an address and port that an agent's configuration requires."""
         ports, addresses = config["ports"], config["addresses"]
         required = {
@@ -84,7 +84,7 @@ docker ps --filter @{stack} --format '{{.Label "com.docker.swarm.service.name"}}
 )
 
 
-def on_node(image: bool = False, label: str = "", drained: bool = False) -> Probe[NodeState]:
+def node_probe(image: bool = False, label: str = "", drained: bool = False) -> Probe[NodeState]:
     """Return the probe for a node's Consul state. The arguments come from the engine's API and are passed through."""
 
     def read(facts: Facts) -> NodeState:

@@ -23,7 +23,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.consul import acl, gossip, tokens
 from swarmbook.components.consul.agents import verifies_servers, wait_for_agents
 from swarmbook.components.consul.api import ConsulApi
-from swarmbook.components.consul.config import FOLDER, DesiredConsul, wanted
+from swarmbook.components.consul.config import FOLDER, DesiredConsul, desired_consul
 from swarmbook.components.consul.container import ConsulContainer
 from swarmbook.docker.api import Engine
 from swarmbook.docker.images import tag_image
@@ -51,7 +51,7 @@ def ensure_tested(engine: Engine, image: str, timeout_s: int) -> None:
         return
     version = engine.image_labels(image)[CONSUL_VERSION]
     with doing("here", f"testing Consul {version}"), _temporary_book(timeout_s) as book:
-        desired = wanted(book, {_NODE: (_UPSTREAM,)}, [_NODE], tuple(map(int, version.split("."))), image)
+        desired = desired_consul(book, {_NODE: (_UPSTREAM,)}, [_NODE], tuple(map(int, version.split("."))), image)
         with contextlib.closing(ConsulContainer(engine, image, _files(desired), _NODE)) as server:
             try:
                 _test(book, desired, server)
@@ -119,7 +119,7 @@ def _test(book: Book, desired: DesiredConsul, server: ConsulContainer) -> None:
     response = consul.request("PUT", "agent/force-leave/absent?prune")
     _expect(response.ok or "No node found with name" in response.text or response.text, True)
     # Leaving takes ten seconds. A refusal shows that the endpoint exists.
-    _expect(consul.holding(desired.tokens["dns"].secret).request("PUT", "agent/leave").status_code, 403)
+    _expect(consul.with_token(desired.tokens["dns"].secret).request("PUT", "agent/leave").status_code, 403)
 
 
 def _test_acls(book: Book, desired: DesiredConsul, consul: ConsulApi, token: Secret, server: ConsulContainer) -> None:
@@ -135,7 +135,7 @@ def _test_acls(book: Book, desired: DesiredConsul, consul: ConsulApi, token: Sec
         return True, ""
 
     wait_for("Consul's ACL system is bootstrapped", bootstrap, timeout_s=book.params.wait_timeout)
-    _expect(acl.let_in(consul), True)
+    _expect(acl.token_accepted(consul), True)
     _expect(acl.reset_index(consul.request_bootstrap_token().text) is not None, True)
     # The second write updates an existing policy and token.
     for each in (*desired.tokens.values(), desired.tokens["dns"]):
@@ -154,7 +154,7 @@ def _test_agent(consul: ConsulApi) -> None:
     _expect((metrics.status_code, "# TYPE " in metrics.text), (200, True))
     consul.put("kv/key", b"value")
     _expect(consul.read_back("key", "value"), "value")
-    _expect(consul.as_stranger("kv/key"), 403)
+    _expect(consul.anonymous_status("kv/key"), 403)
     consul.delete("kv/key")
 
 
@@ -187,8 +187,8 @@ def _test_services(book: Book, consul: ConsulApi, server: ConsulContainer) -> No
 
 
 def _test_keyring(book: Book, desired: DesiredConsul, consul: ConsulApi) -> None:
-    _expect(gossip.known_keys(consul), {gossip.key_mark(desired.gossip.reveal())})
+    _expect(gossip.known_keys(consul), {gossip.key_fingerprint(desired.gossip.reveal())})
     key = Secret("consul-self-test-key", secrets.gossip_key())
-    gossip.introduce(book, consul, key)
-    gossip.forget_others(book, consul, key)
-    _expect(gossip.known_keys(consul), {gossip.key_mark(key.reveal())})
+    gossip.install_key(book, consul, key)
+    gossip.remove_other_keys(book, consul, key)
+    _expect(gossip.known_keys(consul), {gossip.key_fingerprint(key.reveal())})

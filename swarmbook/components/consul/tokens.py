@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from swarmbook.base import secrets
 from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
-from swarmbook.components.consul.api import ConsulApi, api, patiently, steadily
+from swarmbook.components.consul.api import ConsulApi, api, retry_if_leader, retry_while_busy
 from swarmbook.components.swarm.stack import salt_of
 from swarmbook.ssh.probe import understood
 
@@ -49,19 +49,19 @@ class Token:
 def known_tokens(consul: ConsulApi) -> frozenset[str]:
     """List the marks of swarmbook's tokens in Consul; empty if Consul denies access."""
     with understood(consul.name):
-        descriptions = [str(entry["Description"]) for entry in consul.allowed("acl/tokens") or ()]
+        descriptions = [str(entry["Description"]) for entry in consul.get_if_allowed("acl/tokens") or ()]
     return frozenset(
         text.removeprefix(_DESCRIPTION_PREFIX) for text in descriptions if text.startswith(_DESCRIPTION_PREFIX)
     )
 
 
-def tokens_there(book: Book, name: str) -> frozenset[str]:
+def list_tokens(book: Book, name: str) -> frozenset[str]:
     """List the marks of swarmbook's tokens through a node's agent, with retries if Consul has a leader."""
     consul = api(book, name)
-    return steadily(book, consul, "Consul lists its tokens", lambda: known_tokens(consul))
+    return retry_if_leader(book, consul, "Consul lists its tokens", lambda: known_tokens(consul))
 
 
-def lingering(desired: Token, known: Collection[str]) -> bool:
+def has_replaced_token(desired: Token, known: Collection[str]) -> bool:
     """Tell whether ``known``, from :func:`known_tokens`, still contains a replaced token of the same name."""
     return any(mark.split(" ")[0] == desired.name and mark != desired.mark for mark in known)
 
@@ -72,7 +72,7 @@ def write_token(book: Book, consul: ConsulApi, desired: Token) -> None:
     The call is idempotent. A replaced token is not deleted yet.
     """
     started = time.monotonic()
-    patiently(book, f"Consul has stored the token {desired.name}", lambda: _write(consul, desired))
+    retry_while_busy(book, f"Consul has stored the token {desired.name}", lambda: _write(consul, desired))
     book.transcript.record(
         consul.name,
         f"consul acl policy create -name {desired.name} -rules - && consul acl token create -policy-name {desired.name}   # over the HTTPS API",
@@ -109,7 +109,7 @@ def _write(consul: ConsulApi, desired: Token) -> None:
         consul.put("acl/token", token)
 
 
-def forget_others(book: Book, consul: ConsulApi, desired: Iterable[Token]) -> None:
+def delete_replaced_tokens(book: Book, consul: ConsulApi, desired: Iterable[Token]) -> None:
     """Delete the tokens that the desired ones replaced. Call this only when the old tokens are no longer in use."""
 
     def delete(token: Token) -> None:
@@ -118,7 +118,7 @@ def forget_others(book: Book, consul: ConsulApi, desired: Iterable[Token]) -> No
                 consul.delete(f"acl/token/{id}")
 
     for token in desired:
-        patiently(
+        retry_while_busy(
             book,
             f"Consul has deleted the old tokens named {token.name}",
             lambda token=token: delete(token),  # type: ignore[misc]

@@ -118,7 +118,7 @@ def raft_check(version: tuple[int, ...], configs: Mapping[str, Mapping[str, Any]
     return [Check("cluster", f"who may write raft ({_CVE})", expected, actual, accepted or not is_open)]
 
 
-def about_version(version: tuple[int, ...]) -> list[Check]:
+def version_check(version: tuple[int, ...]) -> list[Check]:
     """Report the Consul version, and whether it gets security updates."""
     if not version:
         return []

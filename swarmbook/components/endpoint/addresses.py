@@ -9,7 +9,7 @@ from typing import Any
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.haproxy import published_port
-from swarmbook.components.galera.agents import AgentStatus, agents_of, writer_among
+from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, writer_among
 from swarmbook.components.galera.members import ROLES, endpoint_name, member_name
 from swarmbook.model.node import Endpoint
 from swarmbook.ssh.hosts import Host
@@ -47,14 +47,14 @@ def agent_statuses(book: Book) -> dict[str, AgentStatus | SwarmbookError | None]
 
     def query(host: Host) -> AgentStatus | SwarmbookError | None:
         try:
-            return host.ask(agents_of(book.params, host.name), quiet=True)
+            return host.ask(agent_status_probe(book.params, host.name), quiet=True)
         except SwarmbookError as error:
             return error
 
     return dict(book.fleet.each(query, book.params.members()))
 
 
-def writer_now(book: Book) -> str:
+def current_writer(book: Book) -> str:
     """Return the name of the current writer, or an empty string if there is none.
 
     Raises:
@@ -82,9 +82,9 @@ def writer_now(book: Book) -> str:
     return member_name(book.params, node) if node else ""
 
 
-def ways(book: Book) -> tuple[str, Mapping[str, Address]]:
-    """Return the current writer, as :func:`writer_now` does, and the connection details of each role."""
-    return writer_now(book), {role: _address_for(book, role) for role in ROLES}
+def endpoint_addresses(book: Book) -> tuple[str, Mapping[str, Address]]:
+    """Return the current writer, as :func:`current_writer` does, and the connection details of each role."""
+    return current_writer(book), {role: _address_for(book, role) for role in ROLES}
 
 
 def published_endpoints(book: Book, role: str) -> Mapping[str, Endpoint]:

@@ -23,7 +23,7 @@ def api_address(node: Node, port: int) -> str:
     return "127.0.0.1" if node.tunnelled(port) else node.private_address
 
 
-def ask_api(book: Book, node: Node) -> str:
+def describe_api_access(book: Book, node: Node) -> str:
     """Describe how the API responds to swarmbook's client and to a client without a certificate."""
     try:
         book.engine(node.name).ping()

@@ -8,7 +8,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.engine.api import ping_api
 from swarmbook.components.engine.probe import Engine, tasks
-from swarmbook.components.engine.rollback import DISCARD_SAVED_SETTINGS, TAKE_BACK
+from swarmbook.components.engine.rollback import DISCARD_SAVED_SETTINGS, RESTORE_SETTINGS
 from swarmbook.components.swarm.autolock import unlock_manager
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
@@ -20,18 +20,18 @@ def restart(book: Book, host: Host, engine: Engine) -> None:
     Tasks that were already unhealthy, such as a member waiting for its peers, are not awaited, because a restart does
     not fix them. ``engine`` is the state before the restart.
     """
-    healthy_before = {name: status for name, status in host.ask(tasks).items() if is_well(status)}
+    healthy_before = {name: status for name, status in host.ask(tasks).items() if is_healthy(status)}
     # Stop each container with its own grace period. A stopping engine would kill them after 15 s.
     stop = sh("docker ps -q --filter label=com.docker.swarm.service.name | xargs -r docker stop >/dev/null")
     host.run(stop, check=False, timeout_s=book.params.wait_timeout)
-    bring_up(book, host, engine)
+    start_engine(book, host, engine)
 
     def tasks_recovered() -> tuple[bool, str]:
         current = host.ask(tasks, quiet=True)
         pending = [
             f"{name}: {current.get(name, 'not started')}"
             for name in sorted(healthy_before)
-            if name not in current or not is_well(current[name])
+            if name not in current or not is_healthy(current[name])
         ]
         return not pending, "; ".join(pending)
 
@@ -44,12 +44,12 @@ def restart(book: Book, host: Host, engine: Engine) -> None:
     )
 
 
-def is_well(status: str) -> bool:
+def is_healthy(status: str) -> bool:
     """Tell whether a container status, such as ``Up 3 seconds (healthy)``, means running and healthy."""
     return status.startswith("Up") and "starting" not in status and "unhealthy" not in status
 
 
-def bring_up(book: Book, host: Host, before: Engine) -> None:
+def start_engine(book: Book, host: Host, before: Engine) -> None:
     """Start or restart an engine with the new settings.
 
     If it fails to start, the settings are rolled back, and an engine that was running ``before`` is started again.
@@ -63,7 +63,7 @@ def bring_up(book: Book, host: Host, before: Engine) -> None:
             "journalctl -u docker.service -n 30 --no-pager -o cat | grep -iE 'fail|error|unable|invalid' | tail -n 5"
         )
         log = host.run(journal, check=False).stdout.strip() or result.stderr.strip()
-        rolled_back = host.run(TAKE_BACK).stdout.strip() != ""
+        rolled_back = host.run(RESTORE_SETTINGS).stdout.strip() != ""
         after = "the configuration change was rolled back" if rolled_back else ""
         if before.active:
             retry = host.run(_RESTART, check=False, timeout_s=book.params.wait_timeout)
@@ -72,7 +72,7 @@ def bring_up(book: Book, host: Host, before: Engine) -> None:
                 if retry.ok
                 else ", and Docker does not start with its previous configuration either"
             )
-        raise does_not_start(host, after.lstrip(", "), log)
+        raise start_failure(host, after.lstrip(", "), log)
     host.run(DISCARD_SAVED_SETTINGS)
     wait_for(
         f"the Docker API on {host.name} responds",
@@ -91,7 +91,7 @@ _RESTART = sh(
 )
 
 
-def does_not_start(host: Host, after: str, log: str) -> EngineUnavailable:
+def start_failure(host: Host, after: str, log: str) -> EngineUnavailable:
     """Build the error for an engine that does not start. ``after`` describes the rollback, if there was one."""
     return EngineUnavailable(
         f"the Docker Engine on {host.name} does not start{f'; {after}' if after else ''}",

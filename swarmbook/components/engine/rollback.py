@@ -7,10 +7,10 @@ from swarmbook.components.engine.settings import SETTINGS
 from swarmbook.ssh.commands import Script, sh
 
 #: The exit code of :data:`VALIDATE` for invalid settings.
-MISTAKEN = 65
+INVALID_SETTINGS = 65
 
 
-def keep_undo(folder: str = UNDO, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
+def save_settings(folder: str = UNDO, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
     """Return the script that saves exact copies of daemon.json and the drop-in in ``folder``.
 
     Copies saved by a killed run are kept, because they predate that run's changes.
@@ -40,7 +40,7 @@ back @{folder}/settings @{settings} && back @{folder}/drop-in @{drop_in} && rm -
     )
 
 
-TAKE_BACK = restore_settings()
+RESTORE_SETTINGS = restore_settings()
 #: Deletes the saved copies, once the engine has started with the new settings.
 DISCARD_SAVED_SETTINGS = sh("rm -rf @{folder}", folder=UNDO)
 #: Validates the settings without starting the engine. Engines before version 23 lack this option and always pass.
@@ -50,5 +50,5 @@ said=$(dockerd --validate --config-file @{settings} 2>&1) && exit 0
 echo "$said" | tail -n 5
 exit @{mistaken}""",
     settings=SETTINGS,
-    mistaken=MISTAKEN,
+    mistaken=INVALID_SETTINGS,
 )

@@ -31,12 +31,12 @@ FILES = (FOLDER, UNIT_FILE)
 UNDO = "swarmbook-wall-undo"
 
 #: Prints the hash of the kernel's listing of the table, without counters.
-LISTED = sh("nft -s list table inet @{table} | sha256sum | cut -c1-64", table=TABLE)
+TABLE_HASH = sh("nft -s list table inet @{table} | sha256sum | cut -c1-64", table=TABLE)
 #: Prints the addresses in the table's ``nodes`` set.
-ADMITS = sh("nft list set inet @{table} nodes 2>/dev/null | grep -oE '[0-9]+(\\.[0-9]+){3}'", table=TABLE)
+ADMITTED_NODES = sh("nft list set inet @{table} nodes 2>/dev/null | grep -oE '[0-9]+(\\.[0-9]+){3}'", table=TABLE)
 
 #: Removes the table, timer, unit and files, including the leftovers of an interrupted run.
-PULL_DOWN = sh(
+REMOVE_FIREWALL = sh(
     """systemctl stop @{timer} 2>/dev/null || true
 systemctl disable -q --now @{unit} 2>/dev/null || true
 rm -rf @{files}
@@ -51,7 +51,7 @@ nft delete table inet @{table}""",
     line=f"table inet {TABLE}",
 )
 #: Exits with 0 if any part of the firewall is installed.
-THERE = sh(
+IS_INSTALLED = sh(
     "{ nft list tables 2>/dev/null | grep -qx @{line} || ls -d @{files} 2>/dev/null | grep -q .; }",
     line=f"table inet {TABLE}",
     files=FILES,
@@ -136,7 +136,7 @@ def rules_for(
     )
 
 
-def sum_of(rules: str) -> str:
+def rules_hash(rules: str) -> str:
     """Return the hash that identifies a node's rules."""
     return hashlib.sha256(rules.encode()).hexdigest()
 
@@ -171,7 +171,7 @@ class FirewallState:
     host_firewall: HostFirewall = field(default_factory=HostFirewall)
 
     @property
-    def there(self) -> bool:
+    def installed(self) -> bool:
         """Whether any part of the firewall is installed."""
         return self.loaded or bool(self.files)
 
@@ -205,7 +205,7 @@ def _parse_database(entry: str) -> tuple[int, tuple[str, ...]]:
 
 
 #: Probes a node's firewall.
-WALL: Probe[FirewallState] = Probe(
+FIREWALL: Probe[FirewallState] = Probe(
     sh(
         """{ command -v nft >/dev/null && echo yes; } | as tool
 { command -v nft >/dev/null && nft list tables 2>&1 >/dev/null | head -n 3; } | as trouble
@@ -220,8 +220,8 @@ ls -d @{files} 2>/dev/null | as files
 true""",
         host_firewall=HOST_FIREWALL,
         table=TABLE,
-        listed=LISTED,
-        admits=ADMITS,
+        listed=TABLE_HASH,
+        admits=ADMITTED_NODES,
         loaded=LOADED,
         rules=RULES,
         unit=UNIT,

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
-from swarmbook.components.firewall.ports import Port, Users, wanted_ports
+from swarmbook.components.firewall.ports import Port, Users, cluster_ports
 from swarmbook.model.checks import Check
 from swarmbook.model.node import Node
 from swarmbook.params import Params
@@ -34,7 +34,7 @@ def _skip_reason(node: Node) -> str:
     return ""
 
 
-def _connects(address: str, port: int) -> str:
+def _try_connect(address: str, port: int) -> str:
     """Connect to a port, and return the local source address; empty if the connection failed."""
     try:
         with socket.create_connection((address, port), timeout=_CONNECT_TIMEOUT_S) as connection:
@@ -89,7 +89,7 @@ def judge_outside(params: Params, node: Node, opened: Sequence[Port], *, before_
     )
 
 
-def looked_at(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *, before_wall: bool) -> list[Check]:
+def check_ports(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *, before_wall: bool) -> list[Check]:
     """Try the TCP ports at each node's public address concurrently, and judge them with :func:`judge_outside`."""
     attempts = {
         f"{node.name} {port.number}": (node, port)
@@ -101,7 +101,7 @@ def looked_at(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *, b
 
     def is_exposed(attempt: tuple[Node, Port]) -> bool:
         node, port = attempt
-        source = _connects(node.public_address, port.number)
+        source = _try_connect(node.public_address, port.number)
         return bool(source) and not (Users.CLIENTS in port.users and _is_client(source, node, params.mariadb_clients))
 
     opened = [attempts[name] for name, is_open in fan_out(is_exposed, attempts, _CONCURRENCY).items() if is_open]
@@ -116,4 +116,4 @@ def outside_checks(book: Book, *, before_wall: bool) -> list[Check]:
 
     UDP ports cannot be tested because nothing replies, but the same rules close them.
     """
-    return looked_at(book.params, book.nodes, wanted_ports(book.params), before_wall=before_wall)
+    return check_ports(book.params, book.nodes, cluster_ports(book.params), before_wall=before_wall)

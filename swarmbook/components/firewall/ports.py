@@ -34,7 +34,7 @@ class Port:
         return f"{self.number}/{self.protocol}"
 
 
-def wanted_ports(params: Params) -> list[Port]:
+def cluster_ports(params: Params) -> list[Port]:
     """List every port that the nodes use among themselves or publish to clients."""
     both = ("tcp", "udp")
     mariadb = [Port("tcp", params.mariadb_port, "MariaDB", SERVED | Users.CLIENTS)] if params.mariadb_port else []
@@ -64,6 +64,6 @@ found=$(docker ps --filter publish=@{port} --format '{{.Names}} {{.Label "com.do
 esac; done | head -n 1"""
 
 
-def holder(port: int, service: str) -> Script:
+def port_owner(port: int, service: str) -> Script:
     """Return the script that prints the listener on a TCP port, unless it is a container of ``service`` (full name)."""
     return sh(_HOLDER, port=port, service=service)

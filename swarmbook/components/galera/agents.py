@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import member_name, of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line, name, number
@@ -77,13 +77,15 @@ echo "$c" | as container
 docker exec "$c" curl -s -m 3 http://127.0.0.1:@{port}/ 2>/dev/null | as says"""
 
 
-def agents_of(params: Params, node: str) -> Probe[AgentStatus | None]:
+def agent_status_probe(params: Params, node: str) -> Probe[AgentStatus | None]:
     """Build a probe for the agent on a node. It gives None if no member runs there or it has no agent."""
-    return Probe(sh(_SCRIPT, running=of_service(service_name(params, node)), port=AGENT_PORT), parse_agent_status)
+    return Probe(
+        sh(_SCRIPT, running=docker_ps_command(service_name(params, node)), port=AGENT_PORT), parse_agent_status
+    )
 
 
 def parse_agent_status(facts: Facts) -> AgentStatus | None:
-    """Parse the output of :func:`agents_of`, or raise ValueError if it is malformed."""
+    """Parse the output of :func:`agent_status_probe`, or raise ValueError if it is malformed."""
     output = "".join(facts.get("says", ())).strip()
     if not output:
         return None
@@ -121,7 +123,7 @@ def ask_agents(book: Book, *, require_all: bool = True) -> Mapping[str, AgentSta
         OutOfOrder: No agent responds, or ``require_all`` is set and at least one agent does not respond.
     """
     statuses = book.fleet.each(
-        lambda host: host.ask(agents_of(book.params, host.name), quiet=True), book.ready(book.params.members())
+        lambda host: host.ask(agent_status_probe(book.params, host.name), quiet=True), book.ready(book.params.members())
     )
     unresponsive = [name for name, status in statuses.items() if status is None]
     if len(unresponsive) == len(statuses) or (unresponsive and require_all):

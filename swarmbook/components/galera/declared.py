@@ -109,7 +109,7 @@ def plan_declared(declared: Declared, catalog: Catalog, logins: Mapping[str, Log
                     f"the account {user}@% already exists, and swarmbook did not create it; no account was changed",
                     where="mariadb_users",
                     wanted="a new user, or the account's current password and authentication plugin",
-                    seen=logins[user].words,
+                    seen=logins[user].description,
                     next=f"choose another name, or declare the current password as {user}=env:NAME, or drop the "
                     "account; then: swarmbook run PARAMS --from 07",
                 )

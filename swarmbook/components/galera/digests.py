@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 
 from swarmbook.base.wait import scaled
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.sql import VERIFY_SCHEMA
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.commands import Script, sh
@@ -224,7 +224,7 @@ def parse(output: Output, node: str) -> Reading:
 
 
 def _run(book: Book, node: str, work: Script, timeout_s: float) -> Output:
-    running = of_service(service_name(book.params, node))
+    running = docker_ps_command(service_name(book.params, node))
     script = sh(_CLIENT, running=running, seconds=f"{timeout_s:.0f}", session=_SESSION, work=work)
     return book.fleet[node].run(script, check=False, timeout_s=timeout_s)
 

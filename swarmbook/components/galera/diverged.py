@@ -10,7 +10,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, names
 
 
-def forked_in(folder: str) -> Probe[tuple[str, ...] | None]:
+def diverged_datadirs_probe(folder: str) -> Probe[tuple[str, ...] | None]:
     """Build a probe that lists the diverged data directories in a data folder. It gives None if that is unreadable."""
     script = sh(
         """all=$(ls -1 @{folder} 2>/dev/null) || exit 0

@@ -8,7 +8,7 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.ssh.commands import sh
 
 #: The log of a failed first start, stored next to the data. ``logs.sh`` reads it.
@@ -23,7 +23,7 @@ def save_log(book: Book, name: str) -> None:
     """Save the log of the member on a node next to its data, because removing the service deletes its containers."""
     script = sh(
         "umask 077; for c in $(@!{all} -aq | tac); do docker logs -t --tail 400 $c; done > @{file} 2>&1",
-        all=of_service(service_name(book.params, name)),
+        all=docker_ps_command(service_name(book.params, name)),
         file=f"{data_folder(book.params)}/{FAILED_LOG}",
     )
     with contextlib.suppress(SwarmbookError):  # the error that is already being raised is more useful
@@ -45,8 +45,8 @@ for c in $ended; do
 done
 printf '%s\\n' "$said"
 """,
-        ended=of_service(service, "status=exited"),
-        all=of_service(service),
+        ended=docker_ps_command(service, "status=exited"),
+        all=docker_ps_command(service),
         lines=r"ERROR|galera:|\.sql|\.sh",
         refuses=_UNFINISHED_BOOTSTRAP,
     )

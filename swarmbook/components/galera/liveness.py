@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.probe import Wsrep, read_wsrep
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
@@ -40,7 +40,7 @@ class Liveness:
         return (self.wsrep.state if self.wsrep else "") or ("starting" if self.container else "not running")
 
 
-def pulse_of(service: str, *, flow: bool = False) -> Probe[Liveness]:
+def liveness_probe(service: str, *, flow: bool = False) -> Probe[Liveness]:
     """Build a probe for the liveness of a member's service. ``flow`` adds a half-second flow control sample.
 
     Only healthy members are queried for their Galera status. Each query costs 0.1 s of CPU time in the container, which
@@ -50,7 +50,7 @@ def pulse_of(service: str, *, flow: bool = False) -> Probe[Liveness]:
         """found=$(@!{running} --format '{{.ID}} {{.Status}}' | head -n 1)
 echo "$found" | as running
 case $found in *"(healthy)"*) docker exec "${found%% *}" galera-status @{flow} 2>/dev/null | as wsrep ;; esac""",
-        running=of_service(service),
+        running=docker_ps_command(service),
         flow=["--flow"] if flow else [],
     )
 
@@ -66,11 +66,11 @@ case $found in *"(healthy)"*) docker exec "${found%% *}" galera-status @{flow} 2
 def probe_liveness(book: Book, names: Iterable[str], *, flow: bool = False) -> dict[str, Liveness]:
     """Return the liveness of the members on these nodes."""
     return book.fleet.each(
-        lambda host: host.ask(pulse_of(service_name(book.params, host.name), flow=flow), quiet=True), names
+        lambda host: host.ask(liveness_probe(service_name(book.params, host.name), flow=flow), quiet=True), names
     )
 
 
-def at_ease(book: Book, names: Sequence[str], size: int | None) -> tuple[bool, str]:
+def members_stable(book: Book, names: Sequence[str], size: int | None) -> tuple[bool, str]:
     """Tell whether these members are all Synced and free of flow control, and describe any that are not.
 
     If ``size`` is given, each member must also report that cluster size.

@@ -15,7 +15,7 @@ Row = TypeVar("Row")
 #: The endpoint's roles: the one member that accepts writes, or any Synced member.
 ROLES = ("writer", "reader")
 #: The monitoring services: Prometheus and its exporters for the nodes and the members.
-WATCHERS = ("prometheus", "node-exporter", "mysqld-exporter")
+MONITORING_SERVICES = ("prometheus", "node-exporter", "mysqld-exporter")
 
 
 def member_name(params: Params, node: str) -> str:
@@ -43,17 +43,17 @@ def endpoint_service(params: Params, role: str) -> str:
     return f"{endpoint_stack(params)}_{role}"
 
 
-def watch_stack(params: Params) -> str:
+def monitoring_stack(params: Params) -> str:
     """Return the name of the monitoring stack, which is also the prefix of its data volume."""
     return f"{params.mariadb_cluster_name}-watch"
 
 
-def watch_service(params: Params, part: str) -> str:
-    """Return the full name of a monitoring service in :data:`WATCHERS`. It is also its overlay hostname."""
-    return f"{watch_stack(params)}_{part}"
+def monitoring_service(params: Params, part: str) -> str:
+    """Return the full name of a monitoring service in :data:`MONITORING_SERVICES`. It is also its overlay hostname."""
+    return f"{monitoring_stack(params)}_{part}"
 
 
-def of_service(service: str, *extra_filters: str) -> Script:
+def docker_ps_command(service: str, *extra_filters: str) -> Script:
     """Build a ``docker ps`` command for a service's containers, with extra filters such as ``status=exited``."""
     filters = [
         argument
@@ -63,10 +63,10 @@ def of_service(service: str, *extra_filters: str) -> Script:
     return sh("docker ps --no-trunc @{filters}", filters=filters)
 
 
-def running_of(service: str) -> Probe[tuple[str, ...]]:
+def running_containers_probe(service: str) -> Probe[tuple[str, ...]]:
     """Build a probe for the IDs of a service's running containers."""
     return Probe(
-        sh("@!{running} -q | as running", running=of_service(service)),
+        sh("@!{running} -q | as running", running=docker_ps_command(service)),
         lambda facts: tuple(container_id(line) for line in facts["running"] if line),
     )
 
@@ -86,7 +86,7 @@ def rows_of(service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Ro
         lines = [each for each in facts.get("rows", ()) if each]
         return tuple(row(*json.loads(each)) for each in lines[:-1]) if lines[-1:] == ["whole"] else None
 
-    return Probe(sh(_ROWS, running=of_service(service), query=f"{query}; SELECT 'whole'"), read)
+    return Probe(sh(_ROWS, running=docker_ps_command(service), query=f"{query}; SELECT 'whole'"), read)
 
 
 def sql_command(container: str, sql: str) -> Script:

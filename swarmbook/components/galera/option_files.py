@@ -9,9 +9,9 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.inputs import BadInput, listed, read_input
-from swarmbook.base.translate import border
+from swarmbook.base.translate import translate_errors
 from swarmbook.params import Params
-from swarmbook.params.server_settings import normal, refusals
+from swarmbook.params.server_settings import canonical_name, refusals
 from swarmbook.ssh.commands import Script, sh
 
 _FILE = "file:"
@@ -46,10 +46,10 @@ def custom_settings(params: Params) -> dict[str, str]:
             raise _settings_error("mariadb_settings", refused)
         else:
             name, _, value = (part.strip() for part in entry.partition("="))
-            options = [f"{name}={value}" if value or normal(name) in _EMPTY else name]
+            options = [f"{name}={value}" if value or canonical_name(name) in _EMPTY else name]
         for option in options:
             name = option.partition("=")[0]
-            key = name if name.lower().startswith("maximum") else normal(name).removeprefix("skip_")
+            key = name if name.lower().startswith("maximum") else canonical_name(name).removeprefix("skip_")
             if _CUMULATIVE.fullmatch(key):
                 by_name.setdefault(key, []).append(option)
             else:  # the last value wins, however its name is written
@@ -77,7 +77,9 @@ def temporary_server_script(params: Params, options: Sequence[str], include: str
 
 def _read_option_file(file: Path, params: Params) -> list[str]:
     """Return the options that the server would read from a file, with their quotes and escapes unchanged."""
-    with border("the file of server settings cannot be read", next="correct mariadb_settings in the parameters"):
+    with translate_errors(
+        "the file of server settings cannot be read", next="correct mariadb_settings in the parameters"
+    ):
         try:
             text = read_input(file)
         except BadInput as error:

@@ -12,9 +12,9 @@ from typing import Any
 from swarmbook.agent.history import Position
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.components.firewall.ports import holder
+from swarmbook.components.firewall.ports import port_owner
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.scripts import Progress
 from swarmbook.components.galera.sizing import Machine
 from swarmbook.model.health import Component, GaleraState
@@ -22,7 +22,7 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line, number, word
 
-__all__ = ["Galera", "Member", "Position", "Wsrep", "found_on", "no_serving_member_error", "read_wsrep"]
+__all__ = ["Galera", "Member", "Position", "Wsrep", "member_probe", "no_serving_member_error", "read_wsrep"]
 
 #: Log lines that show how and when a member got its data.
 _MILESTONES = "galera: (bootstrapping|joining|copied the data|resuming|continuing|founding|got the data|going on)|mariabackup [SI]ST completed on joiner|Synchronized with group"
@@ -194,7 +194,7 @@ docker logs --timestamps "$c" 2>&1 | head -n 800 | grep -E @{milestones} | cut -
 """
 
 
-def found_on(params: Params, node: str, *, image: bool = True, spec: str = "", port: bool = True) -> Probe[Member]:
+def member_probe(params: Params, node: str, *, image: bool = True, spec: str = "", port: bool = True) -> Probe[Member]:
     """Build a probe for the state of the member on a node.
 
     Args:
@@ -206,16 +206,16 @@ def found_on(params: Params, node: str, *, image: bool = True, spec: str = "", p
     script = sh(
         _SCRIPT,
         folder=data_folder(params),
-        containers=of_service(service),
+        containers=docker_ps_command(service),
         # Only phase 07 declares the port. It is 0 if the port is not published.
-        holder=holder(params.mariadb_port, service) if port and params.mariadb_port else sh("true"),
+        holder=port_owner(params.mariadb_port, service) if port and params.mariadb_port else sh("true"),
         milestones=_MILESTONES,
     )
     return Probe(script, lambda facts: read_member(facts, image=image, spec=spec))
 
 
 def read_member(facts: Facts, *, image: bool, spec: str) -> Member:
-    """Parse the output of :func:`found_on`, or raise ValueError if it is malformed."""
+    """Parse the output of :func:`member_probe`, or raise ValueError if it is malformed."""
     files = set(facts["there"])
     ended = frozenset(container_id(line) for line in facts["ended"] if line)
     if len(ended) > _MAX_CONTAINERS:

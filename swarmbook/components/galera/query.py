@@ -14,11 +14,11 @@ from swarmbook.agent.paths import SOCKET
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.secrets import Secret, mask
-from swarmbook.base.text import typed
-from swarmbook.base.translate import border
+from swarmbook.base.text import shell_quoted
+from swarmbook.base.translate import translate_errors
 from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import ask_agents, writer_among
-from swarmbook.components.galera.members import member_name, running_of, service_name
+from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
 from swarmbook.ssh.hosts import ChangeRefused, Host
 
 _READ_ONLY_TRANSACTION = 1792
@@ -57,7 +57,7 @@ def _writer(book: Book) -> str:
 
 def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -> pandas.DataFrame:
     service = service_name(book.params, host.name)
-    containers = host.ask(running_of(service), quiet=True)
+    containers = host.ask(running_containers_probe(service), quiet=True)
     if not containers:
         raise WorldError(
             f"the member on {host.name} is not running", where=host.name, next="swarmbook status PARAMS",
@@ -69,7 +69,7 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
         read_timeout=timeout_s, write_timeout=timeout_s,
     )  # fmt: skip
     with (
-        border(f"the statement failed on {service}", where=host.name, next="correct the statement, or: swarmbook status PARAMS"),
+        translate_errors(f"the statement failed on {service}", where=host.name, next="correct the statement, or: swarmbook status PARAMS"),
         host.stream("docker", "exec", "-i", containers[0], "socat", "-", f"UNIX-CONNECT:{SOCKET}") as stream,
     ):  # fmt: skip
         connection.connect(stream)
@@ -100,7 +100,7 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
                     ) from None
                 raise
             finally:
-                command = f"mariadb --execute={typed(mask(text))}   # in the container of {service}"
+                command = f"mariadb --execute={shell_quoted(mask(text))}   # in the container of {service}"
                 book.transcript.record(host.name, command, int(bool(failure)), time.monotonic() - started, failure)
             if cursor.description is None:
                 return pandas.DataFrame({"rows_affected": [cursor.rowcount]})

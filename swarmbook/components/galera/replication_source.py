@@ -10,9 +10,9 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.files import write_atomic, write_private
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import of_service
+from swarmbook.components.galera.members import docker_ps_command
 from swarmbook.params import Params, load_params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
@@ -65,13 +65,13 @@ def replication_login(params: Params) -> tuple[str, str]:
     return f"standby_{gtid_number(params)}", f"standby-{params.cluster}-{params.mariadb_cluster_name}"[:64]
 
 
-def followed_by(service: str) -> Probe[str]:
+def replication_source_probe(service: str) -> Probe[str]:
     """Build a probe for the name of the source cluster. It gives an empty string unless this is a standby."""
     script = sh(
         """c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || exit 0
 docker exec "$c" mariadb --batch --skip-column-names -e 'SELECT source FROM swarmbook.following WHERE id = 1 AND wanted = 1' 2>/dev/null | as source""",
-        running=of_service(service),
+        running=docker_ps_command(service),
     )
     return Probe(script, lambda facts: line("".join(facts.get("source", ()))))
 
@@ -103,7 +103,7 @@ def source_of(book: Book) -> Source | None:
             where=str(file),
             wanted="another cluster, with mariadb_binlog_days and mariadb_port above 0, and with_endpoint: true",
             seen=problem,
-            next=f"correct the parameters; then: swarmbook run {typed(file)}",
+            next=f"correct the parameters; then: swarmbook run {shell_quoted(file)}",
             code=Code.STANDBY_OF_NOTHING,
         )
     if not source.cluster.exists():
@@ -112,7 +112,7 @@ def source_of(book: Book) -> Source | None:
             where=str(source.cluster.folder),
             wanted="the source's cluster directory",
             seen="none",
-            next=f"swarmbook run {typed(file)}; or copy the source's cluster directory here",
+            next=f"swarmbook run {shell_quoted(file)}; or copy the source's cluster directory here",
             code=Code.STANDBY_OF_NOTHING,
         )
     return source

@@ -11,10 +11,16 @@ import pymysql
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, WorldError
-from swarmbook.base.translate import border, foreign, words
+from swarmbook.base.translate import describe_error, foreign, translate_errors
 from swarmbook.book.book import Book
-from swarmbook.book.shared_probes import ask_lately
-from swarmbook.components.galera.members import endpoint_name, endpoint_service, member_name, of_service, service_name
+from swarmbook.book.shared_probes import ask_cached
+from swarmbook.components.galera.members import (
+    docker_ps_command,
+    endpoint_name,
+    endpoint_service,
+    member_name,
+    service_name,
+)
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
 from swarmbook.net.tls import NamedContext
 from swarmbook.ssh.commands import sh
@@ -67,7 +73,7 @@ def connect(
                 f"cannot log in to {server_name}",
                 where=name,
                 wanted=f"a login as {VERIFIER} with a client certificate",
-                seen=words(error),
+                seen=describe_error(error),
                 next="swarmbook status PARAMS" if full else "swarmbook run PARAMS --from 07",
                 code=Code.TOO_MANY_CONNECTIONS if full else None,
             ) from None
@@ -80,7 +86,7 @@ def connect(
             0.0,
         )
         with (
-            border(f"a statement failed on {server_name}", where=name, next=f"swarmbook logs PARAMS {name}"),
+            translate_errors(f"a statement failed on {server_name}", where=name, next=f"swarmbook logs PARAMS {name}"),
             contextlib.closing(connection),
         ):
             yield connection
@@ -94,13 +100,13 @@ class ContainerAddress:
     ended: str = ""
 
 
-def place_of(service: str) -> Probe[ContainerAddress]:
+def container_address_probe(service: str) -> Probe[ContainerAddress]:
     """Build a probe for a service's container address on the bridge. The node cannot reach overlay addresses."""
     script = sh(
         """c=$(@!{containers} -q | head -n 1)
 [ -n "$c" ] || { @!{containers} -a --format '{{.Status}}' | head -n 1 | as ended; exit; }
 docker network inspect --format "{{(index .Containers \\"$c\\").IPv4Address}}" docker_gwbridge | as address""",
-        containers=of_service(service),
+        containers=docker_ps_command(service),
     )
 
     def read(facts: Facts) -> ContainerAddress:
@@ -120,7 +126,7 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
     """
     host, phase = book.fleet[name], "20" if endpoint else "07"
     service = endpoint_service(book.params, endpoint) if endpoint else service_name(book.params, name)
-    container = ask_lately(book, host, place_of(service))
+    container = ask_cached(book, host, container_address_probe(service))
     # The swarm removes the container of a service that is scaled down, so the node alone cannot tell.
     if container.ended or (not container.address and _service_exists(book, service)):
         raise WorldError(

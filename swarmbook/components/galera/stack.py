@@ -87,17 +87,17 @@ def _secret_base(owner: str, target: str) -> str:
     return f"{owner}-{target.replace('_', '-').replace('.', '-')}"
 
 
-def own_secrets(params: Params, node: str) -> frozenset[str]:
+def member_secret_names(params: Params, node: str) -> frozenset[str]:
     """Return the names, without their hashes, of the swarm secrets that only this node's member uses.
 
     Example:
-        >>> sorted(own_secrets(Params(), "sw1"))[:2]
+        >>> sorted(member_secret_names(Params(), "sw1"))[:2]
         ['galera-sw1-cert-pem', 'galera-sw1-key-pem']
     """
     return frozenset(_secret_base(member_name(params, node), target) for target in _MEMBER_FILES)
 
 
-def parts(
+def build_stack(
     book: Book, founder: str | None = None, configs: Iterable[str] = (), machines: Mapping[str, Machine] | None = None
 ) -> GaleraStack:
     """Build the services, secrets and configs for all members.

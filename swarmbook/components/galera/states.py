@@ -11,7 +11,7 @@ from datetime import datetime
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.render.drawing import states
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
@@ -70,7 +70,7 @@ def _state_changes_probe(service: str, since: float) -> Probe[Sequence[StateChan
     """Build a probe for the state changes that a member logged in the last ``since`` seconds."""
     script = sh(
         "for c in $(@!{running} -q); do docker logs --timestamps --since @{since} $c 2>&1 | sed -nE @{shift}; done | as shifts",
-        running=of_service(service),
+        running=docker_ps_command(service),
         since=f"{since:.0f}s",
         shift=r"s/^([^ ]+) .*Shifting [A-Z/]+ -> ([A-Z/]+).*/\1 \2/p",
     )

@@ -17,7 +17,7 @@ from nacl.bindings import crypto_scalarmult_ed25519_base
 
 from swarmbook.base.secrets import Secret, register
 from swarmbook.components.galera.catalog import Catalog
-from swarmbook.components.galera.members import of_service
+from swarmbook.components.galera.members import docker_ps_command
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line
 
@@ -52,7 +52,7 @@ class Login:
     last: str = field(default="", compare=False, repr=False)
 
     @property
-    def words(self) -> str:
+    def description(self) -> str:
         """A description of the account's authentication method."""
         if self.locked:
             return "nothing"
@@ -117,7 +117,7 @@ def logins_of(service: str, names: Iterable[str], subject: str) -> Probe[Logins 
     It gives None if the member does not serve.
     """
     query = _QUERY.replace("NAMES", ", ".join(f"'{name}'" for name in names)).replace("SUBJECT", subject)
-    return Probe(sh(_SCRIPT, running=of_service(service), query=query), read_logins)
+    return Probe(sh(_SCRIPT, running=docker_ps_command(service), query=query), read_logins)
 
 
 def read_logins(facts: Facts) -> Logins | None:

@@ -13,7 +13,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.consul.api import ConsulApi, api
 from swarmbook.components.galera.exit_log import exit_reason
 from swarmbook.components.galera.members import service_name
-from swarmbook.components.galera.probe import Member, found_on
+from swarmbook.components.galera.probe import Member, member_probe
 from swarmbook.components.swarm.updates import Updates
 from swarmbook.docker.api import Engine
 from swarmbook.params import Params
@@ -33,7 +33,7 @@ _CONSUL_LEAD_S = 3.0
 
 def ask_members(book: Book, params: Params, names: Iterable[str]) -> dict[str, Member]:
     """Probe the members on these nodes, whose images and services must already exist."""
-    return book.fleet.each(lambda host: host.ask(found_on(params, host.name), quiet=True), names)
+    return book.fleet.each(lambda host: host.ask(member_probe(params, host.name), quiet=True), names)
 
 
 class SyncWait:
@@ -99,7 +99,7 @@ class SyncWait:
         book, cluster = self._book, self._params.mariadb_cluster_name
         rolling: Mapping[str, str] = {}
         if self._updates is not None:
-            rolling = self._updates.late(self._engine.stack_services(cluster), self._names)
+            rolling = self._updates.unfinished(self._engine.stack_services(cluster), self._names)
         failures = _failures(self._engine, cluster)
         must_probe = failures != self._failures or time.monotonic() > self._next_probe
         self._failures = failures

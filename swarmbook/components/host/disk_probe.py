@@ -11,7 +11,7 @@ from swarmbook.base.text import gib
 from swarmbook.components.host import layouts
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.components.host.layouts import GUARD_FILE
-from swarmbook.render.changes import layers_in_words
+from swarmbook.render.changes import describe_layers
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts, Probe, line, number, word
 from swarmbook.ssh.probe import device as device_path
@@ -192,7 +192,7 @@ def _describe(disk: Disk) -> str:
         return "system disk"
     if not disk.content:
         return "empty" if disk.size >= SMALLEST else f"empty, below {gib(SMALLEST)}"
-    return layers_in_words(disk.content, disk.unfinished)
+    return describe_layers(disk.content, disk.unfinished)
 
 
 def _by_id(name: str, ids: Sequence[Sequence[str]]) -> str:

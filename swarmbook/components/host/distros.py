@@ -19,7 +19,7 @@ OS_RELEASE = sh("cat /etc/os-release 2>/dev/null | as os")
 ENGINE_PACKAGES: Mapping[str, str] = {"system": "docker.io", "docker": "docker-ce"}
 
 #: Every package that an engine installation can request, from either source.
-ENGINE_OF_OURS = frozenset(
+ALL_ENGINE_PACKAGES = frozenset(
     [
         *ENGINE_PACKAGES.values(), "docker-cli", "docker-ce-cli", "containerd", "containerd.io", "runc", "iptables",
         "iptables-nft",
@@ -63,7 +63,7 @@ class Family:
         """Return the script that prints which of some packages are installed."""
         return sh(self.installed, packages=packages)
 
-    def asks_versions(self, packages: Iterable[str]) -> Script:
+    def versions_command(self, packages: Iterable[str]) -> Script:
         """Return the script that prints name and version of packages."""
         return sh(self.versions, packages=packages)
 
@@ -189,11 +189,11 @@ def lacks_engine_package(system: Mapping[str, str], candidate: str = "") -> bool
     return (id, system.get("VERSION_ID")) == ("debian", "12")
 
 
-def release_named(image: str) -> dict[str, str]:
+def guess_release(image: str) -> dict[str, str]:
     """Guess the os-release of a cloud image from its name, as far as :func:`lacks_engine_package` needs it.
 
     Example:
-        >>> release_named("debian-12-amd64-20250316-2053"), release_named("REDHAT_9_64"), release_named("UBUNTU_24_64")
+        >>> guess_release("debian-12-amd64-20250316-2053"), guess_release("REDHAT_9_64"), guess_release("UBUNTU_24_64")
         ({'ID': 'debian', 'VERSION_ID': '12'}, {'ID': 'rhel'}, {})
     """
     if debian := re.match(r"debian[-_ ](\d+)", image.lower()):

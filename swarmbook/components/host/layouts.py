@@ -59,7 +59,7 @@ class Layout:
         """Options that earlier versions set and that slow a large database down."""
         return ("autodefrag",) if self.filesystem == "btrfs" else ()
 
-    def mounted_well(self, options: str) -> bool:
+    def has_mount_options(self, options: str) -> bool:
         """Tell whether the mount options that the kernel reports match this layout."""
         actual = set(options.split(","))
         return set(self.options.split(",")) <= actual and not actual & set(self.unwanted)
@@ -92,7 +92,7 @@ LAYOUTS: Mapping[str, Layout] = {
 AUTO = ("lvm-btrfs", "lvm-xfs", "btrfs")
 
 
-def finished(content: Sequence[str], unfinished: bool = False) -> tuple[str, ...]:
+def complete_layers(content: Sequence[str], unfinished: bool = False) -> tuple[str, ...]:
     """Return a disk's complete layers: all of them, or all but the top one if it is ``unfinished``."""
     return tuple(content[:-1] if unfinished else content)
 
@@ -121,7 +121,9 @@ def choose(requested: str, kernel: Sequence[str], content: Sequence[str], unfini
         return LAYOUTS[requested]
     started = matching(content)
     supported = [layout for layout in map(LAYOUTS.__getitem__, AUTO) if layout.needs <= set(kernel)]
-    complete = [layout for layout in started if finished(content, unfinished) in (layout.layers, layout.layers[1:])]
+    complete = [
+        layout for layout in started if complete_layers(content, unfinished) in (layout.layers, layout.layers[1:])
+    ]
     return next(iter([*complete, *(layout for layout in supported if layout in started), *started, *supported]), None)
 
 

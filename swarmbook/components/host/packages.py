@@ -140,7 +140,7 @@ def _read(facts: Facts) -> AddedPackages:
     )
 
 
-def added_on(undone: str = "") -> Probe[AddedPackages]:
+def added_packages(undone: str = "") -> Probe[AddedPackages]:
     """Return the read-only probe for a node's added packages and the disks that may need them.
 
     ``undone`` is the disk whose layout is being removed, if any.
@@ -215,7 +215,7 @@ beside() { LC_ALL=C rpm -e --test "$@" 2>&1 | sed -n 's/.* is needed by (install
 }
 
 
-def what_stays(family: str, packages: Iterable[str]) -> Probe[tuple[tuple[str, ...], Mapping[str, str]]]:
+def removable_packages(family: str, packages: Iterable[str]) -> Probe[tuple[tuple[str, ...], Mapping[str, str]]]:
     """Return the probe for the packages that can be removed safely, and for a dependent of each other package."""
     script = sh(
         """@!{beside}
@@ -268,7 +268,7 @@ _NEEDED_FOR = {
 }  # fmt: skip
 
 
-def held_back(added: AddedPackages, engine: Iterable[str], why: str) -> dict[str, str]:
+def packages_to_keep(added: AddedPackages, engine: Iterable[str], why: str) -> dict[str, str]:
     """Return the packages to keep regardless of dependencies, each with the reason.
 
     Args:
@@ -298,7 +298,7 @@ DEBIAN_FRONTEND=noninteractive apt-get remove -y -q -- $all || exit
 [ -z "$nuke" ] || rm -f $nuke""")
 
 
-def removal(family: str, packages: Iterable[str], keep: Iterable[str], files: Iterable[str]) -> Script:
+def removal_script(family: str, packages: Iterable[str], keep: Iterable[str], files: Iterable[str]) -> Script:
     """Return the script that removes exactly these packages.
 
     If another package has come to depend on them since they were inspected, the script fails before removing anything.

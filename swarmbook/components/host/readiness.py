@@ -23,7 +23,7 @@ def _users(facts: Facts) -> str:
 
 
 #: Describes the processes that are using the package manager; empty if there are none.
-USERS_OF_PACKAGES: Probe[str] = Probe(sh("{ @!{users}; } | as users", users=USERS_SCRIPT), _users)
+PACKAGE_MANAGER_USERS: Probe[str] = Probe(sh("{ @!{users}; } | as users", users=USERS_SCRIPT), _users)
 
 #: Prints cloud-init's progress unless it has finished. It creates users, mounts disks and may reboot the machine.
 _CLOUD_INIT = """[ -e /run/cloud-init/enabled ] || [ -e /run/cloud-init/status.json ] || exit 0
@@ -37,7 +37,7 @@ STARTING: Probe[str] = Probe(
 )
 
 
-def await_start(host: Host, timeout_s: float) -> None:
+def wait_for_first_boot(host: Host, timeout_s: float) -> None:
     """Wait until a machine has finished its first boot."""
 
     def booted() -> tuple[bool, str]:
@@ -63,7 +63,7 @@ def run_with_packages(host: Host, command: Script, timeout_s: float) -> None:
     """
 
     def attempt() -> tuple[bool, str]:
-        if users := host.ask(USERS_OF_PACKAGES, quiet=True):
+        if users := host.ask(PACKAGE_MANAGER_USERS, quiet=True):
             return False, f"in use by {users}"
         try:
             host.run(command, timeout_s=timeout_s)

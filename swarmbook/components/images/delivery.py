@@ -17,11 +17,11 @@ from swarmbook.docker.api import Engine, local_engine
 from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.docker.transfer import send_images
 from swarmbook.docker.types import docker_architecture
-from swarmbook.images import Recipe, carries, ensure_image
+from swarmbook.images import Recipe, ensure_image, has_verified_image
 from swarmbook.images.builder import foreign_architecture
 from swarmbook.images.contents import image_sbom
 from swarmbook.images.pins import ALWAYS, current_tag, keeping_version, pin, pinned, recipe_of
-from swarmbook.model.deployed import Kind, Material, found
+from swarmbook.model.deployed import Kind, Material, reported_material
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
 from swarmbook.ssh.probe import Probe, number, word
@@ -43,7 +43,7 @@ def image_of(book: Book, name: str) -> str:
     return pinned(book.cluster.folder, recipe_of(book.params, name))
 
 
-def image_there(book: Book, name: str) -> str:
+def deployed_image(book: Book, name: str) -> str:
     """Return the tag of the image that the cluster runs, even if the parameters specify another recipe.
 
     Use this when any image on the nodes will do: a read-only notebook may be opened with different parameters.
@@ -55,7 +55,7 @@ def missing_images(engines: Mapping[str, Engine], required: Mapping[str, Iterabl
     """List, by node, the required tags that its engine lacks or whose content does not match the tag."""
 
     def missing_on(name: str) -> tuple[str, ...]:
-        return tuple(tag for tag in required[name] if not carries(engines[name], tag))
+        return tuple(tag for tag in required[name] if not has_verified_image(engines[name], tag))
 
     return fan_out(missing_on, {name: name for name in required}, HOSTS_AT_ONCE)
 
@@ -72,7 +72,7 @@ def image_materials(engines: Mapping[str, Engine], tags: Mapping[str, Iterable[s
         rows = []
         for tag in tags[node]:
             name, _, version = tag.rpartition(":")
-            rows.append(found(node, Kind.IMAGE, name, version, id=engines[node].image_id(tag)))
+            rows.append(reported_material(node, Kind.IMAGE, name, version, id=engines[node].image_id(tag)))
         return rows
 
     return [material for rows in fan_out(materials_on, {node: node for node in tags}).values() for material in rows]
@@ -92,7 +92,7 @@ def images_to_build(book: Book) -> bool:
 def build_and_test(book: Book, architecture: str) -> None:
     """Build and test the first images for nodes of an architecture that do not exist yet. Nothing is pinned."""
     engine = ensure_engine()
-    emulated = foreign_architecture(engine.about(), architecture)
+    emulated = foreign_architecture(engine.info(), architecture)
 
     def build(name: str) -> None:
         tag, _ = ensure_image(engine, replace(recipe_of(book.params, name), architecture=emulated))
@@ -105,7 +105,7 @@ def build_and_test(book: Book, architecture: str) -> None:
 def check_lab_images(book: Book) -> None:
     """Test the Consul image that the lab provider has built, and may have preloaded into the machines."""
     engine, tag = ensure_engine(), image_of(book, "consul")
-    if carries(engine, tag):
+    if has_verified_image(engine, tag):
         ensure_tested(engine, tag, book.params.wait_timeout)
 
 
@@ -117,7 +117,7 @@ def architecture_to_emulate(book: Book, builder: Engine) -> str:
     """
     if not book.cluster.exists() or all(node.here for node in book.nodes):
         return ""
-    return foreign_architecture(builder.about(), next(iter(book.fleet)).ask(_ARCHITECTURE, quiet=True))
+    return foreign_architecture(builder.info(), next(iter(book.fleet)).ask(_ARCHITECTURE, quiet=True))
 
 
 def _sources(book: Book, names: Iterable[str], engines: Mapping[str, Engine]) -> dict[str, tuple[str, Engine]]:
@@ -132,7 +132,7 @@ def _sources(book: Book, names: Iterable[str], engines: Mapping[str, Engine]) ->
     sources: dict[str, tuple[str, Engine]] = {}
     for name, recipe in recipes.items():
         tag = pinned(book.cluster.folder, recipe)
-        source = next((engine for engine in candidates if carries(engine, tag)), None)
+        source = next((engine for engine in candidates if has_verified_image(engine, tag)), None)
         if source is not None:
             sources[name] = tag, source
     if to_build := {name: recipe for name, recipe in recipes.items() if name not in sources}:

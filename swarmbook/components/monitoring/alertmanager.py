@@ -15,8 +15,8 @@ from swarmbook.base.errors import UsageError, WaitTimeout
 from swarmbook.base.secrets import mask
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import of_service, watch_service
-from swarmbook.components.monitoring.api import whereabouts
+from swarmbook.components.galera.members import docker_ps_command, monitoring_service
+from swarmbook.components.monitoring.api import locate_prometheus
 from swarmbook.model.checks import Check
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
@@ -113,7 +113,7 @@ def deliveries(service: str) -> Probe[tuple[Counter[tuple[str, bool]], list[str]
         """c=$(@!{running} -q | head -n 1)
 docker exec "$c" watch-prometheus notifications | as counters
 docker logs --tail 200 "$c" 2>&1 | grep 'receiver=test-\\|err="test-' | as errors""",
-        running=of_service(service),
+        running=docker_ps_command(service),
     )
     return Probe(script, read)
 
@@ -124,9 +124,9 @@ def send_test_alert(book: Book) -> list[Check]:
     Raises:
         UsageError: No receiver is configured, or the running Alertmanager lacks one.
     """
-    params, service = book.params, watch_service(book.params, "prometheus")
+    params, service = book.params, monitoring_service(book.params, "prometheus")
     names = receivers(params)
-    host = book.fleet[whereabouts(book)[0]]
+    host = book.fleet[locate_prometheus(book)[0]]
     before, _ = host.ask(deliveries(service), quiet=True)
     if not names or any((name, False) not in before for name in names):
         raise UsageError(
@@ -139,7 +139,7 @@ def send_test_alert(book: Book) -> list[Check]:
     ]  # fmt: skip
     add = sh(
         'docker exec "$(@!{running} -q | head -n 1)" amtool --alertmanager.url=http://127.0.0.1:9093 alert add @{alert}',
-        running=of_service(service),
+        running=docker_ps_command(service),
         alert=alert,
     )
     host.run(add)

@@ -12,11 +12,11 @@ import requests
 
 from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.base.sanitize import plain_data
-from swarmbook.base.translate import foreign, words
+from swarmbook.base.translate import describe_error, foreign
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import watch_service
-from swarmbook.components.galera.sql import place_of
-from swarmbook.net.http import bound
+from swarmbook.components.galera.members import monitoring_service
+from swarmbook.components.galera.sql import container_address_probe
+from swarmbook.net.http import limit_responses
 from swarmbook.ssh.probe import line, understood
 
 #: Prometheus's port on its container's own address.
@@ -72,7 +72,7 @@ class Prometheus:
         self.node = node
         self._base = f"http://127.0.0.1:{port}/api/v1"
         self._session = requests.Session()
-        bound(self._session)
+        limit_responses(self._session)
         self._session.trust_env = False  # a proxy from the environment could not reach the local port
 
     def _get(self, path: str, **query: str) -> Any:
@@ -86,7 +86,7 @@ class Prometheus:
                 f"Prometheus on {self.node} does not respond",
                 where=self.node,
                 wanted="its HTTP API",
-                seen=words(error),
+                seen=describe_error(error),
                 next="swarmbook run PARAMS --only 24",
             ) from None
         with understood(self.node):
@@ -125,13 +125,13 @@ class Prometheus:
         with understood(self.node):
             return [(line(str(rule["name"])), line(str(rule["health"]))) for group in found for rule in group["rules"]]
 
-    def value(self, query: str) -> list[Series]:
+    def query(self, query: str) -> list[Series]:
         """Evaluate a PromQL query at the current time."""
         found = self._get("query", query=query)["result"]
         with understood(self.node):
             return [_series(each, [each["value"]]) for each in found]
 
-    def course(self, query: str, seconds: float, step_s: float) -> list[Series]:
+    def query_range(self, query: str, seconds: float, step_s: float) -> list[Series]:
         """Evaluate a PromQL query over the last ``seconds``, with one point every ``step_s`` seconds."""
         now = time.time()
         found = self._get(
@@ -159,14 +159,14 @@ def _series(each: Any, values: Any) -> Series:
     return Series(labels, [(float(at), float(value)) for at, value in values])
 
 
-def whereabouts(book: Book) -> tuple[str, str]:
+def locate_prometheus(book: Book) -> tuple[str, str]:
     """Return the node that runs Prometheus, and the address of its container.
 
     Raises:
         OutOfOrder: Prometheus is not running on any node.
     """
-    service = watch_service(book.params, "prometheus")
-    places = book.fleet.each(lambda host: host.ask(place_of(service), quiet=True), book.ready())
+    service = monitoring_service(book.params, "prometheus")
+    places = book.fleet.each(lambda host: host.ask(container_address_probe(service), quiet=True), book.ready())
     found = next(((node, place.address) for node, place in places.items() if place.address), None)
     if found is None:
         ended = "; ".join(f"{node}: {place.ended}" for node, place in places.items() if place.ended)
@@ -187,6 +187,6 @@ def prometheus(book: Book) -> Iterator[Prometheus]:
     Raises:
         OutOfOrder: Prometheus is not running on any node.
     """
-    node, address = whereabouts(book)
+    node, address = locate_prometheus(book)
     with book.fleet[node].forward(address, PORT) as port:
         yield Prometheus(node, port)

@@ -9,7 +9,7 @@ from typing import Any
 import yaml
 
 from swarmbook.components.ca_rotation import alarm_days
-from swarmbook.components.galera.members import watch_service, watch_stack
+from swarmbook.components.galera.members import monitoring_service, monitoring_stack
 from swarmbook.params import Params
 
 #: The scrape jobs: node exporters, the members' agents, the members through the mysqld exporter, and Consul servers.
@@ -27,7 +27,7 @@ _CA = "/etc/swarmbook/consul-ca/consul-ca.pem"
 
 def node_targets(params: Params) -> str:
     """Return the name under which Consul lists the node exporters."""
-    return f"{watch_stack(params)}-node"
+    return f"{monitoring_stack(params)}-node"
 
 
 def rules_yaml(params: Params) -> str:
@@ -65,7 +65,7 @@ def prometheus_yml(params: Params) -> str:
             "metrics_path": "/probe",
             "relabel_configs": [
                 {"source_labels": ["__address__"], "target_label": "__param_target"},
-                {"target_label": "__address__", "replacement": f"{watch_service(params, 'mysqld-exporter')}:9104"},
+                {"target_label": "__address__", "replacement": f"{monitoring_service(params, 'mysqld-exporter')}:9104"},
             ],
         },
         "consul": {

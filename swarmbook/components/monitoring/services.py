@@ -11,12 +11,12 @@ from swarmbook.base import secrets
 from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
 from swarmbook.components.consul.tokens import Token
-from swarmbook.components.galera.members import watch_service, watch_stack
+from swarmbook.components.galera.members import monitoring_service, monitoring_stack
 from swarmbook.components.images.delivery import image_of
 from swarmbook.components.monitoring.alertmanager import alertmanager_yml
 from swarmbook.components.monitoring.config import node_targets, prometheus_yml, rules_yaml
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.node_labels import only_prepared
+from swarmbook.components.swarm.node_labels import labelled_placement
 from swarmbook.params import Params
 from swarmbook.state.pki import Purpose
 
@@ -72,7 +72,7 @@ def tokens(book: Book) -> tuple[Token, Token]:
 
     One token reads the catalog and the agents' metrics. The other registers the node exporters.
     """
-    name = watch_stack(book.params)
+    name = monitoring_stack(book.params)
     reads = 'node_prefix "" { policy = "read" }\nservice_prefix "" { policy = "read" }\nagent_prefix "" { policy = "read" }\n'
     writes = f'service "{node_targets(book.params)}" {{ policy = "write" }}\n'
     return (
@@ -103,14 +103,16 @@ def desired_monitoring(book: Book) -> DesiredMonitoring:
         "my-cnf": my_cnf,
         "alertmanager": alertmanager_yml(book),
     }
-    secrets = {part: stack.secret_name(salt, f"{watch_stack(params)}-{part}", text) for part, text in contents.items()}
+    secrets = {
+        part: stack.secret_name(salt, f"{monitoring_stack(params)}-{part}", text) for part, text in contents.items()
+    }
     texts = {
         "prometheus": prometheus_yml(params),
         "rules": rules_yaml(params),
         "ca": book.authority(Purpose.DATABASE).bundle.decode(),
     }
     configs = {
-        part: f"{watch_stack(params)}-{part}-{hashlib.sha256(text.encode()).hexdigest()[:10]}"
+        part: f"{monitoring_stack(params)}-{part}-{hashlib.sha256(text.encode()).hexdigest()[:10]}"
         for part, text in texts.items()
     }
     tags = {name: image_of(book, name) for name in ("exporters", "prometheus")}
@@ -198,7 +200,7 @@ def document(
             "exporters",
             {
                 "mode": "global",
-                "placement": only_prepared(watch_stack(params)),
+                "placement": labelled_placement(monitoring_stack(params)),
             },
             environment={"WATCH_SERVICE": node_targets(params), "WATCH_SUBNET": params.overlay_subnet},
             secrets=[secret("registers", "consul_token")],
@@ -230,5 +232,7 @@ def document(
         "networks": {"overlay": {"external": True, "name": params.overlay_network}},
         "secrets": {name: {"external": True} for name in sorted(secrets.values())},
         "configs": {name: {"external": True} for name in sorted(configs.values())},
-        "volumes": {"data": {"name": f"{watch_service(params, 'data')}", "labels": {stack.CLUSTER_LABEL: cluster}}},
+        "volumes": {
+            "data": {"name": f"{monitoring_service(params, 'data')}", "labels": {stack.CLUSTER_LABEL: cluster}}
+        },
     }

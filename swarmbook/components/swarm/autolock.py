@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.docker.unlock import replace_unlock_key, set_autolock, unlock, unlock_key
 from swarmbook.model.health import SwarmState
@@ -78,7 +78,7 @@ def unlock_manager(book: Book, name: str) -> None:
         WorldError: No stored key unlocks the manager, or the parameters define the node as a worker.
     """
     engine = book.engine(name)
-    if engine.about().swarm is not SwarmState.LOCKED:
+    if engine.info().swarm is not SwarmState.LOCKED:
         return
     refuse_key_to_worker(book.params, name)
     stored_keys = [book.cluster.secret(KEY), *book.cluster.earlier(KEY)] if _key_file_exists(book) else []
@@ -95,6 +95,6 @@ def unlock_manager(book: Book, name: str) -> None:
         where=name,
         wanted=f"the swarm's unlock key in {file}",
         seen=reason if stored_keys else "no such file",
-        next=f"run docker swarm unlock-key on an unlocked manager and save the key in {typed(file)}, then: swarmbook run PARAMS --from 03",
+        next=f"run docker swarm unlock-key on an unlocked manager and save the key in {shell_quoted(file)}, then: swarmbook run PARAMS --from 03",
         code=Code.SWARM_LOCKED,
     )

@@ -20,25 +20,25 @@ def label_of(stack: str) -> str:
     return f"{stack}=ready"
 
 
-def only_prepared(stack: str) -> dict[str, Any]:
+def labelled_placement(stack: str) -> dict[str, Any]:
     """Return the stack file's placement section that restricts a service to labelled nodes."""
     key, _, value = label_of(stack).partition("=")
     return {"constraints": [f"node.labels.{key} == {value}"]}
 
 
-def nodes_with(engine: Engine, stack: str) -> frozenset[str]:
+def labelled_nodes(engine: Engine, stack: str) -> frozenset[str]:
     """Return the names of the nodes that have the stack's label. ``engine`` must be a manager."""
     key, _, value = label_of(stack).partition("=")
     return frozenset(node.name for node in engine.swarm_nodes() if node.labels.get(key) == value)
 
 
-def changes_for(stack: str, nodes: Iterable[str], labelled: frozenset[str]) -> list[Change]:
+def plan_labels(stack: str, nodes: Iterable[str], labelled: frozenset[str]) -> list[Change]:
     """Plan the label for each node that does not have it yet."""
     return [Change(node, Action.LABEL, (label_of(stack),)) for node in nodes if node not in labelled]
 
 
-def prepare(book: Book, manager: str, changes: Iterable[Change]) -> None:
-    """Apply the changes that :func:`changes_for` planned."""
+def apply_labels(book: Book, manager: str, changes: Iterable[Change]) -> None:
+    """Apply the changes that :func:`plan_labels` planned."""
     changes = list(changes)
     if not changes:
         return

@@ -129,7 +129,7 @@ def replaced_secrets(existing: Iterable[str], desired: Iterable[str], bases: Ite
     return tuple(sorted(n for n in existing if n not in desired and secret_base(n) in own_bases and _HASHED.search(n)))
 
 
-def none_replaced(existing: Iterable[str], desired: Iterable[str], bases: Iterable[str] = ()) -> Check:
+def replaced_secrets_check(existing: Iterable[str], desired: Iterable[str], bases: Iterable[str] = ()) -> Check:
     """Check that none of :func:`replaced_secrets` is left."""
     left = replaced_secrets(existing, desired, bases)
     return equal("cluster", "secrets that were replaced", "none", " ".join(left) or "none")

@@ -11,8 +11,8 @@ from swarmbook.base.errors import ForeignData, OutOfOrder, WaitTimeout, WorldErr
 from swarmbook.base.text import subject
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
-from swarmbook.book.shared_probes import ask_lately
-from swarmbook.components.preconditions import believed_manager, no_leader
+from swarmbook.book.shared_probes import ask_cached
+from swarmbook.components.preconditions import no_leader, trusted_manager
 from swarmbook.components.swarm.autolock import key_is_kept
 from swarmbook.components.swarm.probe import LISTING, LOCAL, NOT_INSTALLED, Local
 from swarmbook.docker.types import SwarmNode
@@ -67,7 +67,7 @@ def observe(book: Book, *, fresh: bool = False) -> Swarm:
         ForeignData: A node belongs to another swarm.
         WorldError: The swarm has no leader, or an engine is locked or has an expired certificate.
     """
-    local = book.fleet.each(lambda host: host.ask(LOCAL) if fresh else ask_lately(book, host, LOCAL))
+    local = book.fleet.each(lambda host: host.ask(LOCAL) if fresh else ask_cached(book, host, LOCAL))
     if any(not view.answers for view in local.values()):
         raise _unresponsive_error(local)
     return read(book, local)
@@ -99,7 +99,7 @@ def read(book: Book, local: Mapping[str, Local]) -> Swarm:
     broken = [name for name, view in local.items() if view.state not in _HEALTHY_STATES]
     if broken:
         raise _inactive_error(broken, local)
-    manager = believed_manager(book.params, [name for name, view in local.items() if view.manager])
+    manager = trusted_manager(book.params, [name for name, view in local.items() if view.manager])
     if manager is None:
         stranded = [name for name, view in local.items() if view.state is not SwarmState.INACTIVE]
         if stranded:
@@ -206,7 +206,7 @@ def _describe_states(names: list[str], local: Mapping[str, Local]) -> str:
     )
 
 
-def late(node: SwarmNode) -> bool:
+def is_not_ready(node: SwarmNode) -> bool:
     """Tell whether a node is not ready, or is a manager that does not participate in Raft."""
     return node.state != "ready" or (node.role is Role.MANAGER and node.manager not in IN_RAFT)
 

@@ -19,7 +19,7 @@ class Updates:
     def __init__(self) -> None:
         self._requested_at = time.monotonic()
 
-    def late(self, services: Mapping[str, Service], names: Iterable[str]) -> dict[str, str]:
+    def unfinished(self, services: Mapping[str, Service], names: Iterable[str]) -> dict[str, str]:
         """Return the state of each service in ``names`` whose update has not finished."""
         return {
             name: services[name].update or "not started"

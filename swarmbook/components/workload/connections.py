@@ -11,7 +11,7 @@ from swarmbook.base.secrets import password
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import published_endpoints
 from swarmbook.components.galera.members import endpoint_name, endpoint_service, member_name, service_name
-from swarmbook.components.galera.sql import place_of
+from swarmbook.components.galera.sql import container_address_probe
 from swarmbook.model.node import Endpoint
 from swarmbook.net.tls import NamedContext
 from swarmbook.ssh.hosts import Host
@@ -52,7 +52,7 @@ class DirectConnector:
         )
 
 
-class ThroughSsh:
+class SshConnector:
     """Connects to a service's container on a node through an SSH tunnel.
 
     ``context`` verifies the certificate against the name that applications use for the service.
@@ -91,7 +91,9 @@ class ThroughSsh:
             )
         try:
             if not self._port:
-                container = self._host.ask(place_of(self._service), timeout_s=_LOOKUP_TIMEOUT_S, quiet=True)
+                container = self._host.ask(
+                    container_address_probe(self._service), timeout_s=_LOOKUP_TIMEOUT_S, quiet=True
+                )
                 if not container.address:
                     raise Failed(
                         f"no container of {self._service} is running on {self.name}",
@@ -109,7 +111,7 @@ class ThroughSsh:
         self._tunnel.close()
 
 
-def of_role(book: Book, role: str) -> list[DirectConnector | ThroughSsh]:
+def role_connectors(book: Book, role: str) -> list[DirectConnector | SshConnector]:
     """Return one connector per node for a role. They use the published port if there is one, or else SSH."""
     login, context = login_of(book), _contexts(book)
     endpoints = published_endpoints(book, role)
@@ -117,14 +119,14 @@ def of_role(book: Book, role: str) -> list[DirectConnector | ThroughSsh]:
         return [DirectConnector(node, endpoint, login, context(endpoint.host)) for node, endpoint in endpoints.items()]
     tls_context = context(endpoint_name(book.params, role))
     service = endpoint_service(book.params, role)
-    return [ThroughSsh(book.fleet[node], service, login, tls_context) for node in book.ready()]
+    return [SshConnector(book.fleet[node], service, login, tls_context) for node in book.ready()]
 
 
-def of_members(book: Book) -> Mapping[str, ThroughSsh]:
+def member_connectors(book: Book) -> Mapping[str, SshConnector]:
     """Return a connector to each member that bypasses the endpoint, by node."""
     login, context, params = login_of(book), _contexts(book), book.params
     return {
-        node: ThroughSsh(book.fleet[node], service_name(params, node), login, context(member_name(params, node)))
+        node: SshConnector(book.fleet[node], service_name(params, node), login, context(member_name(params, node)))
         for node in book.ready(params.members())
     }
 

@@ -27,7 +27,7 @@ def create_run_folder(cluster: str) -> Path:
     return new_folder(_cluster_folder(cluster))
 
 
-def last(cluster: str) -> Path:
+def last_run_folder(cluster: str) -> Path:
     """Return the folder of the last completed run.
 
     Raises:
@@ -54,7 +54,7 @@ def last(cluster: str) -> Path:
 def mark_removed(cluster: str) -> None:
     """Record that the application's tables were removed, so that their rows are not reported as lost."""
     with contextlib.suppress(OutOfOrder):
-        (last(cluster) / _REMOVED).touch()
+        (last_run_folder(cluster) / _REMOVED).touch()
 
 
 def save_figures(folder: Path, figures: dict[str, Any]) -> None:
@@ -69,7 +69,7 @@ def load_figures(folder: Path) -> dict[str, Any]:
 
 
 @contextlib.contextmanager
-def claimed(cluster: str) -> Iterator[None]:
+def workload_lock(cluster: str) -> Iterator[None]:
     """Allow one workload per cluster from this computer, or raise LockHeld. The lock ends with the process."""
     folder = _cluster_folder(cluster)
     folder.mkdir(parents=True, exist_ok=True)

@@ -13,9 +13,9 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.text import many
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.endpoint.addresses import writer_now
+from swarmbook.components.endpoint.addresses import current_writer
 from swarmbook.components.galera.members import member_name
-from swarmbook.components.workload.connections import of_members, of_role
+from swarmbook.components.workload.connections import member_connectors, role_connectors
 from swarmbook.components.workload.folder import create_run_folder, load_figures, mark_removed, save_figures
 from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.render.load import load, milliseconds
@@ -70,7 +70,7 @@ def with_retries(connector: Connector, ask: Callable[[Session], T]) -> T:
     return cast("T", result)
 
 
-def run_it(
+def run_workload(
     book: Book,
     seconds: float,
     on_progress: Callable[[Counters], None],
@@ -88,9 +88,11 @@ def run_it(
     Raises:
         OutOfOrder: The endpoint is not deployed.
     """
-    writer_now(book)
+    current_writer(book)
     folder = create_run_folder(book.cluster.name)
-    application = Application(of_role(book, "writer"), of_role(book, "reader"), folder, book.params.use_connections)
+    application = Application(
+        role_connectors(book, "writer"), role_connectors(book, "reader"), folder, book.params.use_connections
+    )
     try:
         application.prepare()
         with application:
@@ -101,7 +103,7 @@ def run_it(
                     raise
     except BaseException:
         with contextlib.suppress(SwarmbookError):  # the next run drops any leftover tables
-            clean(book)
+            drop_tables(book)
         raise
     counters = application.snapshot()
     measured = figures(counters)
@@ -109,7 +111,7 @@ def run_it(
     return WorkloadResult(folder, counters, measured)
 
 
-def picture(counters: Counters, last_s: float = 0.0, title: str = "Commits per second and latency") -> str:
+def draw_workload(counters: Counters, last_s: float = 0.0, title: str = "Commits per second and latency") -> str:
     """Draw a run's throughput and latency. If ``last_s`` is not 0, draw only the last ``last_s`` seconds."""
     begin = max(0.0, counters.seconds - last_s) if last_s else 0.0
     width, intervals = columns(counters.commits, begin, counters.seconds)
@@ -145,11 +147,11 @@ def figures_table(measured: Figures) -> Table:
     )
 
 
-def held(book: Book, folder: Path) -> CheckTable:
+def verify_journals(book: Book, folder: Path) -> CheckTable:
     """Compare a completed run's journals with every member, or raise WorldError if a journal is corrupt."""
     all_journals, measured = journals(folder), load_figures(folder)
     acknowledged = sum(len(journal.acknowledged) for journal in all_journals)
-    connectors = of_members(book)
+    connectors = member_connectors(book)
     verdicts = book.fleet.each(lambda host: _verify_member(connectors[host.name], all_journals), connectors)
     rows = [
         Check("application", "commits acknowledged", "some", str(acknowledged), acknowledged > 0),
@@ -206,9 +208,9 @@ def _describe_transfers(problem: str, keys: Sequence[tuple[int, int]]) -> list[s
     return [f"{len(keys)} {problem}: {listed}{more}"] if keys else []
 
 
-def clean(book: Book) -> None:
+def drop_tables(book: Book) -> None:
     """Drop the workload's tables through the writer endpoint."""
-    client = Client(of_role(book, "writer"), 0, threading.Event(), lambda member: None)
+    client = Client(role_connectors(book, "writer"), 0, threading.Event(), lambda member: None)
     try:
         accounts.drop(client.session())
         mark_removed(book.cluster.name)

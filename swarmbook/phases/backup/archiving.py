@@ -18,18 +18,18 @@ from swarmbook.components.backup.repository import (
     archive_lock,
     contents_of,
     owner_of,
-    place_of_backups,
     record_repository_use,
+    repository_address,
     repository_of,
 )
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.source import first_caught_up, responding_members
 from swarmbook.model.archive import Segment, Span, span_in_words
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.pitr import Coverage, reaches_of
+from swarmbook.model.pitr import Coverage, coverage_of
 from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.ssh.compression import PACK, unpacked
+from swarmbook.ssh.compression import COMPRESS, decompressing
 from swarmbook.ssh.probe import Probe
 
 T = TypeVar("T")
@@ -78,13 +78,13 @@ def archived(book: Book, patience_s: float) -> list[Check]:
 
 def _base_backups(book: Book, contents: Contents, log: BinlogPosition) -> list[Coverage]:
     """Return the backups that the archive builds on, oldest first."""
-    coverages = reaches_of(contents.snapshots, contents.pieces, owner_of(book))
+    coverages = coverage_of(contents.snapshots, contents.pieces, owner_of(book))
     if usable := base_backups(coverages, log, book.params.archive_days):
         return usable
     own = [each for each in coverages if (each.base.history, each.source) == (log.history, log.source)]
     raise OutOfOrder(
         "the archive requires a base backup, and none is usable",
-        where=place_of_backups(book),
+        where=repository_address(book),
         wanted="a backup taken with binary logging on, since the cluster was created, restored or forced to recover",
         seen=f"the archive reaches GTID {log.source}-{own[-1].end}, but the cluster is at {log.source}-{log.used}"
         if own
@@ -107,9 +107,9 @@ class _OverSsh:
         command = sh(
             "docker exec --user mysql @{container} bash -o pipefail -c @{inner}",
             container=self.members[node].container,
-            inner=sh("@!{script} | @!{pack}", script=script, pack=PACK),
+            inner=sh("@!{script} | @!{pack}", script=script, pack=COMPRESS),
         )
-        flow = Flow(sink=unpacked(sink, lambda message: unreadable_logs_error(node, message)))
+        flow = Flow(sink=decompressing(sink, lambda message: unreadable_logs_error(node, message)))
         try:
             output = self.book.fleet[node].run(
                 command, check=False, timeout_s=self.book.params.backup_timeout, flow=flow

@@ -10,11 +10,11 @@ from datetime import datetime
 
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import cut
+from swarmbook.base.text import truncate
 from swarmbook.components.backup.binlog import Reader, Statement
 from swarmbook.components.backup.fetch import read_segment
 from swarmbook.components.backup.restic import Restic
-from swarmbook.model.archive import Segment, lacking, superseded
+from swarmbook.model.archive import Segment, missing_spans, superseded
 from swarmbook.model.pitr import RecoveryTarget
 
 _MAX_STATEMENT_CHARS = 300
@@ -61,7 +61,7 @@ def find_statements(
         if most <= 0 or (since and segment.time < since):
             return
         if segment.span and segment not in skipped:
-            new = lacking(
+            new = missing_spans(
                 (each for each in searched if each.history == segment.history), segment.span[0] - 1, segment.span[1]
             )
             matches = _search(restic, segment, new, _normalize(text), most, since) if new else []
@@ -87,7 +87,7 @@ def _search(
         ArchivedStatement(
             f"{segment.source}-{statement.number}",
             statement.started,
-            cut(
+            truncate(
                 plain(mask(_PASSWORD.sub(r"\1 ...", " ".join(statement.text.split())[: 4 * _MAX_STATEMENT_CHARS]))),
                 _MAX_STATEMENT_CHARS,
             ),

@@ -19,9 +19,9 @@ from swarmbook.components.backup.source import choose_backup_source
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.images.delivery import image_there
+from swarmbook.components.images.delivery import deployed_image
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.snapshots import Snapshot, chosen
+from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, line, number
@@ -69,7 +69,7 @@ def _per_table_command(name: str, login: Sequence[str], verb: str) -> Script:
     return sh("docker exec @{name} bash -c @{each}", name=name, each=each)
 
 
-def tables_read(name: str, login: Sequence[str], *, check: bool = True) -> Probe[TableReport]:
+def table_report_probe(name: str, login: Sequence[str], *, check: bool = True) -> Probe[TableReport]:
     """Build a probe that checks and checksums all tables in a container. With ``check=False``, it only checksums."""
     checked = _per_table_command(name, login, "CHECK") if check else sh(":")
     return Probe(
@@ -83,7 +83,7 @@ def tables_read(name: str, login: Sequence[str], *, check: bool = True) -> Probe
 
 
 def parse_table_report(facts: Facts) -> TableReport:
-    """Parse the output of :func:`tables_read`, or raise ValueError if it is malformed."""
+    """Parse the output of :func:`table_report_probe`, or raise ValueError if it is malformed."""
     if max(len(facts["checked"]), len(facts["sums"])) > _MAX_TABLES:
         raise ValueError("too many tables")
     failed = _FAILED in (*facts["checked"], *facts["sums"])
@@ -117,7 +117,7 @@ class _MemberPosition:
     free: int
 
 
-def at(name: str, folder: str) -> Probe[_MemberPosition]:
+def member_position_probe(name: str, folder: str) -> Probe[_MemberPosition]:
     """Build a probe for the position of the member in a container, and the free space in its data folder."""
     script = sh(
         "docker exec @{name} galera-status 2>/dev/null | as wsrep\ndf --output=avail -B1 @{folder} | tail -n 1 | tr -d ' ' | as free",
@@ -141,7 +141,7 @@ def prove(book: Book) -> Table | list[Check]:
     if not params.backup_verify:
         return Table(["test restore"], [["skipped, because backup_verify is false"]])
     restic, contents = repository_of(book), contents_of(book) or Contents()
-    snapshot = chosen(contents.snapshots, "latest", owner_of(book))
+    snapshot = select_snapshot(contents.snapshots, "latest", owner_of(book))
     if snapshot is None:
         raise OutOfOrder(
             "there is no backup to run a test restore on",
@@ -154,9 +154,9 @@ def prove(book: Book) -> Table | list[Check]:
     agents = ask_agents(book, require_all=False)
     node = choose_backup_source(agents, len(params.members()), writer_among(params, agents))
     host, folder, member = book.fleet[node], data_folder(params), agents[node].container
-    before = host.ask(at(member, folder))
+    before = host.ask(member_position_probe(member, folder))
     require_room({node: before.free}, snapshot, {})
-    image, work = image_there(book, "galera"), f"{folder}/{_FOLDER}"
+    image, work = deployed_image(book, "galera"), f"{folder}/{_FOLDER}"
     with book.cluster.lock(f"{book.phase}: trial"):
         try:
             fetch(book, restic, node, snapshot, image, _CONTAINER, work)
@@ -190,7 +190,7 @@ def _check_restored_tables(book: Book, host: Host, image: str, work: str) -> Tab
     start_server(
         book, host, _CONTAINER, image, work, ["--tmpdir=/tmp"], "take another backup: swarmbook backup PARAMS --verify"
     )
-    return host.ask(tables_read(_CONTAINER, LOGIN), timeout_s=book.params.backup_timeout)
+    return host.ask(table_report_probe(_CONTAINER, LOGIN), timeout_s=book.params.backup_timeout)
 
 
 def _compare_with_member(
@@ -199,10 +199,10 @@ def _compare_with_member(
     """Compare the checksums with those of a live member, if nothing was committed since the backup."""
     name, expected = "checksums, against the member's", "the same for every table"
     for _ in range(2):
-        if host.ask(at(member, folder)).position != snapshot.position:
+        if host.ask(member_position_probe(member, folder)).position != snapshot.position:
             return Check(host.name, name, expected, "not comparable: there were commits since the backup", True)
-        live = host.ask(tables_read(member, ["--user=root"], check=False), timeout_s=book.params.backup_timeout)
-        if host.ask(at(member, folder)).position == snapshot.position:
+        live = host.ask(table_report_probe(member, ["--user=root"], check=False), timeout_s=book.params.backup_timeout)
+        if host.ask(member_position_probe(member, folder)).position == snapshot.position:
             matching, different = compare_checksums(restored, live)
             return Check(
                 host.name, name, expected,

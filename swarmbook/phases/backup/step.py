@@ -22,8 +22,8 @@ from swarmbook.components.backup.repository import (
     contents_of,
     describe_snapshot,
     owner_of,
-    place_of_backups,
     record_repository_use,
+    repository_address,
     repository_of,
     snapshots_table,
 )
@@ -31,7 +31,7 @@ from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.backup.source import choose_backup_source, first_caught_up, responding_members
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import member_name, of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
 from swarmbook.model.archive import Segment, superseded
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
@@ -40,7 +40,7 @@ from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.ssh.compression import PACK, unpacked
+from swarmbook.ssh.compression import COMPRESS, decompressing
 from swarmbook.ssh.probe import Probe, line
 
 _PIPE = "backup.stream"
@@ -129,7 +129,7 @@ class TakeBackup(Step[Backups, Params]):
         contents = existing or Contents()
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
         seen = Backups(
-            place_of_backups(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.pieces),
+            repository_address(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.pieces),
             owner=owner_of(book), takes_backup=not params.backup_maintain,
         )  # fmt: skip
         if not seen.takes_backup:
@@ -137,7 +137,7 @@ class TakeBackup(Step[Backups, Params]):
         if seen.taken is not None:
             nodes = [node for node in params.members() if member_name(params, node) == seen.taken.member]
             unreplicated_tables = (
-                book.fleet[nodes[0]].ask(unreplicated(service_name(params, nodes[0]))) if nodes else ()
+                book.fleet[nodes[0]].ask(unreplicated_tables_probe(service_name(params, nodes[0]))) if nodes else ()
             )
             return replace(seen, check_errors=repository_of(book).check(), unreplicated_tables=unreplicated_tables)
         agents = ask_agents(book, require_all=False)
@@ -244,12 +244,12 @@ _UNREPLICATED = (
 )
 
 
-def unreplicated(service: str) -> Probe[tuple[str, ...]]:
+def unreplicated_tables_probe(service: str) -> Probe[tuple[str, ...]]:
     """Build a probe that lists the tables whose rows a backup of one member may lack."""
     script = sh(
         """tables=$(docker exec "$(@!{running} -q | head -n 1)" mariadb --user=root --batch --skip-column-names -e @{sql}) || tables='could not be checked'
 echo "$tables" | as tables""",
-        running=of_service(service),
+        running=docker_ps_command(service),
         sql=_UNREPLICATED,
     )
     return Probe(script, lambda facts: tuple(line(each) for each in facts["tables"] if each))
@@ -270,7 +270,7 @@ BACKUP = sh(
 
 def command(container: str, folder: str) -> Script:
     """Build the command that streams a compressed backup. ``folder`` is the member's data folder on the node."""
-    streams = sh("@!{backup} | @!{pack} > @{pipe}", backup=BACKUP, pack=PACK, pipe=f"/var/lib/galera/{_PIPE}")
+    streams = sh("@!{backup} | @!{pack} > @{pipe}", backup=BACKUP, pack=COMPRESS, pipe=f"/var/lib/galera/{_PIPE}")
     run = sh(
         "docker exec --user mysql @{container} bash -o pipefail -c @{streams}", container=container, streams=streams
     )
@@ -303,7 +303,7 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
                 command(container, data_folder(params)),
                 check=False,
                 timeout_s=params.backup_timeout,
-                flow=Flow(sink=unpacked(sink, lambda message: _backup_error(node, message))),
+                flow=Flow(sink=decompressing(sink, lambda message: _backup_error(node, message))),
             )
         except CommandFailed as error:
             raise _backup_error(node, error.seen or error.what) from None

@@ -13,22 +13,22 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
-from swarmbook.book.shared_probes import ask_lately
+from swarmbook.book.shared_probes import ask_cached
 from swarmbook.book.step import Step
 from swarmbook.components.ca_rotation import advance, replacements
 from swarmbook.components.consul import gossip
-from swarmbook.components.consul.acl import begin, let_in
+from swarmbook.components.consul.acl import bootstrap_acl, token_accepted
 from swarmbook.components.consul.agents import wait_for_agents, wait_for_container, wait_for_updates
-from swarmbook.components.consul.api import api, patiently
-from swarmbook.components.consul.config import FOLDER, PUBLIC_CA, STACK, DesiredConsul, wanted
-from swarmbook.components.consul.probe import NodeState, on_node
-from swarmbook.components.consul.tokens import forget_others, known_tokens, lingering, write_token
-from swarmbook.components.consul.version import about_version, raft_check, refuse_open_raft, refuse_version_change
+from swarmbook.components.consul.api import api, retry_while_busy
+from swarmbook.components.consul.config import FOLDER, PUBLIC_CA, STACK, DesiredConsul, desired_consul
+from swarmbook.components.consul.probe import NodeState, node_probe
+from swarmbook.components.consul.tokens import delete_replaced_tokens, has_replaced_token, known_tokens, write_token
+from swarmbook.components.consul.version import raft_check, refuse_open_raft, refuse_version_change, version_check
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.docker.api import Engine
-from swarmbook.images import carries
+from swarmbook.images import has_verified_image
 from swarmbook.images.labels import CONSUL_VERSION
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
@@ -45,7 +45,7 @@ _MANAGEMENT = "management"
 
 
 def _gossip_key_mark(desired: DesiredConsul) -> str:
-    return gossip.key_mark(desired.gossip.reveal())
+    return gossip.key_fingerprint(desired.gossip.reveal())
 
 
 @dataclass(frozen=True)
@@ -105,8 +105,8 @@ class Deploy(Step[Agents, DesiredConsul]):
             )
 
         def observe_host(host: Host) -> NodeState:
-            probe = on_node(host.name not in lacking, labels.get(host.name, ""), host.name in drained)
-            return ask_lately(book, host, probe)
+            probe = node_probe(host.name not in lacking, labels.get(host.name, ""), host.name in drained)
+            return ask_cached(book, host, probe)
 
         nodes = book.fleet.each(observe_host)
         leader, known, tokens, keys = "", True, frozenset[str](), frozenset[str]()
@@ -114,8 +114,8 @@ class Deploy(Step[Agents, DesiredConsul]):
         if server is not None:
             consul = api(book, server)
             if leader := consul.leader():
-                known, tokens = patiently(
-                    book, "Consul lists its tokens", lambda: (let_in(consul), known_tokens(consul))
+                known, tokens = retry_while_busy(
+                    book, "Consul lists its tokens", lambda: (token_accepted(consul), known_tokens(consul))
                 )
                 keys = gossip.known_keys(consul)
         engine_with_image = next((engine for name, engine in engines.items() if name not in lacking), None)
@@ -135,7 +135,7 @@ class Deploy(Step[Agents, DesiredConsul]):
     def want(self, book: Book, seen: Agents) -> DesiredConsul:
         nameservers = {name: state.nameservers for name, state in seen.nodes.items()}
         image = image_of(book, "consul")
-        return wanted(book, nameservers, seen.managers, seen.version, image)
+        return desired_consul(book, nameservers, seen.managers, seen.version, image)
 
     def plan(self, wanted: DesiredConsul, seen: Agents) -> list[Change]:
         _refuse_version(wanted, seen)
@@ -177,7 +177,7 @@ class Deploy(Step[Agents, DesiredConsul]):
         for name, token in wanted.tokens.items():
             if token.mark not in seen.tokens:
                 changes.append(Change("cluster", Action.TOKEN, (name,)))
-            elif lingering(token, seen.tokens):
+            elif has_replaced_token(token, seen.tokens):
                 changes.append(Change("cluster", Action.REMOVE_TOKEN, (name,)))
         if old := stack.replaced_secrets(seen.secrets, wanted.secrets):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
@@ -206,10 +206,10 @@ class Deploy(Step[Agents, DesiredConsul]):
             replaced = [*tokens, *(thing for change in todo.take(Action.REMOVE_TOKEN) for thing in change.things)]
             new_key = bool(todo.take(Action.GOSSIP_KEY))
             if seen.leader:  # create tokens first: an agent that starts without its token caches it as unknown
-                begin(book, api_server)  # a killed run may have stopped right after the leader election
+                bootstrap_acl(book, api_server)  # a killed run may have stopped right after the leader election
                 _make_tokens(book, wanted, api_server, tokens)
             if new_key:  # the running agents must have the key before any agent starts with it
-                gossip.introduce(book, api(book, api_server), wanted.gossip)
+                gossip.install_key(book, api(book, api_server), wanted.gossip)
             labels = todo.take(Action.LABEL)
             if labels:
                 book.fleet[manager].run(lines(sh("set -e"), *map(_label, labels)))
@@ -218,7 +218,7 @@ class Deploy(Step[Agents, DesiredConsul]):
                 stack.deploy(book, manager, STACK, wanted.document)
                 changed = [name for name in deployed if name.removeprefix(f"{STACK}_") in seen.specs]
                 wait_for_updates(book, manager, changed)
-            api_server = begin(book, api_server)
+            api_server = bootstrap_acl(book, api_server)
             if not seen.leader:
                 _make_tokens(book, wanted, api_server, tokens)
             for change in todo.take(Action.RESTART_AGENT):  # one at a time, so that Raft keeps its quorum
@@ -230,13 +230,13 @@ class Deploy(Step[Agents, DesiredConsul]):
             book.fleet.each(lambda host: wait_for_container(book, host, awaited[host.name]), awaited)
             wait_for_agents(book, {name: api(book, name) for name in servers})
             if seen.leader:
-                forget_others(
+                delete_replaced_tokens(
                     book, api(book, api_server), [wanted.tokens[name] for name in replaced if name in wanted.tokens]
                 )
             for change in todo.take(Action.REMOVE_SECRETS):
                 stack.remove_secrets(book, manager, change.things)
             if new_key:
-                gossip.forget_others(book, api(book, api_server), wanted.gossip)
+                gossip.remove_other_keys(book, api(book, api_server), wanted.gossip)
 
     def verify(self, wanted: DesiredConsul, seen: Agents) -> list[Check]:
         rows = []
@@ -251,13 +251,13 @@ class Deploy(Step[Agents, DesiredConsul]):
         known = [token for token in wanted.tokens.values() if token.mark in seen.tokens]
         return [
             *rows,
-            *about_version(seen.version),
+            *version_check(seen.version),
             *raft_check(seen.version, wanted.configs, wanted.open_raft),
             Check("cluster", "raft leader", "one", seen.leader or "none", bool(seen.leader)),
             equal("cluster", "tokens and policies", len(wanted.tokens), len(known)),
             # Consul does not list the keys while an agent is down.
             Check("cluster", "gossip keys", "one", str(len(seen.keys) or "unknown"), len(seen.keys) < 2),
-            stack.none_replaced(seen.secrets, wanted.secrets),
+            stack.replaced_secrets_check(seen.secrets, wanted.secrets),
         ]
 
     def advance(self, book: Book) -> bool:
@@ -295,7 +295,7 @@ def _stale_files(state: NodeState, config: Mapping[str, Any], private_files: Map
 
 
 def _refuse_taken_ports(name: str, state: NodeState, config: Mapping[str, Any]) -> None:
-    taken = [listener.line for listener in state.listeners if listener.in_the_way_of(config)]
+    taken = [listener.line for listener in state.listeners if listener.conflicts_with(config)]
     if taken:
         raise WorldError(
             f"a port that Consul needs is in use on {name}",
@@ -319,7 +319,7 @@ def _deployed_version(engines: Mapping[str, Engine], manager: str) -> tuple[int,
     """
     service = engines[manager].stack_services(STACK).get("server")
     image = service.labels.get("com.docker.stack.image", "") if service else ""
-    engine_with_image = next((engine for engine in engines.values() if carries(engine, image)), None)
+    engine_with_image = next((engine for engine in engines.values() if has_verified_image(engine, image)), None)
     return _version(engine_with_image, image) if engine_with_image is not None else ()
 
 
@@ -362,5 +362,5 @@ def _restart(host: Host, service: str) -> None:
 def _make_tokens(book: Book, desired: DesiredConsul, server: str, names: list[str]) -> None:
     consul = api(book, server)
     for name in names:
-        if name != _MANAGEMENT:  # `begin` has already created this token
+        if name != _MANAGEMENT:  # `bootstrap_acl` has already created this token
             write_token(book, consul, desired.tokens[name])

@@ -7,14 +7,14 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from swarmbook.book.book import Book
-from swarmbook.book.shared_probes import ask_lately
+from swarmbook.book.shared_probes import ask_cached
 from swarmbook.book.step import look
 from swarmbook.components.consul.agents import verifies_servers, wait_for_agents
-from swarmbook.components.consul.api import api, patiently
-from swarmbook.components.consul.probe import NodeState, on_node
+from swarmbook.components.consul.api import api, retry_while_busy
+from swarmbook.components.consul.probe import NodeState, node_probe
 from swarmbook.components.preconditions import require_consul, require_swarm
 from swarmbook.model.checks import Check, CheckTable, equal
-from swarmbook.model.deployed import Kind, found
+from swarmbook.model.deployed import Kind, reported_material
 from swarmbook.model.health import Role
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
 
@@ -44,9 +44,11 @@ def prove(book: Book) -> CheckTable:
     wait_for_agents(book, {name: consul[name] for name in servers})
     first = consul[servers[0]]
     members = {m["Name"]: m for m in first.get("agent/members")}
-    peers = patiently(book, "Consul lists its Raft peers", lambda: first.get("operator/raft/configuration"))["Servers"]
+    peers = retry_while_busy(book, "Consul lists its Raft peers", lambda: first.get("operator/raft/configuration"))[
+        "Servers"
+    ]
     key, value = "swarmbook/verify", str(uuid.uuid4())
-    patiently(book, "Consul stores a test key", lambda: first.put(f"kv/{key}", value.encode()))
+    retry_while_busy(book, "Consul stores a test key", lambda: first.put(f"kv/{key}", value.encode()))
 
     def ask(name: str) -> _Answers:
         agent = consul[name]
@@ -55,8 +57,8 @@ def prove(book: Book) -> CheckTable:
             agent.leader(),
             {**address["DebugConfig"], "Version": address["Config"]["Version"]},
             agent.read_back(key, value) if name in servers else "",
-            agent.as_stranger(f"kv/{key}"),
-            ask_lately(book, book.fleet[name], on_node()),
+            agent.anonymous_status(f"kv/{key}"),
+            ask_cached(book, book.fleet[name], node_probe()),
         )
 
     try:
@@ -64,7 +66,7 @@ def prove(book: Book) -> CheckTable:
     finally:
         first.request("DELETE", f"kv/{key}")
     book.transcript.deployed(
-        found(name, Kind.SERVER, "consul", str(answer.own["Version"])) for name, answer in answers.items()
+        reported_material(name, Kind.SERVER, "consul", str(answer.own["Version"])) for name, answer in answers.items()
     )
     leader = answers[servers[0]].leader
     rows = []

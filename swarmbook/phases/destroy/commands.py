@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from swarmbook.components.firewall.host_firewall import remove_rules
-from swarmbook.components.firewall.nftables import PULL_DOWN
+from swarmbook.components.firewall.nftables import REMOVE_FIREWALL
 from swarmbook.components.host import layouts
-from swarmbook.components.host.packages import removal
+from swarmbook.components.host.packages import removal_script
 from swarmbook.model.change import Action, Change
 from swarmbook.model.health import EngineBefore
 from swarmbook.phases.destroy.probe import ENGINE_FILES, Installation
@@ -100,7 +100,7 @@ def _close_ports(change: Change, installation: Installation) -> list[Script]:
 
 
 def _remove_firewall(change: Change, installation: Installation) -> list[Script]:
-    return [PULL_DOWN]
+    return [REMOVE_FIREWALL]
 
 
 def _undo_layout(change: Change, installation: Installation) -> list[Script]:
@@ -116,7 +116,7 @@ def _remove_packages(change: Change, installation: Installation) -> list[Script]
     # Remove only the approved packages, even if more have become removable since.
     packages = [package for package in installation.packages if package in change.things]
     return [
-        removal(
+        removal_script(
             installation.family,
             packages,
             installation.kept,

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from swarmbook.components.firewall.host_firewall import HOST_FIREWALL, read_host_firewall
-from swarmbook.components.firewall.nftables import THERE as WALL_THERE
+from swarmbook.components.firewall.nftables import IS_INSTALLED as WALL_THERE
 from swarmbook.components.galera.data import MARK
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.components.host.ownership import DROP_IN, OWNER, SWARM_OWNERSHIP
@@ -88,7 +88,7 @@ _OWN_MOUNTS = re.compile(
 _SEPARATOR = "/"
 
 
-def remains_on(cluster: str, data: str, stacks: Sequence[str] = ()) -> Probe[Installation]:
+def installation_probe(cluster: str, data: str, stacks: Sequence[str] = ()) -> Probe[Installation]:
     """Build a probe that lists swarmbook's objects on a node, and the owner's objects in its engine.
 
     Args:

@@ -11,12 +11,12 @@ from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
 from swarmbook.components.backup.services import backup_stack
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import watch_stack
+from swarmbook.components.galera.members import monitoring_stack
 from swarmbook.components.galera.positions import forget_positions
 from swarmbook.components.host import layouts
 from swarmbook.components.host.disk_probe import second_disk
-from swarmbook.components.host.distros import ENGINE_OF_OURS
-from swarmbook.components.host.packages import added_on, held_back, what_stays
+from swarmbook.components.host.distros import ALL_ENGINE_PACKAGES
+from swarmbook.components.host.packages import added_packages, packages_to_keep, removable_packages
 from swarmbook.components.host.readiness import run_with_packages
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
@@ -29,7 +29,7 @@ from swarmbook.phases.destroy.plan import (
     refuse_stopped_engine,
     refuse_taken,
 )
-from swarmbook.phases.destroy.probe import Installation, remains_on
+from swarmbook.phases.destroy.probe import Installation, installation_probe
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
@@ -41,8 +41,10 @@ def _observe(book: Book) -> dict[str, Installation]:
         return {}
     params = book.params
     data = data_folder(params) if params.mariadb_data_path else ""
-    probe = remains_on(
-        book.cluster.name, data, (stack.CONSUL, params.mariadb_cluster_name, watch_stack(params), backup_stack(params))
+    probe = installation_probe(
+        book.cluster.name,
+        data,
+        (stack.CONSUL, params.mariadb_cluster_name, monitoring_stack(params), backup_stack(params)),
     )
 
     def observe_host(host: Host) -> Installation:
@@ -74,15 +76,15 @@ def _with_packages(book: Book, host: Host, installation: Installation) -> Instal
     if not book.params.packages_go():
         return installation
     timeout_s = book.params.wait_timeout
-    added = host.ask(added_on(installation.disk), timeout_s=timeout_s)
+    added = host.ask(added_packages(installation.disk), timeout_s=timeout_s)
     if not added.family:
         return installation
     why = engine_stays(installation)
-    retained = held_back(added, ENGINE_OF_OURS, why)
+    retained = packages_to_keep(added, ALL_ENGINE_PACKAGES, why)
     rest = [package for package in added.packages if package not in retained]
     removable: tuple[str, ...] = ()
     if rest:
-        removable, needed = host.ask(what_stays(added.family, rest), timeout_s=timeout_s)
+        removable, needed = host.ask(removable_packages(added.family, rest), timeout_s=timeout_s)
         retained |= {package: f"needed by {other}" for package, other in needed.items()}
     return replace(
         installation,
@@ -118,7 +120,7 @@ def _wait_for_no_tasks(host: Host, tasks: Probe[tuple[str, ...]], what: str, nex
     wait_for(
         f"the service containers on {host.name} {what}",
         check,
-        timeout_s=scaled(_STOP_TIMEOUT_S, host.patience_s),
+        timeout_s=scaled(_STOP_TIMEOUT_S, host.timeout_s),
         where=host.name,
         next=next,
     )

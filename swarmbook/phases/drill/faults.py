@@ -134,7 +134,7 @@ def _kill_consul_leader(lab: DrillLab) -> list[str]:
 
 
 def _fill_disk(lab: DrillLab) -> list[str]:
-    with lab.full(lab.writer):
+    with lab.full_disk(lab.writer):
         lab.sleep(15)
     return [lab.writer]
 

@@ -15,10 +15,10 @@ from swarmbook.base.sanitize import plain
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.consul.api import api
-from swarmbook.components.endpoint.addresses import writer_now
+from swarmbook.components.endpoint.addresses import current_writer
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import member_name, of_service, service_name
-from swarmbook.components.preconditions import labs_only, require_swarm
+from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
+from swarmbook.components.preconditions import require_lab, require_swarm
 from swarmbook.model.health import MachineState
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.providers.lab.provider import LabProvider
@@ -39,7 +39,7 @@ def machines_of(book: Book) -> Machines:
         UsageError: The cluster is not a lab.
         EngineUnavailable: The engine that runs the machines does not respond.
     """
-    labs_only(book.params)
+    require_lab(book.params)
     machines = LabProvider(book).existing()
     if machines is None:
         raise EngineUnavailable(
@@ -79,7 +79,7 @@ class DrillLab:
                 next="add members to the parameters, then: swarmbook scale PARAMS",
             )
         node_of = {member_name(book.params, node): node for node in self.nodes}
-        writer = writer_now(book)
+        writer = current_writer(book)
         if writer not in node_of:
             raise OutOfOrder(
                 "the cluster is not ready for a drill, because no member is the writer",
@@ -99,9 +99,9 @@ class DrillLab:
         """Revert the faults that a killed drill left: network cuts, full disks and paused members."""
         for machine in self._machines.all():
             if machine.name in self.book.params.nodes and machine.state is MachineState.RUNNING:
-                self.asked(machine.name, _drop_rules("-D"))
-                self.asked(machine.name, sh("rm -rf @{folder}", folder=self._fill_folder))
-                self.asked(machine.name, sh("docker ps -q --filter status=paused | xargs -r docker unpause"))
+                self.output_of(machine.name, _drop_rules("-D"))
+                self.output_of(machine.name, sh("rm -rf @{folder}", folder=self._fill_folder))
+                self.output_of(machine.name, sh("docker ps -q --filter status=paused | xargs -r docker unpause"))
 
     @property
     def _fill_folder(self) -> str:
@@ -119,7 +119,7 @@ class DrillLab:
         for node in nodes:
             self._machines.power_on(node)
 
-    def inside(self, node: str, script: Script) -> str:
+    def run(self, node: str, script: Script) -> str:
         """Run a script as root in a machine, through this computer's engine.
 
         Raises:
@@ -135,10 +135,10 @@ class DrillLab:
             )
         return plain(done.output)
 
-    def asked(self, node: str, script: Script) -> str:
+    def output_of(self, node: str, script: Script) -> str:
         """Return the output of a script in a machine, or an empty string if it fails."""
         try:
-            return self.inside(node, script)
+            return self.run(node, script)
         except CommandFailed:
             return ""
 
@@ -147,13 +147,13 @@ class DrillLab:
         """Drop a machine's traffic in one or both directions, including the traffic of its containers."""
 
         try:
-            self.inside(node, lines(sh("set -e"), _drop_rules("-I", inwards=inwards, outwards=outwards)))
+            self.run(node, lines(sh("set -e"), _drop_rules("-I", inwards=inwards, outwards=outwards)))
             yield
         finally:
-            self.asked(node, _drop_rules("-D", inwards=inwards, outwards=outwards))
+            self.output_of(node, _drop_rules("-D", inwards=inwards, outwards=outwards))
 
     @contextmanager
-    def full(self, node: str) -> Iterator[None]:
+    def full_disk(self, node: str) -> Iterator[None]:
         """Fill the disk that holds a member's data, to the last MiB."""
         script = sh(
             """mkdir -p @{folder} && n=0
@@ -165,27 +165,27 @@ done""",
             sizes=[f"{2**power}M" for power in range(16, -1, -1)],
         )
         try:
-            self.inside(node, script)
+            self.run(node, script)
             yield
         finally:
-            self.inside(node, sh("rm -rf @{folder}", folder=self._fill_folder))
+            self.run(node, sh("rm -rf @{folder}", folder=self._fill_folder))
 
     def kill_engine(self, node: str) -> None:
         """Kill a machine's engine; systemd starts it again."""
-        self.inside(node, sh("systemctl kill -s KILL docker"))
+        self.run(node, sh("systemctl kill -s KILL docker"))
 
     # -- members -----------------------------------------------------------------------------------------------
 
     def member(self, verb: str, node: str) -> None:
         """Run ``docker VERB`` on a member's container, if it is running."""
-        running = of_service(service_name(self.book.params, node))
-        self.inside(
+        running = docker_ps_command(service_name(self.book.params, node))
+        self.run(
             node, sh('c=$(@!{running} -q); [ -z "$c" ] || docker @{verb} $c >/dev/null', running=running, verb=verb)
         )
 
     def kill_consul(self, node: str) -> None:
         """Kill the Consul containers on a machine."""
-        self.inside(node, sh('c=$(docker ps -q --filter name=consul); [ -z "$c" ] || docker kill $c >/dev/null'))
+        self.run(node, sh('c=$(docker ps -q --filter name=consul); [ -z "$c" ] || docker kill $c >/dev/null'))
 
     def consul_leader(self) -> str:
         """Return the node that runs the Consul leader."""
@@ -202,16 +202,16 @@ done""",
         """Kill a member and move its data aside, so that it rejoins with a full state transfer."""
         script = sh(
             "rm -rf @{aside} && docker kill $(@!{running} -q) >/dev/null && mv -T @{data} @{aside}",
-            running=of_service(service_name(self.book.params, node)),
+            running=docker_ps_command(service_name(self.book.params, node)),
             data=f"{data_folder(self.book.params)}/data",
             aside=f"{data_folder(self.book.params)}/{_ASIDE}",
         )
-        self.inside(node, script)
+        self.run(node, script)
 
     def forget_aside(self) -> None:
         """Remove the data that was moved aside. Call this only when all members serve again."""
         for node in self.nodes:
-            self.inside(node, sh("rm -rf @{aside}", aside=f"{data_folder(self.book.params)}/{_ASIDE}"))
+            self.run(node, sh("rm -rf @{aside}", aside=f"{data_folder(self.book.params)}/{_ASIDE}"))
 
     def sql(self, node: str, sql: str) -> str:
         """Execute SQL as root on a member, in the application's database.
@@ -219,12 +219,12 @@ done""",
         Raises:
             CommandFailed: The statement failed.
         """
-        return self.inside(node, self._sql(node, sql))
+        return self.run(node, self._sql(node, sql))
 
     def _sql(self, node: str, sql: str) -> Script:
         return sh(
             "docker exec $(@!{running} -q) mariadb -u root -N -B -D @{database} -e @{sql}",
-            running=of_service(service_name(self.book.params, node)),
+            running=docker_ps_command(service_name(self.book.params, node)),
             database=self.book.params.mariadb_database,
             sql=sql,
         )
@@ -246,7 +246,7 @@ done""",
 
     def sql_in_background(self, node: str, sql: str) -> None:
         """Execute SQL on a member in the background, ignoring the outcome."""
-        threading.Thread(target=self.asked, args=(node, self._sql(node, sql)), daemon=True).start()
+        threading.Thread(target=self.output_of, args=(node, self._sql(node, sql)), daemon=True).start()
 
     def retry_sql(self, node: str, sql: str) -> None:
         """Execute SQL on a member, retrying until it succeeds.
@@ -269,7 +269,7 @@ done""",
         script = sh("[ -e @{data}/.sst ] || [ -e @{data}/sst_in_progress ] && echo yes", data=data)
         self.until(
             f"a state transfer to the member on {node} has started",
-            lambda: ((output := self.asked(node, script)) != "", output),
+            lambda: ((output := self.output_of(node, script)) != "", output),
         )
 
     def donor(self) -> str:
@@ -277,7 +277,7 @@ done""",
         sql = "SHOW STATUS LIKE 'wsrep_local_state_comment'"
 
         def find_donor() -> tuple[bool, str]:
-            found = (node for node in self.nodes if "Donor" in self.asked(node, self._sql(node, sql)))
+            found = (node for node in self.nodes if "Donor" in self.output_of(node, self._sql(node, sql)))
             return (node := next(found, "")) != "", node
 
         return self.until("a member has become the donor", find_donor)

@@ -11,13 +11,13 @@ from dataclasses import dataclass
 
 from swarmbook.agent.evs_timeouts import PATIENT
 from swarmbook.base.errors import SwarmbookError, WaitTimeout
-from swarmbook.base.translate import ours
+from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.health_gate import wait_until_whole
-from swarmbook.components.workload.connections import ThroughSsh, of_members
-from swarmbook.components.workload.folder import claimed
-from swarmbook.components.workload.run import WorkloadResult, clean, held, run_it
+from swarmbook.components.health_gate import wait_until_healthy
+from swarmbook.components.workload.connections import SshConnector, member_connectors
+from swarmbook.components.workload.folder import workload_lock
+from swarmbook.components.workload.run import WorkloadResult, drop_tables, run_workload, verify_journals
 from swarmbook.model.checks import CheckTable
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
@@ -88,7 +88,7 @@ class Result:
 class _Sampler:
     """Samples one member's state in its own thread, so that a frozen member does not delay the others."""
 
-    def __init__(self, connector: ThroughSsh, over: threading.Event) -> None:
+    def __init__(self, connector: SshConnector, over: threading.Event) -> None:
         self.samples: list[Sample] = []
         self._connector, self._stop = connector, over
         self._thread = threading.Thread(target=self._run, daemon=True)
@@ -122,9 +122,9 @@ def _settle(book: Book) -> None:
 
     def check() -> tuple[bool, str]:
         rows = []
-        for connector in of_members(book).values():
+        for connector in member_connectors(book).values():
             with contextlib.closing(connector), contextlib.closing(connector.open()) as session:
-                rows += session.ask("SHOW GLOBAL VARIABLES LIKE 'wsrep_provider_evs_suspect_timeout'")
+                rows += session.query("SHOW GLOBAL VARIABLES LIKE 'wsrep_provider_evs_suspect_timeout'")
         # MariaDB 10.11 has no such variable.
         return all(float(value) != PATIENT.suspect_s for _, value in rows), str(rows)
 
@@ -144,14 +144,14 @@ def _wait_for_recovery(book: Book) -> str:
     restored.
     """
     try:
-        wait_until_whole(book, f"cluster {book.cluster.name}")
+        wait_until_healthy(book, f"cluster {book.cluster.name}")
     except SwarmbookError as error:  # the drill's measurements are still valid
         return f"{error.what}: {error.seen}"
     return ""
 
 
 def _take_sample(session: Session) -> Sample:
-    status = {str(name): str(value) for name, value in session.ask(_STATUS_QUERY)}
+    status = {str(name): str(value) for name, value in session.query(_STATUS_QUERY)}
     session.commit()
     size = int(status["wsrep_cluster_size"]) if status["wsrep_cluster_status"] == "Primary" else 0
     return Sample(time.monotonic(), status["wsrep_local_state_comment"], size)
@@ -160,7 +160,7 @@ def _take_sample(session: Session) -> Sample:
 @contextlib.contextmanager
 def _sampling(book: Book) -> Iterator[dict[str, _Sampler]]:
     over = threading.Event()
-    found = {node: _Sampler(connector, over) for node, connector in of_members(book).items()}
+    found = {node: _Sampler(connector, over) for node, connector in member_connectors(book).items()}
     try:
         yield found
     finally:
@@ -184,7 +184,7 @@ class DrillResult:
     checks: CheckTable
 
 
-def hold(book: Book, name: str, seed: int, on_progress: Callable[[Counters], None]) -> DrillResult:
+def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters], None]) -> DrillResult:
     """Inject one fault into a lab while the workload runs.
 
     Args:
@@ -211,7 +211,7 @@ def hold(book: Book, name: str, seed: int, on_progress: Callable[[Counters], Non
         try:
             hit.extend(fault.act(lab))
         except Exception as error:  # otherwise the thread would swallow the error
-            failed.append(ours(error))
+            failed.append(to_swarmbook_error(error))
         ended.append(time.monotonic())
 
     injector = threading.Thread(target=act)
@@ -222,7 +222,7 @@ def hold(book: Book, name: str, seed: int, on_progress: Callable[[Counters], Non
         on_progress(observed)
 
     _settle(book)
-    with claimed(book.cluster.name), _sampling(book) as samplers:
+    with workload_lock(book.cluster.name), _sampling(book) as samplers:
 
         def samples() -> dict[str, list[Sample]]:
             return {node: list(item.samples) for node, item in samplers.items()}
@@ -234,7 +234,7 @@ def hold(book: Book, name: str, seed: int, on_progress: Callable[[Counters], Non
             latest = recovery_time(samples(), started[0])
             return latest is not None and time.monotonic() - max(started[0] + latest, ended[0]) > _STABLE_S
 
-        ran = run_it(book, fault.seconds, listen, stoppable=False, enough=over)
+        ran = run_workload(book, fault.seconds, listen, stoppable=False, enough=over)
         injector.join()
 
         try:
@@ -247,9 +247,9 @@ def hold(book: Book, name: str, seed: int, on_progress: Callable[[Counters], Non
             )
         except WaitTimeout as error:
             wrong.append(f"{error.what}; {error.seen}")
-        checks = held(book, ran.folder)
+        checks = verify_journals(book, ran.folder)
         if not checks.failed:
-            clean(book)
+            drop_tables(book)
         observed = samples()
         unhealed = "not checked, because some members are not serving"
         if recovery_time(observed, started[0]) is not None:

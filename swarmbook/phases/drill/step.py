@@ -10,12 +10,12 @@ from swarmbook.base.text import many
 from swarmbook.book.book import Book
 from swarmbook.book.display import LivePicture, show_picture
 from swarmbook.book.step import look
-from swarmbook.components.workload.run import picture
+from swarmbook.components.workload.run import draw_workload
 from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
-from swarmbook.phases.drill.run import DrillResult, Result, hold
-from swarmbook.render.widgets import somebody_watches
+from swarmbook.phases.drill.run import DrillResult, Result, run_drill
+from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.workload.tally import Counters
 
 #: The time span of the live chart, in seconds.
@@ -56,13 +56,13 @@ def drill(book: Book) -> CheckTable:
         OutOfOrder: The cluster is not healthy, or has no endpoint.
         LockHeld: Another workload is running.
     """
-    interactive, live = somebody_watches(), LivePicture()
+    interactive, live = is_interactive_kernel(), LivePicture()
 
     def on_progress(counters: Counters) -> None:
         if interactive:
-            live.show(picture(counters, _LIVE_S), "live workload chart")
+            live.show(draw_workload(counters, _LIVE_S), "live workload chart")
 
-    outcome = hold(book, book.params.drill_fault, book.params.drill_seed, on_progress)
+    outcome = run_drill(book, book.params.drill_fault, book.params.drill_seed, on_progress)
     svg = drill_chart(outcome)
     live.show(svg, "effect on the application") if interactive else show_picture(
         svg, "effect on the application: the table below"
@@ -74,7 +74,7 @@ def drill(book: Book) -> CheckTable:
 
 def drill_chart(outcome: DrillResult) -> str:
     """Chart the workload during a drill."""
-    return picture(outcome.ran.seen, title=FAULTS[outcome.result.fault].what)
+    return draw_workload(outcome.ran.seen, title=FAULTS[outcome.result.fault].what)
 
 
 def result_checks(result: Result) -> list[Check]:

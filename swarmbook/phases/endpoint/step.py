@@ -16,8 +16,14 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.endpoint.haproxy import haproxy_cfg, published_port
-from swarmbook.components.firewall.ports import holder
-from swarmbook.components.galera.members import ROLES, endpoint_name, endpoint_service, endpoint_stack, of_service
+from swarmbook.components.firewall.ports import port_owner
+from swarmbook.components.galera.members import (
+    ROLES,
+    docker_ps_command,
+    endpoint_name,
+    endpoint_service,
+    endpoint_stack,
+)
 from swarmbook.components.images.delivery import (
     ensure_images,
     image_materials,
@@ -27,7 +33,7 @@ from swarmbook.components.images.delivery import (
 )
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.node_labels import changes_for, nodes_with, only_prepared, prepare
+from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, labelled_placement, plan_labels
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.deployed import Material
@@ -74,7 +80,7 @@ class DesiredEndpoint:
         }
 
 
-def wanted_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint:
+def desired_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint:
     """Build the endpoint's stack for the swarmbook cluster ``cluster``, with this HAProxy image."""
     services, settings = {}, {}
     for role in ROLES:
@@ -101,7 +107,7 @@ def wanted_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint
             },
             "deploy": {
                 "mode": "global",
-                "placement": only_prepared(endpoint_stack(params)),
+                "placement": labelled_placement(endpoint_stack(params)),
                 # Resolve to the containers' own addresses, because a virtual IP would need IPVS (decision 0009).
                 "endpoint_mode": "dnsrr",
                 "restart_policy": {"condition": "any", "delay": "1s"},
@@ -148,11 +154,11 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
             stack.specs(client, endpoint_stack(params)),
             {node: health for node, (health, _) in results.items()},
             {node: taken for node, (_, taken) in results.items() if taken},
-            nodes_with(client, endpoint_stack(params)),
+            labelled_nodes(client, endpoint_stack(params)),
         )
 
     def want(self, book: Book, seen: Endpoint) -> DesiredEndpoint:
-        return wanted_endpoint(book.params, book.cluster.name, image_of(book, "haproxy"))
+        return desired_endpoint(book.params, book.cluster.name, image_of(book, "haproxy"))
 
     def plan(self, wanted: DesiredEndpoint, seen: Endpoint) -> list[Change]:
         for node, taken in seen.taken.items():
@@ -165,7 +171,7 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
                 code=Code.MEMBER_PORT_TAKEN,
             )
         changes = [Change(node, Action.IMAGES, ("HAProxy's image",)) for node in seen.lacking]
-        changes += changes_for(endpoint_stack(wanted.params), seen.health, seen.prepared)
+        changes += plan_labels(endpoint_stack(wanted.params), seen.health, seen.prepared)
         changes += [Change("cluster", Action.CONFIG, (name,)) for name in wanted.settings if name not in seen.configs]
         changes += [
             Change("cluster", Action.DEPLOY, (endpoint_service(wanted.params, role),))
@@ -197,7 +203,7 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
             if deployed:
                 stack.deploy(book, manager, endpoint_stack(params), wanted.document)
             # Label the nodes after deploying. Otherwise Swarm would start the old version there and replace it at once.
-            prepare(book, manager, todo.take(Action.LABEL))
+            apply_labels(book, manager, todo.take(Action.LABEL))
             todo.take(Action.AWAIT_ENDPOINT)
         self._wait(book, wanted)
 
@@ -273,8 +279,8 @@ def _containers_probe(params: Params) -> Probe[tuple[Mapping[str, str], str]]:
             """c=$(@!{running} -q | head -n 1)
 if [ -n "$c" ]; then docker inspect --format '{{.State.Health.Status}}' "$c" | as @{role}
 elif [ @{port} != 0 ]; then { @!{holder}; } | as taken; fi""",
-            running=of_service(endpoint_service(params, role)),
-            holder=holder(published_port(params, role), endpoint_service(params, role)),
+            running=docker_ps_command(endpoint_service(params, role)),
+            holder=port_owner(published_port(params, role), endpoint_service(params, role)),
             role=role,
             port=published_port(params, role),
         )

@@ -14,7 +14,7 @@ from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
-from swarmbook.components.galera.members import ROLES, endpoint_name, endpoint_service, member_name, of_service
+from swarmbook.components.galera.members import ROLES, docker_ps_command, endpoint_name, endpoint_service, member_name
 from swarmbook.components.galera.sql import VERIFY_SCHEMA, connect
 from swarmbook.model.checks import CheckTable, equal
 from swarmbook.params import Params
@@ -35,7 +35,7 @@ class _Backend:
     tls: str
 
 
-def names_of(params: Params) -> Probe[Mapping[str, tuple[str, ...]]]:
+def resolve_names_probe(params: Params) -> Probe[Mapping[str, tuple[str, ...]]]:
     """Build a probe that resolves the endpoint's hostnames inside a container on a node."""
     service = endpoint_service(params, "writer")
     parts = [
@@ -50,7 +50,7 @@ def names_of(params: Params) -> Probe[Mapping[str, tuple[str, ...]]]:
     def read(facts: Facts) -> Mapping[str, tuple[str, ...]]:
         return {role: tuple(address(each) for each in facts.get(role, ()) if each) for role in ROLES}
 
-    return Probe(lines(sh("c=$(@!{running} -q | head -n 1)", running=of_service(service)), *parts), read)
+    return Probe(lines(sh("c=$(@!{running} -q | head -n 1)", running=docker_ps_command(service)), *parts), read)
 
 
 def _identify_backend(cursor: Any) -> _Backend:
@@ -89,7 +89,7 @@ def prove(book: Book) -> CheckTable:
     """
     params = book.params
     agents = _fresh_agent_statuses(book)
-    names = book.fleet.each(lambda host: host.ask(names_of(params)), book.ready())
+    names = book.fleet.each(lambda host: host.ask(resolve_names_probe(params)), book.ready())
     if follows := next((agent.follows for agent in agents.values() if agent.follows), ""):
         return _standby_checks(book, agents, names, follows)
     writer, agents, results = _test_until_writer_matches(book)

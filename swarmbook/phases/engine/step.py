@@ -14,10 +14,10 @@ from swarmbook.base.text import subject
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.engine.api import api_address, api_names, ask_api
+from swarmbook.components.engine.api import api_address, api_names, describe_api_access
 from swarmbook.components.engine.probe import DROP_IN, ENGINE, Engine
-from swarmbook.components.engine.restart import bring_up, does_not_start, restart
-from swarmbook.components.engine.rollback import MISTAKEN, TAKE_BACK, VALIDATE, keep_undo
+from swarmbook.components.engine.restart import restart, start_engine, start_failure
+from swarmbook.components.engine.rollback import INVALID_SETTINGS, RESTORE_SETTINGS, VALIDATE, save_settings
 from swarmbook.components.engine.settings import (
     FOLDER,
     SETTINGS,
@@ -34,7 +34,7 @@ from swarmbook.components.host.readiness import run_with_packages
 from swarmbook.components.swarm.autolock import refuse_key_to_worker, unlock_manager
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
-from swarmbook.model.deployed import Kind, Material, found
+from swarmbook.model.deployed import Kind, Material, reported_material
 from swarmbook.model.health import EngineBefore, SwarmState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
@@ -91,12 +91,12 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
 
     def observe(self, book: Book) -> Mapping[str, Engine]:
         # Read the nodes first, so that the inventory raises the error if this step runs too early.
-        has_ca = bool(book.nodes) and CertificateAuthority.there(book.cluster.pki_folder / Purpose.ENGINE.value)
+        has_ca = bool(book.nodes) and CertificateAuthority.exists(book.cluster.pki_folder / Purpose.ENGINE.value)
 
         def observe_host(host: Host) -> Engine:
             engine = host.ask(ENGINE)
             ready = has_ca and engine.active and engine.certificate
-            return replace(engine, api=ask_api(book, host.node)) if ready else engine
+            return replace(engine, api=describe_api_access(book, host.node)) if ready else engine
 
         return book.fleet.each(observe_host)
 
@@ -149,7 +149,11 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         def prepare(host: Host) -> None:
             # Record the original state before the first change, so that notebook 90 can undo an interrupted run.
             if not seen[host.name].drop_in:
-                host.run(lines(sh("@!{claim} || exit", claim=claim(book.cluster.name)), _keep_record(seen[host.name])))
+                host.run(
+                    lines(
+                        sh("@!{claim} || exit", claim=claim(book.cluster.name)), _record_original_state(seen[host.name])
+                    )
+                )
             for change in hosts[host.name]:
                 _APPLY[change.action](book, host, wanted, seen[host.name])
 
@@ -163,7 +167,7 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         except EngineUnavailable:
             # Roll back the engines that have not restarted yet, or their next reboot would apply the new settings.
             with contextlib.suppress(SwarmbookError):  # the original startup error is more useful
-                book.fleet.each(lambda host: host.run(TAKE_BACK), hosts)
+                book.fleet.each(lambda host: host.run(RESTORE_SETTINGS), hosts)
             raise
 
     def verify(self, wanted: DesiredEngines, seen: Mapping[str, Engine]) -> list[Check]:
@@ -190,7 +194,7 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         return rows
 
     def materials(self, book: Book, wanted: DesiredEngines, seen: Mapping[str, Engine]) -> list[Material]:
-        return [found(name, Kind.SERVER, "docker", engine.version) for name, engine in seen.items()]
+        return [reported_material(name, Kind.SERVER, "docker", engine.version) for name, engine in seen.items()]
 
     def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Engine] | None) -> Mapping[str, Engine]:
         # Ignore the current data file system: notebook 02 may not have mounted the second disk yet.
@@ -283,17 +287,17 @@ def _put_certificate(book: Book, host: Host, desired: DesiredEngines, engine: En
 
 
 def _put_settings(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
-    host.run(keep_undo())
+    host.run(save_settings())
     host.put(SETTINGS, desired.targets[host.name].settings)
     # Validate while the engine still runs with the old settings. An error found at startup would leave it down.
-    if engine.active and (validation := host.run(VALIDATE, check=False)).exit == MISTAKEN:
-        host.run(TAKE_BACK)
-        raise does_not_start(
+    if engine.active and (validation := host.run(VALIDATE, check=False)).exit == INVALID_SETTINGS:
+        host.run(RESTORE_SETTINGS)
+        raise start_failure(
             host, "the new configuration failed validation and was rolled back before the restart", validation.stdout
         )
 
 
-def _keep_record(engine: Engine) -> Script:
+def _record_original_state(engine: Engine) -> Script:
     """Record Docker's original state and save its settings.
 
     Notebook 90 uses the record to decide what to undo, and restores the settings.
@@ -321,7 +325,7 @@ was=@{was}
 def _listen(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
     # The start command of a newly installed engine has not been probed yet.
     line = engine.start_line or host.ask(ENGINE).start_line
-    host.run(keep_undo())
+    host.run(save_settings())
     host.put(DROP_IN, _drop_in(desired.params, host.node, line))
 
 
@@ -331,7 +335,7 @@ def _enable(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> 
 
 
 def _start(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
-    bring_up(book, host, engine)
+    start_engine(book, host, engine)
 
 
 def _unlock(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:

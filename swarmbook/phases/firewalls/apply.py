@@ -10,11 +10,11 @@ from swarmbook.base.errors import CommandFailed, HostUnreachable, SwarmbookError
 from swarmbook.book.book import Book
 from swarmbook.components.firewall.nftables import (
     FOLDER,
-    LISTED,
     LOADED,
-    PULL_DOWN,
+    REMOVE_FIREWALL,
     RULES,
     TABLE,
+    TABLE_HASH,
     UNDO,
     UNIT,
     UNIT_FILE,
@@ -60,7 +60,7 @@ _ROLLBACK = sh(
 )
 
 
-def put_up(host: Host, rules: str) -> None:
+def load_rules(host: Host, rules: str) -> None:
     """Load a node's rules. They are rolled back after the host's timeout unless they are confirmed.
 
     If a killed run left a rollback timer, that rollback runs first, so unconfirmed rules are never loaded without a
@@ -84,7 +84,7 @@ systemctl reset-failed @{timer} @{service} 2>/dev/null || true""",
             sh(
                 "systemd-run --quiet --collect --unit=@{undo} --on-active=@{seconds} --timer-property=AccuracySec=1s /bin/sh -c @{fall}",
                 undo=UNDO,
-                seconds=int(host.patience_s),
+                seconds=int(host.timeout_s),
                 fall=_ROLLBACK,
             ),
             sh("nft -f @{new}", new=_NEW_RULES),
@@ -118,7 +118,7 @@ def confirm_all(book: Book, names: Sequence[str]) -> None:
         if not host.run(sh("systemctl is-active -q @{timer}", timer=f"{UNDO}.timer"), check=False).ok:
             raise _rolled_back_error(
                 host.name,
-                f"the new rules are confirmed within {host.patience_s:g} s",
+                f"the new rules are confirmed within {host.timeout_s:g} s",
                 "the rollback timer expired first",
             )
         host.run(
@@ -127,10 +127,10 @@ def confirm_all(book: Book, names: Sequence[str]) -> None:
                 sh(
                     'systemctl is-active -q @{timer} || { echo "the rollback timer expired: the rules were not confirmed within "@{seconds}" s" >&2; exit 1; }',
                     timer=f"{UNDO}.timer",
-                    seconds=int(host.patience_s),
+                    seconds=int(host.timeout_s),
                 ),
                 sh("mv -f @{new} @{rules}", new=_NEW_RULES, rules=RULES),
-                sh("@!{listed} > @{loaded}", listed=LISTED, loaded=LOADED),
+                sh("@!{listed} > @{loaded}", listed=TABLE_HASH, loaded=LOADED),
                 sh("systemctl daemon-reload && systemctl enable -q @{unit}", unit=UNIT),
                 sh("systemctl restart @{unit}", unit=UNIT),
                 sh("systemctl stop @{timer}", timer=f"{UNDO}.timer"),
@@ -142,7 +142,7 @@ def confirm_all(book: Book, names: Sequence[str]) -> None:
 
 def remove_firewall(host: Host) -> None:
     """Remove the firewall's table, unit and files."""
-    host.run(PULL_DOWN)
+    host.run(REMOVE_FIREWALL)
 
 
 # -- connectivity checks ---
@@ -195,7 +195,7 @@ def require_connectivity(book: Book, ports: Sequence[Port], before: Mapping[str,
     """
 
     def log_in(node: Node) -> None:
-        host = Host(node, book.cluster, book.transcript, patience_s=book.fleet[node.name].patience_s)
+        host = Host(node, book.cluster, book.transcript, timeout_s=book.fleet[node.name].timeout_s)
         try:
             host.run(sh("true"), quiet=True)
         finally:

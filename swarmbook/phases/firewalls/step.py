@@ -10,16 +10,16 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
 from swarmbook.components.firewall.host_firewall import add_rules, remove_rules, required_rules
-from swarmbook.components.firewall.nftables import FILES, TABLE, WALL, FirewallState, rules_for, sum_of
+from swarmbook.components.firewall.nftables import FILES, FIREWALL, TABLE, FirewallState, rules_for, rules_hash
 from swarmbook.components.firewall.outside import outside_checks
-from swarmbook.components.firewall.ports import SERVED, Port, Users, wanted_ports
+from swarmbook.components.firewall.ports import SERVED, Port, Users, cluster_ports
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.node import Node
 from swarmbook.params import Params
 from swarmbook.phases.firewalls.apply import (
     confirm_all,
-    put_up,
+    load_rules,
     remove_firewall,
     require_connectivity,
     roll_back,
@@ -62,7 +62,7 @@ def desired_firewalls(params: Params, nodes: Sequence[Node], states: Mapping[str
 
     Another database on the same swarm has its own parameters, so the existing rules for its port are kept.
     """
-    ports = wanted_ports(params)
+    ports = cluster_ports(params)
     own_ports = {port.number for port in ports if port.protocol == "tcp"}
     others = {
         port: clients
@@ -99,7 +99,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
     name = "wall"
 
     def observe(self, book: Book) -> Mapping[str, FirewallState]:
-        return book.fleet.each(lambda host: host.ask(WALL))
+        return book.fleet.each(lambda host: host.ask(FIREWALL))
 
     def want(self, book: Book, seen: Mapping[str, FirewallState]) -> DesiredFirewalls:
         return desired_firewalls(book.params, book.nodes, seen)
@@ -108,12 +108,12 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
         changes = []
         for host, firewall in seen.items():
             if not wanted.on:
-                if firewall.there:
+                if firewall.installed:
                     changes.append(Change(host, Action.REMOVE_WALL, (TABLE, *FILES)))
                 continue
             _require_nftables(host, firewall)
             if why := _difference(wanted.rules[host], firewall):
-                because = "" if not firewall.there else why
+                because = "" if not firewall.installed else why
                 changes.append(Change(host, Action.WALL, wanted.things(), because=because))
             required = wanted.host_rules.get(host, ())
             if missing := firewall.host_firewall.missing(required):
@@ -136,7 +136,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
             return
         before = unanswered(book, wanted.ports)
         try:
-            book.fleet.each(lambda host: put_up(host, wanted.rules[host.name]), names)
+            book.fleet.each(lambda host: load_rules(host, wanted.rules[host.name]), names)
             require_connectivity(book, wanted.ports, before)
             confirm_all(book, names)
         except BaseException:
@@ -146,7 +146,8 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
     def verify(self, wanted: DesiredFirewalls, seen: Mapping[str, FirewallState]) -> list[Check]:
         if not wanted.on:
             return [
-                equal(host, "wall", "none", "there" if firewall.there else "none") for host, firewall in seen.items()
+                equal(host, "wall", "none", "there" if firewall.installed else "none")
+                for host, firewall in seen.items()
             ]
         rows = []
         for host, firewall in seen.items():
@@ -209,7 +210,7 @@ def _difference(rules: str, firewall: FirewallState) -> str:
     """Describe how a firewall differs from the desired rules, or return an empty string."""
     if not firewall.loaded:
         return "not loaded"
-    if firewall.rules != sum_of(rules):
+    if firewall.rules != rules_hash(rules):
         return "different rules"
     if not firewall.intact:
         return "changed by hand"
@@ -234,6 +235,6 @@ def firewall_check(host: str, firewall: FirewallState) -> Check:
 @look()
 def from_outside(book: Book) -> CheckTable:
     """Check that the firewalls are active and that the cluster's ports are closed on public addresses."""
-    firewalls = book.fleet.each(lambda host: host.ask(WALL)) if book.params.walled() else {}
+    firewalls = book.fleet.each(lambda host: host.ask(FIREWALL)) if book.params.walled() else {}
     rows = [firewall_check(host, firewall) for host, firewall in firewalls.items()]
     return CheckTable([*rows, *outside_checks(book, before_wall=False)])

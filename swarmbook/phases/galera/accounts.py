@@ -98,7 +98,7 @@ class Accounts(Step[Logins, DesiredAccounts]):
 
     def plan(self, wanted: DesiredAccounts, seen: Logins) -> list[Change]:
         changes = [
-            Change("cluster", Action.LOGIN, (name, login.words))
+            Change("cluster", Action.LOGIN, (name, login.description))
             for name, login in wanted.logins.items()
             if seen.by_name.get(name) != login
         ]
@@ -134,7 +134,7 @@ accounts = Accounts()
 def drift(book: Book) -> list[Check]:
     """Compare the declared databases, users and grants with the server's, without generating a password."""
     seen = accounts.observe(book)
-    with book.cluster.untouched():
+    with book.cluster.read_only():
         declared = declared_by(book, seen.catalog)
     return [*_login_checks({} if declared.standby else declared.logins, seen), *declared_checks(declared, seen.catalog)]
 
@@ -143,10 +143,10 @@ def _login_checks(logins: Mapping[str, Login], seen: Logins) -> list[Check]:
     rows = []
     for name, login in logins.items():
         actual = seen.by_name.get(name)
-        method = actual.words if actual is not None else "no such login"
-        if actual is not None and method == login.words and actual != login:
+        method = actual.description if actual is not None else "no such login"
+        if actual is not None and method == login.description and actual != login:
             method = "another password"
-        rows.append(equal("cluster", f"{name}@'%' is let in by", login.words, method))
+        rows.append(equal("cluster", f"{name}@'%' is let in by", login.description, method))
     return rows
 
 

@@ -13,8 +13,8 @@ from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import RESTORED, create_folder_command, data_folder
 from swarmbook.components.galera.exit_log import FAILED_LOG, save_log
-from swarmbook.components.galera.liveness import at_ease
-from swarmbook.components.galera.members import member_name, running_of, service_name
+from swarmbook.components.galera.liveness import members_stable
+from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
 from swarmbook.components.galera.positions import forget_positions
 from swarmbook.components.galera.probe import Galera, Member, no_serving_member_error
 from swarmbook.components.galera.stack import GaleraStack, document
@@ -223,7 +223,7 @@ class MemberOperations:
         others = [node for node, member in self._observed.members.items() if node != name and member.spec]
         wait_for(
             f"the other members are Synced and free of flow control, so that the member on {name} can restart",
-            lambda: at_ease(self._book, others, None),
+            lambda: members_stable(self._book, others, None),
             timeout_s=self._params.wait_timeout,
             where=", ".join(others),
             next="swarmbook status PARAMS",
@@ -282,7 +282,8 @@ class MemberOperations:
 
         def poll() -> tuple[bool, str]:
             containers = self._book.fleet.each(
-                lambda host: host.ask(running_of(service_name(self._params, host.name)), quiet=True), names
+                lambda host: host.ask(running_containers_probe(service_name(self._params, host.name)), quiet=True),
+                names,
             )
             return not any(containers.values()), ", ".join(name for name, ids in containers.items() if ids)
 

@@ -9,7 +9,7 @@ from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.galera.members import of_service, rows_of, service_name
+from swarmbook.components.galera.members import docker_ps_command, rows_of, service_name
 from swarmbook.components.galera.tables import CONVERTING, KEPT, NEW, Table, tables_of
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
@@ -61,7 +61,7 @@ def _convert_command(service: str, table: Table) -> Script:
     return sh(
         "printf '%s' @{statements} | docker exec -i $(@!{running} -q | head -n 1) mariadb --database=mysql --delimiter=//",
         statements=_CONVERT.format(database=table.database.encode().hex(), table=table.table.encode().hex()),
-        running=of_service(service),
+        running=docker_ps_command(service),
     )
 
 

@@ -11,14 +11,20 @@ from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.ca_rotation import advance
 from swarmbook.components.consul.api import api
-from swarmbook.components.consul.tokens import Token, forget_others, lingering, tokens_there, write_token
+from swarmbook.components.consul.tokens import (
+    Token,
+    delete_replaced_tokens,
+    has_replaced_token,
+    list_tokens,
+    write_token,
+)
 from swarmbook.components.galera.members import ROLES, endpoint_name
 from swarmbook.components.galera.positions import load_positions
-from swarmbook.components.galera.probe import Galera, Member, Wsrep, found_on
+from swarmbook.components.galera.probe import Galera, Member, Wsrep, member_probe
 from swarmbook.components.galera.scripts import initial_scripts
 from swarmbook.components.galera.settings import validate_settings
 from swarmbook.components.galera.sizing import machine_of
-from swarmbook.components.galera.stack import GaleraStack, document, parts
+from swarmbook.components.galera.stack import GaleraStack, build_stack, document
 from swarmbook.components.galera.states import show_state_timeline
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
@@ -64,7 +70,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
         client = book.engine(manager)
         specs = stack.specs(client, params.mariadb_cluster_name)
         probes = {
-            name: found_on(params, name, image=name not in without_image, spec=specs.get(name, ""))
+            name: member_probe(params, name, image=name not in without_image, spec=specs.get(name, ""))
             for name in book.ready(params.members())
         }
         for name in known:
@@ -87,7 +93,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
         )
 
     def want(self, book: Book, seen: Galera) -> GaleraStack:
-        desired = parts(book, seen.founder, seen.configs, seen.machines)
+        desired = build_stack(book, seen.founder, seen.configs, seen.machines)
         if all(change.action is not Action.BOOTSTRAP for change in plan_galera(desired, seen)):
             return desired
         return replace(desired, scripts=initial_scripts(book.params.mariadb_init_scripts))
@@ -134,7 +140,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
             for change in todo.take(Action.REMOVE_SECRETS):
                 stack.remove_secrets(book, require_swarm(book), change.things)
             if new_token:  # no member uses the old token any more
-                forget_others(book, api(book, wanted.params.nodes[0]), [_token(book)])
+                delete_replaced_tokens(book, api(book, wanted.params.nodes[0]), [_token(book)])
         with book.asking():
             return self._observe(book, operations.synced)  # reuse the states of the members that were just awaited
 
@@ -185,7 +191,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
         if seen.left_out:
             return rows
         retired = retired_secrets(params.mariadb_cluster_name)
-        return [*rows, stack.none_replaced(seen.secrets, wanted.secrets, retired)]
+        return [*rows, stack.replaced_secrets_check(seen.secrets, wanted.secrets, retired)]
 
     def advance(self, book: Book) -> bool:
         return advance(book, Purpose.REPLICATION, Purpose.DATABASE)
@@ -229,11 +235,11 @@ def _token(book: Book) -> Token:
 def _has_token(book: Book) -> bool | None:
     """Tell whether Consul has the members' current token and no old one. Return None if Consul does not respond."""
     try:
-        with book.cluster.untouched():  # observing must not generate a token
-            token, known = _token(book), tokens_there(book, book.ready()[0])
+        with book.cluster.read_only():  # observing must not generate a token
+            token, known = _token(book), list_tokens(book, book.ready()[0])
     except WorldError:
         return None
-    return token.mark in known and not lingering(token, known)
+    return token.mark in known and not has_replaced_token(token, known)
 
 
 bootstrap = Bootstrap()

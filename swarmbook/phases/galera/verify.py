@@ -16,15 +16,15 @@ from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
 from swarmbook.components.galera.comparison import compare_contents, compare_schemas
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.diverged import diverged_datadir_checks, forked_in
+from swarmbook.components.galera.diverged import diverged_datadir_checks, diverged_datadirs_probe
 from swarmbook.components.galera.events import check_events, events_of
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.galera.positions import save_positions
-from swarmbook.components.galera.replication_source import followed_by
+from swarmbook.components.galera.replication_source import replication_source_probe
 from swarmbook.components.galera.sql import VERIFY_SCHEMA, address_of, connect
 from swarmbook.components.galera.tables import check_replicated, tables_of
 from swarmbook.model.checks import Check, CheckTable, equal
-from swarmbook.model.deployed import Kind, found
+from swarmbook.model.deployed import Kind, reported_material
 from swarmbook.phases.galera.accounts import drift
 from swarmbook.render.drawing import Card, Part, topology
 from swarmbook.ssh.fleet import fan_out
@@ -87,7 +87,9 @@ def state(book: Book) -> CheckTable:
     reports = book.fleet.each(query_member, members)
     # Debian's build reports "11.8.6-MariaDB-0+deb13u1 from Debian".
     versions = {name: report.version.partition(" ")[0] for name, report in reports.items()}
-    book.transcript.deployed(found(name, Kind.SERVER, "mariadb", version) for name, version in versions.items())
+    book.transcript.deployed(
+        reported_material(name, Kind.SERVER, "mariadb", version) for name, version in versions.items()
+    )
     uuids = {report.status["wsrep_cluster_state_uuid"] for report in reports.values()}
     rows = []
     for name, report in reports.items():
@@ -132,7 +134,9 @@ def state(book: Book) -> CheckTable:
     if any(report.status["wsrep_ready"] == "ON" for report in reports.values()):
         rows += drift(book)
     folder = data_folder(book.params)
-    rows += diverged_datadir_checks(folder, book.fleet.each(lambda host: host.ask(forked_in(folder)), members))
+    rows += diverged_datadir_checks(
+        folder, book.fleet.each(lambda host: host.ask(diverged_datadirs_probe(folder)), members)
+    )
     show_picture(
         topology([_card(name, report) for name, report in reports.items()], "The members"),
         "the members: the table below",
@@ -249,7 +253,7 @@ def replication(book: Book) -> CheckTable:
         # Thread-safe, because each thread only appends to the stack's deque.
         connections = fan_out(lambda name: stack.enter_context(connect(book, name)), {name: name for name in members})
         cursors = {name: stack.enter_context(connection.cursor()) for name, connection in connections.items()}
-        if source := book.fleet[members[0]].ask(followed_by(service_name(book.params, members[0]))):
+        if source := book.fleet[members[0]].ask(replication_source_probe(service_name(book.params, members[0]))):
             return CheckTable(_standby_checks(cursors, source, timeout_s))
         writable = _wait_for_writable(cursors, timeout_s)
         # All members are writable without an endpoint. After notebook 20, only the writer is.

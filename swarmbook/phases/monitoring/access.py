@@ -14,8 +14,14 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.consul.api import api
-from swarmbook.components.consul.tokens import Token, forget_others, lingering, tokens_there, write_token
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.consul.tokens import (
+    Token,
+    delete_replaced_tokens,
+    has_replaced_token,
+    list_tokens,
+    write_token,
+)
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.monitoring.services import LOGIN, password_of, tokens
 from swarmbook.components.preconditions import require_consul
 from swarmbook.model.change import Action, Change, Todo
@@ -74,7 +80,7 @@ _QUERY = (
 
 def login_of(service: str) -> Probe[AccountState | None]:
     """Build a probe for the account on the member of a service. It returns None if the member is not serving."""
-    return Probe(sh(_SCRIPT, running=of_service(service), query=_QUERY), read_login)
+    return Probe(sh(_SCRIPT, running=docker_ps_command(service), query=_QUERY), read_login)
 
 
 def read_login(facts: Facts) -> AccountState | None:
@@ -164,7 +170,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
             for token in made:
                 write_token(book, consul, token)
             # Services that still use an old token receive the new token in the next step.
-            forget_others(book, consul, made)
+            delete_replaced_tokens(book, consul, made)
             if todo.take(Action.LOGIN):
                 host, container = book.fleet[seen.known.node], seen.known.container
                 host.put(_FILE, statements(wanted.hash), mode=0o600)
@@ -199,14 +205,14 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
 
 def _token_marks(book: Book) -> frozenset[str]:
     try:
-        with book.cluster.untouched():  # observing must not store a new token
-            return tokens_there(book, book.ready()[0])
+        with book.cluster.read_only():  # observing must not store a new token
+            return list_tokens(book, book.ready()[0])
     except WorldError:
         return frozenset()
 
 
 def _is_current(token: Token, state: AccessState) -> bool:
-    return token.mark in state.marks and not lingering(token, state.marks)
+    return token.mark in state.marks and not has_replaced_token(token, state.marks)
 
 
 admit = GrantAccess()

@@ -39,7 +39,7 @@ def pictures(book: Book) -> Table:
     rows = []
     with prometheus(book) as client:
         for title, query, unit, label in PICTURES:
-            found = client.course(query, _SECONDS, step_s)
+            found = client.query_range(query, _SECONDS, step_s)
             now = time.time()
             drawn = [
                 Curve(each.labels.get(label, ""), [(at - now, value) for at, value in each.points]) for each in found

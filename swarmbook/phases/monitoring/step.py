@@ -10,7 +10,12 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.galera.members import WATCHERS, of_service, watch_service, watch_stack
+from swarmbook.components.galera.members import (
+    MONITORING_SERVICES,
+    docker_ps_command,
+    monitoring_service,
+    monitoring_stack,
+)
 from swarmbook.components.images.delivery import (
     ensure_images,
     image_materials,
@@ -21,7 +26,7 @@ from swarmbook.components.images.delivery import (
 from swarmbook.components.monitoring.services import FOLDER, DesiredMonitoring, desired_monitoring, image_nodes
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.node_labels import changes_for, nodes_with, prepare
+from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, plan_labels
 from swarmbook.images.pins import recipe_of
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
@@ -76,17 +81,17 @@ class MonitoringState:
 
 def on_node(params: Params) -> Probe[NodeServices]:
     """Build a probe for the monitoring services on a node."""
-    prometheus = watch_service(params, "prometheus")
+    prometheus = monitoring_service(params, "prometheus")
     script = sh(
         """cat @{line} 2>/dev/null | as line
 docker ps --filter @{stack} --format '{{.Label "com.docker.swarm.service.name"}}' | as running
 c=$(@!{prometheus} -q | head -n 1)
 [ -z "$c" ] || docker inspect --format '{{.State.Health.Status}}' "$c" | as health""",
         line=_IDENTITY_FILE,
-        stack=f"label=com.docker.stack.namespace={watch_stack(params)}",
-        prometheus=of_service(prometheus),
+        stack=f"label=com.docker.stack.namespace={monitoring_stack(params)}",
+        prometheus=docker_ps_command(prometheus),
     )
-    known = {watch_service(params, part): part for part in WATCHERS}
+    known = {monitoring_service(params, part): part for part in MONITORING_SERVICES}
 
     def read(facts: Facts) -> NodeServices:
         running = frozenset(known[name] for name in facts["running"] if name in known)
@@ -127,8 +132,8 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
             {node: found for node, found in lacking.items() if found},
             client.configs(),
             client.secrets(),
-            stack.specs(client, watch_stack(params)),
-            nodes_with(client, watch_stack(params)),
+            stack.specs(client, monitoring_stack(params)),
+            labelled_nodes(client, monitoring_stack(params)),
         )
 
     def want(self, book: Book, seen: MonitoringState) -> DesiredMonitoring:
@@ -145,7 +150,7 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
             for node, line in wanted.lines.items()
             if seen.nodes[node].line != line
         ]
-        changes += changes_for(watch_stack(wanted.params), wanted.lines, seen.prepared)
+        changes += plan_labels(monitoring_stack(wanted.params), wanted.lines, seen.prepared)
         changes += [
             Change("cluster", Action.SECRET, (stack.secret_base(name),))
             for name in wanted.secrets
@@ -153,7 +158,7 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
         ]
         changes += [Change("cluster", Action.CONFIG, (name,)) for name in wanted.configs if name not in seen.configs]
         changes += [
-            Change("cluster", Action.DEPLOY, (watch_service(wanted.params, name),))
+            Change("cluster", Action.DEPLOY, (monitoring_service(wanted.params, name),))
             for name, spec in wanted.specs.items()
             if seen.specs.get(name) != spec
         ]
@@ -184,9 +189,9 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
                 command = f"docker config create {change.things[0]} - <<'END'\n{content}END"
                 book.transcript.record(manager, command, 0, time.monotonic() - started)
             if todo.take(Action.DEPLOY):
-                stack.deploy(book, manager, watch_stack(params), wanted.document)
+                stack.deploy(book, manager, monitoring_stack(params), wanted.document)
             # label after deploying, so that only the new definition starts
-            prepare(book, manager, todo.take(Action.LABEL))
+            apply_labels(book, manager, todo.take(Action.LABEL))
             todo.take(Action.AWAIT_WATCH)
             self._wait(book, wanted)
             for change in todo.take(Action.REMOVE_SECRETS):
@@ -201,7 +206,7 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
             )
             rolling = [
                 f"{name}: update {service.update}"
-                for name, service in client.stack_services(watch_stack(wanted.params)).items()
+                for name, service in client.stack_services(monitoring_stack(wanted.params)).items()
                 if service.update not in ("", "completed")
             ]
             missing = [*not_running(wanted, state), *rolling]
@@ -212,23 +217,23 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
             done,
             timeout_s=wanted.params.wait_timeout,
             where="cluster",
-            next=f"swarmbook ssh {wanted.params.nodes[0]} docker service ps --no-trunc {watch_service(wanted.params, 'prometheus')}",
+            next=f"swarmbook ssh {wanted.params.nodes[0]} docker service ps --no-trunc {monitoring_service(wanted.params, 'prometheus')}",
             first_s=0.2,
         )
 
     def verify(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Check]:
         rows = [
             equal(
-                "cluster", f"service {watch_service(wanted.params, name)}", "as the file says",
+                "cluster", f"service {monitoring_service(wanted.params, name)}", "as the file says",
                 "as the file says" if seen.specs.get(name) == spec else "another",
             )
             for name, spec in wanted.specs.items()
         ]  # fmt: skip
         rows.append(equal("cluster", "does not run yet", "none", "; ".join(not_running(wanted, seen)) or "none"))
-        return [*rows, stack.none_replaced(seen.secrets, wanted.secrets)]
+        return [*rows, stack.replaced_secrets_check(seen.secrets, wanted.secrets)]
 
     def files(self, book: Book, wanted: DesiredMonitoring) -> Mapping[str, str]:
-        name = watch_stack(wanted.params)
+        name = monitoring_stack(wanted.params)
         found = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
         node = next((node for node in book.ready() if len(wanted.images[node]) == len(wanted.tags)), "")
         tags = list(wanted.tags.values())

@@ -18,7 +18,7 @@ from swarmbook.book.step import Step
 from swarmbook.components.images.delivery import image_of
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.node_labels import changes_for, nodes_with, only_prepared, prepare
+from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, labelled_placement, plan_labels
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
@@ -70,7 +70,7 @@ def desired_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
         "healthcheck": {"disable": True},
         "deploy": {
             "mode": "global",
-            "placement": only_prepared(name),
+            "placement": labelled_placement(name),
             "endpoint_mode": "dnsrr",
             "restart_policy": {"condition": "any", "delay": "1s"},
             "update_config": {"parallelism": 0, "order": "stop-first"},
@@ -95,13 +95,13 @@ class Anchor(Step[AnchorState, DesiredAnchor]):
 
     def observe(self, book: Book) -> AnchorState:
         engine, name = book.engine(require_swarm(book)), anchor_stack(book.params.overlay_network)
-        return AnchorState(stack.specs(engine, name).get(_SERVICE, ""), nodes_with(engine, name))
+        return AnchorState(stack.specs(engine, name).get(_SERVICE, ""), labelled_nodes(engine, name))
 
     def want(self, book: Book, seen: AnchorState) -> DesiredAnchor:
         return desired_anchor(book.params, book.cluster.name, image_of(book, "consul"))
 
     def plan(self, wanted: DesiredAnchor, seen: AnchorState) -> list[Change]:
-        changes = changes_for(wanted.stack, wanted.nodes, seen.prepared)
+        changes = plan_labels(wanted.stack, wanted.nodes, seen.prepared)
         if seen.spec != wanted.spec:
             changes.append(Change("cluster", Action.DEPLOY, (f"{wanted.stack}_{_SERVICE}",)))
         return changes
@@ -114,7 +114,7 @@ class Anchor(Step[AnchorState, DesiredAnchor]):
                 stack.deploy(book, manager, wanted.stack, wanted.document)
             # Label after deploying. Otherwise the swarm would start the old definition on these nodes and replace it at
             # once.
-            prepare(book, manager, labels)
+            apply_labels(book, manager, labels)
         ensure_discovery(book, book.params.overlay_network, book.engine(manager))
 
     def verify(self, wanted: DesiredAnchor, seen: AnchorState) -> list[Check]:

@@ -17,7 +17,7 @@ from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine
-from swarmbook.phases.overlay.endpoints import from_place, wait_for_anchors
+from swarmbook.phases.overlay.endpoints import ping_from, wait_for_anchors
 from swarmbook.phases.overlay.pings import Pair
 from swarmbook.ssh.commands import sh
 
@@ -54,7 +54,7 @@ def ensure_discovery(book: Book, network: str, manager: Engine) -> None:
         for source, target in unreachable:
             targets.setdefault(source, {})[target] = endpoints[target].address
         answers = book.fleet.each(
-            lambda host: host.ask(from_place(endpoints[host.name], targets[host.name], None), quiet=True), targets
+            lambda host: host.ask(ping_from(endpoints[host.name], targets[host.name], None), quiet=True), targets
         )
         unreachable.difference_update(
             (source, target) for source, answer in answers.items() for target, result in answer.items() if result.small

@@ -72,7 +72,7 @@ def wait_for_anchors(
     return endpoints
 
 
-def from_place(source: OverlayEndpoint, others: Mapping[str, str], mtu: int | None) -> Probe[dict[str, PingResult]]:
+def ping_from(source: OverlayEndpoint, others: Mapping[str, str], mtu: int | None) -> Probe[dict[str, PingResult]]:
     """Ping other addresses from a container's network namespace.
 
     The container is not affected, unless its node has no ping program.

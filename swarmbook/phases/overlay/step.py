@@ -11,7 +11,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
-from swarmbook.book.shared_probes import ask_lately
+from swarmbook.book.shared_probes import ask_cached
 from swarmbook.book.step import Step
 from swarmbook.components.host.esp import HAS_ESP, incompatible_engines
 from swarmbook.components.host.routes import ROUTES, read_routes
@@ -117,7 +117,7 @@ def find_network(book: Book, manager: str) -> Network | None:
         WorldError: The swarm has no leader.
     """
     probe = network_named(book.params.overlay_network)
-    return ask_lately(book, book.fleet[manager], probe) or ask_with_leader(book, manager, probe)
+    return ask_cached(book, book.fleet[manager], probe) or ask_with_leader(book, manager, probe)
 
 
 class Create(Step[Overlay, Network]):

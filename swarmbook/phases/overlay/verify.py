@@ -13,7 +13,7 @@ from swarmbook.book.step import look
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.checks import CheckTable, equal
-from swarmbook.phases.overlay.endpoints import OverlayEndpoint, anchor_stack, from_place, wait_for_anchors
+from swarmbook.phases.overlay.endpoints import OverlayEndpoint, anchor_stack, ping_from, wait_for_anchors
 from swarmbook.phases.overlay.pings import Pair, PingResult
 from swarmbook.phases.overlay.step import find_network
 
@@ -86,7 +86,7 @@ def _ping_until_decided(
         for source, target in pending(results, since, time.monotonic()):
             targets.setdefault(source, {})[target] = endpoints[target].address
         answers = book.fleet.each(
-            lambda host: host.ask(from_place(endpoints[host.name], targets[host.name], mtu)), targets
+            lambda host: host.ask(ping_from(endpoints[host.name], targets[host.name], mtu)), targets
         )
         now = time.monotonic()
         for source, answer in answers.items():

@@ -20,7 +20,7 @@ from swarmbook.components.host.layouts import LAYOUTS, PHYSICAL, Layout
 from swarmbook.model.change import Action, Change, Word, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.render.changes import layers_in_words
+from swarmbook.render.changes import describe_layers
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.hosts import Host
 
@@ -82,7 +82,7 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
         return book.fleet.each(lambda host: _probe_disk(host, named[host.name]))
 
     def want(self, book: Book, seen: Mapping[str, Disk]) -> DesiredDisks:
-        return wanted_disks(book.params, seen)
+        return desired_disks(book.params, seen)
 
     def plan(self, wanted: DesiredDisks, seen: Mapping[str, Disk]) -> list[Change]:
         return [
@@ -114,8 +114,8 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
                 equal(
                     name,
                     f"{layout.name} on {disk.device} ({gib(disk.size)})",
-                    layers_in_words(layout.on(bare)),
-                    layers_in_words(disk.content, disk.unfinished),
+                    describe_layers(layout.on(bare)),
+                    describe_layers(disk.content, disk.unfinished),
                 )
             )
             if layout.options:
@@ -130,7 +130,7 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
 lay_out = LayOut()
 
 
-def wanted_disks(params: Params, disks: Mapping[str, Disk]) -> DesiredDisks:
+def desired_disks(params: Params, disks: Mapping[str, Disk]) -> DesiredDisks:
     """Return the desired state of the disks.
 
     Raises:
@@ -158,7 +158,7 @@ def _target(params: Params, name: str, disk: Disk) -> Target:
         content, unfinished = (), False
     elif content and content[0] != layouts.TABLE:  # keep a layout that was created without partition support
         bare = True
-    missing = layout.on(bare)[len(layouts.finished(content, unfinished)) :]
+    missing = layout.on(bare)[len(layouts.complete_layers(content, unfinished)) :]
     if missing:
         _require_layout_support(params, name, disk, layout, bare)
     return Target(layout, bare, missing, wipe)
@@ -204,7 +204,7 @@ def _plan(params: Params, name: str, target: Target, disk: Disk) -> list[Change]
                 next=f"Docker has already run on this host; log in, then remove or move its data: swarmbook ssh {name}",
             )
         changes.append(Change(name, Action.MOUNT, (device, MOUNT_POINT)))
-    elif not layout.mounted_well(disk.options):
+    elif not layout.has_mount_options(disk.options):
         changes.append(Change(name, Action.REMOUNT, (device, layout.options)))
     elif disk.fstab != _fstab(layout):
         changes.append(Change(name, Action.FSTAB, (device, _fstab(layout))))
@@ -254,7 +254,7 @@ def _mount_checks(name: str, layout: Layout, disk: Disk) -> list[Check]:
     entered = disk.fstab == _fstab(layout)
     return [
         equal(name, "mounted at", MOUNT_POINT, at),
-        Check(name, "mount options", layout.options, disk.options, layout.mounted_well(disk.options)),
+        Check(name, "mount options", layout.options, disk.options, layout.has_mount_options(disk.options)),
         Check(name, "in fstab by UUID", disk.uuid, disk.uuid if entered else disk.fstab or "no", entered),
         Check(name, "engine waits for it", "yes", "yes" if disk.guard else "no", disk.guard),
     ]
@@ -277,7 +277,7 @@ def _probe_disk(host: Host, device: str) -> Disk:
 
     with contextlib.suppress(WaitTimeout):  # planning reports the missing disk
         wait_for(
-            f"{device} appears on {host.name}", present, timeout_s=scaled(_SETTLE_S, host.patience_s), where=host.name
+            f"{device} appears on {host.name}", present, timeout_s=scaled(_SETTLE_S, host.timeout_s), where=host.name
         )
     return attempts[-1]
 
@@ -379,7 +379,7 @@ def _require_wipe_allowed(params: Params, name: str, disk: Disk) -> None:
         f"the second disk of {name} contains data that swarmbook did not create; nothing was changed",
         where=f"{name}: {disk.device}",
         wanted="an empty disk",
-        seen=f"{layers_in_words(disk.content, disk.unfinished)}{mounted}",
+        seen=f"{describe_layers(disk.content, disk.unfinished)}{mounted}",
         next=f"inspect the disk: swarmbook ssh {name} lsblk -f; to erase it, set wipe_disks: [{name}] in the parameters",
         code=Code.DISK_NOT_EMPTY,
     )

@@ -127,7 +127,7 @@ class Links:
         total = sum(map(len, self._all.values()))
         return f"{total - self.left} of {total} connection tests succeeded"
 
-    def heard(self, name: str, ports: Sequence[Port], mtu: int) -> LinkResults:
+    def results_of(self, name: str, ports: Sequence[Port], mtu: int) -> LinkResults:
         """Return the results of one node's tests."""
         blocked: dict[str, set[tuple[str, int]]] = defaultdict(set)
         for test in self.open[name]:

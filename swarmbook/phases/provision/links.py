@@ -114,7 +114,7 @@ command -v ping >/dev/null && while read -r name at; do [ -z "$name" ] ||
 wait"""
 
 
-def _try(
+def _run_tests(
     own_name: str,
     tests: Sequence[LinkTest],
     addresses: Mapping[str, str],
@@ -160,7 +160,7 @@ true""",
     return Probe(sh("bash -c @{script} | as tries", script=script), read)
 
 
-def _arrived(folder: str) -> Probe[frozenset[tuple[str, int]]]:
+def _received_datagrams(folder: str) -> Probe[frozenset[tuple[str, int]]]:
     """Read the sender and the port of every datagram that has arrived so far."""
     script = sh(
         """touch @{folder} && cd @{folder} && for port in [0-9]*; do [ -e "$port" ] && sort -u "$port" | sed "s/^/$port /"; done | as arrived
@@ -257,7 +257,7 @@ def check_links(
         )
 
         def send(host: Host) -> RoundResults:
-            probe = _try(
+            probe = _run_tests(
                 host.name,
                 sorted(links.open[host.name]),
                 addresses,
@@ -271,7 +271,10 @@ def check_links(
             for group in _groups((name for name in addresses if links.open[name]), kernels):
                 answers |= fleet.each(send, group)
             links.take(
-                answers, fleet.each(lambda host: host.ask(_arrived(listeners[host.name].folder), quiet=True), listeners)
+                answers,
+                fleet.each(
+                    lambda host: host.ask(_received_datagrams(listeners[host.name].folder), quiet=True), listeners
+                ),
             )
             return links.over, str(links)
 
@@ -284,4 +287,4 @@ def check_links(
         )
     finally:
         fleet.each(clear, listeners)
-    return {name: links.heard(name, ports, mtu[name]) for name in addresses}
+    return {name: links.results_of(name, ports, mtu[name]) for name in addresses}

@@ -12,10 +12,10 @@ from swarmbook.base.text import gib, many
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.firewall.outside import outside_checks
-from swarmbook.components.firewall.ports import Port, Users, wanted_ports
+from swarmbook.components.firewall.ports import Port, Users, cluster_ports
 from swarmbook.components.host.distros import family_of, lacks_engine_package
 from swarmbook.components.host.engine_data import OLDEST_ENGINE, engine_too_old
-from swarmbook.components.host.readiness import await_start
+from swarmbook.components.host.readiness import wait_for_first_boot
 from swarmbook.components.images.delivery import images_to_build
 from swarmbook.images.builder import require_builder
 from swarmbook.model.checks import Check, CheckTable
@@ -25,7 +25,7 @@ from swarmbook.params import Params
 from swarmbook.phases.provision.link_results import LinkResults
 from swarmbook.phases.provision.links import check_links
 from swarmbook.phases.provision.netfilter import netfilter_problems
-from swarmbook.phases.provision.preflight_probe import DNS_TIMEOUT_S, Facts, about_node
+from swarmbook.phases.provision.preflight_probe import DNS_TIMEOUT_S, Facts, node_facts_probe
 from swarmbook.ssh.hosts import Host
 
 #: Minimum free bytes on the root disk, for packages, logs, and container data outside volumes.
@@ -42,11 +42,11 @@ _WILDCARD_ADDRESSES = {"0.0.0.0", "*", "::"}  # noqa: S104 - read, not bound
 
 def _gather_facts(host: Host, nodes: Sequence[Node], params: Params) -> Facts:
     # also opens the connection, so that the login does not distort the clock reading
-    await_start(host, params.wait_timeout)
-    facts = host.ask(about_node([node.name for node in nodes if node.name != host.name]))
+    wait_for_first_boot(host, params.wait_timeout)
+    facts = host.ask(node_facts_probe([node.name for node in nodes if node.name != host.name]))
     ports = (params.docker_api_port, params.consul_https_port)
     tunnelled = [port for port in ports if host.node.tunnelled(port)]
-    return replace(facts, barred=tuple((p, why) for p in tunnelled if (why := host.refuses_forward("127.0.0.1", p))))
+    return replace(facts, barred=tuple((p, why) for p in tunnelled if (why := host.forwarding_error("127.0.0.1", p))))
 
 
 def ports_in_use(ports: Iterable[Port], facts: Facts, address: str) -> dict[Port, str]:
@@ -145,7 +145,7 @@ def _engine(params: Params, facts: Facts) -> tuple[str, str]:
 
 
 def _inter_node_ports(params: Params) -> list[Port]:
-    return [port for port in wanted_ports(params) if Users.NODES in port.users]
+    return [port for port in cluster_ports(params) if Users.NODES in port.users]
 
 
 def _row(
@@ -347,14 +347,14 @@ def _subnet_checks(params: Params, node: Node, all_facts: Mapping[str, Facts]) -
 
 
 def _port_checks(params: Params, node: Node, facts: Facts) -> list[Check]:
-    taken = ports_in_use(wanted_ports(params), facts, node.private_address)
+    taken = ports_in_use(cluster_ports(params), facts, node.private_address)
     foreign = {
         port: process
         for port, process in taken.items()
         if not (facts.ours and process.replace("the kernel", "") in _OWN_PROCESSES)
     }
     holders = ", ".join(f"{port} ({port.what}) by {process}" for port, process in foreign.items())
-    free = len(wanted_ports(params)) - len(taken)
+    free = len(cluster_ports(params)) - len(taken)
     summary = f"held: {holders}" if foreign else f"{free} free" + (f", {len(taken)} used by swarmbook" if taken else "")
     return [
         _row(
@@ -379,7 +379,7 @@ def _link_checks(
     }
     closed = {name: ", ".join(map(str, link_results.closed[name])) for name in others if link_results.closed.get(name)}
     split = [name for name in others if link_results.full.get(name) is False]
-    for_containers = [port for port in wanted_ports(params) if Users.CONTAINERS in port.users]
+    for_containers = [port for port in cluster_ports(params) if Users.CONTAINERS in port.users]
     all_ports = len(_inter_node_ports(params)) * len(others)
     tried = sum(link_results.tried.get(name, 0) for name in others)
     # Do not report untested ports as reached.

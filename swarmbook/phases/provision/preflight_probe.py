@@ -8,12 +8,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from swarmbook.components.firewall.host_firewall import ACTIVE
-from swarmbook.components.firewall.nftables import ADMITS
+from swarmbook.components.firewall.nftables import ADMITTED_NODES
 from swarmbook.components.host.distros import ENGINE_PACKAGES, OS_RELEASE, read_os_release
 from swarmbook.components.host.engine_data import INSTALLED_VERSION, candidate_version
 from swarmbook.components.host.esp import HAS_ESP
 from swarmbook.components.host.ownership import OWNER
-from swarmbook.components.host.readiness import USERS_OF_PACKAGES, USERS_SCRIPT
+from swarmbook.components.host.readiness import PACKAGE_MANAGER_USERS, USERS_SCRIPT
 from swarmbook.components.host.resolver import RESOLV_CONF, nameservers
 from swarmbook.components.host.routes import ROUTES, read_routes
 from swarmbook.docker.types import docker_architecture
@@ -131,7 +131,7 @@ class Facts:
 
 
 def read_facts(output: Answer, began: float, ended: float) -> Facts:
-    """Parse the output of :func:`about_node`.
+    """Parse the output of :func:`node_facts_probe`.
 
     Args:
         output: The probe's output.
@@ -171,7 +171,7 @@ def read_facts(output: Answer, began: float, ended: float) -> Facts:
         clock=(_parse_timestamp(single("now")) - (began + ended) / 2, (ended - began) / 2),
         names={word(name): address(found) for name, found in pairs("names") if found != "-"},
         unanswered=tuple(sorted(word(name) for name, found in pairs("names") if found == "-")),
-        packages=USERS_OF_PACKAGES.read(output),
+        packages=PACKAGE_MANAGER_USERS.read(output),
         admits=frozenset(address(found) for found in output["admits"] if found),
         netfilter=frozenset(word(line) for line in output["netfilter"]),
         architecture=docker_architecture(word(single("architecture"))),
@@ -190,7 +190,7 @@ def _parse_timestamp(text: str) -> float:
     return float(text)
 
 
-def about_node(others: Sequence[str], clock: Callable[[], float] = time.time) -> Probe[Facts]:
+def node_facts_probe(others: Sequence[str], clock: Callable[[], float] = time.time) -> Probe[Facts]:
     """Build the probe that gathers a node's facts and resolves the names of the other nodes."""
     began = clock()
     script = lines(
@@ -199,7 +199,7 @@ def about_node(others: Sequence[str], clock: Callable[[], float] = time.time) ->
             others=others,
             within=DNS_TIMEOUT_S,
             esp=HAS_ESP,
-            admits=ADMITS,
+            admits=ADMITTED_NODES,
             clear=CLEAR,
             netfilter=NETFILTER,
             installed=INSTALLED_VERSION,

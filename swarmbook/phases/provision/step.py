@@ -24,8 +24,8 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
 from swarmbook.components.backup.repository import PASSWORD, used_by
-from swarmbook.components.firewall.ports import Users, wanted_ports
-from swarmbook.components.host.distros import lacks_engine_package, release_named
+from swarmbook.components.firewall.ports import Users, cluster_ports
+from swarmbook.components.host.distros import guess_release, lacks_engine_package
 from swarmbook.components.host.engine_data import OLDEST_ENGINE
 from swarmbook.components.images.delivery import build_and_test, check_lab_images, images_to_build
 from swarmbook.images.builder import require_builder
@@ -40,12 +40,12 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.keys import (
+    find_public_key,
     fingerprint,
     generate_key,
-    public_beside,
+    import_key,
     public_part,
     same_key,
-    take_key,
     usable,
 )
 from swarmbook.ssh.probe import Probe, line, word
@@ -128,7 +128,7 @@ class Key(Step[KeyFile, str]):
         comment = f"swarmbook-{book.cluster.name}"
         with Todo(changes) as todo:
             for change in todo.take(Action.TAKE_KEY):
-                take_key(Path(change.things[0]), book.cluster.key_file, comment)
+                import_key(Path(change.things[0]), book.cluster.key_file, comment)
             for _ in todo.take(Action.GENERATE_KEY):
                 generate_key(book.cluster.key_file, comment)
 
@@ -146,7 +146,7 @@ def _key_to_import(book: Book) -> Path | None:
     p = book.params
     path = book.cluster.root / Path(p.ssh_key_file).expanduser() if p.ssh_key_file else None
     uses_agent = p.provider == "generic" and p.ssh_agent
-    return None if path is not None and uses_agent and not usable(path) and public_beside(path) else path
+    return None if path is not None and uses_agent and not usable(path) and find_public_key(path) else path
 
 
 key = Key()
@@ -251,7 +251,7 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
             check_lab_images(book)
         nodes = provider.wait(book.params.nodes)
         if not provider.logs_in:  # do not overwrite the inventory with machines that refuse the login
-            _prove(book, [node for node in nodes if node not in seen.inventory])
+            _verify_logins(book, [node for node in nodes if node not in seen.inventory])
         book.cluster.save_nodes(nodes, provider.name)
 
     def verify(self, wanted: DesiredMachines, seen: Machines) -> list[Check]:
@@ -279,7 +279,7 @@ machines = ProvideMachines()
 def _traffic_between_nodes(params: Params) -> list[tuple[str, int]]:
     if len(params.nodes) == 1:
         return []
-    ports = [(port.protocol, port.number) for port in wanted_ports(params) if Users.NODES in port.users]
+    ports = [(port.protocol, port.number) for port in cluster_ports(params) if Users.NODES in port.users]
     return ports if params.overlay_encrypted == "never" else [*ports, (_ESP, 0)]
 
 
@@ -307,7 +307,7 @@ def _require_usable(book: Book, provider: Provider) -> None:
     """
     # A provider that was written for version 0.1.0 lacks both methods.
     system, architecture = (getattr(provider, method, str)() for method in ("system", "architecture"))
-    if book.params.docker_source == "system" and lacks_engine_package(release_named(system)):
+    if book.params.docker_source == "system" and lacks_engine_package(guess_release(system)):
         raise UsageError(
             f"{system} has no package of Docker {OLDEST_ENGINE} or later; nothing was ordered",
             where="docker_source",
@@ -319,7 +319,7 @@ def _require_usable(book: Book, provider: Provider) -> None:
             build_and_test(book, architecture)
 
 
-def _prove(book: Book, nodes: Sequence[Node]) -> None:
+def _verify_logins(book: Book, nodes: Sequence[Node]) -> None:
     """Log in to machines that are new to the inventory or differ from their entries.
 
     The logins use the host keys that the provider reports.
@@ -386,10 +386,10 @@ def doomed(book: Book) -> Table:
 
 
 def _removable_resources(book: Book) -> tuple[str, ...]:
-    return (*provider_for(book).doomed(), *_folder(book.cluster))
+    return (*provider_for(book).doomed(), *_describe_folder(book.cluster))
 
 
-def _folder(cluster: Cluster) -> list[str]:
+def _describe_folder(cluster: Cluster) -> list[str]:
     """Describe the cluster's folder, unless it holds only this command's lock.
 
     Even a run that stopped after creating the SSH key leaves a folder.

@@ -10,10 +10,10 @@ from dataclasses import replace
 from swarmbook.base.errors import HostUnreachable, WaitTimeout
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.images.delivery import image_there
+from swarmbook.components.images.delivery import deployed_image
 from swarmbook.phases.recovery.decide import MemberState, Position, decide
-from swarmbook.phases.recovery.innodb import position_in
-from swarmbook.phases.recovery.probe import standing_on
+from swarmbook.phases.recovery.innodb import innodb_position_probe
+from swarmbook.phases.recovery.probe import member_state_probe
 from swarmbook.ssh.hosts import Host
 
 #: Seconds that members with data get to resume without help.
@@ -22,7 +22,7 @@ _AUTO_RESUME_S = 60
 _CONTAINER_START_S = 20
 
 
-def look_around(book: Book, auto_resume_s: float = _AUTO_RESUME_S, *, held: bool = False) -> dict[str, MemberState]:
+def collect_states(book: Book, auto_resume_s: float = _AUTO_RESUME_S, *, held: bool = False) -> dict[str, MemberState]:
     """Return the state of every member, including those on unreachable nodes.
 
     Members that are still starting are polled until they report a position, for up to ``wait_timeout``. If a member's
@@ -40,13 +40,13 @@ def look_around(book: Book, auto_resume_s: float = _AUTO_RESUME_S, *, held: bool
 
     def probe(host: Host) -> MemberState:
         try:
-            return host.ask(standing_on(params, host.name), quiet=True)
+            return host.ask(member_state_probe(params, host.name), quiet=True)
         except HostUnreachable as error:  # includes a refused login
             return MemberState(reached=False, silence=error.what)
 
     def read_innodb(host: Host) -> Position | None:
         with contextlib.suppress(HostUnreachable):  # the next poll reports it
-            return host.ask(position_in(params, host.name, image_there(book, "galera")), quiet=True)
+            return host.ask(innodb_position_probe(params, host.name, deployed_image(book, "galera")), quiet=True)
         return None
 
     def poll() -> tuple[bool, str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from swarmbook.components.backup.last_transaction import last_transaction
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.params import Params
 from swarmbook.phases.recovery.decide import Position
 from swarmbook.phases.recovery.probe import parse_recovered_position
@@ -20,13 +20,13 @@ sed -n 's/^uuid: *//p' "$d/data/grastate.dat" | as uuid
 """
 
 
-def position_in(params: Params, node: str, image: str) -> Probe[Position | None]:
+def innodb_position_probe(params: Params, node: str, image: str) -> Probe[Position | None]:
     """Build a probe that reads a stopped member's position from InnoDB. It gives None if the node lacks the image."""
     folder = data_folder(params)
     script = sh(
         _SCRIPT,
         folder=folder,
-        running=of_service(service_name(params, node)),
+        running=docker_ps_command(service_name(params, node)),
         image=image,
         asked=last_transaction(params, f"swarmbook-ask-{service_name(params, node)}", f"{folder}/data", image),
     )

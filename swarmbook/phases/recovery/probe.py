@@ -12,7 +12,7 @@ from swarmbook.agent.history import NOTHING, UUID, read_forks, read_position
 from swarmbook.agent.startup import HELD
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.positions import load_positions
 from swarmbook.params import Params
 from swarmbook.phases.recovery.decide import MemberState, Position
@@ -39,14 +39,14 @@ docker exec "$c" cat /run/galera/startup.json 2>/dev/null | as report
 """
 
 
-def standing_on(params: Params, node: str) -> Probe[MemberState]:
+def member_state_probe(params: Params, node: str) -> Probe[MemberState]:
     """Build a probe for the state of the member on a node."""
-    script = sh(_SCRIPT, folder=data_folder(params), running=of_service(service_name(params, node)))
+    script = sh(_SCRIPT, folder=data_folder(params), running=docker_ps_command(service_name(params, node)))
     return Probe(script, parse_member_state)
 
 
 def parse_member_state(facts: Facts) -> MemberState:
-    """Parse the output of :func:`standing_on`, or raise ValueError if it is malformed."""
+    """Parse the output of :func:`member_state_probe`, or raise ValueError if it is malformed."""
     flags = set(facts["there"])
     state = dict(each.split(" ", 1) for each in facts["state"] if each)
     view = min(number(next((each for each in facts["view"] if each), "0")), _MAX_MEMBERS)

@@ -13,15 +13,15 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.phases.recovery.collect import look_around
+from swarmbook.phases.recovery.collect import collect_states
 from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, decide, loss_of, overrule
-from swarmbook.phases.recovery.probe import known_positions, standing_on
+from swarmbook.phases.recovery.probe import known_positions, member_state_probe
 from swarmbook.ssh.commands import sh
 
 #: Seconds that a member gets to rejoin without help.
@@ -61,7 +61,7 @@ def positions(book: Book) -> Table:
         ["node", "member state", "last recorded position"],
         [
             [name, describe_member(member), str(known.get(name, "not recorded"))]
-            for name, member in look_around(book, 0).items()
+            for name, member in collect_states(book, 0).items()
         ],
     )
 
@@ -81,7 +81,7 @@ class Recover(Step[Outage, Verdict]):
         return len(book.params.members())
 
     def observe(self, book: Book) -> Outage:
-        return Outage(look_around(book), known_positions(book))
+        return Outage(collect_states(book), known_positions(book))
 
     def want(self, book: Book, seen: Outage) -> Verdict:
         requested = book.params.recover_member
@@ -134,7 +134,7 @@ class Recover(Step[Outage, Verdict]):
             _rejoin(book, [change.host for change in pending], wanted.stuck)
         if not wanted.chosen:  # an earlier run was interrupted
             _withdraw_orders(book, [name for name, member in seen.members.items() if member.reached])
-        save_positions(book.cluster, book.params.mariadb_cluster_name, _serving_positions(look_around(book, 0)))
+        save_positions(book.cluster, book.params.mariadb_cluster_name, _serving_positions(collect_states(book, 0)))
 
     def verify(self, wanted: Verdict, seen: Outage) -> list[Check]:
         serving = {name: member for name, member in seen.members.items() if member.serves}
@@ -182,7 +182,7 @@ def _promote_running_server(book: Book, name: str, position: str) -> None:
         sh(
             "c=$(@!{running} -q | head -n 1); docker exec $c mariadb -u root -e 'SET GLOBAL wsrep_provider_pc_bootstrap = ON' "
             "|| docker exec $c mariadb -u root -e \"SET GLOBAL wsrep_provider_options = 'pc.bootstrap=true'\"",
-            running=of_service(service_name(book.params, name)),
+            running=docker_ps_command(service_name(book.params, name)),
         )
     )
     _wait_until_serving(book, [name])
@@ -195,7 +195,7 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
     hold = sh("[ ! -d @{folder} ] || echo $(($(date +%s) + @{limit})) > @{folder}/hold", folder=folder, limit=2 * limit)
     try:
         book.fleet.each(lambda host: host.run(hold), reached)
-        members = look_around(book, 0, held=True)
+        members = collect_states(book, 0, held=True)
         if any(member.serves for member in members.values()):
             return
         verdict = overrule(members, seen.known, name)
@@ -244,7 +244,7 @@ def _rejoin(book: Book, names: list[str], stuck: tuple[str, ...]) -> None:
             _wait_until_serving(book, list(stuck), _REJOIN_GRACE_S)
         except WaitTimeout:
             manager = book.fleet[require_swarm(book)]
-            pending = [name for name in stuck if not book.fleet[name].ask(standing_on(book.params, name)).serves]
+            pending = [name for name in stuck if not book.fleet[name].ask(member_state_probe(book.params, name)).serves]
             for name in pending:
                 service = service_name(book.params, name)
                 manager.run(sh("docker service update --force --detach @{service} >/dev/null", service=service))
@@ -276,7 +276,7 @@ def _wait_until_serving(book: Book, names: list[str], timeout_s: float | None = 
         return
 
     def poll() -> tuple[bool, str]:
-        states = book.fleet.each(lambda host: host.ask(standing_on(book.params, host.name), quiet=True), names)
+        states = book.fleet.each(lambda host: host.ask(member_state_probe(book.params, host.name), quiet=True), names)
         pending = [f"{name}: {describe_member(member)}" for name, member in states.items() if not member.serves]
         return not pending, "; ".join(pending)
 

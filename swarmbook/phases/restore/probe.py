@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from swarmbook.components.galera.data import RESTORED, data_folder
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.params import Params
 from swarmbook.phases.restore.install import REPLAYED_TO_FILE
 from swarmbook.ssh.commands import sh
@@ -58,9 +58,9 @@ df --output=avail -B1 "$p" | tail -n 1 | tr -d ' ' | as free
 """
 
 
-def place_on(params: Params, node: str) -> Probe[DataDirectory]:
+def data_directory_probe(params: Params, node: str) -> Probe[DataDirectory]:
     """Build a probe for the data folder on a node."""
-    running = of_service(service_name(params, node))
+    running = docker_ps_command(service_name(params, node))
     return Probe(
         sh(_SCRIPT, folder=data_folder(params), mark=RESTORED, to=REPLAYED_TO_FILE, running=running),
         parse_data_directory,
@@ -68,7 +68,7 @@ def place_on(params: Params, node: str) -> Probe[DataDirectory]:
 
 
 def parse_data_directory(facts: Facts) -> DataDirectory:
-    """Parse the output of :func:`place_on`, or raise ValueError if it is malformed."""
+    """Parse the output of :func:`data_directory_probe`, or raise ValueError if it is malformed."""
     flags = set(facts["there"])
     names = sorted(line(each) for each in facts["databases"] if each)
     if len(names) > _MAX_SCHEMAS:

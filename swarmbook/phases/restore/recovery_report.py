@@ -10,8 +10,8 @@ from swarmbook.components.backup.repository import contents_of
 from swarmbook.components.backup.restic import Contents
 from swarmbook.model.archive import span_in_words
 from swarmbook.model.checks import Check
-from swarmbook.model.pitr import reaches_of
-from swarmbook.phases.restore.probe import place_on
+from swarmbook.model.pitr import coverage_of
+from swarmbook.phases.restore.probe import data_directory_probe
 
 
 @look()
@@ -20,7 +20,9 @@ def report(book: Book) -> list[Check]:
     params, original = book.params, book.params.restore_cluster or book.params.cluster
     writable = bool(book.sql("SELECT @@read_only IN ('0', 'OFF') AS writable").writable[0])
     elapsed = f"{time.time() - params.recovery_began:.0f} s" if params.recovery_began else "no start time was given"
-    directories = book.fleet.each(lambda host: host.ask(place_on(params, host.name)), book.ready(params.members()))
+    directories = book.fleet.each(
+        lambda host: host.ask(data_directory_probe(params, host.name)), book.ready(params.members())
+    )
     reached = next((directory.reached for directory in directories.values() if directory.reached), "")
     last = reached or ("unknown" if params.restore_to else "the last commit in the backup; it has no binary logs")
     return [
@@ -39,6 +41,6 @@ def gap_warning(contents: Contents, owner: str) -> list[Check]:
             "cluster", "WARNING: gap in the archive", "none",
             f"{span_in_words(coverage.source, coverage.gap)}; the commits after the gap cannot be replayed", True,
         )
-        for coverage in reaches_of(contents.snapshots, contents.pieces, owner)[-1:]
+        for coverage in coverage_of(contents.snapshots, contents.pieces, owner)[-1:]
         if coverage.gap
     ]  # fmt: skip

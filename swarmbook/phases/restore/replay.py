@@ -25,11 +25,11 @@ from swarmbook.components.backup.restic import Restic
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.model.archive import number_of
 from swarmbook.model.gtids import ahead_of, number_in
-from swarmbook.model.pitr import Obstacle, Part, RestorePlan, shown
+from swarmbook.model.pitr import Obstacle, Part, RestorePlan, format_time
 from swarmbook.params import Params
 from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.ssh.compression import UNPACK, packed
+from swarmbook.ssh.compression import DECOMPRESS, compress
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe
 
@@ -64,7 +64,7 @@ class ReplayPosition:
     beyond: str = ""
 
     def __str__(self) -> str:
-        at = f", started {shown(self.at)}" if self.at is not None else ", the last transaction in the backup"
+        at = f", started {format_time(self.at)}" if self.at is not None else ", the last transaction in the backup"
         return f"GTID {self.gtid}{at}" + (f"; GTID {self.beyond} and later are excluded" if self.beyond else "")
 
 
@@ -105,7 +105,7 @@ def replay(
     return reached
 
 
-def recovered(params: Params, name: str, folder: str, image: str) -> Probe[str]:
+def restored_position_probe(params: Params, name: str, folder: str, image: str) -> Probe[str]:
     """Query the storage engine for the last transaction in the restored data.
 
     The result has the form ``UUID:SEQNO,GTID``, or is empty if the engine reports no transaction.
@@ -127,7 +127,7 @@ def _check_backup_position(params: Params, host: Host, plan: RestorePlan, image:
     That number is above the backup's GTID if the last statements before the backup logged nothing.
     """
     tagged = number_of(plan.base, plan.source) or 0
-    actual = host.ask(recovered(params, name, folder, image), timeout_s=_SERVER_TIMEOUT_S)
+    actual = host.ask(restored_position_probe(params, name, folder, image), timeout_s=_SERVER_TIMEOUT_S)
     position, _, gtid = actual.partition(",")
     used = number_in(gtid, int(plan.source.partition("-")[0]))
     if position != plan.base.position or used < tagged:
@@ -169,7 +169,7 @@ def _fetch(
         unpack = container_command(
             name, folder, image, "bash", ["-o", "pipefail", "-c", extract_command(f"{MOUNT_POINT}/{inner}")]
         )
-        flow = Flow(sent=packed(stream_segment(restic, part.piece, reader)))
+        flow = Flow(sent=compress(stream_segment(restic, part.piece, reader)))
         result = host.run(unpack, check=False, timeout_s=book.params.backup_timeout, flow=flow)
         if not result.ok:
             raise _replay_error(host.name, result.stderr)
@@ -189,7 +189,7 @@ def _fetch(
                 latest = contents.reached[1] + _LOG_ERROR
         if contents.beyond:
             return fetched, replace(
-                reached, beyond=f"{plan.source}-{contents.beyond[0]}, started {shown(contents.beyond[1])}"
+                reached, beyond=f"{plan.source}-{contents.beyond[0]}, started {format_time(contents.beyond[1])}"
             )
     return fetched, reached
 
@@ -197,7 +197,7 @@ def _fetch(
 def extract_command(folder: str) -> Script:
     """Build the command that extracts a compressed segment from its standard input into a folder."""
     # Without --ignore-zeros, tar may exit before the padding at the end arrives, and zstd then fails with SIGPIPE.
-    return sh("@!{unpack} | tar --extract --ignore-zeros --file=- --directory=@{to}", unpack=UNPACK, to=folder)
+    return sh("@!{unpack} | tar --extract --ignore-zeros --file=- --directory=@{to}", unpack=DECOMPRESS, to=folder)
 
 
 def _require_continuity(plan: RestorePlan, part: Part, contents: StreamContents, latest: datetime | None) -> None:

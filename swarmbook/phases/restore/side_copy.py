@@ -16,14 +16,14 @@ from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import sql_command
-from swarmbook.components.images.delivery import image_there
+from swarmbook.components.images.delivery import deployed_image
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.pitr import RestorePlan
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.restore.install import restore_marker
-from swarmbook.phases.restore.probe import place_on
+from swarmbook.phases.restore.probe import data_directory_probe
 from swarmbook.phases.restore.replay import APPROXIMATE, replay
 from swarmbook.phases.restore.step import restore, selected_snapshot
 from swarmbook.ssh.commands import Script, sh
@@ -84,7 +84,7 @@ class RestoreCopy(Step[_CopyState, Params]):
         return _CopyState(
             node,
             agents[node].container,
-            book.fleet[node].ask(place_on(params, node)).free,
+            book.fleet[node].ask(data_directory_probe(params, node)).free,
             snapshot,
             replay_plan,
             comment,
@@ -105,7 +105,7 @@ class RestoreCopy(Step[_CopyState, Params]):
 
     def apply(self, book: Book, wanted: Params, seen: _CopyState, changes: list[Change]) -> None:
         host, restic = book.fleet[seen.node], repository_of(book)
-        image, folder = image_there(book, "galera"), f"{data_folder(wanted)}/copy"
+        image, folder = deployed_image(book, "galera"), f"{data_folder(wanted)}/copy"
         with Todo(changes) as todo:
             todo.take(Action.RESTORE_COPY)
             try:

@@ -8,7 +8,7 @@ from functools import partial
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
@@ -19,24 +19,24 @@ from swarmbook.components.backup.repository import (
     contents_of,
     describe_snapshot,
     owner_of,
-    place_of_backups,
+    repository_address,
     repository_of,
     snapshots_table,
 )
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.galera.data import create_folder_command, data_folder
-from swarmbook.components.galera.members import running_of, service_name
+from swarmbook.components.galera.members import running_containers_probe, service_name
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.archive import Segment
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.pitr import Obstacle, RecoveryTarget, Refusal, RestorePlan, read_moment, way_to
-from swarmbook.model.snapshots import Snapshot, chosen
+from swarmbook.model.pitr import Obstacle, RecoveryTarget, Refusal, RestorePlan, parse_target, plan_restore
+from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.params import Params
 from swarmbook.phases.restore.install import STAGING_DIR, install_datadir, restore_marker
-from swarmbook.phases.restore.probe import DataDirectory, place_on
+from swarmbook.phases.restore.probe import DataDirectory, data_directory_probe
 from swarmbook.phases.restore.replay import APPROXIMATE, ReplayPosition, replay
 from swarmbook.ssh.commands import sh
 
@@ -101,7 +101,7 @@ def _repository_contents(book: Book) -> Contents:
 
 
 def _index_of(book: Book, segment: Segment) -> bytes:
-    with book.cluster.untouched():
+    with book.cluster.read_only():
         return read_segment(repository_of(book), segment, Reader(segment.source)).index
 
 
@@ -132,19 +132,19 @@ class Restore(Step[RestoreState, DesiredRestore]):
         contents, owner = _repository_contents(book), _owner(book)
         replay_plan = None
         if params.restore_to:
-            replay_plan = way_to(
-                read_moment(params.restore_to), contents.snapshots, contents.pieces, owner, partial(_index_of, book)
+            replay_plan = plan_restore(
+                parse_target(params.restore_to), contents.snapshots, contents.pieces, owner, partial(_index_of, book)
             )
         if isinstance(replay_plan, RestorePlan):
             snapshot: Snapshot | None = replay_plan.base
         else:
-            snapshot = chosen(contents.snapshots, params.restore_snapshot, owner)
+            snapshot = select_snapshot(contents.snapshots, params.restore_snapshot, owner)
         members = book.ready(params.members())
         if not members:
             raise OutOfOrder(
                 "none of the nodes in galera_nodes responds", where="galera_nodes", next="swarmbook status PARAMS"
             )
-        directories = book.fleet.each(lambda host: host.ask(place_on(params, host.name)), members)
+        directories = book.fleet.each(lambda host: host.ask(data_directory_probe(params, host.name)), members)
         specs = stack.specs(book.engine(manager), params.mariadb_cluster_name)
         without_image = nodes_without_image(book.engines(members), image_of(book, "galera"))
         return RestoreState(
@@ -153,7 +153,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
             len(contents.snapshots),
             tuple(service_name(params, node) for node in specs),
             tuple(without_image),
-            place_of_backups(book),
+            repository_address(book),
             replay_plan,
         )
 
@@ -178,7 +178,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
         ]
         changes.append(Change(first, Action.FETCH, (snapshot.short, snapshot.owner, snapshot.position)))
         if isinstance(seen.replay_plan, RestorePlan):
-            details = str(read_moment(wanted.params.restore_to)), str(len(seen.replay_plan.parts))
+            details = str(parse_target(wanted.params.restore_to)), str(len(seen.replay_plan.parts))
             changes.append(
                 Change(first, Action.REPLAY, (*details, APPROXIMATE) if seen.replay_plan.before else details)
             )
@@ -240,7 +240,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
                 rows.append(equal(name, "data in place", "of the snapshot", actual))
                 if wanted.params.restore_to:
                     rows.append(Check(
-                        name, "replayed up to", str(read_moment(wanted.params.restore_to)), directory.reached or "nothing",
+                        name, "replayed up to", str(parse_target(wanted.params.restore_to)), directory.reached or "nothing",
                         bool(directory.reached),
                     ))  # fmt: skip
                 if isinstance(seen.replay_plan, RestorePlan) and seen.replay_plan.before:
@@ -272,7 +272,7 @@ def selected_snapshot(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
     requested, snapshot = wanted.params.restore_snapshot, seen.snapshot
     if isinstance(seen.replay_plan, Refusal):
         raise unreachable_target_error(
-            seen.replay_plan, read_moment(wanted.params.restore_to), wanted.owner, seen.repository
+            seen.replay_plan, parse_target(wanted.params.restore_to), wanted.owner, seen.repository
         )
     if snapshot is None:
         raise UsageError(
@@ -310,12 +310,12 @@ def _stop_members(book: Book, services: list[str], nodes: list[str]) -> None:
         manager = book.fleet[require_swarm(book)]
         manager.run(
             sh("docker service rm @{services} >/dev/null", services=services),
-            timeout_s=scaled(_STOP_TIMEOUT_S, manager.patience_s),
+            timeout_s=scaled(_STOP_TIMEOUT_S, manager.timeout_s),
         )
 
     def poll() -> tuple[bool, str]:
         containers = book.fleet.each(
-            lambda host: host.ask(running_of(service_name(book.params, host.name)), quiet=True), nodes
+            lambda host: host.ask(running_containers_probe(service_name(book.params, host.name)), quiet=True), nodes
         )
         names = [name for name, ids in containers.items() if ids]
         return not names, ", ".join(names)
@@ -347,7 +347,7 @@ def unreachable_target_error(refusal: Refusal, target: RecoveryTarget, owner: st
     next_action = "swarmbook archive PARAMS" if refusal.why is Obstacle.UNRECORDED else "swarmbook backup PARAMS"
     if refusal.nearest:
         description = _NEAREST.get(refusal.why, "the latest point before it")
-        next_action = f"to restore {description}: swarmbook restore PARAMS --to {typed(refusal.nearest)}"
+        next_action = f"to restore {description}: swarmbook restore PARAMS --to {shell_quoted(refusal.nearest)}"
     if refusal.why in (Obstacle.AFTER_THE_END, Obstacle.AMBIGUOUS):
         next_action = f"if the cluster is running, run swarmbook archive PARAMS and try again; {next_action}"
     return UsageError(

@@ -11,7 +11,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.galera.probe import found_on
+from swarmbook.components.galera.probe import member_probe
 from swarmbook.components.health_gate import pass_gate
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.state import observe as observe_swarm
@@ -74,7 +74,7 @@ class Roll(Step[Rolling, Sequence[str]]):
         leader = next((n.labels.get("name", "") for n in swarm.nodes.values() if n.manager == "leader"), "")
         begun, params = load_progress(book.cluster), book.params
         members = book.fleet.each(
-            lambda host: host.ask(found_on(params, host.name, port=False)), book.ready(params.members())
+            lambda host: host.ask(member_probe(params, host.name, port=False)), book.ready(params.members())
         )
         writer = next((name for name, member in members.items() if member.wsrep and member.wsrep.writer), "")
         return Rolling(begun, leader, writer, _DONE.get(book) or (begun.done if begun else ()))

@@ -9,8 +9,8 @@ from swarmbook.base.errors import HostUnreachable, WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.engine.probe import ENGINE, tasks
-from swarmbook.components.engine.restart import is_well, restart
-from swarmbook.components.galera.liveness import pulse_of
+from swarmbook.components.engine.restart import is_healthy, restart
+from swarmbook.components.galera.liveness import liveness_probe
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.health_gate import swarm_manager
 from swarmbook.components.host.distros import OS_RELEASE, Family, family_of, read_os_release
@@ -48,7 +48,7 @@ def _wait(book: Book, what: str, check: Callable[[], tuple[bool, str]], where: s
 def restart_member(book: Book, name: str) -> None:
     """Replace a member's container through the swarm, and wait until the new member is Synced."""
     host, service = book.fleet[name], service_name(book.params, name)
-    pulse = pulse_of(service)
+    pulse = liveness_probe(service)
     before = host.ask(pulse, quiet=True).container
     book.fleet[swarm_manager(book, name)].run(
         sh("docker service update --detach --force @{service} >/dev/null", service=service)
@@ -73,7 +73,7 @@ def renew_system(book: Book, name: str) -> None:
     family = family_of(name, host.ask(_RELEASE, quiet=True))
     run_with_packages(host, family.refresh, book.params.wait_timeout)
     _refuse_incompatible_engine(book, host, family)
-    healthy_before = {task: status for task, status in host.ask(tasks, quiet=True).items() if is_well(status)}
+    healthy_before = {task: status for task, status in host.ask(tasks, quiet=True).items() if is_healthy(status)}
     _set_availability(book, name, "drain")
     _wait(
         book,
@@ -88,7 +88,7 @@ def renew_system(book: Book, name: str) -> None:
 
     def tasks_healthy() -> tuple[bool, str]:
         now = host.ask(tasks, quiet=True)
-        unhealthy = [task for task in sorted(healthy_before) if not is_well(now.get(task, ""))]
+        unhealthy = [task for task in sorted(healthy_before) if not is_healthy(now.get(task, ""))]
         return not unhealthy, "; ".join(f"{task}: {now.get(task, 'not started')}" for task in unhealthy)
 
     _wait(book, f"the tasks on {name} are running again", tasks_healthy, name, f"swarmbook ssh {name} docker ps -a")

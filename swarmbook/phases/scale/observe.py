@@ -8,9 +8,9 @@ from functools import partial
 
 from swarmbook.book.book import Book
 from swarmbook.components.backup.services import backup_stack
-from swarmbook.components.consul.api import api, steadily
-from swarmbook.components.galera.probe import Member, found_on
-from swarmbook.components.galera.stack import own_secrets
+from swarmbook.components.consul.api import api, retry_if_leader
+from swarmbook.components.galera.probe import Member, member_probe
+from swarmbook.components.galera.stack import member_secret_names
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.state import list_nodes
@@ -45,7 +45,7 @@ class Topology:
     gone: tuple[str, ...] = ()
 
 
-def _stacks(node: str, own: Collection[str]) -> Probe[tuple[str, ...]]:
+def _other_stacks(node: str, own: Collection[str]) -> Probe[tuple[str, ...]]:
     """Build a probe for the other databases' stacks that run a member on a node, in a service named STACK_NODE."""
 
     def read(facts: Facts) -> tuple[str, ...]:
@@ -72,7 +72,7 @@ def raft_peers(book: Book, name: str) -> dict[str, bool]:
     """
     consul = api(book, name)
     fetch = partial(consul.get, "operator/raft/configuration")
-    found = steadily(book, consul, "Consul lists its Raft peers", fetch)["Servers"]
+    found = retry_if_leader(book, consul, "Consul lists its Raft peers", fetch)["Servers"]
     return {str(peer["Node"]): peer["Voter"] is True for peer in found}
 
 
@@ -97,15 +97,17 @@ def observe_topology(book: Book) -> Topology:
         specs = stack.specs(book.engine(manager), cluster)
         reachable = [name for name in specs if name in all_nodes.params.nodes]
         members = all_nodes.fleet.each(
-            lambda host: host.ask(found_on(book.params, host.name, spec=specs[host.name], port=False)), reachable
+            lambda host: host.ask(member_probe(book.params, host.name, spec=specs[host.name], port=False)), reachable
         )
         strangers = all_nodes.fleet.each(
-            lambda host: host.ask(_stacks(host.name, [cluster, backup_stack(book.params)])),
+            lambda host: host.ask(_other_stacks(host.name, [cluster, backup_stack(book.params)])),
             [n for n in leaving if n not in gone],
         )
         server = next((n for n in remaining if n in swarm and swarm[n].labels.get("consul") == "server"), None)
         desired = {*book.params.members(), *book.params.without}
-        stale = frozenset[str]().union(*(own_secrets(book.params, name) for name in {*leaving, *specs} - desired))
+        stale = frozenset[str]().union(
+            *(member_secret_names(book.params, name) for name in {*leaving, *specs} - desired)
+        )
         return Topology(
             leaving,
             swarm,

@@ -9,9 +9,9 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.consul.api import ConsulApi, ConsulBusy, api, patiently
-from swarmbook.components.galera.liveness import at_ease
-from swarmbook.components.galera.members import running_of
+from swarmbook.components.consul.api import ConsulApi, ConsulBusy, api, retry_while_busy
+from swarmbook.components.galera.liveness import members_stable
+from swarmbook.components.galera.members import running_containers_probe
 from swarmbook.components.host.ownership import RELEASE
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
@@ -49,7 +49,7 @@ class Shrink(Step[Topology, Params]):
     def apply(self, book: Book, wanted: Params, seen: Topology, changes: list[Change]) -> None:
         all_nodes = book.over([*(node.name for node in book.nodes), *(n for n in seen.leaving if n not in seen.gone)])
         try:
-            _Leaving(book, all_nodes, seen).apply(changes)
+            _Removal(book, all_nodes, seen).apply(changes)
         finally:
             all_nodes.close()
 
@@ -73,7 +73,7 @@ def _force_leave(consul: ConsulApi, name: str) -> None:
             raise
 
 
-class _Leaving:
+class _Removal:
     """Applies the removals. Each is idempotent, because an interrupted run may already have done it.
 
     Args:
@@ -127,7 +127,7 @@ class _Leaving:
         self._wait_until_synced(remaining, None)
         self._book.fleet[self._manager].run(sh("docker service rm @{service} >/dev/null", service=service), check=False)
         if self._topology.members[name] is not None:
-            running = running_of(service)
+            running = running_containers_probe(service)
             self._wait(
                 f"the member on {name} has stopped",
                 lambda: (not (ids := self._all_nodes.fleet[name].ask(running, quiet=True)), " ".join(ids)),
@@ -140,7 +140,7 @@ class _Leaving:
         """Wait until the members are Synced, report the expected cluster size, and cause no flow control."""
         self._wait(
             "the remaining members are Synced and free of flow control",
-            lambda: at_ease(self._all_nodes, names, size),
+            lambda: members_stable(self._all_nodes, names, size),
             ", ".join(names),
         )
 
@@ -157,7 +157,7 @@ class _Leaving:
                 wanted="at least one remaining Consul server",
                 next="swarmbook run PARAMS --only 04",
             )
-        self._raft_whole(servers, None)
+        self._wait_for_raft(servers, None)
         left_gracefully = name not in self._topology.gone and self._request_leave(name)
         # The swarm would restart the agent as long as the node has this label.
         self._book.fleet[self._manager].run(
@@ -169,8 +169,8 @@ class _Leaving:
         )
         consul = api(self._book, servers[0])
         if not left_gracefully:
-            patiently(self._book, f"Consul has removed {name}", lambda: _force_leave(consul, name))
-        self._raft_whole(servers, name)
+            retry_while_busy(self._book, f"Consul has removed {name}", lambda: _force_leave(consul, name))
+        self._wait_for_raft(servers, name)
 
     def _request_leave(self, name: str) -> bool:
         try:
@@ -179,7 +179,7 @@ class _Leaving:
             return False
         return True
 
-    def _raft_whole(self, servers: list[str], without: str | None) -> None:
+    def _wait_for_raft(self, servers: list[str], without: str | None) -> None:
         """Wait until all remaining Consul servers are voters under one leader, and removed servers have left Raft.
 
         Servers without a vote could not elect a leader after the last voter has left.

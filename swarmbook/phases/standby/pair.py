@@ -10,15 +10,15 @@ from typing import TypeVar
 from swarmbook.agent.replica import ADD_HISTORY, highest_gtids
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WorldError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
-from swarmbook.components.galera.agents import AgentStatus, agents_of, writer_among
+from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, writer_among
 from swarmbook.components.galera.members import service_name, sql_command
 from swarmbook.components.galera.replication_source import Source, gtid_number, replication_login, source_of
 from swarmbook.components.galera.users import Login, logins_of
 from swarmbook.model.gtids import number_in
 from swarmbook.params import Params
-from swarmbook.phases.standby.probe import Member, Row, member_on
+from swarmbook.phases.standby.probe import Member, Row, standby_member_probe
 from swarmbook.ssh.hosts import Host
 
 _TABLE = (
@@ -123,7 +123,7 @@ class Pair:
             where=", ".join(self.standby.members),
             wanted=f"cluster UUID {row.history}",
             seen=f"cluster UUID {upstream.history}",
-            next=f"save any data that you need from the standby; then: swarmbook backup {typed(self.source.file)}; "
+            next=f"save any data that you need from the standby; then: swarmbook backup {shell_quoted(self.source.file)}; "
             f"then: swarmbook restore PARAMS --of {self.source.params.cluster}; then: swarmbook standby PARAMS",
             code=Code.STANDBY_DIVERGED,
         )
@@ -141,8 +141,8 @@ def _ask_all(book: Book, ask: Callable[[Host], T]) -> dict[str, T | SwarmbookErr
 
 def observe_side(book: Book, domain: int) -> tuple[Side, str]:
     """Probe all members of a cluster. Return its state, and the reasons why any members did not respond."""
-    agent_results = _ask_all(book, lambda host: host.ask(agents_of(book.params, host.name), quiet=True))
-    results = _ask_all(book, lambda host: host.ask(member_on(book.params, host.name), quiet=True))
+    agent_results = _ask_all(book, lambda host: host.ask(agent_status_probe(book.params, host.name), quiet=True))
+    results = _ask_all(book, lambda host: host.ask(standby_member_probe(book.params, host.name), quiet=True))
     statuses = {node: result for node, result in agent_results.items() if isinstance(result, AgentStatus)}
     members = {node: result for node, result in results.items() if isinstance(result, Member)}
     failures = {node: result for node, result in results.items() if node not in members}

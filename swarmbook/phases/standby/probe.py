@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from swarmbook.agent.replica import UUID, highest_gtids
 from swarmbook.components.galera.data import ORIGIN, data_folder
-from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, line
@@ -80,11 +80,11 @@ docker exec "$c" mariadb --batch --skip-column-names -e @{row} 2>/dev/null | as 
 head -c 1000 @{origin} 2>/dev/null | as origin"""
 
 
-def member_on(params: Params, node: str) -> Probe[Member | None]:
+def standby_member_probe(params: Params, node: str) -> Probe[Member | None]:
     """Build a probe for the replication state of a node's member. It gives None if the member does not serve."""
     script: Script = sh(
         _SCRIPT,
-        running=of_service(service_name(params, node)),
+        running=docker_ps_command(service_name(params, node)),
         query=_QUERY,
         row=_ROW,
         origin=f"{data_folder(params)}/{ORIGIN}",
@@ -93,7 +93,7 @@ def member_on(params: Params, node: str) -> Probe[Member | None]:
 
 
 def read_member(facts: Facts) -> Member | None:
-    """Parse the output of :func:`member_on`, or raise ValueError if it is malformed."""
+    """Parse the output of :func:`standby_member_probe`, or raise ValueError if it is malformed."""
     values = {key: value for key, _, value in (each.partition("\t") for each in facts.get("said", ()) if each)}
     if "whole" not in values:
         return None

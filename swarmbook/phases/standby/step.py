@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
@@ -60,7 +60,7 @@ def start_position(pair: Pair) -> str:
         where=", ".join(pair.standby.members),
         wanted=f"a backup of {pair.source.owner}, restored here",
         seen=why,
-        next=f"swarmbook backup {typed(pair.source.file)}; then: swarmbook restore PARAMS --of {pair.source.params.cluster}",
+        next=f"swarmbook backup {shell_quoted(pair.source.file)}; then: swarmbook restore PARAMS --of {pair.source.params.cluster}",
         code=Code.STANDBY_NOT_SEEDED,
     )
 
@@ -106,13 +106,13 @@ class Follow(Step[Pair, DesiredReplication]):
                 where=f"cluster {seen.source.params.cluster}",
                 wanted="a source cluster that is serving",
                 seen=seen.why,
-                next=f"swarmbook status {typed(seen.source.file)}",
+                next=f"swarmbook status {shell_quoted(seen.source.file)}",
                 code=Code.STANDBY_CANNOT_READ,
             )
         seen.require_same_history()
         changes = []
         if seen.login != wanted.login:
-            details = (seen.source.owner, wanted.row.login, wanted.login.words)
+            details = (seen.source.owner, wanted.row.login, wanted.login.description)
             changes.append(Change("cluster", Action.SOURCE_LOGIN, details))
         if row is None or not row.follows or (row.hosts, row.login) != (wanted.row.hosts, wanted.row.login):
             # The start position can advance while the plan is reviewed, so it is not part of the approved change.

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
@@ -226,7 +226,7 @@ def _wait_until_fenced(source_side: Book, seen: Pair) -> int:
         poll,
         timeout_s=source_side.params.wait_timeout,
         where=f"cluster {seen.source.params.cluster}",
-        next=f"swarmbook status {typed(seen.source.file)}",
+        next=f"swarmbook status {shell_quoted(seen.source.file)}",
         first_s=0.1,
     )
     return int(last)

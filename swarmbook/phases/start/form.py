@@ -18,8 +18,8 @@ from swarmbook.book.display import display
 from swarmbook.book.step import look
 from swarmbook.model.checks import Table
 from swarmbook.params import Params, load_params, mistakes_in
-from swarmbook.render.widgets import somebody_watches
-from swarmbook.state.active_params import follow
+from swarmbook.render.widgets import is_interactive_kernel
+from swarmbook.state.active_params import set_active_params
 
 #: The parameters that the form shows first. The rest are in a collapsed section.
 _MAIN_PARAMETERS = (
@@ -130,7 +130,7 @@ class Form:
             text = read_input(self.path) if self.path.exists() else ""
             self.path, self.cluster = self.file(), chosen["cluster"]
             write_atomic(self.path, rewrite(text, chosen))
-            self.status.value = f"✔ saved: {escape(self.path)}; {escape(follow(self.root, self.path))}"
+            self.status.value = f"✔ saved: {escape(self.path)}; {escape(set_active_params(self.root, self.path))}"
 
 
 def _widget(name: str, value: Any) -> Any:
@@ -174,7 +174,7 @@ def edit(book: Book) -> Table:
     params = load_params(path) if path.exists() else Params(cluster=book.cluster.name)
     fields = Params.model_fields
     non_default = {name: value for name, value in params.model_dump().items() if value != fields[name].default}
-    if somebody_watches():
+    if is_interactive_kernel():
         display(Form(path, root).box)
     rows = [[name, json.dumps(value), fields[name].description] for name, value in non_default.items()]
     return Table(["parameter", "value", "meaning"], rows)

@@ -18,7 +18,7 @@ from swarmbook.book.step import Step
 from swarmbook.components.host.ownership import claim, record_new_swarm
 from swarmbook.components.swarm.autolock import lock
 from swarmbook.components.swarm.probe import LOCAL, Local
-from swarmbook.components.swarm.state import NEW_JOIN_TOKENS, Swarm, is_excluded, late, observe
+from swarmbook.components.swarm.state import NEW_JOIN_TOKENS, Swarm, is_excluded, is_not_ready, observe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
 from swarmbook.model.health import Role
@@ -92,7 +92,9 @@ class Form(Step[Swarm, Params]):
                 changes.append(Change(name, Action.RECORD_SWARM))
             if _LEFT_OUT in node.labels:
                 changes.append(Change(name, Action.TAKE_BACK, (node.id,)))
-            if late(node):  # its engine responds, so it is reconnecting, for example after the loss of a manager
+            if is_not_ready(
+                node
+            ):  # its engine responds, so it is reconnecting, for example after the loss of a manager
                 changes.append(Change(name, Action.AWAIT_NODE, because=node.state))
         if seen.id and seen.heartbeat_s == _DEFAULT_HEARTBEAT_S:
             changes.append(Change("cluster", Action.HEARTBEAT, (str(_HEARTBEAT_S),)))
@@ -305,7 +307,7 @@ def _wait_until_ready(book: Book) -> Swarm:
         missing = [
             f"{node.name}: {node.state} {node.manager}"
             for node in swarm.nodes.values()
-            if not is_excluded(book.params, node) and late(node)
+            if not is_excluded(book.params, node) and is_not_ready(node)
         ]
         return not missing, "; ".join(missing) or swarm
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
-from swarmbook.book.shared_probes import ask_lately
+from swarmbook.book.shared_probes import ask_cached
 from swarmbook.book.step import look
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.probe import LOCAL, Local
@@ -81,7 +81,7 @@ def nodes_table(book: Book) -> CheckTable:
     If any engine does not respond, show only the engines' states.
     """
     require_swarm(book)
-    local = book.fleet.each(lambda host: ask_lately(book, host, LOCAL))
+    local = book.fleet.each(lambda host: ask_cached(book, host, LOCAL))
     engines_up = engine_checks(local)
     if not all(check.ok for check in engines_up):
         cards = [Card(c.host, (Part("engine", c.seen, "ok" if c.ok else "bad"),)) for c in engines_up]

@@ -5,20 +5,20 @@ from __future__ import annotations
 from swarmbook.book.book import Book
 from swarmbook.book.display import LivePicture, show_picture
 from swarmbook.book.step import look
-from swarmbook.components.endpoint.addresses import writer_now
+from swarmbook.components.endpoint.addresses import current_writer
 from swarmbook.components.galera.members import ROLES, endpoint_name
-from swarmbook.components.workload.connections import of_role
-from swarmbook.components.workload.folder import claimed, last
+from swarmbook.components.workload.connections import role_connectors
+from swarmbook.components.workload.folder import last_run_folder, workload_lock
 from swarmbook.components.workload.run import (
-    clean,
+    draw_workload,
+    drop_tables,
     figures_table,
-    held,
-    picture,
-    run_it,
+    run_workload,
+    verify_journals,
     with_retries,
 )
 from swarmbook.model.checks import Check, CheckTable, Table, equal
-from swarmbook.render.widgets import somebody_watches
+from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.workload.session import Connector, Session
 
 #: The time span of the scrolling live chart, in seconds.
@@ -32,11 +32,11 @@ def reach(book: Book) -> CheckTable:
     Raises:
         OutOfOrder: There is no endpoint.
     """
-    writer = writer_now(book) or "none"
+    writer = current_writer(book) or "none"
     rows = []
     for role in ROLES:
         name = endpoint_name(book.params, role)
-        for connector in of_role(book, role):
+        for connector in role_connectors(book, role):
             member, tls = _member_and_tls(connector)
             expected, found = (writer, member) if role == "writer" else ("a member", "a member" if member else "none")
             rows.append(equal(connector.name, f"{name}, from this computer, leads to", expected, found))
@@ -46,8 +46,8 @@ def reach(book: Book) -> CheckTable:
 
 def _member_and_tls(connector: Connector) -> tuple[str, str]:
     def ask(session: Session) -> tuple[str, str]:
-        member = str(session.ask("SELECT @@wsrep_node_name")[0][0])
-        return member, str(session.ask("SHOW SESSION STATUS LIKE 'Ssl_version'")[0][1])
+        member = str(session.query("SELECT @@wsrep_node_name")[0][0])
+        return member, str(session.query("SHOW SESSION STATUS LIKE 'Ssl_version'")[0][1])
 
     return with_retries(connector, ask)
 
@@ -62,15 +62,17 @@ def work(book: Book) -> Table:
         OutOfOrder: There is no endpoint.
             LockHeld: Another workload is running.
     """
-    interactive, live = somebody_watches(), LivePicture()
-    with claimed(book.cluster.name):
-        ran = run_it(
+    interactive, live = is_interactive_kernel(), LivePicture()
+    with workload_lock(book.cluster.name):
+        ran = run_workload(
             book,
             book.params.use_seconds,
-            lambda counters: live.show(picture(counters, _LIVE_S), "live workload chart") if interactive else None,
+            lambda counters: (
+                live.show(draw_workload(counters, _LIVE_S), "live workload chart") if interactive else None
+            ),
             stoppable=interactive,
         )
-    svg = picture(ran.seen)
+    svg = draw_workload(ran.seen)
     live.show(svg, "the application's load") if interactive else show_picture(
         svg, "the application's load: the table below"
     )
@@ -87,10 +89,10 @@ def prove(book: Book) -> CheckTable:
     Raises:
         OutOfOrder: No workload has run.
     """
-    with claimed(book.cluster.name):
-        found = held(book, last(book.cluster.name))
+    with workload_lock(book.cluster.name):
+        found = verify_journals(book, last_run_folder(book.cluster.name))
         keep_tables = bool(found.failed) or book.params.use_keep
         if not keep_tables:
-            clean(book)
+            drop_tables(book)
     tables = "left in the database" if keep_tables else "removed"
     return CheckTable([*found.checks, Check("application", "its tables", "left or removed", tables, True)])

@@ -20,7 +20,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
 from swarmbook.base.secrets import mask
 from swarmbook.base.translate import foreign
-from swarmbook.net.http import bound
+from swarmbook.net.http import limit_responses
 from swarmbook.providers.ec2.credentials import credentials
 from swarmbook.providers.ec2.types import CLUSTER, Image, Instance, InstanceType, Rule, SecurityGroup, Spec, Subnet
 from swarmbook.ssh.probe import device, line, name, network, number, understood
@@ -131,7 +131,7 @@ class Ec2Api:
         driver.region_name = self.region
         driver.path = self._address.path or "/"
         session = driver.connection.connection.session
-        bound(session)
+        limit_responses(session)
         session.trust_env = host not in _LOOPBACK  # bypass proxies for loopback addresses
         try:
             yield driver

@@ -8,7 +8,7 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.providers.ec2.api import Ec2Api
 from swarmbook.providers.ec2.types import Image
 
@@ -42,9 +42,7 @@ class ImageChoice:
         try:
             return self._api.image(self._file.read_text(encoding="utf-8").strip())
         except WorldError as error:
-            error.next = (
-                f"{error.next}; if the cluster's image was withdrawn, use the current one: rm {typed(self._file)}"
-            )
+            error.next = f"{error.next}; if the cluster's image was withdrawn, use the current one: rm {shell_quoted(self._file)}"
             raise
 
     def _latest(self) -> Image:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from swarmbook.book.book import Book
 from swarmbook.model.checks import Check
-from swarmbook.ssh.identities import in_words
+from swarmbook.ssh.identities import describe_identity
 from swarmbook.ssh.keys import fingerprint, public_part
 from swarmbook.ssh.routes import Route, RouteSettings, identities_of
 
@@ -16,7 +16,7 @@ def host_routes(book: Book) -> dict[str, Route]:
     """Resolve the SSH route to each host in the parameters, or raise UsageError if the configuration is invalid."""
     p = book.params
     settings = RouteSettings(book.cluster.root, p.ssh_config, p.ssh_key_file, p.ssh_agent, p.ssh_jump)
-    return settings.ways(p.hosts)
+    return settings.routes(p.hosts)
 
 
 def _hops(name: str, route: Route) -> Iterator[tuple[str, Route]]:
@@ -38,7 +38,7 @@ def key_checks(book: Book) -> list[Check]:
             keys = [
                 f"{hop.files[0].value}, {fingerprint(public_part(Path(hop.files[0].value)))}"
                 if each.own
-                else in_words(each)
+                else describe_identity(each)
                 for each in identities_of(hop, hop_name)
             ]
             names = hosts.setdefault("; or ".join(keys), [])

@@ -47,7 +47,7 @@ def _logins(params: Params) -> Mapping[str, Login]:
     return logins
 
 
-def stand_up(params: Params, root: Path) -> list[str]:
+def create_hosts(params: Params, root: Path) -> list[str]:
     """Create the missing hosts of a generic-provider configuration, and return a description of each new host.
 
     Args:
@@ -102,7 +102,7 @@ def _create_sudo_user(machines: Machines, name: str, user: str, timeout_s: float
     wait_for(f"the user {user} exists on {name}", try_create, timeout_s=timeout_s, where=machines.container(name))
 
 
-def take_down(params: Params, root: Path) -> list[str]:
+def remove_hosts(params: Params, root: Path) -> list[str]:
     """Remove the lab hosts, and return the names of the removed resources."""
     _logins(params)
     machines = _machines(params, root)

@@ -17,7 +17,7 @@ from swarmbook.docker.containers import Containers, ContainerSpec, ExecResult
 from swarmbook.model.health import MachineState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.providers.lab.guests import CloudGuest
-from swarmbook.providers.lab.privileges import wanted_privileges, without_all
+from swarmbook.providers.lab.privileges import fallback_privileges, machine_privileges
 
 CLUSTER_LABEL = "swarmbook.cluster"
 _NODE_LABEL = "swarmbook.node"
@@ -165,7 +165,7 @@ class Machines:
         volume = f"{self.container(name)}-disk"
         self._containers.create_volume(volume, {**self.labels, _NODE_LABEL: name})
         environment = {"LAB_DISK_GB": str(disk_gb), **({"LAB_DISK_LINK": disk} if disk else {})}
-        if self.engine.about().cgroup_version == "1":
+        if self.engine.info().cgroup_version == "1":
             environment["SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE"] = "1"
         spec = ContainerSpec(
             image,
@@ -179,7 +179,7 @@ class Machines:
             publish=ports,
             tmpfs=("/run", "/run/lock", "/tmp"),  # noqa: S108 - a mount point in the machine
             own_system=True,
-            privileges=wanted_privileges(),
+            privileges=machine_privileges(),
         )
         files = tar_of(login.files()) if isinstance(login, CloudGuest) else _root_key(login)
         try:
@@ -187,7 +187,7 @@ class Machines:
         except WorldError as error:
             if error.code is not Code.CAPABILITIES_REFUSED or not spec.privileges.all:
                 raise
-            self._create_on_free_ports(replace(spec, privileges=without_all()), files, second_address)
+            self._create_on_free_ports(replace(spec, privileges=fallback_privileges()), files, second_address)
 
     def _create_on_free_ports(self, spec: ContainerSpec, files: bytes, second_address: str) -> None:
         """Create a container with explicit host ports, because ports that Docker picks change on every start."""
@@ -241,7 +241,7 @@ class Machines:
         """Run a command in a machine, as root."""
         return self._containers.run(self.container(name), command)
 
-    def lets_in(self, name: str, authorized_key: str) -> bool:
+    def accepts_key(self, name: str, authorized_key: str) -> bool:
         """Tell whether a running machine has this key in root's ``authorized_keys``."""
         return self.run(name, ["grep", "-qxF", authorized_key.strip(), "/root/.ssh/authorized_keys"]).ok
 
@@ -356,7 +356,7 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
                 ],  # the file does not exist before the first boot
                 labels=self.labels,
                 volumes={volume: "/lab"},
-                privileges=wanted_privileges(),
+                privileges=machine_privileges(),
             )
         )
         try:

@@ -12,7 +12,7 @@ from swarmbook.docker.images import commit_image
 from swarmbook.docker.transfer import archive_of
 from swarmbook.images.labels import LABEL, PREFIX, RECIPE
 from swarmbook.providers.lab.machines import Machines
-from swarmbook.providers.lab.privileges import wanted_privileges
+from swarmbook.providers.lab.privileges import machine_privileges
 
 #: Timeout for packing the images, which usually takes about ten seconds.
 _PACK_TIMEOUT_S = 300
@@ -54,7 +54,7 @@ def with_images(machines: Machines, machine: str, images: Sequence[str]) -> str:
             command=["lab-machine", "pack"],
             labels=labels,
             volumes={volume: _FOLDER},
-            privileges=wanted_privileges(),
+            privileges=machine_privileges(),
         )
         helper = containers.create(spec)
         try:
@@ -64,7 +64,7 @@ def with_images(machines: Machines, machine: str, images: Sequence[str]) -> str:
             if containers.wait(helper, _PACK_TIMEOUT_S) != 0:
                 raise WorldError(
                     "the images cannot be preloaded into the lab's machine image", where=engine.name,
-                    seen=containers.said(helper),
+                    seen=containers.logs(helper),
                 )  # fmt: skip
             # Clear the helper's labels, because other labs share the image.
             image_labels = {**dict.fromkeys(labels, ""), LABEL: "node-with-images", RECIPE: recipe}

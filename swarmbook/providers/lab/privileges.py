@@ -67,7 +67,7 @@ def _lacks_capabilities() -> bool:
     return _bounding_set() & all_bits != all_bits
 
 
-def without_all() -> Privileges:
+def fallback_privileges() -> Privileges:
     """Return the closest substitute for privileged mode that the bounding set allows."""
     bounding_set = _bounding_set()
     return Privileges(
@@ -77,6 +77,6 @@ def without_all() -> Privileges:
     )
 
 
-def wanted_privileges() -> Privileges:
+def machine_privileges() -> Privileges:
     """Return privileged mode if it is available, or else the closest substitute."""
-    return without_all() if _lacks_capabilities() else ALL
+    return fallback_privileges() if _lacks_capabilities() else ALL

@@ -10,12 +10,12 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine, local_engine
-from swarmbook.docker.host_engine import engine_outlook, engine_there, ensure_engine
+from swarmbook.docker.host_engine import check_engine_available, ensure_engine, running_engine
 from swarmbook.docker.local import own_environment
-from swarmbook.images import Recipe, carries, ensure_image, node_image
+from swarmbook.images import Recipe, ensure_image, has_verified_image, node_image
 from swarmbook.images.pins import ALWAYS, keeping_version, pin, pinned, recipe_of
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
@@ -57,7 +57,7 @@ class LabProvider(Provider):
         Raises:
             WorldError: The machines were created on another engine, or this engine is a cluster node.
         """
-        info, recorded_id = engine.about(), self._engine_file.read_text().strip() if self._engine_file.exists() else ""
+        info, recorded_id = engine.info(), self._engine_file.read_text().strip() if self._engine_file.exists() else ""
         where = own_environment().get("DOCKER_HOST") or "the local Docker socket"
         if recorded_id and info.id != recorded_id:
             raise WorldError(
@@ -67,7 +67,7 @@ class LabProvider(Provider):
                 seen=f"engine {info.id}",
                 next=(
                     "unset DOCKER_HOST, or set it to the original engine; "
-                    f"if that engine and its machines are permanently lost: rm {typed(self._engine_file)}"
+                    f"if that engine and its machines are permanently lost: rm {shell_quoted(self._engine_file)}"
                 ),
             )
         if not recorded_id and {label.partition("=")[0] for label in info.labels} >= _NODE_LABELS:
@@ -86,11 +86,11 @@ class LabProvider(Provider):
 
     def _machines_if_engine_runs(self) -> Machines | None:
         """Return the lab, or None if no engine is running. Never starts an engine."""
-        engine = engine_there()
+        engine = running_engine()
         return None if engine is None else self._machines_on(engine)
 
     def prerequisites(self) -> list[Check]:
-        return [engine_outlook()]
+        return [check_engine_available()]
 
     def offers(self, names: Sequence[str]) -> list[Offer]:
         disk = self._book.params.lab_disk_gb
@@ -110,7 +110,7 @@ class LabProvider(Provider):
         key = public.read_text() if public.exists() else ""
         machines = {m.name: m for m in lab.all()}
         keyless = fan_out(
-            lambda m: m.state is MachineState.RUNNING and bool(key) and not lab.lets_in(m.name, key),
+            lambda m: m.state is MachineState.RUNNING and bool(key) and not lab.accepts_key(m.name, key),
             machines,
         )
         return [
@@ -161,7 +161,7 @@ class LabProvider(Provider):
                     seen=", ".join(sorted(existing)) or "none",
                     next="to see what a run would do now: swarmbook plan PARAMS",
                 )
-        write_atomic(self._engine_file, self._machines.engine.about().id + "\n")
+        write_atomic(self._engine_file, self._machines.engine.info().id + "\n")
         key = self._book.cluster.key_file.with_suffix(".pub").read_text()
         self._machines.ensure_network()
         addresses = self._machines.addresses([c.host for c in changes if c.action is Action.CREATE])
@@ -201,7 +201,7 @@ class LabProvider(Provider):
             if tag == recipe.tag:
                 return ensure_image(engine, keeping_version(folder, recipe, [engine]))
             # Never rebuild a pinned image that is missing here. The existing nodes supply it instead.
-            return tag if carries(engine, tag) else "", False
+            return tag if has_verified_image(engine, tag) else "", False
 
         recipes = {"node": machine, **{name: recipe_of(params, name) for name in ALWAYS}}
         images = fan_out(prepare, recipes)

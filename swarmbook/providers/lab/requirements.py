@@ -53,7 +53,7 @@ def _module_available(module: str) -> bool:
 
 def require_lab_host(engine: Engine) -> None:
     """Raise WorldError if lab machines could not boot on this engine."""
-    info, system = engine.about(), platform.system()
+    info, system = engine.info(), platform.system()
     local = system == "Linux" and info.kernel == platform.release()
     missing = [module for module in _MODULES if local and not _module_available(module)]
     if problem := lab_host_problem(info, system, missing):

@@ -20,7 +20,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
 from swarmbook.base.secrets import mask, register
 from swarmbook.base.translate import foreign
-from swarmbook.net.http import bound
+from swarmbook.net.http import limit_responses
 from swarmbook.providers.softlayer.simulator.auth import USERNAME
 from swarmbook.providers.softlayer.types import AccountKey, Instance, Offering, Price, Spec, parse_price, parse_text
 from swarmbook.ssh.probe import understood
@@ -101,7 +101,7 @@ class SoftLayerApi:
             proxy=None if self.rehearsal else settings.get("proxy"),
             verify=settings.get("verify", True),
         )
-        bound(transport.client)
+        limit_responses(transport.client)
         transport.client.trust_env = not self.rehearsal  # bypass proxies for loopback addresses
         self._transport = transport
         self._client = SoftLayer.BaseClient(auth=auth.BasicAuthentication(username, api_key), transport=transport)

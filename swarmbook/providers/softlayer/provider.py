@@ -21,7 +21,7 @@ from swarmbook.base.errors import (
 )
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.docker.host_engine import engine_outlook
+from swarmbook.docker.host_engine import check_engine_available
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
 from swarmbook.model.health import MachineState
@@ -154,7 +154,7 @@ class SoftLayerProvider:
 
     def prerequisites(self) -> list[Check]:
         if self._book.params.sl_endpoint == "rehearsal":
-            return [engine_outlook()]
+            return [check_engine_available()]
         try:
             params = self._book.params
             actual = f"for {SoftLayerApi(*endpoint(params.sl_endpoint, self._book.cluster.root, params.lab_base_image)).endpoint}"

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook.base.errors import UsageError
-from swarmbook.cli.init import _taken
+from swarmbook.cli.init import _convert_walkthrough
 from swarmbook.components.galera.settings import settings_of
 from swarmbook.inventory import read_hosts
 from swarmbook.params import Params, load_params
@@ -54,7 +54,7 @@ def read(file: Path) -> object:
         return load_params(file)
     if file.name == "my.cnf":
         return settings_of(Params(mariadb_settings=[f"file:{file}"]))
-    return _taken(file.parent, file) if file.name == "swarm.conf" else read_hosts(file)
+    return _convert_walkthrough(file.parent, file) if file.name == "swarm.conf" else read_hosts(file)
 
 
 @pytest.mark.parametrize("name", SAMPLES)

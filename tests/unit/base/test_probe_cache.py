@@ -11,7 +11,7 @@ import pytest
 
 from swarmbook.base import probe_cache
 from swarmbook.book.book import Book
-from swarmbook.book.shared_probes import ask_lately
+from swarmbook.book.shared_probes import ask_cached
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, Refused, number
@@ -46,7 +46,7 @@ def shared(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def ask(phase: str, node: Node) -> tuple[int, list[str]]:
     opened, commands = book(phase)
-    return ask_lately(opened, cast(Host, node), COUNT), commands
+    return ask_cached(opened, cast(Host, node), COUNT), commands
 
 
 def test_the_next_notebook_reuses_a_result_and_records_that(shared: Path) -> None:
@@ -60,7 +60,7 @@ def test_the_next_notebook_reuses_a_result_and_records_that(shared: Path) -> Non
 def test_a_change_invalidates_cached_results(shared: Path) -> None:
     node = Node()
     ask("03", node)
-    probe_cache.forget()
+    probe_cache.invalidate()
     assert ask("05", node)[0] == 2
     assert ask("05", node)[0] == 2
 
@@ -68,7 +68,7 @@ def test_a_change_invalidates_cached_results(shared: Path) -> None:
 def test_a_probe_that_started_before_a_change_is_not_reused(shared: Path) -> None:
     node = Node()
     asked = time.monotonic()
-    probe_cache.forget()
+    probe_cache.invalidate()
     probe_cache.put(f"sw1\0{COUNT.command}", asked, {"cores": ["7"]})
     assert ask("05", node)[0] == 1
 
@@ -101,7 +101,7 @@ def test_an_invalid_result_is_not_cached(shared: Path) -> None:
     opened, _ = book("03")
     invalid = Probe(COUNT.script, lambda facts: number(facts["none"][0]))
     with pytest.raises(Refused):
-        ask_lately(opened, cast(Host, Node()), invalid)
+        ask_cached(opened, cast(Host, Node()), invalid)
     assert not list(shared.iterdir())
 
 
@@ -113,5 +113,5 @@ def test_a_full_disk_disables_the_cache_without_an_error(shared: Path, monkeypat
         raise OSError(28, "No space left on device")
 
     monkeypatch.setattr(probe_cache, "_write", full)
-    probe_cache.forget()
+    probe_cache.invalidate()
     assert ask("05", node)[0] == 2 and ask("05", node)[0] == 3

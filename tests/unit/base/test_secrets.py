@@ -27,7 +27,7 @@ from cryptography.x509 import load_pem_x509_certificate
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.api.session import known_secrets
+from swarmbook.api.session import register_secrets
 from swarmbook.base import secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
@@ -44,7 +44,7 @@ from swarmbook.base.secrets import (
     token,
 )
 from swarmbook.components.galera.users import ED25519, password_hash
-from swarmbook.model.names import keep_names
+from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.phases import PHASES
 from swarmbook.params import load_params
 from swarmbook.state.cluster import Cluster
@@ -411,7 +411,7 @@ def test_a_weak_secret_is_refused_before_anything_runs(
     monkeypatch.setenv("MY_PW", value)
     (home / "p.yaml").write_text("cluster: webshop-north\nnodes: [database-1, b2, c3]\nmariadb_password: env:MY_PW\n")
     with raises(Code.SECRET_UNFIT, "mariadb_password", "MY_PW") as caught:
-        known_secrets(load_params(home / "p.yaml"))
+        register_secrets(load_params(home / "p.yaml"))
     assert len(value) < 6 or value not in str(caught.value.seen)
     assert not (home / "clusters").exists()
 
@@ -437,7 +437,7 @@ def test_a_malformed_gossip_key_or_token_is_refused(tmp_path: Path, monkeypatch:
 @pytest.mark.parametrize("word", ["galera", "bootstrap_galera", "completed", "provision", "database-1", "consul"])
 def test_built_in_names_are_not_masked_even_if_an_old_secret_equals_them(word: str) -> None:
     register(word)
-    keep_names(["database-1"])
+    exempt_names_from_masking(["database-1"])
     for phase in PHASES.values():
         assert mask(f"runs/lab/{phase.file}, {phase.number} {phase.name}: ok") == f"runs/lab/{phase.file}, {phase.number} {phase.name}: ok"  # fmt: skip
     assert mask(f'{{"status":"completed","host":"database-1","code":"{Code.LOCK_HELD}"}}').count(MASK) == 0
@@ -447,6 +447,6 @@ def test_built_in_names_are_not_masked_even_if_an_old_secret_equals_them(word: s
 
 def test_a_secret_beside_a_name_is_masked() -> None:
     register("Vo4ieghu8eeNgei")
-    keep_names(["Vo4ieghu8eeNgei-2"])
+    exempt_names_from_masking(["Vo4ieghu8eeNgei-2"])
     assert mask("07_bootstrap_galera.ipynb Vo4ieghu8eeNgei 08") == f"07_bootstrap_galera.ipynb {MASK} 08"
     assert mask("Vo4ieghu8eeNgei.ipynb") == f"{MASK}.ipynb"

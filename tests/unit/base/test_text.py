@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.base.text import cut, many, subject
+from swarmbook.base.text import many, subject, truncate
 
 
 def test_the_verb_agrees_with_the_number_of_names() -> None:
@@ -22,8 +22,8 @@ def test_many_pluralizes_the_noun() -> None:
 
 
 def test_long_text_is_truncated_with_an_ellipsis() -> None:
-    assert [cut("abcdef", n) for n in (7, 6, 5)] == ["abcdef", "abcdef", "abcd…"]
-    assert cut("abc def", 6, "...") == "abc..." and cut("ab cdef", 4) == "ab…"
+    assert [truncate("abcdef", n) for n in (7, 6, 5)] == ["abcdef", "abcdef", "abcd…"]
+    assert truncate("abc def", 6, "...") == "abc..." and truncate("ab cdef", 4) == "ab…"
 
 
 # Verbs that are only singular or only plural. "cannot" and "had" can be both.

@@ -31,7 +31,7 @@ from click.testing import CliRunner
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError
 from swarmbook.base.secrets import Secret
-from swarmbook.base.translate import KINDS, border, foreign, ours, own_fault, words
+from swarmbook.base.translate import KINDS, describe_error, foreign, own_fault, to_swarmbook_error, translate_errors
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.cli import main
@@ -51,7 +51,7 @@ from swarmbook.params.flat import read_flat
 from swarmbook.providers.ec2 import api as ec2_api
 from swarmbook.providers.ec2 import types as ec2_types
 from swarmbook.providers.softlayer import api as softlayer_api
-from swarmbook.runner.run import ours as named_by_the_runner
+from swarmbook.runner.run import to_swarmbook_error as named_by_the_runner
 from swarmbook.ssh import identities, keys, lease
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import Fleet, fan_out
@@ -375,7 +375,7 @@ def _trials() -> Iterator[tuple[str, Trial]]:
     def engine(error: Exception, *_: Any) -> Engine:
         return Engine(Broken(error), "sw1")
 
-    for method in _methods(Engine, "asked", "close"):
+    for method in _methods(Engine, "request", "close"):
         yield f"Engine.{method}", of(engine, method)
     for method in _methods(Containers):
         yield f"Containers.{method}", of(lambda *given: Containers(engine(*given)), method)
@@ -389,7 +389,7 @@ def _trials() -> Iterator[tuple[str, Trial]]:
             )
     yield "send_images, reading", lambda error, *_: transfer.send_images(engine(error), ["a"], {"b": Engine(Broken(error), "b")})  # fmt: skip
     yield "connect", _connect
-    for method in _methods(ConsulApi, "read_back", "holding"):
+    for method in _methods(ConsulApi, "read_back", "with_token"):
         yield f"ConsulApi.{method}", of(_consul, method)
     for method in _methods(Prometheus):
         yield f"Prometheus.{method}", of(_prometheus, method)
@@ -404,12 +404,12 @@ def _trials() -> Iterator[tuple[str, Trial]]:
     yield "Lease", lambda error, patch, book: lease.Lease(_host(error, patch, book), "lab", "me")
     yield "scan_host_key, connecting", lambda error, patch, _: _scan(patch, "socket.create_connection", error)
     yield "scan_host_key, asking", lambda error, patch, _: _scan(patch, "paramiko.Transport", error)
-    yield "held_by", _agent
+    yield "list_agent_keys", _agent
     yield "reachable", _reachable
     yield "sql.connect", lambda error, patch, book: _member(error, patch, book, connecting=True)
     yield "sql, a statement", lambda error, patch, book: _member(error, patch, book, connecting=False)
     yield "session.log_in", lambda error, patch, _: _log_in(error, patch)
-    yield "session.ask", lambda error, *_: Session(Broken(error), "sw1").ask("SELECT 1")
+    yield "session.query", lambda error, *_: Session(Broken(error), "sw1").query("SELECT 1")
     yield "session.write", lambda error, *_: Session(Broken(error), "sw1").write("INSERT", [(1,)])
     yield "session.commit", lambda error, *_: Session(Broken(error), "sw1").commit()
 
@@ -445,7 +445,7 @@ def _agent(error: Exception, patch: pytest.MonkeyPatch, _: Any) -> Any:
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(socket.socket(socket.AF_UNIX)) as listener:
         listener.bind(f"{folder}/agent")
         listener.listen()
-        return identities.held_by(f"{folder}/agent")
+        return identities.list_agent_keys(f"{folder}/agent")
 
 
 def _reachable(error: Exception, patch: pytest.MonkeyPatch, _: Any) -> Any:
@@ -502,7 +502,7 @@ def test_an_adapter_converts_every_library_exception(
 
 def test_a_bug_in_swarmbook_is_not_converted() -> None:
     for fault in (KeyError("x"), TypeError("x"), AttributeError("x"), ZeroDivisionError("x"), AssertionError("x")):
-        with pytest.raises(type(fault)), border("asked"):
+        with pytest.raises(type(fault)), translate_errors("asked"):
             raise fault
         with pytest.raises(type(fault)):
             fan_out(lambda _, fault=fault: (_ for _ in ()).throw(fault), {"sw1": 1})
@@ -531,12 +531,12 @@ def _params() -> Any:
 BORDERS: dict[str, Callable[[Exception, Callable[..., Book], pytest.MonkeyPatch], Any]] = {
     "a step": lambda error, open_book, patch: _step(error, open_book),
     "several at once": lambda error, open_book, patch: fan_out(Broken(error)._raise, {"sw1": 1}),
-    "border": lambda error, open_book, patch: _within(error),
+    "translate_errors": lambda error, open_book, patch: _within(error),
 }
 
 
 def _within(error: Exception) -> None:
-    with border():
+    with translate_errors():
         raise _fresh(error)
 
 
@@ -570,13 +570,13 @@ def test_a_command_ends_with_one_message_whatever_was_raised() -> None:
 
 
 def test_a_file_error_names_the_file_and_the_next_step() -> None:
-    full = ours(OSError(errno.ENOSPC, "No space left on device", "/x/y"))
+    full = to_swarmbook_error(OSError(errno.ENOSPC, "No space left on device", "/x/y"))
     assert full.code is Code.NO_ROOM_HERE and full.where == "/x/y" and "df -h" in (full.next or "")
     assert "explain" not in str(full), "a full local disk must not be explained as a node's full disk"
-    assert ours(OSError(errno.EMFILE, "Too many open files")).code is Code.TOO_MANY_FILES
-    missing = ours(FileNotFoundError(errno.ENOENT, "No such file or directory", "/x/y"))
+    assert to_swarmbook_error(OSError(errno.EMFILE, "Too many open files")).code is Code.TOO_MANY_FILES
+    missing = to_swarmbook_error(FileNotFoundError(errno.ENOENT, "No such file or directory", "/x/y"))
     assert missing.code is Code.FILE_FAILED and missing.where == "/x/y"
-    elsewhere = ours(FileNotFoundError(errno.ENOENT, "No such file or directory", "/x/y"), where="sw1")
+    elsewhere = to_swarmbook_error(FileNotFoundError(errno.ENOENT, "No such file or directory", "/x/y"), where="sw1")
     assert elsewhere.where == "sw1" and "/x/y" in (elsewhere.seen or "")
 
 
@@ -586,12 +586,12 @@ def test_an_error_does_not_quote_unparsable_input() -> None:
         json.JSONDecodeError("Expecting value", "Hunter2Hunter2", 0),
         yaml.MarkedYAMLError(problem="found 'Hunter2Hunter2'", problem_mark=yaml.Mark("x", 0, 3, 0, None, None)),
     ):
-        assert foreign(error) and "Hunter" not in str(ours(error)) and "€" not in words(error)
+        assert foreign(error) and "Hunter" not in str(to_swarmbook_error(error)) and "€" not in describe_error(error)
 
 
 def test_a_swarmbook_error_passes_through_unchanged() -> None:
     failed = CheckFailed("no")
-    assert ours(failed) is failed and named_by_the_runner(failed) is failed and not foreign(failed)
+    assert to_swarmbook_error(failed) is failed and named_by_the_runner(failed) is failed and not foreign(failed)
 
 
 # -- unusual local configuration ---
@@ -624,7 +624,7 @@ def test_missing_credential_helpers_are_ignored(
     client = docker.DockerClient(base_url="tcp://127.0.0.1:9", version="1.41")
     with pytest.raises(Exception, match="nowhere-at-all"):
         client.api._auth_configs.get_all_credentials()
-    credentials.without_missing_helpers(client)
+    credentials.drop_missing_helpers(client)
     assert client.api._auth_configs.get_all_credentials() == {"a.example": {}}
 
 
@@ -638,7 +638,7 @@ def test_a_failing_credential_helper_is_reported(tmp_path: Path, monkeypatch: py
     monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
     client = docker.DockerClient(base_url="tcp://127.0.0.1:9", version="1.41")
-    credentials.without_missing_helpers(client)
+    credentials.drop_missing_helpers(client)
     with raises(Code.CREDENTIALS_REFUSED, "config.json", "keychain is locked"):
         images.build_image(
             Engine(client, "this computer"), "a:1", b"", "Dockerfile", arguments={}, labels={}, say=lambda _: None

@@ -21,7 +21,7 @@ from swarmbook.model.step_output import STEP_MIME
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
-from tests.unit.steps import made_step
+from tests.unit.steps import make_step
 
 
 class Phase:
@@ -51,7 +51,7 @@ class Phase:
         return [equal("sw1", "count", 3, seen)]
 
     def step(self) -> StepResult:
-        return made_step("counting", observe=self.observe, plan=self.plan, apply=self.apply, verify=self.verify)(
+        return make_step("counting", observe=self.observe, plan=self.plan, apply=self.apply, verify=self.verify)(
             self.book
         )
 

@@ -15,7 +15,7 @@ from click.testing import CliRunner
 
 from swarmbook.cli import main
 from swarmbook.model.checks import Check
-from swarmbook.record.outcome import is_news
+from swarmbook.record.outcome import outcome_changed
 from swarmbook.render.schedule import EVERY, Schedule, cron_line, units
 from swarmbook.state.cluster import Cluster
 
@@ -173,7 +173,7 @@ def test_a_failure_and_its_recovery_are_each_reported_once(cluster: Cluster, rec
     day = iter(range(1, 30))
 
     def run(*checks: Check, status: str = "completed") -> bool:
-        return is_news(recorded(cluster, f"2026-01-{next(day):02}T00-00-00Z", checks=checks, status=status))
+        return outcome_changed(recorded(cluster, f"2026-01-{next(day):02}T00-00-00Z", checks=checks, status=status))
 
     assert not run(GOOD)  # the first run, which passes
     assert not run(GOOD)
@@ -186,13 +186,13 @@ def test_a_failure_and_its_recovery_are_each_reported_once(cluster: Cluster, rec
 
 
 def test_a_failing_first_run_is_reported(cluster: Cluster, recorded: Callable[..., Path]) -> None:
-    assert is_news(recorded(cluster, "2026-01-01T00-00-00Z", checks=[BAD]))
+    assert outcome_changed(recorded(cluster, "2026-01-01T00-00-00Z", checks=[BAD]))
 
 
 def test_an_error_without_a_failed_check_is_reported_once(cluster: Cluster, recorded: Callable[..., Path]) -> None:
     recorded(cluster, "2026-01-01T00-00-00Z", checks=[GOOD])
-    assert is_news(recorded(cluster, "2026-01-02T00-00-00Z", checks=[GOOD], status="failed"))
-    assert not is_news(recorded(cluster, "2026-01-03T00-00-00Z", checks=[GOOD], status="failed"))
+    assert outcome_changed(recorded(cluster, "2026-01-02T00-00-00Z", checks=[GOOD], status="failed"))
+    assert not outcome_changed(recorded(cluster, "2026-01-03T00-00-00Z", checks=[GOOD], status="failed"))
 
 
 def test_interrupted_and_unreadable_runs_are_skipped(cluster: Cluster, recorded: Callable[..., Path]) -> None:
@@ -201,7 +201,7 @@ def test_interrupted_and_unreadable_runs_are_skipped(cluster: Cluster, recorded:
     broken = recorded(cluster, "2026-01-03T00-00-00Z", checks=[GOOD])
     for file in ("ledger.jsonl", "summary.json"):
         (broken / file).write_text("{")
-    assert not is_news(recorded(cluster, "2026-01-04T00-00-00Z", checks=[BAD]))
+    assert not outcome_changed(recorded(cluster, "2026-01-04T00-00-00Z", checks=[BAD]))
 
 
 def test_a_job_reads_the_repository_credentials_from_a_file(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:

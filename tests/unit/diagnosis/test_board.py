@@ -241,7 +241,7 @@ def test_there_are_no_rows_without_an_inventory(home: Path) -> None:
 def test_no_board_is_shown_outside_a_notebook_or_during_a_run(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     watch(Params(), Cluster("lab"))
     assert board._boards == []
-    monkeypatch.setattr(board, "somebody_watches", lambda: True)
+    monkeypatch.setattr(board, "is_interactive_kernel", lambda: True)
     monkeypatch.setenv("SWARMBOOK_BOARD", "off")
     watch(Params(), Cluster("lab"))
     assert board._boards == []

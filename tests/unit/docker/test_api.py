@@ -126,7 +126,7 @@ def test_swarm_responses_are_parsed_into_typed_objects(make: Make) -> None:
     assert engine.secrets() == {"s-1"} and engine.configs() == frozenset()
     tokens = engine.join_tokens()
     assert tokens.of(Role.WORKER) == TOKENS[1] and "SWMTKN" not in repr(tokens)
-    assert (engine.about().manager, engine.about().cgroup_version, engine.about().swarm) == (True, "2", "active")
+    assert (engine.info().manager, engine.info().cgroup_version, engine.info().swarm) == (True, "2", "active")
 
 
 @pytest.mark.parametrize(

@@ -57,7 +57,7 @@ class Engine:
     """A fake engine that reports only its ID and labels."""
 
     def __init__(self, id: str, *labels: str) -> None:
-        self.about = lambda: SimpleNamespace(id=id, labels=labels)
+        self.info = lambda: SimpleNamespace(id=id, labels=labels)
 
 
 @pytest.fixture

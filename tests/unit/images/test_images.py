@@ -20,7 +20,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.images import delivery
 from swarmbook.components.images.delivery import ensure_images, image_of
 from swarmbook.docker.images import Image
-from swarmbook.images import Recipe, bases, carries, ensure_image
+from swarmbook.images import Recipe, bases, ensure_image, has_verified_image
 from swarmbook.images.bases import Base
 from swarmbook.images.contents import installed_packages, pack, read_contents, unpack
 from swarmbook.images.labels import CONSUL_VERSION
@@ -90,11 +90,11 @@ class FakeEngine:
 
 def test_a_tag_is_verified_against_the_image_content() -> None:
     tag = f"swarmbook/consul:0123456789ab-{CONTENT[:12]}"
-    assert carries(FakeEngine("sw1", {tag: CONTENT}), tag)  # type: ignore[arg-type]
-    assert not carries(FakeEngine("sw1", {tag: "cd" * 32}), tag), "other bytes under the same tag"  # type: ignore[arg-type]
-    assert not carries(FakeEngine("sw1"), tag)  # type: ignore[arg-type]
+    assert has_verified_image(FakeEngine("sw1", {tag: CONTENT}), tag)  # type: ignore[arg-type]
+    assert not has_verified_image(FakeEngine("sw1", {tag: "cd" * 32}), tag), "other bytes under the same tag"  # type: ignore[arg-type]
+    assert not has_verified_image(FakeEngine("sw1"), tag)  # type: ignore[arg-type]
     bare = "swarmbook/consul:0123456789ab"
-    assert not carries(FakeEngine("sw1", {bare: CONTENT}), bare), "no content hash in the tag"  # type: ignore[arg-type]
+    assert not has_verified_image(FakeEngine("sw1", {bare: CONTENT}), bare), "no content hash in the tag"  # type: ignore[arg-type]
 
 
 def test_the_newest_untampered_image_of_a_recipe_is_used(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -42,7 +42,7 @@ def test_another_architecture_requires_an_emulator(tmp_path, monkeypatch):
 
 
 def test_building_requires_an_engine(monkeypatch):
-    monkeypatch.setattr(builder, "engine_outlook", host_engine.engine_outlook)
+    monkeypatch.setattr(builder, "check_engine_available", host_engine.check_engine_available)
     monkeypatch.setattr("os.geteuid", lambda: 1000)
     with raises(Code.ENGINE_NOT_THERE, "DOCKER_HOST"):
         builder.require_builder("")

@@ -14,7 +14,7 @@ import requests
 
 from swarmbook.base.codes import Code
 from swarmbook.docker.api import Engine
-from swarmbook.net.http import bound
+from swarmbook.net.http import limit_responses
 from swarmbook.testing.errors import raises
 
 Serve = Callable[[Callable[[socket.socket], None]], str]
@@ -69,7 +69,7 @@ def complete(client: socket.socket) -> None:
 def session() -> Iterator[requests.Session]:
     with requests.Session() as session:
         session.trust_env = False
-        bound(session, most=1 << 20, whole_s=0.5)
+        limit_responses(session, most=1 << 20, whole_s=0.5)
         yield session
 
 
@@ -113,10 +113,10 @@ def test_redirects_are_not_followed(serve: Serve, session: requests.Session) -> 
 def test_an_oversized_engine_response_is_reported(serve: Serve) -> None:
     client = docker.DockerClient(base_url=serve(endless).replace("http", "tcp").rstrip("/"), version="1.41", timeout=30)
     client.api.trust_env = False
-    bound(client.api, most=1 << 20)
+    limit_responses(client.api, most=1 << 20)
     engine = Engine(client, "n1")
     try:
         with raises(Code.ENGINE_UNAVAILABLE, "n1", "more than 1 MiB"):
-            engine.about()
+            engine.info()
     finally:
         engine.close()

@@ -26,7 +26,7 @@ FILES = {
 EXEMPT = {
     "Source": {"mariadb_port"},
     "source_of": {"mariadb_binlog_days", "mariadb_port", "with_endpoint"},
-    "found_on": {"mariadb_port"},
+    "member_probe": {"mariadb_port"},
 }
 #: This function creates a book with parameters of its own.
 OWN_PARAMETERS = "swarmbook.components.consul.self_test.ensure_tested"

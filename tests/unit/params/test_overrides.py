@@ -15,7 +15,7 @@ from swarmbook.cli import main
 from swarmbook.model.plan import read_plan
 from swarmbook.params import Params, load_params
 from swarmbook.providers.lab import provider
-from swarmbook.record.evidence import circumstances
+from swarmbook.record.evidence import run_context
 
 
 @pytest.fixture
@@ -120,4 +120,4 @@ def test_run_and_verify_use_the_overrides(file: Path, monkeypatch: pytest.Monkey
 
 def test_the_record_contains_the_overrides_as_typed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "argv", ["swarmbook", "run", "lab.yaml", "-p", "galera_nodes=[sw1, sw2]"])
-    assert circumstances(tmp_path)["command"] == "swarmbook run lab.yaml -p 'galera_nodes=[sw1, sw2]'"
+    assert run_context(tmp_path)["command"] == "swarmbook run lab.yaml -p 'galera_nodes=[sw1, sw2]'"

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from swarmbook.cli import main
 from swarmbook.params import load_params
-from swarmbook.params.walkthrough import parameters_of, rendered
+from swarmbook.params.walkthrough import parameters_of, render_params
 
 #: An invented settings file. It uses each kind of line that the reader has to handle.
 CONF = """# Staging database of an imaginary shop
@@ -54,7 +54,7 @@ def test_every_setting_is_converted_or_noted() -> None:
         "mariadb_cluster_name": "shopdb", "mariadb_data_path": "/srv/galera",
     }  # fmt: skip
     assert [note.partition(":")[0] for note in converted.notes] == ["line 4", "line 5", "line 9"]
-    assert "Hunter2" not in rendered(converted, "swarm.conf") and "Correct-Horse" not in rendered(
+    assert "Hunter2" not in render_params(converted, "swarm.conf") and "Correct-Horse" not in render_params(
         converted, "swarm.conf"
     )
 

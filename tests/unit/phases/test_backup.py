@@ -27,7 +27,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.backup import restic as restic_module
 from swarmbook.components.backup.fetch import required_space
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader
-from swarmbook.components.backup.repository import PASSWORD, contents_of, place_of_backups, record_repository_use
+from swarmbook.components.backup.repository import PASSWORD, contents_of, record_repository_use, repository_address
 from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.backup.source import choose_backup_source
 from swarmbook.components.galera.agents import AgentStatus
@@ -35,11 +35,11 @@ from swarmbook.model.archive import Segment
 from swarmbook.model.archive import tags_of as segment_tags
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.pitr import Obstacle, Part, Refusal, RestorePlan
-from swarmbook.model.snapshots import Snapshot, chosen, kept_by, read_snapshots, tags_of
+from swarmbook.model.snapshots import Snapshot, kept_by, read_snapshots, select_snapshot, tags_of
 from swarmbook.params import Params
 from swarmbook.phases.backup.restore_test import TableReport, compare_checksums, parse_table_report
 from swarmbook.phases.backup.step import Backups, TakeBackup
-from swarmbook.phases.provision.step import _folder
+from swarmbook.phases.provision.step import _describe_folder
 from swarmbook.phases.restore.install import restore_marker
 from swarmbook.phases.restore.probe import DataDirectory
 from swarmbook.phases.restore.replay import command
@@ -147,10 +147,10 @@ def test_login_messages_are_filtered_out_of_a_commands_output(
 ) -> None:
     frame, received = Frame("swarmbook-0123456789abcdef"), bytearray()
     frame_filter = FrameFilter(frame, received.extend)
-    stream = before + b"swarmbook-0123456789abcdef-in\n" + frame.begins + own + frame.ends + after
+    stream = before + b"swarmbook-0123456789abcdef-in\n" + frame.start_marker + own + frame.end_marker + after
     for at in range(0, len(stream), size):
         frame_filter(stream[at : at + size])
-    stage, output = frame.own(frame_filter.rest(Output(0, "", "")))
+    stage, output = frame.extract(frame_filter.finish(Output(0, "", "")))
     assert bytes(received) == own and stage.name == "ROOT" and output.stdout == ""
 
 
@@ -241,12 +241,14 @@ def test_backups_from_version_0_1_0_are_listed() -> None:
 
 def test_a_snapshot_is_selected_by_latest_or_a_unique_id() -> None:
     snapshots = [snapshot(1), snapshot(2), snapshot(3, cluster="other"), snapshot(4, complete=False)]
-    assert chosen(snapshots, "latest", "lab/galera") == snapshots[1]
-    assert chosen(snapshots, "latest", "other/galera") == snapshots[2]
-    assert chosen(snapshots, snapshots[2].id, "lab/galera") == snapshots[2], "the restore step checks the owner"
-    assert chosen(snapshots, "00000000", "lab/galera") is None, "the prefix is ambiguous"
-    assert chosen(snapshots, snapshots[3].id, "lab/galera") is None, "the snapshot is incomplete"
-    assert chosen([], "latest", "lab/galera") is None
+    assert select_snapshot(snapshots, "latest", "lab/galera") == snapshots[1]
+    assert select_snapshot(snapshots, "latest", "other/galera") == snapshots[2]
+    assert select_snapshot(snapshots, snapshots[2].id, "lab/galera") == snapshots[2], (
+        "the restore step checks the owner"
+    )
+    assert select_snapshot(snapshots, "00000000", "lab/galera") is None, "the prefix is ambiguous"
+    assert select_snapshot(snapshots, snapshots[3].id, "lab/galera") is None, "the snapshot is incomplete"
+    assert select_snapshot([], "latest", "lab/galera") is None
 
 
 def test_kept_by_applies_the_retention_policy() -> None:
@@ -303,10 +305,10 @@ def test_verify_reports_a_missing_backup_a_damaged_repository_and_incomplete_sna
 
 
 def test_the_repository_address_resolves_relative_to_the_project(open_book: Callable[..., Book], home: Path) -> None:
-    assert place_of_backups(open_book("26")) == str(home / "backups" / "lab")
-    assert place_of_backups(open_book("26", backup_repository="kept/here")) == str(home / "kept/here")
-    assert place_of_backups(open_book("26", backup_repository="/mnt/x")) == "/mnt/x"
-    assert place_of_backups(open_book("26", backup_repository="sftp:me@nas:/x")) == "sftp:me@nas:/x"
+    assert repository_address(open_book("26")) == str(home / "backups" / "lab")
+    assert repository_address(open_book("26", backup_repository="kept/here")) == str(home / "kept/here")
+    assert repository_address(open_book("26", backup_repository="/mnt/x")) == "/mnt/x"
+    assert repository_address(open_book("26", backup_repository="sftp:me@nas:/x")) == "sftp:me@nas:/x"
 
 
 def test_a_repository_that_disappeared_is_not_created_again(open_book: Callable[..., Book], repository: Restic) -> None:
@@ -320,9 +322,9 @@ def test_a_repository_that_disappeared_is_not_created_again(open_book: Callable[
 def test_cancel_names_the_backups_that_lose_their_password(open_book: Callable[..., Book]) -> None:
     book = open_book("26", backup_repository="/mnt/nas")
     record_repository_use(book)
-    assert "backups in" not in _folder(book.cluster)[0]
+    assert "backups in" not in _describe_folder(book.cluster)[0]
     book.cluster.secret(PASSWORD)
-    assert "the backups in /mnt/nas cannot be read" in _folder(book.cluster)[0]
+    assert "the backups in /mnt/nas cannot be read" in _describe_folder(book.cluster)[0]
 
 
 def facts(checked: str, sums: str) -> dict[str, list[str]]:
@@ -497,11 +499,11 @@ def test_a_snapshot_is_complete_only_after_its_commit_and_marker(repository: Res
     repository.make()
     assert repository.contents() == Contents([], [])
     incomplete = snapshot(1, complete=False, position="", size=0, seconds=0.0, server="", token="t")
-    with pytest.raises(ZeroDivisionError), repository.intake("lab", tags_of(incomplete), FILE) as intake:
+    with pytest.raises(ZeroDivisionError), repository.open_snapshot("lab", tags_of(incomplete), FILE) as intake:
         intake.write(STREAM)
         _ = 1 / 0
     assert contents_in(repository).snapshots == [] and not list(Path(repository.repository, "locks").iterdir())
-    with repository.intake("lab", tags_of(incomplete), FILE) as intake:
+    with repository.open_snapshot("lab", tags_of(incomplete), FILE) as intake:
         intake.write(STREAM)
         intake.commit(60)
     assert [each.complete for each in contents_in(repository).snapshots] == [False]
@@ -519,7 +521,7 @@ def test_segments_and_backups_share_a_repository(repository: Restic) -> None:
     repository.make()
     segment = Segment("", NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 9, 20)
     for tags, file in ((segment_tags(segment), "binlogs.tar"), (tags_of(snapshot(1)), FILE)):
-        with repository.intake("lab", tags, file) as intake:
+        with repository.open_snapshot("lab", tags, file) as intake:
             intake.write(b"logs")
             intake.commit(60)
     (found,) = contents_in(repository).pieces
@@ -533,7 +535,7 @@ import os, sys
 from swarmbook.components.backup.restic import Restic
 from swarmbook.base.secrets import Secret
 
-with Restic(sys.argv[1], Secret("x", "a-Password-of-ours-1"), 120).intake("lab", ["swarmbook-binlog"], "f") as intake:
+with Restic(sys.argv[1], Secret("x", "a-Password-of-ours-1"), 120).open_snapshot("lab", ["swarmbook-binlog"], "f") as intake:
     intake.write(bytes(8 << 20))
     print(intake._process.pid, flush=True)
     os.kill(os.getpid(), 9)
@@ -575,7 +577,7 @@ def test_restic_failures_map_to_error_codes(repository: Restic, tmp_path: Path) 
     repository.make()
     with raises(Code.REPOSITORY_PASSWORD):
         Restic(repository.repository, Secret("x", "not-That-Password-1"), 60).contents()
-    with repository.intake("lab", tags_of(snapshot(1)), FILE) as intake:
+    with repository.open_snapshot("lab", tags_of(snapshot(1)), FILE) as intake:
         intake.write(random.Random(1).randbytes(3 << 20))
         intake.commit(60)
         with raises(Code.SNAPSHOT_DAMAGED):
@@ -665,7 +667,7 @@ def test_the_password_is_not_in_restics_arguments_or_environment(
 
 
 def test_an_early_exit_of_restic_raises_an_error_from_write(repository: Restic) -> None:
-    with raises(Code.REPOSITORY_NOT_THERE), repository.intake("lab", tags_of(snapshot(1)), FILE) as intake:
+    with raises(Code.REPOSITORY_NOT_THERE), repository.open_snapshot("lab", tags_of(snapshot(1)), FILE) as intake:
         while True:
             intake.write(bytes(1 << 20))
 

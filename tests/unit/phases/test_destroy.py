@@ -20,7 +20,7 @@ from swarmbook.phases.destroy import destroy
 from swarmbook.phases.destroy import step as module
 from swarmbook.phases.destroy.commands import COMMANDS, _empty
 from swarmbook.phases.destroy.plan import plan_destroy, refuse_mounted, refuse_stopped_engine, refuse_taken
-from swarmbook.phases.destroy.probe import Installation, remains_on
+from swarmbook.phases.destroy.probe import Installation, installation_probe
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.cluster import Cluster
@@ -155,7 +155,7 @@ def run_probe(tmp_path: Path) -> Callable[..., subprocess.CompletedProcess[str]]
     environment = {"PATH": f"{tmp_path}:/usr/bin:/bin"}
 
     def ask(fails: str, probe: Probe[Any] | None = None) -> subprocess.CompletedProcess[str]:
-        command = ["sh", "-c", (probe or remains_on("lab", "")).command]
+        command = ["sh", "-c", (probe or installation_probe("lab", "")).command]
         return subprocess.run(command, env={**environment, "FAILS": fails}, capture_output=True, text=True, check=False)
 
     return ask
@@ -175,7 +175,7 @@ def test_an_unresponsive_engine_is_not_treated_as_having_no_tasks(run_probe: Cal
 
 def test_the_probe_succeeds_on_a_worker_that_cannot_list_services(run_probe: Callable[[str], Any]) -> None:
     result = run_probe("service")
-    installation = remains_on("lab", "").answer(result.stdout, "sw1")
+    installation = installation_probe("lab", "").answer(result.stdout, "sw1")
     # swarmbook has not configured this engine, so all its objects are foreign.
     assert (
         result.returncode == 0

@@ -16,13 +16,13 @@ from swarmbook.api.selection import selected
 from swarmbook.base.codes import Code
 from swarmbook.components.endpoint import switch
 from swarmbook.components.endpoint.haproxy import haproxy_cfg
-from swarmbook.components.firewall.ports import Users, wanted_ports
+from swarmbook.components.firewall.ports import Users, cluster_ports
 from swarmbook.components.galera.agents import AgentStatus, parse_agent_status, writer_among
 from swarmbook.diagnosis.endpoint import role_of
 from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params
 from swarmbook.phases.endpoint.election import elect
-from swarmbook.phases.endpoint.step import wanted_endpoint
+from swarmbook.phases.endpoint.step import desired_endpoint
 from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
 
@@ -84,7 +84,7 @@ def test_without_an_election_only_a_synced_member_is_shown_as_fenced() -> None:
 
 
 def test_the_endpoint_has_one_service_per_role_and_publishes_ports_on_request() -> None:
-    endpoint = wanted_endpoint(SHOP, "lab", "swarmbook/haproxy:x")
+    endpoint = desired_endpoint(SHOP, "lab", "swarmbook/haproxy:x")
     services = endpoint.document["services"]
     aliases = {role: service["networks"]["overlay"]["aliases"] for role, service in services.items()}
     assert aliases == {"writer": ["shop-writer"], "reader": ["shop-reader"]}
@@ -92,7 +92,7 @@ def test_the_endpoint_has_one_service_per_role_and_publishes_ports_on_request() 
     assert all(service["deploy"]["endpoint_mode"] == "dnsrr" for service in services.values())
     assert all(service["deploy"]["labels"]["swarmbook.cluster"] == "lab" for service in services.values())
     ports = SHOP.model_copy(update={"endpoint_writer_port": 3307})
-    published = wanted_endpoint(ports, "lab", "swarmbook/haproxy:x")
+    published = desired_endpoint(ports, "lab", "swarmbook/haproxy:x")
     assert published.document["services"]["writer"]["ports"] == [
         {"target": 3306, "published": 3307, "protocol": "tcp", "mode": "host"}
     ]
@@ -102,10 +102,10 @@ def test_the_endpoint_has_one_service_per_role_and_publishes_ports_on_request() 
 
 def test_the_firewall_opens_published_endpoint_ports_to_clients() -> None:
     ports = SHOP.model_copy(update={"endpoint_writer_port": 3307, "endpoint_reader_port": 3308})
-    by_number = {port.number: port for port in wanted_ports(ports)}
+    by_number = {port.number: port for port in cluster_ports(ports)}
     assert Users.CLIENTS in by_number[3307].users
     assert Users.CLIENTS in by_number[3308].users
-    assert {3307, 3308}.isdisjoint(port.number for port in wanted_ports(SHOP))
+    assert {3307, 3308}.isdisjoint(port.number for port in cluster_ports(SHOP))
 
 
 def test_writer_among_uses_the_highest_term() -> None:

@@ -10,8 +10,8 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.components.firewall import outside
-from swarmbook.components.firewall.nftables import FirewallState, rules_for, sum_of
-from swarmbook.components.firewall.ports import Port, Users, wanted_ports
+from swarmbook.components.firewall.nftables import FirewallState, rules_for, rules_hash
+from swarmbook.components.firewall.ports import Port, Users, cluster_ports
 from swarmbook.model.node import Endpoint, Jump, Node
 from swarmbook.params import Params
 from swarmbook.phases.firewalls.step import desired_firewalls, firewall_check
@@ -40,7 +40,7 @@ def numbers(rule: str) -> set[int]:
 
 @pytest.mark.parametrize("changes", [{}, {"mariadb_port": 0}, {"docker_api_port": 3376, "consul_https_port": 9501, "mariadb_port": 3307}])  # fmt: skip
 def test_the_final_rules_drop_exactly_the_cluster_ports(changes: dict[str, Any]) -> None:
-    ports = wanted_ports(PARAMS.model_copy(update=changes).view("03"))
+    ports = cluster_ports(PARAMS.model_copy(update=changes).view("03"))
     *_, tcp, udp = rules(**changes)
     for rule, protocol in ((tcp, "tcp"), (udp, "udp")):
         assert rule.startswith(f"{protocol} dport") and rule.endswith("counter drop")
@@ -76,11 +76,11 @@ def test_a_name_server_on_another_address_is_not_filtered() -> None:
 
 def test_adding_a_node_changes_the_rules_of_existing_nodes() -> None:
     before, after = (desired_firewalls(PARAMS.view("03"), NODES[:count], {}).rules["sw1"] for count in (1, 2))
-    assert sum_of(before) != sum_of(after) and "10.0.0.2" in after
+    assert rules_hash(before) != rules_hash(after) and "10.0.0.2" in after
 
 
 def test_this_computer_is_admitted_if_it_connects_without_ssh() -> None:
-    near = rules_for("10.0.0.1", ["10.0.0.1"], ["10.0.0.254"], {}, wanted_ports(PARAMS.view("03")))
+    near = rules_for("10.0.0.1", ["10.0.0.1"], ["10.0.0.254"], {}, cluster_ports(PARAMS.view("03")))
     assert "elements = { 10.0.0.1, 10.0.0.254 }" in near
 
 
@@ -139,8 +139,8 @@ def test_ports_that_cannot_be_scanned_are_not_reported_as_closed(node: Node, why
 def test_the_scan_distinguishes_open_and_closed_ports() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-        assert outside._connects("127.0.0.1", port) == "127.0.0.1"
-    assert outside._connects("127.0.0.1", port) == ""
+        assert outside._try_connect("127.0.0.1", port) == "127.0.0.1"
+    assert outside._try_connect("127.0.0.1", port) == ""
 
 
 @pytest.mark.parametrize(
@@ -159,4 +159,4 @@ def test_a_source_in_the_client_networks_counts_as_a_client(
 
 
 def test_every_port_declares_its_users() -> None:
-    assert all(port.users in (Users.NODES, Users.CONTAINERS) or Users.NODES | Users.CONTAINERS in port.users for port in wanted_ports(PARAMS.view("03")))  # fmt: skip
+    assert all(port.users in (Users.NODES, Users.CONTAINERS) or Users.NODES | Users.CONTAINERS in port.users for port in cluster_ports(PARAMS.view("03")))  # fmt: skip

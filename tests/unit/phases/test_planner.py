@@ -12,7 +12,7 @@ import yaml
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, OutOfOrder
 from swarmbook.book.book import Book
-from swarmbook.book.forecast import Forecast, PlannedBook, foresee
+from swarmbook.book.forecast import Forecast, PlannedBook, plan_step
 from swarmbook.book.step import Step
 from swarmbook.model.change import NEW_NODE, Action, Change, Word
 from swarmbook.model.node import Node
@@ -23,7 +23,7 @@ from swarmbook.ssh.keys import generate_key
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.pki import KeyUsage, Purpose
 from swarmbook.testing.errors import raises
-from tests.unit.steps import MAKE, made_step
+from tests.unit.steps import MAKE, make_step
 
 NOTHING = Path(__file__).parents[1] / "plans-from-nothing.yaml"
 
@@ -39,7 +39,7 @@ def creating_step(seen: Any = 0, **other: Any) -> Step[Any, Any]:
         return [Change(name, MAKE) for name in wanted.nodes if name not in (seen or ())]
 
     options: dict[str, Any] = {"observe": lambda book: seen, "plan": plan, "apply": forbidden, "verify": forbidden}
-    return made_step("making", **{**options, **other})
+    return make_step("making", **{**options, **other})
 
 
 def as_seen(ahead: Forecast, params: Params, seen: Any) -> Any:
@@ -52,7 +52,7 @@ def book(cluster: Cluster) -> PlannedBook:
 
 
 def test_planning_a_step_does_not_apply_it(book: PlannedBook) -> None:
-    foresee(book, creating_step(("sw1",)))
+    plan_step(book, creating_step(("sw1",)))
     assert book.ahead.steps == [PlannedStep("02", "making", (Change("sw2", MAKE),))]
 
 
@@ -60,7 +60,7 @@ def test_absent_nodes_are_assumed(book: PlannedBook) -> None:
     book.ahead.absent = {"sw2"}
     assert [node.name for node in book.nodes] == ["sw1", "sw2"]
     assert (book.ready(), list(book.fleet.hosts)) == (["sw1"], ["sw1"])
-    foresee(book, creating_step(("sw1",), assume=as_seen))
+    plan_step(book, creating_step(("sw1",), assume=as_seen))
     assert book.ahead.steps[-1].assumed == ("sw2",)
     book.ahead.absent = {"sw1", "sw2"}
 
@@ -68,7 +68,7 @@ def test_absent_nodes_are_assumed(book: PlannedBook) -> None:
         assert seen is None
         return ("none",)
 
-    foresee(book, creating_step(assume=empty, observe=forbidden))
+    plan_step(book, creating_step(assume=empty, observe=forbidden))
     changes = (Change("sw1", MAKE), Change("sw2", MAKE))
     assert book.ahead.steps[-1] == PlannedStep("02", "making", changes, ("sw1", "sw2"))
 
@@ -78,9 +78,9 @@ def test_a_missing_prerequisite_is_accepted_only_if_an_earlier_step_has_changes(
         raise OutOfOrder("run 03 first")
 
     with pytest.raises(OutOfOrder):  # no earlier step creates it, so the run would stop here too
-        foresee(book, creating_step(observe=missing_prerequisite, assume=as_seen))
-    foresee(book, creating_step(("sw1",)))
-    foresee(book, creating_step(observe=missing_prerequisite, assume=as_seen))
+        plan_step(book, creating_step(observe=missing_prerequisite, assume=as_seen))
+    plan_step(book, creating_step(("sw1",)))
+    plan_step(book, creating_step(observe=missing_prerequisite, assume=as_seen))
     assert book.ahead.steps[-1].assumed == ("sw1", "sw2")
 
 
@@ -88,8 +88,8 @@ def test_steps_after_an_unknown_outcome_are_not_planned(book: PlannedBook) -> No
     def make_unknown(ahead: Forecast, seen: Any, changes: list[Change]) -> None:
         ahead.unknown = "sw2 is down"
 
-    foresee(book, creating_step(forecast=make_unknown))
-    foresee(book, creating_step(observe=forbidden, plan=forbidden, assume=forbidden))
+    plan_step(book, creating_step(forecast=make_unknown))
+    plan_step(book, creating_step(observe=forbidden, plan=forbidden, assume=forbidden))
     assert book.ahead.steps[-1] == PlannedStep("02", "making", unknown="sw2 is down")
 
 
@@ -217,7 +217,7 @@ def test_a_missing_notebook_is_reported(from_nothing: Callable[..., Plan], home:
 def test_untouched_discards_new_secrets_and_certificates(cluster: Cluster) -> None:
     kept = cluster.secret("one").reveal()
     before = {path: path.read_bytes() for path in cluster.folder.rglob("*") if path.is_file()}
-    with cluster.untouched():
+    with cluster.read_only():
         assert cluster.secret("one").reveal() == kept
         other = cluster.secret("two").reveal()
         Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster).leaf(

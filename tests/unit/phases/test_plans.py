@@ -19,13 +19,13 @@ import yaml
 from swarmbook.base import errors
 from swarmbook.base.secrets import Secret
 from swarmbook.components.consul import config as consul_config
-from swarmbook.components.consul.gossip import key_mark
+from swarmbook.components.consul.gossip import key_fingerprint
 from swarmbook.components.consul.probe import Listener, NodeState
 from swarmbook.components.consul.tokens import Token
 from swarmbook.components.engine.api import api_names
 from swarmbook.components.engine.probe import Engine
 from swarmbook.components.engine.settings import drop_in_for, merge_settings, settings_for
-from swarmbook.components.firewall.nftables import FILES, FirewallState, sum_of
+from swarmbook.components.firewall.nftables import FILES, FirewallState, rules_hash
 from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.components.galera.probe import Galera, Member, Position, Wsrep
 from swarmbook.components.galera.stack import GaleraStack
@@ -145,7 +145,7 @@ def disk(raw: Mapping[str, Any]) -> Disk:
 def test_storage_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         state_by_node = {name: disk(raw) for name, raw in case["observed"].items()}
-        return lambda: disks.lay_out.plan(disks.wanted_disks(params, state_by_node), state_by_node)
+        return lambda: disks.lay_out.plan(disks.desired_disks(params, state_by_node), state_by_node)
 
     check(file, "02", prepare)
 
@@ -277,7 +277,7 @@ def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
         roles = {name: state.get("role", "server") for name, state in observed["nodes"].items()}
         servers = [node(name).private_address for name, role in roles.items() if role == "server"]
         files = ("tokens.json", "ca.pem", "cert.pem", "key.pem")
-        document = consul_config.document("lab", "swarmbook/consul:x", "consul-server-1", "consul-client-1")
+        document = consul_config.stack_file("lab", "swarmbook/consul:x", "consul-server-1", "consul-client-1")
         configs = {
             name: consul_config.agent_config(params, node(name), role, servers, ("192.0.2.53",), True)
             for name, role in roles.items()
@@ -314,7 +314,9 @@ def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
         secret_names = [*secret_names, *observed.get("more_secrets", ())]
         known = tokens if observed.get("tokens") == "wanted" else observed.get("tokens", ())
         marks = frozenset(tokens[name].mark if name in tokens else name for name in known)
-        keys = frozenset(key_mark(gossip.reveal() if key == "wanted" else key) for key in observed.get("keys", ()))
+        keys = frozenset(
+            key_fingerprint(gossip.reveal() if key == "wanted" else key) for key in observed.get("keys", ())
+        )
         leader, let_in, version = (
             observed.get("leader", ""),
             observed.get("let_in", True),
@@ -363,7 +365,7 @@ def test_firewall_plans_match_their_cases(file: Path, node: MakeNode) -> None:
             state = dict(raw)
             if state.pop("stands", False):
                 fields = {
-                    "rules": sum_of(desired.rules[name]),
+                    "rules": rules_hash(desired.rules[name]),
                     "loaded": True,
                     "intact": True,
                     "boots": True,
@@ -440,7 +442,7 @@ def test_election_plans_match_their_cases(file: Path) -> None:
 def test_endpoint_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = dict(case["observed"])
-        desired = endpoint_step.wanted_endpoint(params, "lab", "swarmbook/haproxy:x")
+        desired = endpoint_step.desired_endpoint(params, "lab", "swarmbook/haproxy:x")
         for change in case.get("changes", ()):  # a config's name ends with the hash of its content
             change["things"] = [
                 next(name for name in desired.settings if name.startswith(thing[: -len("CONFIG")])) if thing.endswith("-CONFIG") else thing

@@ -15,7 +15,7 @@ from swarmbook.book.book import Book
 from swarmbook.phases import renewal
 from swarmbook.phases.renewal import LATE, Holder, renew
 from swarmbook.ssh.probe import Refused
-from swarmbook.state.pki import KeyUsage, Purpose, end_of
+from swarmbook.state.pki import KeyUsage, Purpose, expiry_of
 
 VOLUME = "/var/lib/docker/volumes/galera-data/_data"
 AGENT, MEMBER = Holder(renewal.AGENT), Holder(VOLUME, "galera")
@@ -47,7 +47,7 @@ def test_each_expired_holder_gets_its_own_new_certificate(book: Book) -> None:
     agent, member = wanted.files["sw1"][AGENT], wanted.files["sw1"][MEMBER]
     assert agent.keys() == {"cert.pem", "key.pem"}
     assert member.keys() == {"cert.pem", "key.pem", "server_cert.pem", "server_key.pem"}
-    assert end_of(agent["cert.pem"]) > NOW + timedelta(days=360)
+    assert expiry_of(agent["cert.pem"]) > NOW + timedelta(days=360)
     # Notebooks 04 and 07 find the same certificates in the cluster's folder, and have nothing to replace.
     leaf = book.leaf(Purpose.CONSUL, "sw1", ["sw1", "consul"], KeyUsage.PEER)
     assert leaf.certificate == agent["cert.pem"]
@@ -72,19 +72,21 @@ def _answer(agent: bytes = b"", members: str = "") -> str:
 
 
 def test_a_renewed_certificate_beside_the_data_counts_as_current(book: Book) -> None:
-    probe = renewal._ends("")
+    probe = renewal._expiry_probe("")
     leaf = book.authority(Purpose.REPLICATION).sign("x", ["x"], KeyUsage.PEER, timedelta(days=9))
     assert probe.answer(_answer(), "sw1") == {}
     found = probe.answer(_answer(leaf.certificate, f"{VOLUME} 1700000000 "), "sw1")
-    assert found == {AGENT: end_of(leaf.certificate), MEMBER: datetime.fromtimestamp(1700000000, timezone.utc)}
+    assert found == {AGENT: expiry_of(leaf.certificate), MEMBER: datetime.fromtimestamp(1700000000, timezone.utc)}
     renewed = base64.b64encode(leaf.certificate).decode()
-    assert probe.answer(_answer(members=f"{VOLUME} 1700000000 {renewed}"), "sw1") == {MEMBER: end_of(leaf.certificate)}
+    assert probe.answer(_answer(members=f"{VOLUME} 1700000000 {renewed}"), "sw1") == {
+        MEMBER: expiry_of(leaf.certificate)
+    }
 
 
 @pytest.mark.parametrize("folder", ["/etc", "/var/lib/docker/volumes/../../x-data/_data", "/srv/db/../galera"])
 def test_a_folder_outside_the_data_path_is_refused(folder: str) -> None:
     with pytest.raises(Refused):
-        renewal._ends("/srv/db").answer(_answer(members=f"{folder} 1700000000 "), "sw1")
+        renewal._expiry_probe("/srv/db").answer(_answer(members=f"{folder} 1700000000 "), "sw1")
 
 
 def test_unrelated_files_are_ignored(tmp_path: Path) -> None:
@@ -95,7 +97,7 @@ def test_unrelated_files_are_ignored(tmp_path: Path) -> None:
         (tmp_path / name).mkdir()
         (tmp_path / name / "certificates").write_text(content)
     (tmp_path / "with a blank").mkdir()
-    probe = renewal._ends(str(tmp_path))
+    probe = renewal._expiry_probe(str(tmp_path))
     output = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=True).stdout
     assert probe.answer(output, "sw1") == {
         Holder(f"{tmp_path}/galera", "galera"): datetime.fromtimestamp(1700000000, timezone.utc)

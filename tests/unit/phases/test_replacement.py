@@ -10,7 +10,7 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.components.galera.probe import Member, Wsrep
-from swarmbook.components.galera.stack import own_secrets
+from swarmbook.components.galera.stack import member_secret_names
 from swarmbook.components.swarm.stack import secret_base
 from swarmbook.model.node import Node
 from swarmbook.model.phases import PHASES
@@ -38,7 +38,9 @@ def test_no_worker_takes_the_place_of_an_excluded_manager() -> None:
 
 def test_member_secrets_are_not_matched_by_name_prefix() -> None:
     name = "galera-sw1-b-key-pem-0123456789"
-    assert secret_base(name) in own_secrets(Params(), "sw1-b") and secret_base(name) not in own_secrets(Params(), "sw1")
+    assert secret_base(name) in member_secret_names(Params(), "sw1-b") and secret_base(name) not in member_secret_names(
+        Params(), "sw1"
+    )
 
 
 def test_scale_and_replace_count_as_destructive_phases() -> None:

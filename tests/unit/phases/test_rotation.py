@@ -13,9 +13,9 @@ from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.components.monitoring.services import password_of
 from swarmbook.model.change import Action
-from swarmbook.model.phases import ROTATIONS, rotation_chapters
+from swarmbook.model.phases import ROTATIONS, rotation_phases
 from swarmbook.params import Params, params_from_namespace
-from swarmbook.params.without import left_out
+from swarmbook.params.without import without_nodes
 from swarmbook.phases.rotation import begin, two_stages
 from swarmbook.state.pki import Purpose, Stage
 
@@ -152,9 +152,9 @@ def test_an_unrotatable_credential_is_refused_by_name_and_skipped_by_all(
 
 
 def test_a_rotation_selects_the_notebooks_that_deploy_it(open_cluster: Callable[..., Book]) -> None:
-    assert rotation_chapters(["join-tokens", "swarm"]) == ["29"]
-    assert rotation_chapters(["watch-password"]) == ["29", "24"]
-    assert rotation_chapters(["consul-tokens", "engine"]) == ["29", "03", "04", "07"]
+    assert rotation_phases(["join-tokens", "swarm"]) == ["29"]
+    assert rotation_phases(["watch-password"]) == ["29", "24"]
+    assert rotation_phases(["consul-tokens", "engine"]) == ["29", "03", "04", "07"]
 
 
 # -- without a node ----------------------------------------------------------------------------------------------------
@@ -171,12 +171,12 @@ FIVE = Params(nodes=["sw1", "sw2", "sw3", "sw4", "sw5"], swarm_managers=3)
     ],
 )
 def test_remaining_nodes_keep_their_roles(gone: list[str], managers: list[str], members: list[str]) -> None:
-    left = left_out(FIVE, gone)
+    left = without_nodes(FIVE, gone)
     assert (left.managers(), left.members(), left.without) == (managers, members, gone)
 
 
 def test_a_notebook_accepts_an_even_number_of_remaining_managers() -> None:
-    left = left_out(FIVE, ["sw1"])
+    left = without_nodes(FIVE, ["sw1"])
     given = params_from_namespace("03", left.model_dump())
     assert given.managers() == ["sw2", "sw3"] and given.without == ["sw1"]
 
@@ -187,12 +187,12 @@ def test_a_notebook_accepts_an_even_number_of_remaining_managers() -> None:
 )
 def test_excluding_an_unknown_node_or_all_managers_is_refused(gone: list[str], why: str) -> None:
     with pytest.raises(UsageError, match=why):
-        left_out(FIVE, gone)
+        without_nodes(FIVE, gone)
 
 
 def test_excluding_the_last_member_is_refused() -> None:
     with pytest.raises(UsageError, match="no member would be left"):
-        left_out(FIVE.model_copy(update={"galera_nodes": ["sw4"]}), ["sw4"])
+        without_nodes(FIVE.model_copy(update={"galera_nodes": ["sw4"]}), ["sw4"])
 
 
 @pytest.mark.parametrize(
@@ -209,7 +209,7 @@ def test_excluding_a_node_runs_notebook_03_before_other_changes(
     numbers: list[str], run: list[str], tmp_path: Path
 ) -> None:
     assert with_03(numbers, FIVE) == numbers
-    assert with_03(numbers, left_out(FIVE, ["sw5"])) == run
+    assert with_03(numbers, without_nodes(FIVE, ["sw5"])) == run
 
 
 def test_a_declared_users_password_rotates_alone_in_two_stages(open_cluster: Callable[..., Book]) -> None:

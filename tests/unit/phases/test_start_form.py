@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from swarmbook.book.book import Book
 from swarmbook.params import Params, load_params
 from swarmbook.phases.start.form import Form, edit, rewrite
-from swarmbook.state.active_params import followed
+from swarmbook.state.active_params import active_params
 from swarmbook.state.cluster import Cluster
 
 FILE = """# The shop's cluster.
@@ -119,7 +119,7 @@ def test_another_cluster_gets_a_file_of_its_own_which_the_notebooks_follow(form:
     form.save.click()
     assert (tmp_path / "shop.yaml").read_text() == FILE
     assert load_params(tmp_path / "bar.yaml").cluster == "bar" and "# its name" in form.path.read_text()
-    assert followed(tmp_path, "lab", "lab") == tmp_path / "bar.yaml"
+    assert active_params(tmp_path, "lab", "lab") == tmp_path / "bar.yaml"
 
 
 def test_every_parameter_has_a_field_that_takes_its_default(tmp_path: Path) -> None:

@@ -16,7 +16,7 @@ from swarmbook.params import Params
 from swarmbook.phases.planner import steps_of
 from swarmbook.ssh.commands import sh
 from swarmbook.state.cluster import Cluster
-from tests.unit.steps import made_step
+from tests.unit.steps import make_step
 
 ALL = [
     pytest.param(step, id=f"{number}-{name.replace(':', '.')}")
@@ -61,5 +61,5 @@ def test_observe_cannot_run_commands_or_upload_files(cluster: Cluster) -> None:
     for acts in (runs, puts):
         book = Book("02", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
         with pytest.raises(AssertionError, match="read-only while a step observes"):
-            made_step("acting", observe=acts, plan=lambda wanted, seen: [])(book)
+            make_step("acting", observe=acts, plan=lambda wanted, seen: [])(book)
         book.close()

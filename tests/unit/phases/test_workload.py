@@ -14,10 +14,16 @@ from swarmbook.api.selection import BUILD, selected
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.cli import main
-from swarmbook.cli.workload import words
-from swarmbook.components.workload.connections import DirectConnector, ThroughSsh, login_of, of_role
-from swarmbook.components.workload.folder import claimed, create_run_folder, last, mark_removed, save_figures
-from swarmbook.components.workload.run import _rows, figures_table, picture
+from swarmbook.cli.workload import progress_line
+from swarmbook.components.workload.connections import DirectConnector, SshConnector, login_of, role_connectors
+from swarmbook.components.workload.folder import (
+    create_run_folder,
+    last_run_folder,
+    mark_removed,
+    save_figures,
+    workload_lock,
+)
+from swarmbook.components.workload.run import _rows, draw_workload, figures_table
 from swarmbook.model.phases import PHASES, Kind
 from swarmbook.params import Params
 from swarmbook.phases.workload.step import _member_and_tls
@@ -55,9 +61,11 @@ def test_use_without_a_cluster_suggests_swarmbook_run(home: Path) -> None:
 
 
 def test_the_progress_line_shows_throughput_latency_and_the_writer() -> None:
-    assert words(Counters(0.0)) == "0 s · 0 commits · 0 per second · writer none"
-    assert words(COUNTERS) == "10 s · 70 commits · 10 per second · p95 latency 20 ms · writer galera-sw2"
-    assert words(Counters(12.0, COUNTERS.commits, (), COUNTERS.met)).endswith("writer galera-sw2 · no commit for 2.1 s")
+    assert progress_line(Counters(0.0)) == "0 s · 0 commits · 0 per second · writer none"
+    assert progress_line(COUNTERS) == "10 s · 70 commits · 10 per second · p95 latency 20 ms · writer galera-sw2"
+    assert progress_line(Counters(12.0, COUNTERS.commits, (), COUNTERS.met)).endswith(
+        "writer galera-sw2 · no commit for 2.1 s"
+    )
 
 
 def test_the_figures_and_the_picture_agree() -> None:
@@ -68,8 +76,8 @@ def test_the_figures_and_the_picture_agree() -> None:
     text = figures_table(measured).to_text()
     assert "70, 7.0 per second" in text and "3.10 s, starting at 1.9 s" in text
     assert "galera-sw1 (from 0.0 s), then galera-sw2 (from 5.0 s)" in text
-    assert "no commit for 3.1 s" in picture(COUNTERS) and "galera-sw2 is the writer" in picture(COUNTERS)
-    late = picture(COUNTERS, 4.0)
+    assert "no commit for 3.1 s" in draw_workload(COUNTERS) and "galera-sw2 is the writer" in draw_workload(COUNTERS)
+    late = draw_workload(COUNTERS, 4.0)
     assert "no commit" not in late and "galera-sw2 is the writer" in late, (
         "a writer that took over before the window must still be shown"
     )
@@ -96,33 +104,33 @@ def test_each_violation_gives_a_failing_check(verdict: Verdict | str, expected: 
 
 
 def test_only_one_workload_runs_at_a_time(home: Path) -> None:
-    with claimed("lab"), raises(Code.LOCK_HELD, "swarmbook use PARAMS"), claimed("lab"):
+    with workload_lock("lab"), raises(Code.LOCK_HELD, "swarmbook use PARAMS"), workload_lock("lab"):
         pass
-    with claimed("lab"):
+    with workload_lock("lab"):
         pass
 
 
 def test_the_last_completed_run_is_found(home: Path) -> None:
     with raises(Code.OUT_OF_ORDER, "swarmbook use PARAMS"):
-        last("lab")
+        last_run_folder("lab")
     first, second = create_run_folder("lab"), create_run_folder("lab")
     with raises(Code.OUT_OF_ORDER):
-        last("lab")
+        last_run_folder("lab")
     save_figures(second, {})
-    assert last("lab") == second, "the other run did not finish"
+    assert last_run_folder("lab") == second, "the other run did not finish"
     save_figures(first, {})
-    assert last("lab").parent == first.parent
+    assert last_run_folder("lab").parent == first.parent
     mark_removed("lab")
     with raises(Code.OUT_OF_ORDER, "already been removed"):
-        last("lab")
+        last_run_folder("lab")
 
 
 def test_the_workload_uses_a_published_port_or_else_ssh(open_book: Callable[..., Book]) -> None:
-    by_ssh = of_role(open_book("09"), "writer")
-    assert [type(connector) for connector in by_ssh] == [ThroughSsh] * 4 and by_ssh[0].name == "sw1"
-    direct = of_role(open_book("09", endpoint_writer_port=3307), "writer")
+    by_ssh = role_connectors(open_book("09"), "writer")
+    assert [type(connector) for connector in by_ssh] == [SshConnector] * 4 and by_ssh[0].name == "sw1"
+    direct = role_connectors(open_book("09", endpoint_writer_port=3307), "writer")
     assert [type(connector) for connector in direct] == [DirectConnector] * 4
-    assert type(of_role(open_book("09", endpoint_writer_port=3307), "reader")[0]) is ThroughSsh
+    assert type(role_connectors(open_book("09", endpoint_writer_port=3307), "reader")[0]) is SshConnector
 
 
 def test_the_workload_requires_an_application_user(open_book: Callable[..., Book]) -> None:

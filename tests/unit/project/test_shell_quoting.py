@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.base.text import typed
+from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.diagnosis.status import how_to_reach, tunnel_command
 from swarmbook.model.node import Endpoint, Jump, Node
@@ -42,7 +42,7 @@ def _last_word(value: ast.expr) -> str:
 
 def test_every_path_in_a_suggested_command_is_quoted() -> None:
     wrong = [
-        f"{file.relative_to(ROOT)}:{part.lineno}: {{{ast.unparse(part.value)}}}: use typed()"
+        f"{file.relative_to(ROOT)}:{part.lineno}: {{{ast.unparse(part.value)}}}: use shell_quoted()"
         for file in sorted((ROOT / "swarmbook").rglob("*.py"))
         for part in _command_values(ast.parse(file.read_text(encoding="utf-8")))
         if _last_word(part.value) in _PATHS
@@ -102,7 +102,7 @@ def test_connection_instructions_can_be_pasted_into_a_shell(odd: Cluster) -> Non
 
 @pytest.mark.parametrize("path", [SPECIAL_NAME, "plain", "$(reboot)", "`id`", "a\\b", "-rf", "~", "*"])
 def test_a_quoted_path_is_one_shell_word(path: str) -> None:
-    result = subprocess.run(["sh", "-c", f"printf %s {typed(path)}"], capture_output=True, text=True, check=True)
+    result = subprocess.run(["sh", "-c", f"printf %s {shell_quoted(path)}"], capture_output=True, text=True, check=True)
     assert result.stdout == path
 
 

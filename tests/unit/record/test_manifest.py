@@ -17,7 +17,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.results import ChapterRecord
 from swarmbook.record import signing as signing_module
-from swarmbook.record.evidence import Evidence, circumstances
+from swarmbook.record.evidence import Evidence, run_context
 from swarmbook.record.manifest import SIGNER, files_of, hash_of, seal
 from swarmbook.record.reader import read_record
 from swarmbook.record.signing import BadSignature, Signing, Unsigned, fingerprint, verify
@@ -114,16 +114,16 @@ def test_the_git_commit_and_dirty_state_are_recorded(tmp_path: Path, monkeypatch
             ["git", "-C", str(tmp_path), *options, *words], check=True, capture_output=True, text=True
         ).stdout.strip()
 
-    assert circumstances(tmp_path)["git"] is None
+    assert run_context(tmp_path)["git"] is None
     git("init", "-q")
     (tmp_path / "a").touch()
     git("add", "a")
     git("commit", "-qm", "a")
-    assert circumstances(tmp_path)["git"] == {"commit": git("rev-parse", "HEAD"), "dirty": False}
+    assert run_context(tmp_path)["git"] == {"commit": git("rev-parse", "HEAD"), "dirty": False}
     (tmp_path / "b").touch()
-    assert circumstances(tmp_path)["git"]["dirty"] is True
+    assert run_context(tmp_path)["git"]["dirty"] is True
     monkeypatch.setenv("PATH", "/nowhere")
-    assert circumstances(tmp_path)["git"] is None
+    assert run_context(tmp_path)["git"] is None
     assert signing_module.git_config(tmp_path, "gpg.format") == ""
 
 

@@ -17,7 +17,7 @@ from click.testing import CliRunner
 from moto.server import ThreadedMotoServer
 
 from swarmbook.cli import main
-from swarmbook.record.store import copied
+from swarmbook.record.store import copy_runs
 
 KEPT = Path(__file__).parents[1] / "kept" / "run-format-1"
 FIRST, SECOND = "2026-12-18T10-00-00Z", "2026-12-19T10-00-00Z"
@@ -55,21 +55,21 @@ def bucket(s3: str, monkeypatch: pytest.MonkeyPatch) -> str:
 
 def test_runs_are_copied_to_a_folder_once(runs: Path, tmp_path: Path) -> None:
     address = f"file://{tmp_path}/mnt/runs"
-    assert copied(runs, address, 60) == (True, f"runs in {address}: 2 runs copied, 2 runs in the store")
+    assert copy_runs(runs, address, 60) == (True, f"runs in {address}: 2 runs copied, 2 runs in the store")
     store = tmp_path / "mnt" / "runs" / "lab"
     assert sorted(path.name for path in store.iterdir()) == [FIRST, SECOND, "index.html"]
     assert (store / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
     (runs / FIRST / "ledger.jsonl").write_text("another one\n")
     third = "2026-12-20T10-00-00Z"
     shutil.copytree(KEPT, runs / third)
-    assert copied(runs, address, 60)[1].endswith(": 1 run copied, 3 runs in the store")
+    assert copy_runs(runs, address, 60)[1].endswith(": 1 run copied, 3 runs in the store")
     assert (store / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
     assert third in (store / "index.html").read_text()
 
 
 def test_runs_are_copied_to_and_read_from_a_locked_bucket(runs: Path, bucket: str) -> None:
     address = f"s3://{bucket}/audit"
-    assert copied(runs, address, 60)[1].endswith(": 2 runs copied, 2 runs in the store")
+    assert copy_runs(runs, address, 60)[1].endswith(": 2 runs copied, 2 runs in the store")
     client = boto3.client("s3")
     key = f"audit/lab/{FIRST}/ledger.jsonl"
     version = client.list_object_versions(Bucket=bucket, Prefix=key)["Versions"][0]["VersionId"]
@@ -117,9 +117,9 @@ def test_an_object_name_that_escapes_the_run_folder_is_refused(
 
 
 def test_an_unavailable_store_does_not_block_the_run(runs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert "install gcsfs" in copied(runs, "gs://bucket/runs", 60)[1]
-    assert "not copied: " in copied(runs, "nothing://bucket/runs", 60)[1]
+    assert "install gcsfs" in copy_runs(runs, "gs://bucket/runs", 60)[1]
+    assert "not copied: " in copy_runs(runs, "nothing://bucket/runs", 60)[1]
     monkeypatch.setattr("swarmbook.record.store._copy", lambda *_: time.sleep(60))
-    assert copied(runs, "s3://bucket/runs", 0.1) == (
+    assert copy_runs(runs, "s3://bucket/runs", 0.1) == (
         False, "runs in s3://bucket/runs: not copied within 0.1 s",
     )  # fmt: skip

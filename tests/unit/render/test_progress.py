@@ -16,7 +16,7 @@ from swarmbook.base import secrets
 from swarmbook.base.activity import doing
 from swarmbook.base.wait import wait_for
 from swarmbook.render import progress
-from swarmbook.render.progress import AtWork, Progress, line
+from swarmbook.render.progress import ActivityLine, Progress, line
 
 
 class Cell:
@@ -71,7 +71,7 @@ def test_nothing_is_shown_outside_a_notebook(
 
 @pytest.fixture
 def interactive(cell: Cell, monkeypatch: pytest.MonkeyPatch) -> Cell:
-    monkeypatch.setattr(progress, "somebody_watches", lambda: True)
+    monkeypatch.setattr(progress, "is_interactive_kernel", lambda: True)
     return cell
 
 
@@ -79,20 +79,20 @@ def test_a_steps_activity_is_updated_and_then_cleared(interactive: Cell) -> None
     """There is always exactly one output, so that the saved notebook does not depend on the step's duration."""
     secrets.register("swordfish-swordfish")
     with (
-        AtWork(every_s=0.01),
+        ActivityLine(every_s=0.01),
         doing("sw2", "echo swordfish-swordfish\nsleep 5"),
         doing("sw1", "echo swordfish-swordfish\nsleep 5"),
     ):
         until(lambda: interactive.lines[-1].endswith(f" s · sw1, sw2: echo {secrets.MASK} sleep 5"))
     assert interactive.lines[0] == interactive.lines[-1] == ""
     interactive.lines.clear()
-    with AtWork(every_s=60):
+    with ActivityLine(every_s=60):
         pass
     assert interactive.lines == [""]
 
 
 def test_a_steps_activity_is_also_cleared_after_an_error(interactive: Cell) -> None:
-    with pytest.raises(ZeroDivisionError), AtWork(every_s=0.01):
+    with pytest.raises(ZeroDivisionError), ActivityLine(every_s=0.01):
         until(lambda: interactive.lines[-1].endswith(" s · working"))
         _ = 1 / 0
     assert interactive.lines[-1] == ""
@@ -100,11 +100,11 @@ def test_a_steps_activity_is_also_cleared_after_an_error(interactive: Cell) -> N
 
 def test_a_run_writes_the_activity_to_its_folder(cell: Cell, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(IPython, "get_ipython", lambda: SimpleNamespace(kernel=object()))
-    with AtWork(every_s=60):
+    with ActivityLine(every_s=60):
         assert cell.lines == [""], "an interactive kernel shows the line"
     cell.lines.clear()
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(tmp_path))
-    with AtWork(every_s=0.01), doing("sw1", "waits: sw1 runs 1-big.sql"):
+    with ActivityLine(every_s=0.01), doing("sw1", "waits: sw1 runs 1-big.sql"):
         until(lambda: [file.read_text() for file in tmp_path.iterdir()] == ["sw1: waits: sw1 runs 1-big.sql"])
         assert cell.lines == [], "a run's kernel writes only to the folder"
     assert list(tmp_path.iterdir()) == []

@@ -13,10 +13,10 @@ from swarmbook.book import book as books
 from swarmbook.book.book import Book
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.params import Params
-from swarmbook.render.widgets import confirm_box, somebody_watches
+from swarmbook.render.widgets import confirm_box, is_interactive_kernel
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
-from tests.unit.steps import made_step
+from tests.unit.steps import make_step
 
 
 def test_only_the_exact_word_confirms() -> None:
@@ -39,13 +39,13 @@ def test_only_the_exact_word_confirms() -> None:
 def shown(home: Path, monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     """Simulate an interactive notebook, and collect the displayed prompts."""
     found: list[Any] = []
-    monkeypatch.setattr(books, "somebody_watches", lambda: True)
+    monkeypatch.setattr(books, "is_interactive_kernel", lambda: True)
     monkeypatch.setattr(books, "display", lambda what, **how: found.append(what))
     return found
 
 
 def step(book: Book, things: list[str], done: list[str]) -> Any:
-    return made_step(
+    return make_step(
         "taking away",
         plan=lambda wanted, seen: [
             Change("sw1", Action.REMOVE, (thing,), Word.DESTROY) for thing in things if thing not in done
@@ -71,4 +71,4 @@ def test_a_confirmation_is_valid_once_and_only_for_the_listed_changes(shown: lis
 
 
 def test_a_test_process_is_not_interactive() -> None:
-    assert not somebody_watches()
+    assert not is_interactive_kernel()

@@ -8,7 +8,7 @@ import pytest
 import zstandard
 
 from swarmbook.base.errors import WorldError
-from swarmbook.ssh.compression import packed, unpacked
+from swarmbook.ssh.compression import compress, decompressing
 
 DATA = random.Random(1).randbytes(300_000) + b"a page of zeros" + bytes(5 << 20)
 
@@ -22,28 +22,28 @@ def test_data_is_decompressed_in_chunks_of_any_size(size: int) -> None:
     data = DATA[: size * 100_000]
     sent = zstandard.compress(data)
     pieces: list[bytes] = []
-    take = unpacked(pieces.append, broken)
+    take = decompressing(pieces.append, broken)
     for at in range(0, len(sent), size):
         take(sent[at : at + size])
     assert b"".join(pieces) == data
 
 
 def test_compressed_data_is_valid_zstd() -> None:
-    sent = b"".join(packed(DATA[at : at + 100_000] for at in range(0, len(DATA), 100_000)))
+    sent = b"".join(compress(DATA[at : at + 100_000] for at in range(0, len(DATA), 100_000)))
     assert len(sent) < len(DATA) / 10
     assert zstandard.ZstdDecompressor().decompressobj().decompress(sent) == DATA
-    assert zstandard.ZstdDecompressor().decompressobj().decompress(b"".join(packed([]))) == b""
+    assert zstandard.ZstdDecompressor().decompressobj().decompress(b"".join(compress([]))) == b""
 
 
 def test_highly_compressed_input_is_delivered_in_bounded_chunks() -> None:
     sizes: list[int] = []
-    unpacked(lambda piece: sizes.append(len(piece)), broken)(zstandard.compress(bytes(300 << 20)))
+    decompressing(lambda piece: sizes.append(len(piece)), broken)(zstandard.compress(bytes(300 << 20)))
     assert sum(sizes) == 300 << 20 and max(sizes) <= 1 << 20
 
 
 def test_uncompressed_input_raises_the_callers_error() -> None:
     with pytest.raises(WorldError, match="it broke off") as error:
-        unpacked(lambda _: None, broken)(b"bash: zstd: command not found\n")
+        decompressing(lambda _: None, broken)(b"bash: zstd: command not found\n")
     assert "decompression failed" in error.value.seen
 
 
@@ -52,4 +52,4 @@ def test_an_error_from_the_sink_propagates() -> None:
         raise KeyError(len(piece))
 
     with pytest.raises(KeyError):
-        unpacked(full, broken)(zstandard.compress(DATA))
+        decompressing(full, broken)(zstandard.compress(DATA))

@@ -116,7 +116,7 @@ def test_the_result_matches_ssh_dash_g(config: Path, name: str) -> None:
     )
     pairs = [line.partition(" ")[::2] for line in result.stdout.splitlines()]
     effective = dict(reversed(pairs))
-    route = settings_for(config).way(name)
+    route = settings_for(config).route(name)
     assert (route.login.end.host.lower(), str(route.login.end.port), route.login.user) == (
         effective["hostname"],
         effective["port"],
@@ -138,18 +138,18 @@ def hops(route: Route | None) -> list[str]:
 
 
 def test_jump_hosts_are_resolved_through_their_own_entries(config: Path) -> None:
-    routes = settings_for(config).ways(["n1=db2", "n2=two-hops", "n3=db3:23", "n4=me@db1"])
+    routes = settings_for(config).routes(["n1=db2", "n2=two-hops", "n3=db3:23", "n4=me@db1"])
     assert hops(routes["n1"]) == ["ops@203.0.113.1:2201", "someone@10.0.0.12:2022"]
     assert hops(routes["n2"]) == ["web@first.example.com:2200", "hop@10.9.9.1:2022", "last@10.9.9.9:2022"]
     assert hops(routes["n3"]) == ["ops@203.0.113.1:2201", "last@db3.db.example.com:23"]
     assert hops(routes["n4"]) == ["me@10.0.0.11:2222"], "the parameters take precedence"
     assert f"db2 in {config}, line 8" in str(routes["n1"]) and "via ops@203.0.113.1:2201" in str(routes["n1"])
-    one = RouteSettings(config.parent, str(config), jump="bastion").ways(["n1=db1", "n2=two-hops"])
+    one = RouteSettings(config.parent, str(config), jump="bastion").routes(["n1=db1", "n2=two-hops"])
     assert all(hops(route)[:-1] == ["ops@203.0.113.1:2201"] for route in one.values())
 
 
 def test_without_a_configuration_the_parameters_alone_define_the_route(config: Path) -> None:
-    routes = RouteSettings(config.parent, key="~/.ssh/key", jump="x@j:24").ways(["n1=db1", "n2=a@[fd00::1]:23"])
+    routes = RouteSettings(config.parent, key="~/.ssh/key", jump="x@j:24").routes(["n1=db1", "n2=a@[fd00::1]:23"])
     assert [str(route) for route in routes.values()] == ["root@db1:22 via x@j:24", "a@fd00::1:23 via x@j:24"]
     assert [each.value for each in routes["n1"].files] == [str(config.parent / "key")]
 
@@ -191,7 +191,7 @@ def test_unsupported_settings_are_refused_with_their_line(config: Path, case: st
     first = first.format(config=config, folder=config.parent / "conf.d")
     config.write_text(f"{first}\n{CONFIG.replace('Include conf.d/*.conf', '')}")
     with raises(Code.SSH_CONFIG_UNCLEAR, words) as caught:
-        RouteSettings(config.parent, str(config), agent="SSH_AUTH_SOCK").way(name)
+        RouteSettings(config.parent, str(config), agent="SSH_AUTH_SOCK").route(name)
     assert caught.value.next
     assert number == 0 or f"{config}, line {number}" in str(caught.value.where)
 
@@ -201,10 +201,10 @@ def test_an_unsupported_match_block_without_effect_is_ignored(config: Path) -> N
         "Host db1\n HostName 10.0.0.1\n User x\n ProxyJump none\nMatch exec true\n User y\n ProxyCommand z\n ForwardAgent yes\n"
         "Match host other exec true\n IdentityFile a\nMatch !originalhost db* exec true\n IdentityFile b\n"
     )
-    route = settings_for(config).way("db1")
+    route = settings_for(config).route("db1")
     assert hops(route) == ["x@10.0.0.1:22"] and not route.files
 
 
 def test_a_missing_configuration_is_reported(tmp_path: Path) -> None:
     with raises(Code.SSH_CONFIG_UNCLEAR, "cannot be read", "ssh_config in the parameters"):
-        settings_for(tmp_path / "absent").way("db1")
+        settings_for(tmp_path / "absent").route("db1")

@@ -217,7 +217,7 @@ def test_a_large_file_is_sent_in_chunks(
 
 def test_a_command_uses_the_hosts_default_timeout(fleet: Callable[..., Fleet]) -> None:
     host = fleet()["sw1"]
-    host.patience_s = 0.5
+    host.timeout_s = 0.5
     with raises(Code.COMMAND_TIMED_OUT, "0.5 s", "wait_timeout"):
         host.run("sleep 30")
     assert host.run("sleep 0.6; echo ran", timeout_s=20).stdout == "ran\n"
@@ -541,7 +541,7 @@ def test_a_secret_is_masked_before_output_is_cut(node: MakeNode, monkeypatch: py
     with pytest.raises(LoginRefused) as refused:
         host.run("false")
     assert "vvvvvv" not in str(refused.value)
-    monkeypatch.setattr(hosts.Frame, "own", lambda self, output: (hosts.Stage.ROOT, Output(1, "", text)))
+    monkeypatch.setattr(hosts.Frame, "extract", lambda self, output: (hosts.Stage.ROOT, Output(1, "", text)))
     with pytest.raises(CommandFailed) as caught:
         host.run("false")
     assert "vvvvvv" not in str(caught.value)

@@ -33,7 +33,7 @@ def create_key(path: Path, kind: str, passphrase: str = "", form: str = "RFC4716
 @pytest.mark.parametrize(("kind", "form"), [("ed25519", "RFC4716"), ("rsa", "PEM"), ("ecdsa", "PEM")])
 def test_an_imported_key_is_readable_by_openssh(tmp_path: Path, kind: str, form: str) -> None:
     source, target = create_key(tmp_path / "mine", kind, form=form), tmp_path / "id_ed25519"
-    keys.take_key(source, target, "swarmbook-lab")
+    keys.import_key(source, target, "swarmbook-lab")
     public = target.with_suffix(".pub").read_text()
     assert keys.same_key(public, source.with_suffix(".pub").read_text()) and public.endswith(" swarmbook-lab\n")
     assert target.stat().st_mode & 0o077 == 0

@@ -136,7 +136,7 @@ def test_a_run_waits_for_a_stale_lease_from_its_own_folder(
     take: Callable[..., Lease], fleet: Callable[..., Fleet]
 ) -> None:
     hosts, cluster = fleet(), Cluster("lab")
-    lost = take("me: 03: wall", folder=held._folder(cluster))
+    lost = take("me: 03: wall", folder=held._folder_id(cluster))
     threading.Timer(0.7, lost._channel.get_transport().close).start()
     with held.leased(fake_book(hosts, cluster), "03"):
         assert take("another").holder is not None
@@ -148,7 +148,7 @@ def test_a_lease_from_another_copy_fails_immediately(
 ) -> None:
     here, copy = Cluster("lab"), Cluster("lab", tmp_path / "copy")
     copy.folder.mkdir(parents=True)
-    take("me@laptop: 07", folder=held._folder(copy))
+    take("me@laptop: 07", folder=held._folder_id(copy))
     with raises(Code.LOCK_HELD, "sw1", "me@laptop: 07"), held.leased(fake_book(fleet(), here), "03"):
         pass
 
@@ -157,8 +157,8 @@ def test_waiting_for_a_stale_lease_times_out(
     take: Callable[..., Lease], fleet: Callable[..., Fleet], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     hosts, cluster = fleet(), Cluster("lab")
-    monkeypatch.setattr(held, "SILENCE_S", 0.3)
+    monkeypatch.setattr(held, "LEASE_TIMEOUT_S", 0.3)
     monkeypatch.setattr(held, "_MARGIN_S", 0)
-    take("me: 03: wall", folder=held._folder(cluster))
+    take("me: 03: wall", folder=held._folder_id(cluster))
     with raises(Code.LOCK_HELD, "sw1", "me: 03: wall"), held.leased(fake_book(hosts, cluster), "03"):
         pass

@@ -128,7 +128,7 @@ def test_login_noise_is_skipped_for_leases_and_engine_tunnels(
         def recv(self, most: int) -> bytes:
             return self._pieces.pop(0) if self._pieces else b""
 
-    begins = Frame("m").begins
+    begins = Frame("m").start_marker
     for pieces, passed in (
         ((b"noise", b" and m-r", b"oot\nHTTP/1.1 ", b"200 OK"), b"HTTP/1.1 200 OK"),
         ((b"m-root\n", b"HTTP"), b"HTTP"),
@@ -159,7 +159,7 @@ def test_login_noise_is_skipped_for_leases_and_engine_tunnels(
     ],
 )
 def test_a_frame_extracts_the_commands_own_output(out: str, err: str, stage: Stage, own: tuple[str, str]) -> None:
-    assert Frame("m").own(Output(1, out, err)) == (stage, Output(1, *own))
+    assert Frame("m").extract(Output(1, out, err)) == (stage, Output(1, *own))
 
 
 def test_frame_markers_are_unique() -> None:
@@ -196,7 +196,7 @@ def test_a_login_that_cannot_run_commands_is_explained(
 
 def test_a_user_without_passwordless_sudo_is_explained() -> None:
     frame = Frame("m")
-    stage, output = frame.own(Output(1, "welcome\nm-in\n", "noise\nm-in\nsudo: a password is required\n"))
+    stage, output = frame.extract(Output(1, "welcome\nm-in\n", "noise\nm-in\nsudo: a password is required\n"))
     error = cannot_become_root("sw1", "deploy", END, output)
     assert stage is Stage.NOT_ROOT and error.code is Code.SUDO_ASKS
     assert error.seen == "sudo: a password is required" and "visudo -f /etc/sudoers.d/deploy" in str(error)
@@ -236,14 +236,14 @@ def test_login_output_in_an_error_is_truncated() -> None:
 
 def test_prohibited_forwarding_is_distinguished_from_a_closed_port(login: Callable[..., Host]) -> None:
     port = free_port()
-    assert login().refuses_forward("127.0.0.1", port) == ""
+    assert login().forwarding_error("127.0.0.1", port) == ""
     for settings in (
         {"AllowTcpForwarding": "no"},
         {"AllowTcpForwarding": "remote"},
         {"DisableForwarding": "yes"},
         {"PermitOpen": "127.0.0.1:1"},
     ):
-        assert "rohibited" in login(**settings).refuses_forward("127.0.0.1", port), settings
+        assert "rohibited" in login(**settings).forwarding_error("127.0.0.1", port), settings
 
 
 def test_a_jump_host_that_prohibits_forwarding_is_explained(

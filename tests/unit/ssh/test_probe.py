@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.agents import agents_of
+from swarmbook.components.galera.agents import agent_status_probe
 from swarmbook.params import Params
 from swarmbook.phases.scheduled_backups import Report, report_of
 from swarmbook.ssh import probe as probes
@@ -47,7 +47,7 @@ def test_a_container_that_stops_during_a_probe_gives_no_answer():
         " OCI runtime exec failed: exec failed: unable to start container process: error executing setns process\r\n"
     )
     assert report_of("galera_backup_sw1").answer(f"status\n{error}", "sw1") == Report()
-    assert agents_of(Params(), "sw1").answer(f"container\n {'a' * 12}\nsays\n{error}", "sw1") is None
+    assert agent_status_probe(Params(), "sw1").answer(f"container\n {'a' * 12}\nsays\n{error}", "sw1") is None
 
 
 def test_a_line_outside_any_fact_is_refused() -> None:

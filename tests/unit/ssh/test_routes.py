@@ -24,8 +24,8 @@ from swarmbook.providers.generic.provider import GenericProvider, HostInfo
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
-from swarmbook.ssh.identities import held_by, in_words, sha256_fingerprint
-from swarmbook.ssh.keys import public_beside, public_part
+from swarmbook.ssh.identities import describe_identity, list_agent_keys, sha256_fingerprint
+from swarmbook.ssh.keys import find_public_key, public_part
 from swarmbook.ssh.routes import RouteSettings, identities_of
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
@@ -86,7 +86,7 @@ def servers(tmp_path: Path, server: Server) -> Iterator[Callable[..., Server]]:
         folder.mkdir()
         running.append(Server(folder, **settings))
         running[-1].authorized.write_text(
-            "".join(f"{public_beside(key.with_name(key.name + '.pub'))}\n" for key in keys)
+            "".join(f"{find_public_key(key.with_name(key.name + '.pub'))}\n" for key in keys)
         )
         return running[-1]
 
@@ -187,13 +187,13 @@ def test_agent_keys_are_tried_and_agent_errors_are_explained(
     one, two = servers(keys[2]), servers(keys[1])
     own = provider(ssh_agent="SSH_AUTH_SOCK", hosts=[f"n{n}={ME}@127.0.0.1:{s.port}" for n, s in ((1, one), (2, two))])
     nodes = own.wait(["n1", "n2"])
-    assert [node.identity.public.split()[1] for node in nodes] == [public_beside(keys[n]).split()[1] for n in (2, 1)]
+    assert [node.identity.public.split()[1] for node in nodes] == [find_public_key(keys[n]).split()[1] for n in (2, 1)]
     assert echo_on_each(nodes, own._book.cluster) == ["hello\n"] * 4
     assert own.wait(["n1", "n2"]) == nodes
     log = (one.folder / "log").read_text()
     assert log.count("Accepted publickey") >= 3, "each login uses one connection, however many keys it tries"
     shown = own.prerequisites()[0].seen
-    assert all(sha256_fingerprint(public_beside(key)) in shown for key in keys) and "$SSH_AUTH_SOCK" in shown
+    assert all(sha256_fingerprint(find_public_key(key)) in shown for key in keys) and "$SSH_AUTH_SOCK" in shown
     assert not own._book.cluster.key_file.exists(), "no cluster key is generated if none is needed"
     # A configured agent socket overrides the environment.
     os.environ["SSH_AUTH_SOCK"] = "/nonexistent"
@@ -203,7 +203,7 @@ def test_agent_keys_are_tried_and_agent_errors_are_explained(
     agent.call("-d", keys[2])
     host = Host(named._book.cluster.nodes[0], named._book.cluster, Transcript())
     with raises(
-        Code.SSH_AGENT_LACKS_KEY, "no longer loaded in the SSH agent", sha256_fingerprint(public_beside(keys[2]))
+        Code.SSH_AGENT_LACKS_KEY, "no longer loaded in the SSH agent", sha256_fingerprint(find_public_key(keys[2]))
     ):
         host.run(sh("true"))
     with raises(Code.LOGIN_REFUSED, "none of the 2 keys", "ssh-copy-id"):
@@ -237,7 +237,7 @@ def test_a_passphrase_protected_key_is_used_through_the_agent(
             ssh_agent="SSH_AUTH_SOCK", ssh_key_file=name, nodes=["n1"], hosts=[f"n1={ME}@127.0.0.1:{one.port}"]
         )
         (node,) = named.wait(["n1"])
-        assert in_words(node.identity).startswith(f"ssh-ed25519 {sha256_fingerprint(public_beside(locked))}")
+        assert describe_identity(node.identity).startswith(f"ssh-ed25519 {sha256_fingerprint(find_public_key(locked))}")
         assert not provision.key(named._book).changes, "the key is not imported"
 
 
@@ -260,8 +260,8 @@ def test_the_key_step_shows_which_key_logs_in(
 def test_a_missing_agent_or_key_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     with raises(Code.SSH_AGENT_LACKS_KEY, "no SSH agent was found", 'eval "$(ssh-agent)"'):
-        held_by("SSH_AUTH_SOCK")
-    way = RouteSettings(tmp_path).way("a.example")
+        list_agent_keys("SSH_AUTH_SOCK")
+    way = RouteSettings(tmp_path).route("a.example")
     with pytest.raises(UsageError, match="no usable SSH key was found for n1"):
         identities_of(way, "n1")
 
@@ -270,7 +270,9 @@ def test_a_missing_agent_or_key_is_reported(tmp_path: Path, monkeypatch: pytest.
 def test_the_public_key_of_a_passphrase_protected_key_is_found(tmp_path: Path, kind: str, form: str) -> None:
     key = create_key(tmp_path / "key", "secret words", kind, form)
     public = " ".join(key.with_name("key.pub").read_text().split()[:2])
-    assert public_beside(key) == public_beside(key.with_name("key.pub")) == public
+    assert find_public_key(key) == find_public_key(key.with_name("key.pub")) == public
     key.with_name("key.pub").unlink()
-    assert public_beside(key) == (public if form == "RFC4716" else ""), "the PEM format does not expose the public key"
-    assert public_beside(tmp_path / "absent") == ""
+    assert find_public_key(key) == (public if form == "RFC4716" else ""), (
+        "the PEM format does not expose the public key"
+    )
+    assert find_public_key(tmp_path / "absent") == ""

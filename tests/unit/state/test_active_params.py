@@ -12,7 +12,7 @@ from swarmbook import notebook
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.params import Params, phase_params
-from swarmbook.state.active_params import VARIABLE, follow, followed
+from swarmbook.state.active_params import VARIABLE, active_params, set_active_params
 from swarmbook.testing.errors import raises
 
 
@@ -37,16 +37,16 @@ def cell(root: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
 
 def test_the_active_file_is_chosen_by_precedence(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lab, two = (root / "params" / f"{name}.yaml" for name in ("lab", "two"))
-    assert followed(root, "lab", "lab") == lab
-    follow(root, two)
-    assert followed(root, "lab", "lab") == two, "the file that was saved last"
+    assert active_params(root, "lab", "lab") == lab
+    set_active_params(root, two)
+    assert active_params(root, "lab", "lab") == two, "the file that was saved last"
     monkeypatch.setenv(VARIABLE, "params/lab.yaml")
-    assert followed(root, "lab", "lab") == lab
-    assert followed(root, "two", "lab") == two, "another cluster in the cell selects its own file"
-    assert followed(root, "new", "lab") is None
+    assert active_params(root, "lab", "lab") == lab
+    assert active_params(root, "two", "lab") == two, "another cluster in the cell selects its own file"
+    assert active_params(root, "new", "lab") is None
     monkeypatch.delenv(VARIABLE)
     two.unlink()
-    assert followed(root, "lab", "lab") == lab, "the saved file was deleted"
+    assert active_params(root, "lab", "lab") == lab, "the saved file was deleted"
 
 
 def test_an_interactive_notebook_uses_the_active_file(
@@ -60,7 +60,7 @@ def test_an_interactive_notebook_uses_the_active_file(
     (root / "notebooks" / "08_verify_galera.ipynb").write_text(
         json.dumps({"cells": [{"cell_type": "markdown", "source": [text]}]})
     )
-    follow(root, root / "params" / "two.yaml")
+    set_active_params(root, root / "params" / "two.yaml")
     book = notebook.open_book("08", {**cell, "wait_timeout": 77})
     assert (book.params.cluster, book.params.nodes, book.params.wait_timeout) == ("two", ["db1", "db2"], 77)
     assert shown.pop().splitlines() == [
@@ -79,7 +79,7 @@ def test_a_confirmation_applies_only_to_the_cluster_in_its_cell(
 ) -> None:
     """Otherwise DESTROY, typed for the lab, would destroy whichever cluster is active."""
     monkeypatch.setattr(notebook, "display", lambda *_, **__: None)
-    follow(root, root / "params" / "two.yaml")
+    set_active_params(root, root / "params" / "two.yaml")
     shipped = Params()
     word = {name: getattr(shipped, name) for name in phase_params("90")} | {"confirm": "DESTROY"}
     with pytest.raises(UsageError, match="for cluster lab, but"):

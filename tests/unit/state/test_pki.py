@@ -21,11 +21,11 @@ from swarmbook.state.pki import (
     Leaf,
     Purpose,
     Stage,
+    alternative_names,
     days_left,
-    describe,
-    forget_first,
     operator,
     reason_to_renew,
+    remove_legacy_ca,
 )
 
 NAMES = ["sw1", "10.9.0.1", "192.0.2.1", "127.0.0.1"]
@@ -80,7 +80,7 @@ def test_a_leaf_has_the_requested_names_usage_and_validity(authority: Certificat
     leaf = leaf_of(authority, "engine-sw1", [*NAMES, "sw1"], days=365, renew_days=30)
     certificate = parsed(leaf.certificate)
     certificate.verify_directly_issued_by(parsed(authority.certificate))
-    assert sorted(describe(leaf.certificate)) == sorted(NAMES)
+    assert sorted(alternative_names(leaf.certificate)) == sorted(NAMES)
     alternative = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     assert len(alternative.get_values_for_type(x509.IPAddress)) == 3
     usage = certificate.extensions.get_extension_for_class(x509.KeyUsage)
@@ -117,7 +117,7 @@ def test_a_leaf_is_reused_until_it_needs_renewal(authority: CertificateAuthority
     renewed = leaf_of(authority, "a", NAMES, days=365, renew_days=366)
     assert renewed != first
     named = leaf_of(authority, "a", [*NAMES, "new"], days=365, renew_days=30)
-    assert "new" in describe(named.certificate)
+    assert "new" in alternative_names(named.certificate)
     for half in ("a.key", "a.pem"):
         (authority.folder / half).unlink()
         again = leaf_of(authority, "a", NAMES, days=365, renew_days=30)
@@ -356,11 +356,11 @@ def test_the_legacy_ca_is_removed_once_each_purpose_has_its_own(tmp_path: Path) 
         p: CertificateAuthority(tmp_path / p.value, p.value, None if p is Purpose.ENGINE else tmp_path) for p in Purpose
     }
     for purpose in (Purpose.CONSUL, Purpose.REPLICATION):
-        forget_first(tmp_path)
+        remove_legacy_ca(tmp_path)
         assert (tmp_path / "ca.key").exists(), "one purpose still uses it"
         while made[purpose].advance():
             pass
-    forget_first(tmp_path)
+    remove_legacy_ca(tmp_path)
     assert not [file for file in tmp_path.iterdir() if file.is_file()]
     assert CertificateAuthority(tmp_path / "database", "").bundle.startswith(old.certificate), (
         "the database clients still trust only the old CA"

@@ -77,7 +77,7 @@ class FakeSession(Session):
         self.world, self.pending = database, []  # type: ignore[var-annotated]
         self.snapshot = False
 
-    def ask(self, sql: str, *values: Any) -> list[tuple[Any, ...]]:
+    def query(self, sql: str, *values: Any) -> list[tuple[Any, ...]]:
         database = self.world
         if "information_schema" in sql:
             return database.tables
@@ -331,11 +331,11 @@ def test_the_application_starts_and_stops(tmp_path: Path) -> None:
     class LockingSession(FakeSession):
         """Holds its row locks until the transaction ends, like a real database."""
 
-        def ask(self, sql: str, *values: Any) -> list[tuple[Any, ...]]:
+        def query(self, sql: str, *values: Any) -> list[tuple[Any, ...]]:
             if "FOR UPDATE" in sql:
                 row_lock.acquire()
                 self.holds = True
-            return super().ask(sql, *values)
+            return super().query(sql, *values)
 
         def commit(self) -> None:
             super().commit()
@@ -416,9 +416,9 @@ def test_a_table_that_the_workload_did_not_create_is_not_dropped() -> None:
     dropped: list[str] = []
 
     class RecordingSession(FakeSession):
-        def ask(self, sql: str, *values: Any) -> list[tuple[Any, ...]]:
+        def query(self, sql: str, *values: Any) -> list[tuple[Any, ...]]:
             dropped.extend([sql] if sql.startswith("DROP") else [])
-            return super().ask(sql, *values)
+            return super().query(sql, *values)
 
     with pytest.raises(ForeignData, match=TABLES[1]):
         prepare(RecordingSession(database))

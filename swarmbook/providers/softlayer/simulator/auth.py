@@ -34,7 +34,7 @@ def _file(home: Path, url: str) -> Path:
 
 
 @contextlib.contextmanager
-def shown_to_slcli(home: Path, url: str, key: str) -> Iterator[Path]:
+def slcli_config_file(home: Path, url: str, key: str) -> Iterator[Path]:
     """Write an owner-only ``slcli`` configuration file below the project directory, yield it, then delete it."""
     file = _file(home, url)
     write_private(file, settings(url, key))

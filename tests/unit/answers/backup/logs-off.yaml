@@ -1,5 +1,5 @@
 case: a member with the binary log disabled
-probe: swarmbook.components.backup.logs:written
+probe: swarmbook.components.backup.logs:position_probe
 arguments: [c0ffee]
 answer: |2
   said

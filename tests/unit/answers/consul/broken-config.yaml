@@ -1,5 +1,5 @@
 case: a configuration that is not valid JSON
-probe: swarmbook.components.consul.probe:on_node
+probe: swarmbook.components.consul.probe:node_probe
 answer: |
   files
    abababababababababababababababababababababababababababababababab  ca.pem

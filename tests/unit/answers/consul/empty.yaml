@@ -1,1 +1,1 @@
-{case: no answer at all, probe: 'swarmbook.components.consul.probe:on_node', answer: '', refused: true}
+{case: no answer at all, probe: 'swarmbook.components.consul.probe:node_probe', answer: '', refused: true}

@@ -1,5 +1,5 @@
 case: an unexpected file name
-probe: swarmbook.components.consul.probe:on_node
+probe: swarmbook.components.consul.probe:node_probe
 answer: |
   files
    abababababababababababababababababababababababababababababababab  /etc/shadow

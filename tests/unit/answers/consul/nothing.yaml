@@ -1,5 +1,5 @@
 case: a node without Consul
-probe: swarmbook.components.consul.probe:on_node
+probe: swarmbook.components.consul.probe:node_probe
 answer: |
   running
   resolver

@@ -1,5 +1,5 @@
 case: a running server; listeners are not probed in that case
-probe: swarmbook.components.consul.probe:on_node
+probe: swarmbook.components.consul.probe:node_probe
 arguments: [true, server]
 answer: |
   files

@@ -1,5 +1,5 @@
 case: a stopped engine; the data that predates swarmbook is kept
-probe: swarmbook.phases.destroy.probe:remains_on
+probe: swarmbook.phases.destroy.probe:installation_probe
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

@@ -1,5 +1,5 @@
 case: only swarmbook's containers run; the engine's own mounts are not foreign mounts
-probe: swarmbook.phases.destroy.probe:remains_on
+probe: swarmbook.phases.destroy.probe:installation_probe
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

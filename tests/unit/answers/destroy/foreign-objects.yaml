@@ -1,5 +1,5 @@
 case: objects and mounts that the user added later are foreign
-probe: swarmbook.phases.destroy.probe:remains_on
+probe: swarmbook.phases.destroy.probe:installation_probe
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

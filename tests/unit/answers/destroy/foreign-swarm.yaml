@@ -1,5 +1,5 @@
 case: the owner formed another swarm; its services, tasks and volumes stay
-probe: swarmbook.phases.destroy.probe:remains_on
+probe: swarmbook.phases.destroy.probe:installation_probe
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

@@ -1,5 +1,5 @@
 case: nothing is removed from a node of another cluster
-probe: swarmbook.phases.destroy.probe:remains_on
+probe: swarmbook.phases.destroy.probe:installation_probe
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

@@ -1,5 +1,5 @@
 case: a node that is still trying to join a swarm, and keeps trying until it leaves
-probe: swarmbook.phases.destroy.probe:remains_on
+probe: swarmbook.phases.destroy.probe:installation_probe
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

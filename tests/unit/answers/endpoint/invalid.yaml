@@ -1,5 +1,5 @@
 case: a writer whose name is a command
-probe: swarmbook.components.galera.agents:agents_of
+probe: swarmbook.components.galera.agents:agent_status_probe
 arguments:
 - params: {}
 - sw1

@@ -1,5 +1,5 @@
 case: both service names, resolved in a container on a node; recorded
-probe: swarmbook.phases.endpoint.verify:names_of
+probe: swarmbook.phases.endpoint.verify:resolve_names_probe
 arguments:
 - params: {}
 answer: |

@@ -1,5 +1,5 @@
 case: a member of an earlier version, without an agent
-probe: swarmbook.components.galera.agents:agents_of
+probe: swarmbook.components.galera.agents:agent_status_probe
 arguments:
 - params: {}
 - sw1

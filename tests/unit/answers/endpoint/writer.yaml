@@ -1,5 +1,5 @@
 case: the agent of the writer; recorded
-probe: swarmbook.components.galera.agents:agents_of
+probe: swarmbook.components.galera.agents:agent_status_probe
 arguments:
 - params: {}
 - sw1

@@ -1,5 +1,5 @@
 case: a confirmed firewall; recorded, addresses changed
-probe: swarmbook.components.firewall.nftables:WALL
+probe: swarmbook.components.firewall.nftables:FIREWALL
 answer: |
   tool
    yes

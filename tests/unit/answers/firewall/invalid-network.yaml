@@ -1,5 +1,5 @@
 case: a network that is a command
-probe: swarmbook.components.firewall.nftables:WALL
+probe: swarmbook.components.firewall.nftables:FIREWALL
 answer: |
   tool
    yes

@@ -1,5 +1,5 @@
 case: a kernel without nf_tables
-probe: swarmbook.components.firewall.nftables:WALL
+probe: swarmbook.components.firewall.nftables:FIREWALL
 answer: |
   tool
    yes

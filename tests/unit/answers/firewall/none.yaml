@@ -1,5 +1,5 @@
 case: a host without nft that has never had a firewall
-probe: swarmbook.components.firewall.nftables:WALL
+probe: swarmbook.components.firewall.nftables:FIREWALL
 answer: |
   tool
   trouble

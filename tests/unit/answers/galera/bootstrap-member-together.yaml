@@ -1,5 +1,5 @@
 case: the bootstrap member of a cluster whose members started together; its log is recorded
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

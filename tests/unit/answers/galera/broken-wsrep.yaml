@@ -1,5 +1,5 @@
 case: wsrep status that is not valid JSON
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

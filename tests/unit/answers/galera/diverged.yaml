@@ -1,5 +1,5 @@
 case: a member that has set its data aside
-probe: swarmbook.components.galera.diverged:forked_in
+probe: swarmbook.components.galera.diverged:diverged_datadirs_probe
 arguments: [/srv/mariadb/galera]
 answer: |
   forked

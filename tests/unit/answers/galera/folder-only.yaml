@@ -1,5 +1,5 @@
 case: the folder exists, but no member has started
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

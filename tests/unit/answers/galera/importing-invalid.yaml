@@ -1,5 +1,5 @@
 case: a bootstrap member that reports a non-numeric script index
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

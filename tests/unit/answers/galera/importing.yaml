@@ -1,5 +1,5 @@
 case: the bootstrap member is running its first init script
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

@@ -1,5 +1,5 @@
 case: a killed bootstrap, with its marker consumed and partial data
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

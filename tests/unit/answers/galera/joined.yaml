@@ -1,5 +1,5 @@
 case: a member that joined by SST and serves; recorded
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

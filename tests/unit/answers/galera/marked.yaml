@@ -1,5 +1,5 @@
 case: the bootstrap marker is set and not yet consumed
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

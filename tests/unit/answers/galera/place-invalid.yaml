@@ -1,5 +1,5 @@
 case: an address that is a command
-probe: swarmbook.components.galera.sql:place_of
+probe: swarmbook.components.galera.sql:container_address_probe
 arguments: [galera_sw1]
 answer: |
   address

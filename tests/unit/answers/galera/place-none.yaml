@@ -1,5 +1,5 @@
 case: the member has no container
-probe: swarmbook.components.galera.sql:place_of
+probe: swarmbook.components.galera.sql:container_address_probe
 arguments: [galera_sw1]
 answer: |
   ended

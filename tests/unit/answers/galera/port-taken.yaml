@@ -1,5 +1,5 @@
 case: another process listens on the member's port
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

@@ -1,5 +1,5 @@
 case: a cleanly stopped member with a saved position
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

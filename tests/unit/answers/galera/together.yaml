@@ -1,5 +1,5 @@
 case: a member that started together with the bootstrap member; its log is recorded
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

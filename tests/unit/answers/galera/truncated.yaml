@@ -1,5 +1,5 @@
 case: an answer that was cut off
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

@@ -1,5 +1,5 @@
 case: the container runs, but the server does not respond
-probe: swarmbook.components.galera.probe:found_on
+probe: swarmbook.components.galera.probe:member_probe
 arguments:
 - params: {}
 - sw2

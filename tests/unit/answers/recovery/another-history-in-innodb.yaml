@@ -1,5 +1,5 @@
 case: InnoDB has a cluster UUID that grastate.dat does not name
-probe: swarmbook.phases.recovery.probe:standing_on
+probe: swarmbook.phases.recovery.probe:member_state_probe
 arguments:
 - params: {}
 - sw1

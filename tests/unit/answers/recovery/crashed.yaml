@@ -1,5 +1,5 @@
 case: a crashed member that has recovered its position from InnoDB and is waiting
-probe: swarmbook.phases.recovery.probe:standing_on
+probe: swarmbook.phases.recovery.probe:member_state_probe
 arguments:
 - params: {}
 - sw1

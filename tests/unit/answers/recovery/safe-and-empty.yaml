@@ -1,5 +1,5 @@
 case: marked safe to bootstrap, but without a cluster UUID (mariadb-operator 1701)
-probe: swarmbook.phases.recovery.probe:standing_on
+probe: swarmbook.phases.recovery.probe:member_state_probe
 arguments:
 - params: {}
 - sw1

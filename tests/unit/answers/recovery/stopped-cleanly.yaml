@@ -1,5 +1,5 @@
 case: the last member to stop cleanly
-probe: swarmbook.phases.recovery.probe:standing_on
+probe: swarmbook.phases.recovery.probe:member_state_probe
 arguments:
 - params: {}
 - sw1

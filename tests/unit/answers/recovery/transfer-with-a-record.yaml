@@ -1,5 +1,5 @@
 case: a state transfer replaced the data after the member had recorded its position
-probe: swarmbook.phases.recovery.probe:standing_on
+probe: swarmbook.phases.recovery.probe:member_state_probe
 arguments:
 - params: {}
 - sw1

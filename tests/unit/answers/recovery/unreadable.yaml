@@ -1,5 +1,5 @@
 case: the server cannot open the data after a crash
-probe: swarmbook.phases.recovery.probe:standing_on
+probe: swarmbook.phases.recovery.probe:member_state_probe
 arguments:
 - params: {}
 - sw1

@@ -1,5 +1,5 @@
 case: a crash during a schema change; the supervisor has read InnoDB's position and is on hold
-probe: swarmbook.phases.recovery.probe:standing_on
+probe: swarmbook.phases.recovery.probe:member_state_probe
 arguments:
 - params: {}
 - sw1

@@ -1,5 +1,5 @@
 case: the member restarted during a state transfer
-probe: swarmbook.phases.recovery.probe:standing_on
+probe: swarmbook.phases.recovery.probe:member_state_probe
 arguments:
 - params: {}
 - sw1

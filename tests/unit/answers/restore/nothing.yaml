@@ -1,5 +1,5 @@
 case: a node without data
-probe: swarmbook.phases.restore.probe:place_on
+probe: swarmbook.phases.restore.probe:data_directory_probe
 arguments:
 - params: {}
 - sw1

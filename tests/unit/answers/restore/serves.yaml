@@ -1,5 +1,5 @@
 case: a member with data, and the data that an earlier restore replaced
-probe: swarmbook.phases.restore.probe:place_on
+probe: swarmbook.phases.restore.probe:data_directory_probe
 arguments:
 - params: {}
 - sw1

@@ -22,7 +22,16 @@ from swarmbook.components.backup.archiver import ArchiveRun
 from swarmbook.components.backup.binlog import InvalidStream, Reader, Statement, StreamContents, index_file, no_logs
 from swarmbook.components.backup.logs import BinlogPosition, Log, Member
 from swarmbook.components.backup.restic import Restic
-from swarmbook.model.archive import Segment, Span, index_text, lacking, number_of, read_pieces, superseded, tags_of
+from swarmbook.model.archive import (
+    Segment,
+    Span,
+    index_text,
+    missing_spans,
+    number_of,
+    read_segments,
+    superseded,
+    tags_of,
+)
 from swarmbook.model.pitr import (
     Coverage,
     Obstacle,
@@ -31,8 +40,8 @@ from swarmbook.model.pitr import (
     Refusal,
     RestorePlan,
     expired,
-    read_moment,
-    way_to,
+    parse_target,
+    plan_restore,
 )
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
@@ -230,7 +239,7 @@ def test_a_segment_round_trips_through_its_tags() -> None:
         segment(None, 2, since=NOW, position=12, followed="8-8-1,9-9-2", merged=True),
     ]
     rows = [{"id": one.id, "time": one.time.isoformat(), "tags": tags_of(one)} for one in segments]
-    assert read_pieces([*rows, {"id": "f" * 64, "time": "x", "tags": ["swarmbook"]}, {"id": "0"}]) == segments
+    assert read_segments([*rows, {"id": "f" * 64, "time": "x", "tags": ["swarmbook"]}, {"id": "0"}]) == segments
     assert not any("," in tag or len(tag) > 1000 for one in segments for tag in tags_of(one))
 
 
@@ -255,16 +264,16 @@ def test_a_scheduler_merges_only_its_own_segments(first: str, merges: bool) -> N
 
 def test_empty_sequence_numbers_are_not_a_gap_in_a_0_1_0_archive() -> None:
     tags = ["swarmbook-binlog", "source=7-7", "numbers=11-12+14-15", "until=5"]
-    (parsed,) = read_pieces([{"id": "f" * 64, "time": "2030-01-01T00:00:00Z", "tags": tags}])
+    (parsed,) = read_segments([{"id": "f" * 64, "time": "2030-01-01T00:00:00Z", "tags": tags}])
     assert (parsed.span, parsed.position, parsed.since) == ((11, 15), 15, None)
 
 
 @pytest.mark.parametrize("tag", ["numbers=5", "numbers=5-4", "until=today", "bytes=many", "source=x"])
 def test_invalid_segment_tags_are_rejected(tag: str) -> None:
     with pytest.raises(ValueError):
-        read_pieces([{"id": "f" * 64, "time": "2030-01-01T00:00:00Z", "tags": ["swarmbook-binlog", tag]}])
+        read_segments([{"id": "f" * 64, "time": "2030-01-01T00:00:00Z", "tags": ["swarmbook-binlog", tag]}])
     with pytest.raises(ValueError):
-        read_pieces({})
+        read_segments({})
 
 
 SPANS = st.lists(st.tuples(st.integers(1, 40), st.integers(0, 8)).map(lambda each: (each[0], sum(each))), max_size=8)
@@ -276,7 +285,9 @@ def test_lacking_returns_exactly_the_numbers_that_no_segment_covers(
 ) -> None:
     archived = {number for first, last in spans for number in range(first, last + 1)}
     missing = [
-        number for first, last in lacking(map(segment, spans), after, through) for number in range(first, last + 1)
+        number
+        for first, last in missing_spans(map(segment, spans), after, through)
+        for number in range(first, last + 1)
     ]
     assert missing == sorted(set(range(after + 1, through + 1)) - archived)
 
@@ -297,12 +308,12 @@ def test_a_backups_sequence_number_comes_from_the_matching_gtid_domain() -> None
 
 
 def test_a_recovery_target_is_parsed_as_a_time_or_a_gtid() -> None:
-    assert read_moment("2030-01-02T03:04:05Z") == RecoveryTarget(NOW) == read_moment("2030-01-02 03:04:05")
-    assert read_moment("7-7-812") == RecoveryTarget(source="7-7", number=812)
-    assert read_moment("7-7-812").word == "7-7-812" and RecoveryTarget(NOW).word == "2030-01-02T03:04:05"
+    assert parse_target("2030-01-02T03:04:05Z") == RecoveryTarget(NOW) == parse_target("2030-01-02 03:04:05")
+    assert parse_target("7-7-812") == RecoveryTarget(source="7-7", number=812)
+    assert parse_target("7-7-812").word == "7-7-812" and RecoveryTarget(NOW).word == "2030-01-02T03:04:05"
     for invalid in ("", "today", "7-7", "2030-13-02 03:04:05", "2030-01-02 03:04:65", "7-7-8 7-7-9", "2030-01-02", "2030-01-02 03:04+25", "0001-01-01 00:00+01"):  # fmt: skip
         with pytest.raises(ValueError):
-            read_moment(invalid)
+            parse_target(invalid)
 
 
 @pytest.mark.parametrize(
@@ -313,16 +324,16 @@ def test_a_recovery_target_is_parsed_as_a_time_or_a_gtid() -> None:
     ],
 )  # fmt: skip
 def test_a_target_time_accepts_common_formats(text: str) -> None:
-    assert read_moment(Params(restore_to=text).restore_to) == RecoveryTarget(NOW)
+    assert parse_target(Params(restore_to=text).restore_to) == RecoveryTarget(NOW)
 
 
 def test_a_target_accepts_short_times_and_labelled_gtids() -> None:
-    assert read_moment("2030-01-02 03:04") == RecoveryTarget(at(-5))
-    assert read_moment("GTID 7-7-8") == read_moment("2030-01-02 03:04:05 UTC, GTID 7-7-8") == gtid(8)
-    assert str(read_moment("7-7-8@a2b41c1f")) == "7-7-8@a2b41c1f"
+    assert parse_target("2030-01-02 03:04") == RecoveryTarget(at(-5))
+    assert parse_target("GTID 7-7-8") == parse_target("2030-01-02 03:04:05 UTC, GTID 7-7-8") == gtid(8)
+    assert str(parse_target("7-7-8@a2b41c1f")) == "7-7-8@a2b41c1f"
 
 
-def plan_restore(
+def plan_to(
     target: RecoveryTarget | float,
     snapshots: list[Snapshot],
     segments: list[Segment],
@@ -332,7 +343,7 @@ def plan_restore(
     """Plan a restore. If it is refused, check that the suggested alternative can be restored as printed."""
     zero = int(NOW.timestamp())
     text = index_text({number: (zero + first, zero + last) for number, (first, last) in (index or {}).items()})
-    plan = way_to(
+    plan = plan_restore(
         target if isinstance(target, RecoveryTarget) else RecoveryTarget(at(target)),
         snapshots,
         segments,
@@ -340,8 +351,8 @@ def plan_restore(
         lambda _: text,
     )
     if isinstance(plan, Refusal) and plan.nearest:
-        nearest = read_moment(Params(restore_to=plan.nearest).restore_to)
-        assert isinstance(way_to(nearest, snapshots, segments, owner, lambda _: text), RestorePlan)
+        nearest = parse_target(Params(restore_to=plan.nearest).restore_to)
+        assert isinstance(plan_restore(nearest, snapshots, segments, owner, lambda _: text), RestorePlan)
     return plan
 
 
@@ -369,42 +380,42 @@ SEGMENTS = [
 
 
 def test_a_restore_uses_the_last_backup_before_the_target_and_the_later_segments() -> None:
-    assert parts(plan_restore(50, BASES, SEGMENTS)) == [(10, 12), (12, 20)]
-    assert parts(plan_restore(90, BASES, SEGMENTS)) == [(10, 12), (12, 20), (20, 33)], (
+    assert parts(plan_to(50, BASES, SEGMENTS)) == [(10, 12), (12, 20)]
+    assert parts(plan_to(90, BASES, SEGMENTS)) == [(10, 12), (12, 20), (20, 33)], (
         "the timestamps inside the last segment decide where to stop"
     )
-    assert parts(plan_restore(150, BASES, SEGMENTS)) == [(30, 33), (33, 40)]
-    assert cast("RestorePlan", plan_restore(150, BASES, SEGMENTS)).before == at(150), (
+    assert parts(plan_to(150, BASES, SEGMENTS)) == [(30, 33), (33, 40)]
+    assert cast("RestorePlan", plan_to(150, BASES, SEGMENTS)).before == at(150), (
         "without an index, the cut is approximate"
     )
-    assert parts(plan_restore(gtid(37), BASES, SEGMENTS)) == [(30, 33), (33, 37)]
-    assert parts(plan_restore(gtid(30), BASES, SEGMENTS)) == [], "the backup needs no replay"
-    assert parts(plan_restore(gtid(29), BASES, SEGMENTS)) == [(10, 12), (12, 20), (20, 29)]
+    assert parts(plan_to(gtid(37), BASES, SEGMENTS)) == [(30, 33), (33, 37)]
+    assert parts(plan_to(gtid(30), BASES, SEGMENTS)) == [], "the backup needs no replay"
+    assert parts(plan_to(gtid(29), BASES, SEGMENTS)) == [(10, 12), (12, 20), (20, 29)]
 
 
 def test_a_target_outside_the_archive_is_refused_with_its_reason() -> None:
-    early = plan_restore(-1, BASES, SEGMENTS)
+    early = plan_to(-1, BASES, SEGMENTS)
     assert obstacle(early) is Obstacle.NO_BACKUP and isinstance(early, Refusal) and "03:04:05 UTC" in early.nearest
-    late = plan_restore(181, BASES, SEGMENTS)
+    late = plan_to(181, BASES, SEGMENTS)
     assert obstacle(late) is Obstacle.AFTER_THE_END and isinstance(late, Refusal)
     assert late.nearest == "2030-01-02 03:07:05 UTC, GTID 7-7-40@a2b41c1f"
-    assert obstacle(plan_restore(gtid(41), BASES, SEGMENTS)) is Obstacle.AFTER_THE_END
-    assert obstacle(plan_restore(gtid(9), BASES, SEGMENTS)) is Obstacle.NO_BACKUP
-    assert obstacle(plan_restore(gtid(37, "8-8"), BASES, SEGMENTS)) is Obstacle.UNKNOWN
-    assert obstacle(plan_restore(50, [base(10, gtid="")], SEGMENTS)) is Obstacle.NO_GTID
-    assert obstacle(plan_restore(50, BASES, SEGMENTS, "other/galera")) is Obstacle.NO_BACKUP
-    assert obstacle(plan_restore(50, [base(10, complete=False)], SEGMENTS)) is Obstacle.NO_BACKUP
+    assert obstacle(plan_to(gtid(41), BASES, SEGMENTS)) is Obstacle.AFTER_THE_END
+    assert obstacle(plan_to(gtid(9), BASES, SEGMENTS)) is Obstacle.NO_BACKUP
+    assert obstacle(plan_to(gtid(37, "8-8"), BASES, SEGMENTS)) is Obstacle.UNKNOWN
+    assert obstacle(plan_to(50, [base(10, gtid="")], SEGMENTS)) is Obstacle.NO_GTID
+    assert obstacle(plan_to(50, BASES, SEGMENTS, "other/galera")) is Obstacle.NO_BACKUP
+    assert obstacle(plan_to(50, [base(10, complete=False)], SEGMENTS)) is Obstacle.NO_BACKUP
 
 
 def test_a_target_after_a_gap_is_refused() -> None:
     with_gap = [SEGMENTS[0], SEGMENTS[2], SEGMENTS[3]]
     for target in (50.0, gtid(15), gtid(25)):
-        refused = plan_restore(target, BASES, with_gap)
+        refused = plan_to(target, BASES, with_gap)
         assert obstacle(refused) is Obstacle.GAP and isinstance(refused, Refusal)
         assert refused.gap == "7-7-13 to 7-7-20" and refused.nearest.startswith("2030-01-02 03:04:25 UTC, GTID 7-7-12")
-    assert parts(plan_restore(gtid(12), BASES, with_gap)) == [(10, 12)]
-    assert parts(plan_restore(150, BASES, with_gap)) == [(30, 33), (33, 40)], "a later backup covers the gap"
-    assert parts(plan_restore(50, BASES, [*with_gap, segment((11, 22), until=60)])) == [(10, 22)], (
+    assert parts(plan_to(gtid(12), BASES, with_gap)) == [(10, 12)]
+    assert parts(plan_to(150, BASES, with_gap)) == [(30, 33), (33, 40)], "a later backup covers the gap"
+    assert parts(plan_to(50, BASES, [*with_gap, segment((11, 22), until=60)])) == [(10, 22)], (
         "another member supplied the missing logs"
     )
 
@@ -413,15 +424,15 @@ def test_reused_numbers_after_a_restore_resolve_to_the_right_history() -> None:
     """Sequence number 12 occurs twice: in the history before the restore, and in the one after it."""
     restored = base(11, 200, position=f"{OTHER}:1")
     later = segment((12, 14), until=260, history=OTHER)
-    assert parts(plan_restore(gtid(13), [*BASES, restored], [*SEGMENTS, later])) == [(11, 13)]
-    plan = plan_restore(gtid(13), [*BASES, restored], [*SEGMENTS, later])
+    assert parts(plan_to(gtid(13), [*BASES, restored], [*SEGMENTS, later])) == [(11, 13)]
+    plan = plan_to(gtid(13), [*BASES, restored], [*SEGMENTS, later])
     assert isinstance(plan, RestorePlan) and plan.base is restored
-    assert parts(plan_restore(50, [*BASES, restored], [*SEGMENTS, later])) == [(10, 12), (12, 20)], (
+    assert parts(plan_to(50, [*BASES, restored], [*SEGMENTS, later])) == [(10, 12), (12, 20)], (
         "a time belongs to exactly one history"
     )
-    refused = plan_restore(190, [*BASES, restored], [*SEGMENTS, later])
+    refused = plan_to(190, [*BASES, restored], [*SEGMENTS, later])
     assert obstacle(refused) is Obstacle.AFTER_THE_END, "the time falls between the two histories"
-    ambiguous = plan_restore(gtid(20), [*BASES, restored], [*SEGMENTS, later])
+    ambiguous = plan_to(gtid(20), [*BASES, restored], [*SEGMENTS, later])
     assert ambiguous == Refusal(Obstacle.AMBIGUOUS, "7-7-20@a2b41c1f"), (
         "the new history may have a 20 that is not archived yet"
     )
@@ -437,7 +448,7 @@ INDEXED = [
 
 def test_a_time_is_converted_by_the_index() -> None:
     def planned(second: int) -> RestorePlan | Refusal:
-        return plan_restore(second, [base(10)], INDEXED, index=INDEX)
+        return plan_to(second, [base(10)], INDEXED, index=INDEX)
 
     assert parts(planned(4)) == parts(planned(-20)) == []
     assert parts(planned(5)) == [(10, 12)] and cast("RestorePlan", planned(5)).before is None
@@ -448,15 +459,15 @@ def test_a_time_is_converted_by_the_index() -> None:
 
 def test_a_second_between_two_indexes_is_not_approximated() -> None:
     segments = [segment((11, 12), 30, since=at(0)), segment((13, 20), 50, since=at(40))]
-    assert obstacle(plan_restore(35, [base(10)], segments, index=INDEX)) is Obstacle.UNRECORDED
+    assert obstacle(plan_to(35, [base(10)], segments, index=INDEX)) is Obstacle.UNRECORDED
 
 
 def test_a_period_as_a_standby_is_refused_until_the_next_backup() -> None:
     segments = [segment((11, 12), 30, since=at(0)), segment((13, 25), 120, since=at(31), followed="9-9-80")]
     bases = [base(10), base(25, 100, followed="9-9-80")]
-    assert parts(plan_restore(20, bases, segments, index=INDEX)) == [(10, 12)]
-    assert obstacle(plan_restore(60, bases, segments, index=INDEX)) is Obstacle.STANDBY
-    assert parts(plan_restore(110, bases, segments, index=INDEX)) == []
+    assert parts(plan_to(20, bases, segments, index=INDEX)) == [(10, 12)]
+    assert obstacle(plan_to(60, bases, segments, index=INDEX)) is Obstacle.STANDBY
+    assert parts(plan_to(110, bases, segments, index=INDEX)) == []
     part, logs = Part(segments[1], 12, 25), StreamContents(0, (), followed="9-9-80")
     _require_continuity(RestorePlan(bases[1], "7-7", ()), part, logs, None)
     with raises(Code.MOMENT_BEHIND_GAP, "standby", "9-9-80"):
@@ -465,8 +476,8 @@ def test_a_period_as_a_standby_is_refused_until_the_next_backup() -> None:
 
 def test_numbers_reused_by_version_0_1_0_are_not_spliced_together() -> None:
     abandoned, real = segment((11, 33), 50), segment((24, 54), 500)
-    assert obstacle(plan_restore(gtid(30), [base(10), base(26, 200)], [abandoned])) is Obstacle.AFTER_THE_END
-    plan = plan_restore(gtid(30), [base(10), base(26, 200)], [abandoned, real])
+    assert obstacle(plan_to(gtid(30), [base(10), base(26, 200)], [abandoned])) is Obstacle.AFTER_THE_END
+    plan = plan_to(gtid(30), [base(10), base(26, 200)], [abandoned, real])
     assert isinstance(plan, RestorePlan) and [part.piece for part in plan.parts] == [real]
     logs = parse(tar_of(binlog_000002=log(transaction(33, 400), transaction(34, 401))), after=33)
     _require_continuity(plan, Part(real, 33, 54), logs, logs.preceding_start)
@@ -498,7 +509,7 @@ def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None
             bases, segments = [b for b in bases if b not in old_bases], [p for p in segments if p not in old_pieces]
             assert len(bases) <= 6 and len(segments) <= 24 * 5
             assert all(
-                isinstance(plan_restore(gtid(n), bases, segments), RestorePlan)
+                isinstance(plan_to(gtid(n), bases, segments), RestorePlan)
                 for n in (max(hour - 72, 5), max(hour - 30, 5), hour)
             )
 
@@ -515,7 +526,7 @@ def test_every_plan_is_contiguous_and_no_restorable_target_is_refused(
     segments = [segment((first, first + more), until=first + more, time=at(99)) for first, more in spans]
     snapshots = [base(number, number + 0.5) for number in sorted(numbers)]
     archived = {number for first, more in spans for number in range(first, first + more + 1)}
-    plan = plan_restore(gtid(target) if isinstance(target, int) else target, snapshots, segments)
+    plan = plan_to(gtid(target) if isinstance(target, int) else target, snapshots, segments)
     if isinstance(plan, RestorePlan):
         reached = start = number_of(plan.base, "7-7") or 0
         for part in plan.parts:
@@ -577,7 +588,7 @@ def archive_run(*nodes: Node) -> tuple[list[tuple[str, Span | None]], list[Span]
     source, template = _OverSsh(cast("Any", book), members), Segment("", NOW, "lab", "galera")
     run = ArchiveRun(source, cast("Any", SimpleNamespace(save=save)), template, members, coverages, nodes[0].member.log)
     run.store(run.gaps(), 0)
-    return [(one.member, one.span) for one in read_pieces(rows)], run.gaps()
+    return [(one.member, one.span) for one in read_segments(rows)], run.gaps()
 
 
 def test_sequence_numbers_without_log_events_are_not_a_gap() -> None:

@@ -16,7 +16,7 @@ from swarmbook.components.backup.scheduler import Schedule, archive_due, backup_
 from swarmbook.images import _context
 from swarmbook.model.archive import Segment
 from swarmbook.model.change import Action
-from swarmbook.model.pitr import expired_by_age, reaches_of
+from swarmbook.model.pitr import coverage_of, expired_by_age
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.backup.step import Backups, TakeBackup
@@ -80,7 +80,7 @@ def test_forged_times_and_numbers_do_not_stop_the_archive():
     snapshots = [backup_at("a", 3, 10), backup_at("f", 2, 10**12), backup_at("b", 1, 20), backup_at("e", -1, 10**12)]
     contents = Contents(snapshots, [segment_of("1", 0.5, 21, 25), segment_of("2", -1, 26, 10**12)]).until(NOW)
     log = BinlogPosition(True, HISTORY, "7-7", 30)
-    coverages = base_backups(reaches_of(contents.snapshots, contents.pieces, "lab/galera"), log, 36500)
+    coverages = base_backups(coverage_of(contents.snapshots, contents.pieces, "lab/galera"), log, 36500)
     assert [(each.number, each.end) for each in coverages] == [(10, 25), (20, 25)]
 
 

@@ -12,7 +12,7 @@ import requests
 from swarmbook.base.codes import Code
 from swarmbook.base.secrets import Secret
 from swarmbook.components.consul import acl, agents, gossip
-from swarmbook.components.consul.api import ConsulApi, ConsulBusy, patiently, steadily
+from swarmbook.components.consul.api import ConsulApi, ConsulBusy, retry_if_leader, retry_while_busy
 from swarmbook.components.consul.tokens import known_tokens
 from swarmbook.model.node import Endpoint
 from swarmbook.state.pki import CertificateAuthority
@@ -40,7 +40,7 @@ def test_an_anonymous_request_carries_no_token(tmp_path: Path, monkeypatch: pyte
     ca = CertificateAuthority(tmp_path, "consul CA")
     consul = ConsulApi("sw1", Endpoint("127.0.0.1", 8501), ca.file, Secret("token", "a-token"))
     consul.request("GET", "kv/key")
-    assert consul.as_stranger("kv/key") == 200
+    assert consul.anonymous_status("kv/key") == 200
     consul.request("GET", "kv/key")
     assert [request.headers.get("X-Consul-Token") for request in sent] == ["a-token", None, "a-token"]
     assert {request.url for request in sent} == {"https://127.0.0.1:8501/v1/kv/key"}
@@ -80,7 +80,7 @@ def test_a_busy_operation_is_restarted_from_its_first_read(consul: ConsulApi, mo
     """
     two_keys, one_key = b'[{"Keys": {"old": 7, "new": 7}}]', b'[{"Keys": {"new": 7}}]'
     calls = script_responses(monkeypatch, (500, BUSY), (200, two_keys), (500, BUSY), (200, one_key))
-    gossip.forget_others(book(), consul, Secret("key", "new"))
+    gossip.remove_other_keys(book(), consul, Secret("key", "new"))
     assert calls == ["GET operator/keyring", "GET operator/keyring", "DELETE operator/keyring", "GET operator/keyring"]
 
 
@@ -89,11 +89,11 @@ def test_a_timeout_reports_the_last_error_and_a_refusal_is_not_retried(
 ) -> None:
     script_responses(monkeypatch, *[(500, BUSY)] * 20)
     with raises(Code.WAIT_TIMEOUT, "0.1 s", "it does") as timeout:
-        patiently(book(0.1), "it does", lambda: consul.put("acl/token", {}))
+        retry_while_busy(book(0.1), "it does", lambda: consul.put("acl/token", {}))
     assert "6/7 nodes" in str(timeout.value)
     calls = script_responses(monkeypatch, (403, b"Permission denied"))
     with raises(Code.UNEXPECTED, "PUT acl/token", "403 Permission denied") as refused:
-        patiently(book(), "it does", lambda: consul.put("acl/token", {}))
+        retry_while_busy(book(), "it does", lambda: consul.put("acl/token", {}))
     assert len(calls) == 1 and not isinstance(refused.value, ConsulBusy)
 
 
@@ -104,10 +104,10 @@ def test_a_read_is_retried_only_if_there_is_a_leader(consul: ConsulApi, monkeypa
         return known_tokens(consul)
 
     script_responses(monkeypatch, LEADER, (500, BUSY), (200, listed))
-    assert steadily(book(), consul, "it lists them", read_tokens) == {"one"}
+    assert retry_if_leader(book(), consul, "it lists them", read_tokens) == {"one"}
     script_responses(monkeypatch, (200, b'""'), (500, b"No cluster leader"))
     with pytest.raises(ConsulBusy):
-        steadily(book(), consul, "it lists them", read_tokens)
+        retry_if_leader(book(), consul, "it lists them", read_tokens)
     script_responses(monkeypatch, (403, b"Permission denied"))
     assert read_tokens() == frozenset()
 
@@ -138,4 +138,4 @@ def test_acl_setup_survives_a_closed_connection(consul: ConsulApi, monkeypatch: 
     monkeypatch.setattr(acl, "api", lambda *_: consul)
     own = (200, b'{"AccessorID": "ours"}')
     script_responses(monkeypatch, LEADER, DISCONNECT, LEADER, own, own, (200, b"[]"))
-    assert acl.begin(fake_book, "sw1") == "sw1"
+    assert acl.bootstrap_acl(fake_book, "sw1") == "sw1"

@@ -162,11 +162,11 @@ def test_the_original_engine_state_is_recorded_once(
         (tmp_path / "data" / file).parent.mkdir(parents=True)
         (tmp_path / "data" / file).write_text("")
     (tmp_path / "daemon.json").write_text("theirs")
-    subprocess.run(["sh", "-c", step._keep_record(engine)], check=True)
+    subprocess.run(["sh", "-c", step._record_original_state(engine)], check=True)
     assert record.read_text().strip() == state and (tmp_path / "before").read_text() == "theirs"
     # A second run finds the engine that swarmbook set up, and must keep the first record.
     (tmp_path / "daemon.json").write_text("ours")
-    subprocess.run(["sh", "-c", step._keep_record(Engine(version="26.1", active=True))], check=True)
+    subprocess.run(["sh", "-c", step._record_original_state(Engine(version="26.1", active=True))], check=True)
     assert record.read_text().strip() == state and (tmp_path / "before").read_text() == "theirs"
 
 
@@ -183,4 +183,4 @@ def test_the_original_engine_state_is_recorded_once(
     ],
 )
 def test_only_healthy_tasks_are_awaited_after_an_engine_restart(status: str, healthy: bool) -> None:
-    assert restart.is_well(status) is healthy
+    assert restart.is_healthy(status) is healthy

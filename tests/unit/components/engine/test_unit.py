@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.engine.rollback import keep_undo, restore_settings
+from swarmbook.components.engine.rollback import restore_settings, save_settings
 from swarmbook.components.engine.settings import merge_settings
 from swarmbook.components.engine.unit import options_of, start_line
 from swarmbook.ssh.commands import Script
@@ -101,10 +101,10 @@ def test_the_original_files_are_restored_byte_for_byte(
 
     arguments = {name: str(path) for name, path in paths.items()}
     assert run(restore_settings(**arguments)) == "", "nothing has been saved yet"
-    run(keep_undo(**arguments))
+    run(save_settings(**arguments))
     for file in (paths["settings"], paths["drop_in"]):
         file.write_text("ours")
-    run(keep_undo(**arguments))  # a second save, for the next file or after a killed run, keeps the originals
+    run(save_settings(**arguments))  # a second save, for the next file or after a killed run, keeps the originals
     assert run(restore_settings(**arguments)) == "taken back\n"
     for file, content in ((paths["settings"], settings), (paths["drop_in"], drop_in)):
         assert (file.read_bytes() if file.exists() else None) == content

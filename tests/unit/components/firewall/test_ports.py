@@ -10,8 +10,8 @@ from typing import cast
 
 import pytest
 
-from swarmbook.components.firewall.ports import holder
-from swarmbook.components.galera.probe import found_on
+from swarmbook.components.firewall.ports import port_owner
+from swarmbook.components.galera.probe import member_probe
 from swarmbook.params import Params
 from swarmbook.params.guarded import Guarded
 
@@ -19,14 +19,14 @@ PROXY = 'LISTEN 0 4096 0.0.0.0:3306 0.0.0.0:* users:(("docker-proxy",pid=18743,f
 SERVER = 'LISTEN 0 80 0.0.0.0:3306 0.0.0.0:* users:(("mysqld",pid=9,fd=4))'
 
 
-def port_owner(tmp_path: Path, listens: str, publishes: str, code: int = 0) -> str:
+def find_owner(tmp_path: Path, listens: str, publishes: str, code: int = 0) -> str:
     """Run the script with the given output from ``ss`` and ``docker ps``."""
     for name, answer in (("ss", listens), ("docker", publishes)):
         program = tmp_path / name
         exit_code = code if name == "docker" else 0
         program.write_text(f"#!/bin/sh\nprintf %s {shlex.quote(answer)}\nexit {exit_code}\n")
         program.chmod(0o755)
-    script = str(holder(3306, "galera_sw1"))
+    script = str(port_owner(3306, "galera_sw1"))
     result = subprocess.run(
         ["bash", "-euo", "pipefail", "-c", script],
         env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"},
@@ -58,16 +58,16 @@ def port_owner(tmp_path: Path, listens: str, publishes: str, code: int = 0) -> s
 def test_only_a_foreign_owner_of_the_port_is_reported(
     tmp_path: Path, listens: str, publishes: str, expected: str
 ) -> None:
-    assert port_owner(tmp_path, listens, publishes) == expected
+    assert find_owner(tmp_path, listens, publishes) == expected
 
 
 def test_the_proxy_is_reported_as_owner_if_the_engine_does_not_respond(tmp_path: Path) -> None:
-    assert port_owner(tmp_path, f"{PROXY}\n", "", code=1) == PROXY
+    assert find_owner(tmp_path, f"{PROXY}\n", "", code=1) == PROXY
 
 
 def test_a_member_can_be_probed_without_the_port_parameter() -> None:
     declared = set(Params.model_fields) - {"mariadb_port"}
     params = cast(Params, Guarded(Params(), "21", declared))
-    assert "docker-proxy" not in str(found_on(params, "sw1", port=False).script)
+    assert "docker-proxy" not in str(member_probe(params, "sw1", port=False).script)
     with pytest.raises(AttributeError, match="mariadb_port"):
-        found_on(params, "sw1")
+        member_probe(params, "sw1")

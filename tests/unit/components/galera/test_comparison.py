@@ -11,7 +11,7 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.comparison import Comparison
 from swarmbook.components.galera.digests import Reading, parse
-from swarmbook.components.galera.diverged import diverged_datadir_checks, forked_in
+from swarmbook.components.galera.diverged import diverged_datadir_checks, diverged_datadirs_probe
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.probe import Refused
 
@@ -81,7 +81,7 @@ def test_malformed_client_output_is_rejected(text: str) -> None:
 
 def test_a_diverged_data_directory_fails_and_so_does_an_unreadable_folder(tmp_path: Path) -> None:
     def check(folder: Path) -> tuple[bool, str, Code]:
-        probe = forked_in(str(folder))
+        probe = diverged_datadirs_probe(str(folder))
         result = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=True)
         (row,) = diverged_datadir_checks(str(folder), {"sw1": probe.answer(result.stdout, "sw1")})
         return row.ok, row.seen, row.code

@@ -12,7 +12,7 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
-from swarmbook.book.forecast import PlannedBook, foresee
+from swarmbook.book.forecast import PlannedBook, plan_step
 from swarmbook.components.galera.catalog import Account, Catalog, catalog_of
 from swarmbook.components.galera.declared import Declared, declared_by, declared_checks, plan_declared, sql_of
 from swarmbook.components.galera.users import ED25519, Login
@@ -160,7 +160,7 @@ def test_a_plan_assumes_nothing_about_the_accounts_in_a_backup(open_book: Callab
     opened = open_book("07")
     with PlannedBook("07", Params(nodes=opened.params.nodes), opened.cluster) as book:
         book.ahead.restored = ("sw1", "1a2b3c4d")
-        foresee(book, accounts)
+        plan_step(book, accounts)
     (step,) = book.ahead.steps
     assert step.changes and not step.differs([]) and not step.differs(step.changes)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from swarmbook.components.galera.probe import found_on
+from swarmbook.components.galera.probe import member_probe
 from swarmbook.params import Params
 
 #: A fake Docker whose member becomes Synced at the moment its status is read.
@@ -19,7 +19,7 @@ esac; }
 
 
 def test_a_member_that_syncs_during_the_probe_still_reports_its_transfer(tmp_path: Path) -> None:
-    probe = found_on(Params(), "sw2", port=False)
+    probe = member_probe(Params(), "sw2", port=False)
     result = subprocess.run(
         ["sh", "-c", DOCKER + probe.command], cwd=tmp_path, capture_output=True, text=True, check=True
     )

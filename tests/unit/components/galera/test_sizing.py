@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from swarmbook.book.book import Book
 from swarmbook.components.galera.sizing import Machine, Sizes, machine_of, sizes_for
-from swarmbook.components.galera.stack import GaleraStack, document, parts
+from swarmbook.components.galera.stack import GaleraStack, build_stack, document
 from swarmbook.params import Params
 
 SMALL, LARGE = Machine(3900, 2, 100_000), Machine(64_000, 16, 1_000_000)
@@ -59,7 +59,7 @@ def settings(galera_stack: GaleraStack, node: str) -> dict[str, str]:
 
 
 def stack(open_book: Callable[..., Book], **params: Any) -> GaleraStack:
-    return parts(open_book("07", **params), machines={"sw1": SMALL, "sw2": SMALL, "sw3": LARGE, "sw4": LARGE})
+    return build_stack(open_book("07", **params), machines={"sw1": SMALL, "sw2": SMALL, "sw3": LARGE, "sw4": LARGE})
 
 
 def test_the_default_keeps_the_settings_of_existing_clusters(open_book: Callable[..., Book]) -> None:

@@ -73,7 +73,7 @@ OPEN = '{"name": "app", "priv": {"access":0,"plugin":"mysql_native_password","au
 def test_accounts_are_parsed_from_global_priv(row: str, name: str, login: Login, description: str) -> None:
     result = logins_of("galera_sw1", [name], "/CN=galera.").answer(answer(row), "sw1")
     assert result is not None and result.by_name == {name: login} and result.container == CONTAINER
-    assert result.by_name[name].words == description
+    assert result.by_name[name].description == description
 
 
 @pytest.mark.parametrize("output", ["", f"container\n {CONTAINER}\nlogins\n", answer(TWO_PASSWORDS, end="")])

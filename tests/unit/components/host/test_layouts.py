@@ -12,7 +12,7 @@ from swarmbook.components.host.disk_probe import Disk
 from swarmbook.components.host.distros import FAMILIES
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.params import Params
-from swarmbook.phases.post_provision.disks import COMMANDS, Target, lay_out, wanted_disks
+from swarmbook.phases.post_provision.disks import COMMANDS, Target, desired_disks, lay_out
 from swarmbook.phases.post_provision.software import command_for
 from tests.unit.doubles import Fleet, Host
 
@@ -73,7 +73,7 @@ def test_apply_runs_only_the_planned_changes_on_the_planned_hosts() -> None:
         fstab="noatime,nofail,x-swarmbook", guard=True, uuid="u",
     )  # fmt: skip
     disks = {"sw1": foreign, "sw2": prepared}
-    targets = wanted_disks(params, disks)
+    targets = desired_disks(params, disks)
     changes = lay_out.plan(targets, disks)
     assert [(c.host, c.action, c.word) for c in changes] == [
         ("sw1", Action.WIPE_DISK, Word.DESTROY),

@@ -15,11 +15,11 @@ from swarmbook.components.host import packages as added
 from swarmbook.components.host.distros import FAMILIES
 from swarmbook.components.host.packages import (
     AddedPackages,
-    held_back,
+    packages_to_keep,
     record_file,
     recording_install,
-    removal,
-    what_stays,
+    removable_packages,
+    removal_script,
 )
 from swarmbook.ssh.commands import Script
 
@@ -85,7 +85,7 @@ def read_record(tmp_path: Path) -> list[str]:
 
 
 def probe_added(host: Callable[[Script], subprocess.CompletedProcess[str]]) -> AddedPackages:
-    return added.added_on().answer(host(added.added_on().command).stdout, "sw1")
+    return added.added_packages().answer(host(added.added_packages().command).stdout, "sw1")
 
 
 def test_only_newly_installed_packages_are_recorded(
@@ -136,7 +136,7 @@ def test_a_package_that_others_depend_on_is_not_removed(
     packages = list(probe_added(host).packages)
 
     def split_removable(candidates: list[str]) -> tuple[tuple[str, ...], dict[str, str]]:
-        probe = what_stays("debian", candidates)
+        probe = removable_packages("debian", candidates)
         removable, kept = probe.answer(host(probe.command).stdout, "sw1")
         return removable, dict(kept)
 
@@ -149,7 +149,7 @@ def test_a_package_that_others_depend_on_is_not_removed(
     assert set(removable) == set(packages) - {"iptables"}, "docker.io needs iptables, and not the other way round"
     # A dependent package installed after the probe aborts the removal before anything is removed.
     now = (tmp_path / "installed").read_text()
-    result = host(removal("debian", packages, ["lvm2"], []))
+    result = host(removal_script("debian", packages, ["lvm2"], []))
     assert (
         result.returncode == 1
         and "web would be removed as well" in result.stderr
@@ -157,12 +157,12 @@ def test_a_package_that_others_depend_on_is_not_removed(
     )
     (tmp_path / "installed").write_text(now.replace("installed web\n", ""))
     (tmp_path / "list").touch()
-    assert host(removal("debian", packages, ["lvm2"], [str(tmp_path / "list")])).returncode == 0
+    assert host(removal_script("debian", packages, ["lvm2"], [str(tmp_path / "list")])).returncode == 0
     assert sorted((tmp_path / "installed").read_text().split("\n")) == sorted(before.split("\n")), (
         "leftover configuration files are preserved too"
     )
     assert not (tmp_path / "note").exists() and not (tmp_path / "list").exists()
-    assert host(removal("debian", [], [], [])).returncode == 0
+    assert host(removal_script("debian", [], [], [])).returncode == 0
 
 
 def test_packages_in_use_are_held_back() -> None:
@@ -173,12 +173,12 @@ def test_packages_in_use_are_held_back() -> None:
         "debian", packages, (), {"nftables": "/etc/nftables.conf"}, ("runc",),
         {"LVM2_member": ("/dev/sdb", "/dev/sdc"), "btrfs": ("/dev/sdb",), "ext4": ("/dev/sda",)}, "/dev/sdb",
     )  # fmt: skip
-    assert held_back(found, ["docker.io", "iptables"], "") == {
+    assert packages_to_keep(found, ["docker.io", "iptables"], "") == {
         "lvm2": "for /dev/sdc",
         "nftables": "/etc/nftables.conf was changed",
         "runc": "because it was later installed explicitly",
     }
-    kept = held_back(replace(found, undone=""), ["docker.io", "iptables"], "because it contains other objects")
+    kept = packages_to_keep(replace(found, undone=""), ["docker.io", "iptables"], "because it contains other objects")
     assert (
         kept["docker.io"] == kept["iptables"] == "because it contains other objects"
         and kept["btrfs-progs"] == "for /dev/sdb"
@@ -200,10 +200,10 @@ def test_rpm_reports_the_dependents_of_a_package(
 ) -> None:
     (tmp_path / "bin" / "rpm").write_text(RPM)
     (tmp_path / "bin" / "rpm").chmod(0o755)
-    probe = what_stays("rhel", ["moby", "runc", "nftables"])
+    probe = removable_packages("rhel", ["moby", "runc", "nftables"])
     assert probe.answer(host(probe.command).stdout, "sw1") == (("moby", "runc"), {"nftables": "web"})
-    assert "rpm -e -- moby runc" in removal("rhel", ["moby", "runc"], [], ["/etc/yum.repos.d/docker-ce.repo"])
-    assert host(removal("rhel", ["nftables"], [], [])).returncode == 1
+    assert "rpm -e -- moby runc" in removal_script("rhel", ["moby", "runc"], [], ["/etc/yum.repos.d/docker-ce.repo"])
+    assert host(removal_script("rhel", ["nftables"], [], [])).returncode == 1
 
 
 def test_rpm_installations_are_recorded_too(

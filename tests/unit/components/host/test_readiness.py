@@ -15,11 +15,11 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed
 from swarmbook.components.host import readiness
 from swarmbook.components.host.readiness import (
+    PACKAGE_MANAGER_USERS,
     STARTING,
-    USERS_OF_PACKAGES,
     USERS_SCRIPT,
-    await_start,
     run_with_packages,
+    wait_for_first_boot,
 )
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Refused
@@ -93,19 +93,19 @@ def test_other_failures_are_not_retried() -> None:
 
 
 def test_cloud_init_is_awaited_and_named_on_timeout() -> None:
-    await_start(Host(["cloud-init is at work: a", "cloud-init is at work: b", ""]), 60)  # type: ignore[arg-type]
+    wait_for_first_boot(Host(["cloud-init is at work: a", "cloud-init is at work: b", ""]), 60)  # type: ignore[arg-type]
     with raises(Code.STARTS_YET, "sw1", "cloud-init is at work: Unpacking", "wait_timeout"):
-        await_start(Host(["cloud-init is at work: Unpacking"]), 0.01)  # type: ignore[arg-type]
+        wait_for_first_boot(Host(["cloud-init is at work: Unpacking"]), 0.01)  # type: ignore[arg-type]
 
 
 def test_probe_output_is_parsed_and_validated() -> None:
-    assert USERS_OF_PACKAGES.answer("users\n 431 unattended-upgr\n 500 my dpkg\n", "sw1") == (
+    assert PACKAGE_MANAGER_USERS.answer("users\n 431 unattended-upgr\n 500 my dpkg\n", "sw1") == (
         "unattended-upgr (process 431), my dpkg (process 500)"
     )
-    assert USERS_OF_PACKAGES.answer("users\n", "sw1") == STARTING.answer("starting\n", "sw1") == ""
+    assert PACKAGE_MANAGER_USERS.answer("users\n", "sw1") == STARTING.answer("starting\n", "sw1") == ""
     assert STARTING.answer("starting\n cloud-init is at work:   50 %\n", "sw1") == "cloud-init is at work: 50 %"
     with pytest.raises(Refused):
-        USERS_OF_PACKAGES.answer("users\n $(reboot) dpkg\n", "sw1")
+        PACKAGE_MANAGER_USERS.answer("users\n $(reboot) dpkg\n", "sw1")
 
 
 def test_the_script_finds_the_process_that_holds_a_lock(tmp_path: Any) -> None:

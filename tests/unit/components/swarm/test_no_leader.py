@@ -44,7 +44,7 @@ def test_a_missing_container_is_distinguished_from_a_missing_leader(
     read_only_host = SimpleNamespace(name="sw1", ask=Manager(leader=leader).ask)  # as while a step observes
     book: Any = SimpleNamespace(fleet={"sw1": read_only_host}, params=Params())
     monkeypatch.setattr(sql, "require_swarm", lambda _: "sw1")
-    monkeypatch.setattr(sql, "ask_lately", lambda _, host, probe: host.ask(probe))
+    monkeypatch.setattr(sql, "ask_cached", lambda _, host, probe: host.ask(probe))
     with pytest.raises(error, match=words):
         sql.address_of(book, "sw1")
 
@@ -52,7 +52,7 @@ def test_a_missing_container_is_distinguished_from_a_missing_leader(
 def test_a_network_is_found_once_the_election_has_ended(monkeypatch: pytest.MonkeyPatch) -> None:
     answers = iter([None, None, "the network"])  # no network; a leader exists; the network
     book: Any = SimpleNamespace(fleet={"sw1": SimpleNamespace(ask=lambda *_, **__: next(answers))}, params=Params())
-    monkeypatch.setattr(overlay, "ask_lately", lambda _, host, probe: host.ask(probe))
+    monkeypatch.setattr(overlay, "ask_cached", lambda _, host, probe: host.ask(probe))
     assert overlay.find_network(book, "sw1") is not None
 
 
@@ -65,7 +65,7 @@ def test_node_removal_is_not_confirmed_without_a_leader(monkeypatch: pytest.Monk
     def forget(*, leader: bool) -> None:
         book: Any = SimpleNamespace(fleet={"sw1": Manager(leader=leader)}, params=SimpleNamespace(wait_timeout=0))
         nothing: Any = None
-        scale._Leaving(book, nothing, nothing)._forget("a" * 25)
+        scale._Removal(book, nothing, nothing)._forget("a" * 25)
 
     monkeypatch.setattr(scale, "require_swarm", lambda _: "sw1")
     forget(leader=True)

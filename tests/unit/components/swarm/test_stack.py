@@ -86,18 +86,18 @@ def test_only_server_certificates_carry_the_server_name(node: MakeNode) -> None:
 def test_the_consul_stack_is_valid_repeatable_and_free_of_secrets(open_book: Callable[..., Book]) -> None:
     book = open_book("04")
     resolvers = dict.fromkeys(NAMES, ("192.0.2.53",))
-    parts = consul_config.wanted(book, resolvers, ["sw1", "sw2", "sw3"], (1, 20), "swarmbook/consul:x")
+    parts = consul_config.desired_consul(book, resolvers, ["sw1", "sw2", "sw3"], (1, 20), "swarmbook/consul:x")
     assert_valid_stack(dict(parts.document))
     assert [c["server"] for c in parts.configs.values()] == [True, True, True, False]
     secret_values = [path.read_text().strip() for path in (book.cluster.folder / "secrets").iterdir()]
     assert len(secret_values) >= 7
     for shown in (yaml.safe_dump(dict(parts.document)), json.dumps(parts.configs), repr(parts)):
         assert not [value for value in secret_values if value in shown]
-    again = consul_config.wanted(book, resolvers, ["sw1", "sw2", "sw3"], (1, 20), "swarmbook/consul:x")
+    again = consul_config.desired_consul(book, resolvers, ["sw1", "sw2", "sw3"], (1, 20), "swarmbook/consul:x")
     assert (again.document, again.configs, again.private) == (parts.document, parts.configs, parts.private)
     token = json.loads(parts.private["sw4"]["tokens.json"])["acl"]["tokens"]
     assert set(token) == {"agent", "dns"}, "anonymous requests get no access"
-    before = consul_config.wanted(book, resolvers, ["sw1", "sw2", "sw3"], (1, 8), "swarmbook/consul:x")
+    before = consul_config.desired_consul(book, resolvers, ["sw1", "sw2", "sw3"], (1, 8), "swarmbook/consul:x")
     old = json.loads(before.private["sw4"]["tokens.json"])["acl"]["tokens"]
     assert (set(old), old["default"]) == ({"agent", "default"}, token["dns"]), "Consul 1.8 has no separate DNS token"
     rules = parts.tokens["dns"].rules
@@ -146,7 +146,7 @@ def test_the_galera_stack_is_valid_repeatable_and_free_of_secrets(
     open_book: Callable[..., Book], other: dict[str, Any]
 ) -> None:
     book = open_book("07", **other)
-    parts = galera_stack.parts(book)
+    parts = galera_stack.build_stack(book)
     members = book.params.members()
     full_stack = galera_stack.document(parts)
     assert_valid_stack(full_stack)
@@ -163,7 +163,7 @@ def test_the_galera_stack_is_valid_repeatable_and_free_of_secrets(
         assert ("ports" in service) == ("mariadb_port" in other)
         assert all(port["mode"] == "host" for port in service.get("ports", []))
         assert not [key for key in service["environment"] if re.search("PASS|TOKEN|SECRET|KEY", key)]
-    assert galera_stack.parts(book) == parts
+    assert galera_stack.build_stack(book) == parts
     single_member = galera_stack.document(parts, members[:1])
     assert_valid_stack(single_member)
     assert single_member["services"][members[0]] == full_stack["services"][members[0]], (
@@ -175,7 +175,7 @@ def test_two_galera_clusters_share_nothing_but_the_network(open_book: Callable[.
     documents = []
     for name in ("shop", "blog"):
         book = open_book("07", mariadb_cluster_name=name)
-        documents.append(galera_stack.document(galera_stack.parts(book)))
+        documents.append(galera_stack.document(galera_stack.build_stack(book)))
     one, other = documents
     assert not set(one["secrets"]) & set(other["secrets"])
     assert not set(one["configs"]) & set(other["configs"]) or one["configs"] == other["configs"]

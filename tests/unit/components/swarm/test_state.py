@@ -107,8 +107,8 @@ def test_no_consul_server_leaves_until_the_remaining_servers_vote(monkeypatch: p
     monkeypatch.setattr(shrinking, "raft_peers", lambda *_: rafts.pop(0) if len(rafts) > 1 else rafts[0])
     monkeypatch.setattr(shrinking, "require_swarm", lambda _: "sw1")
     monkeypatch.setattr(shrinking.ConsulApi, "leader", lambda one: one.leader())
-    leaving = shrinking._Leaving(cast(Any, SimpleNamespace(params=Params())), cast(Any, None), Topology())
-    leaving._raft_whole(["sw1"], None)
+    leaving = shrinking._Removal(cast(Any, SimpleNamespace(params=Params())), cast(Any, None), Topology())
+    leaving._wait_for_raft(["sw1"], None)
     assert len(rafts) == 1
 
 

@@ -32,11 +32,11 @@ def service(state: str | None, before: Mapping[str, Any] | None) -> Service:
     ],
 )
 def test_unfinished_updates_are_reported(state: str | None, before: Mapping[str, Any] | None, late: str | None) -> None:
-    found = Updates().late({"sw1": service(state, before), "sw2": service("updating", None)}, ["sw1", "gone"])
+    found = Updates().unfinished({"sw1": service(state, before), "sw2": service("updating", None)}, ["sw1", "gone"])
     assert found == ({"sw1": late} if late else {})
 
 
 def test_an_update_that_never_starts_is_ignored_after_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     tracker = Updates()
     monkeypatch.setattr(updates, "_START_TIMEOUT_S", -1)
-    assert tracker.late({"sw1": service(None, {"TaskTemplate": OLD})}, ["sw1"]) == {}
+    assert tracker.unfinished({"sw1": service(None, {"TaskTemplate": OLD})}, ["sw1"]) == {}

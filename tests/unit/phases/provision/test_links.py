@@ -20,11 +20,11 @@ from swarmbook.model.node import Node
 from swarmbook.phases.provision.link_results import Links, LinkTest, RoundResults
 from swarmbook.phases.provision.links import (
     Listening,
-    _arrived,
     _clear,
     _groups,
     _listen,
-    _try,
+    _received_datagrams,
+    _run_tests,
     check_links,
 )
 from swarmbook.testing.errors import raises
@@ -60,20 +60,20 @@ def run_probe(probe: Any) -> Any:
 
 def test_a_port_is_open_or_refused(listening: int, refusing: int) -> None:
     tests = [LinkTest("sw2", "tcp", listening), LinkTest("sw2", "tcp", refusing)]
-    answers = run_probe(_try("sw1", tests, {"sw2": "127.0.0.1"}, 1500))
+    answers = run_probe(_run_tests("sw1", tests, {"sw2": "127.0.0.1"}, 1500))
     assert (answers.through, answers.refused) == (frozenset(tests[:1]), frozenset(tests[1:]))
 
 
 def test_an_unroutable_address_gives_no_result() -> None:
     """A connection to a broadcast address neither succeeds nor is refused."""
     tests = [LinkTest("sw2", "tcp", 3306), LinkTest("sw2", "udp", 4789)]
-    assert run_probe(_try("sw1", tests, {"sw2": "255.255.255.255"}, 1500)) == RoundResults()
+    assert run_probe(_run_tests("sw1", tests, {"sw2": "255.255.255.255"}, 1500)) == RoundResults()
 
 
 def test_many_connections_are_tested_at_once(listening: int) -> None:
     """This is more tests than fifty nodes need. The wait continues as long as tests keep finishing."""
     tests = [LinkTest(f"sw{n}", "tcp", listening) for n in range(400)]
-    answers = run_probe(_try("sw1", tests, {test.to: "127.0.0.1" for test in tests}, 1500))
+    answers = run_probe(_run_tests("sw1", tests, {test.to: "127.0.0.1" for test in tests}, 1500))
     assert answers.through == frozenset(tests)
 
 
@@ -88,13 +88,13 @@ def test_listeners_accept_traffic_and_are_cleaned_up() -> None:
     try:
         assert {("tcp", tcp), ("udp", udp)} <= listener.ends
         answers = run_probe(
-            _try("sw1", [LinkTest("sw2", "tcp", tcp), LinkTest("sw2", "udp", udp)], {"sw2": "127.0.0.1"}, 1500)
+            _run_tests("sw1", [LinkTest("sw2", "tcp", tcp), LinkTest("sw2", "udp", udp)], {"sw2": "127.0.0.1"}, 1500)
         )
         assert answers.through == {LinkTest("sw2", "tcp", tcp)}
         with contextlib.closing(socket.create_connection(("127.0.0.1", tcp), 60)):
             pass
         for _ in range(600):
-            if (arrived := run_probe(_arrived(listener.folder))) == {("sw1", udp)}:
+            if (arrived := run_probe(_received_datagrams(listener.folder))) == {("sw1", udp)}:
                 break
         assert arrived == {("sw1", udp)}
     finally:
@@ -123,7 +123,7 @@ def test_successful_tests_count_as_reached() -> None:
     found = links()
     found.take({"sw1": RoundResults(frozenset({TCP, FULL}))}, {"sw2": {("sw1", 4789)}})
     assert found.over and str(found) == "4 of 4 connection tests succeeded"
-    results = found.heard("sw1", [SQL, VXLAN], 1500)
+    results = found.results_of("sw1", [SQL, VXLAN], 1500)
     assert (results.closed, results.full, results.tried) == ({}, {"sw2": True}, {"sw2": 2})
 
 
@@ -137,7 +137,7 @@ def test_rounds_continue_while_they_make_progress() -> None:
         assert not found.over
         found.take({"sw1": RoundResults()}, {})
     assert found.over
-    results = found.heard("sw1", [SQL, VXLAN], 1500)
+    results = found.results_of("sw1", [SQL, VXLAN], 1500)
     assert results.closed == {"sw2": (SQL, VXLAN)} and results.tried == {"sw2": 2}
 
 
@@ -146,7 +146,7 @@ def test_a_cluster_port_whose_service_is_down_is_not_closed() -> None:
     found = links(listening=False)
     found.take({"sw1": RoundResults(frozenset({FULL}), frozenset({TCP}))}, {})
     assert found.over
-    results = found.heard("sw1", [SQL, VXLAN], 1500)
+    results = found.results_of("sw1", [SQL, VXLAN], 1500)
     assert results.closed == {} and results.tried == {"sw2": 0}, "the port does not count as reached either"
 
 
@@ -154,29 +154,29 @@ def test_a_cluster_port_that_drops_packets_is_closed() -> None:
     found = links(listening=False)
     for _ in range(3):
         found.take({"sw1": RoundResults(frozenset({FULL}))}, {})
-    assert found.over and found.heard("sw1", [SQL, VXLAN], 1500).closed == {"sw2": (SQL,)}
+    assert found.over and found.results_of("sw1", [SQL, VXLAN], 1500).closed == {"sw2": (SQL,)}
 
 
 def test_a_refused_connection_to_a_test_listener_is_closed() -> None:
     found = links()
     for _ in range(3):
         found.take({"sw1": RoundResults(frozenset({FULL}), frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
-    assert found.over and found.heard("sw1", [SQL, VXLAN], 1500).closed == {"sw2": (SQL,)}
+    assert found.over and found.results_of("sw1", [SQL, VXLAN], 1500).closed == {"sw2": (SQL,)}
 
 
 def test_a_full_size_ping_that_fails_once_is_retried() -> None:
     found = links()
     found.take({"sw1": RoundResults(frozenset({TCP}), split=frozenset({FULL}))}, {"sw2": {("sw1", 4789)}})
-    assert not found.over and found.heard("sw1", [SQL], 1500).full == {"sw2": False}
+    assert not found.over and found.results_of("sw1", [SQL], 1500).full == {"sw2": False}
     found.take({"sw1": RoundResults(frozenset({FULL}))}, {})
-    assert found.over and found.heard("sw1", [SQL], 1500).full == {"sw2": True}
+    assert found.over and found.results_of("sw1", [SQL], 1500).full == {"sw2": True}
 
 
 def test_a_node_without_ping_gives_no_mtu_result() -> None:
     found = links()
     for _ in range(3):
         found.take({"sw1": RoundResults(frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
-    assert found.over and found.heard("sw1", [SQL, VXLAN], 1500).full == {}
+    assert found.over and found.results_of("sw1", [SQL, VXLAN], 1500).full == {}
 
 
 def test_nodes_that_share_a_kernel_are_tested_in_groups() -> None:

@@ -8,14 +8,14 @@ from typing import Any
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.firewall.ports import Port, Users, wanted_ports
+from swarmbook.components.firewall.ports import Port, Users, cluster_ports
 from swarmbook.model.checks import Check
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.subnets import Networks
 from swarmbook.params import Params
 from swarmbook.phases.provision.link_results import LinkResults
 from swarmbook.phases.provision.preflight_checks import preflight_checks
-from swarmbook.phases.provision.preflight_probe import Facts, Listener, about_node, read_facts
+from swarmbook.phases.provision.preflight_probe import Facts, Listener, node_facts_probe, read_facts
 from swarmbook.ssh.probe import Refused
 from swarmbook.ssh.probe import read_facts as parse_sections
 
@@ -28,7 +28,7 @@ HEALTHY = Facts(
 )  # fmt: skip
 FACTS = {node.name: replace(HEALTHY, hostname=node.name, addresses={node.private_address: "eth0"}) for node in NODES}
 PARAMS = Params(nodes=["s1", "s2"], swarm_managers=1)
-PORT_COUNT = sum(Users.NODES in port.users for port in wanted_ports(PARAMS.view("01")))
+PORT_COUNT = sum(Users.NODES in port.users for port in cluster_ports(PARAMS.view("01")))
 LINKS = {
     node.name: LinkResults(
         {},
@@ -222,7 +222,7 @@ def test_a_firewall_that_does_not_admit_a_new_node_yet_is_not_a_failure() -> Non
 def test_ports_follow_the_parameters() -> None:
     reported = {
         str(port)
-        for port in wanted_ports(Params(docker_api_port=3376, consul_https_port=9501, mariadb_port=3307).view("01"))
+        for port in cluster_ports(Params(docker_api_port=3376, consul_https_port=9501, mariadb_port=3307).view("01"))
     }
     assert {
         "3376/tcp",
@@ -308,7 +308,7 @@ os
 
 
 def test_malformed_probe_output_is_refused() -> None:
-    probe = about_node(["s2"])
+    probe = node_facts_probe(["s2"])
     corruptions = {
         "an address that is a command": ("10.0.0.1", "10.0.0.1;id"),
         "a name that leads to a command": ("s2 10.0.0.2", "s2 $(id)"),

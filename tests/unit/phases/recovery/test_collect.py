@@ -7,7 +7,7 @@ from typing import Any
 from unittest.mock import Mock
 
 from swarmbook.params import Params
-from swarmbook.phases.recovery.collect import look_around
+from swarmbook.phases.recovery.collect import collect_states
 from swarmbook.phases.recovery.decide import MemberState, Position
 
 CRASHED = MemberState(data=True, position=Position("a", 7), view=3)
@@ -19,4 +19,4 @@ def test_waiting_ends_once_a_member_reports_unreadable_data() -> None:
     polls = [{"sw1": CRASHED, "sw2": CRASHED, "sw3": third} for third in (starting, unreadable)]
     fleet = Mock(hosts=list(polls[0]), each=Mock(side_effect=polls))
     book: Any = SimpleNamespace(params=Params(), fleet=fleet)
-    assert look_around(book) == polls[-1]
+    assert collect_states(book) == polls[-1]

@@ -135,9 +135,9 @@ def test_the_lab_preloads_the_images_that_the_cluster_runs(
         return f"{machine} with {' '.join(tag.rpartition(':')[0].rpartition('/')[2] for tag in tags)}"
 
     monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: ("node" if recipe.name == "node" else f"{recipe.tag}-new", False))  # fmt: skip
-    monkeypatch.setattr(provider, "carries", lambda _, tag: tag.endswith("-here"))
+    monkeypatch.setattr(provider, "has_verified_image", lambda _, tag: tag.endswith("-here"))
     monkeypatch.setattr(provider, "with_images", packed)
-    monkeypatch.setattr(provider, "ensure_engine", lambda: SimpleNamespace(about=lambda: SimpleNamespace(id="x", labels=())))  # fmt: skip
+    monkeypatch.setattr(provider, "ensure_engine", lambda: SimpleNamespace(info=lambda: SimpleNamespace(id="x", labels=())))  # fmt: skip
     params, cluster = Params(), Cluster("lab", tmp_path)
     recipe = recipe_of(params, "galera")
     if runs:
@@ -153,7 +153,7 @@ def test_the_lab_preloads_the_images_that_the_cluster_runs(
 def test_a_small_first_lab_skips_preloading(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, built: bool, count: int, image: str
 ) -> None:
-    engine = SimpleNamespace(about=lambda: SimpleNamespace(id="x", labels=()))
+    engine = SimpleNamespace(info=lambda: SimpleNamespace(id="x", labels=()))
     monkeypatch.setattr(provider, "ensure_engine", lambda: engine)
     monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: (recipe.name, built))
     monkeypatch.setattr(provider, "with_images", lambda *_: "packed")

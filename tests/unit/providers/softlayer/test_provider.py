@@ -34,7 +34,7 @@ from swarmbook.providers.base import MachineState
 from swarmbook.providers.softlayer.api import SoftLayerApi
 from swarmbook.providers.softlayer.provider import SoftLayerProvider
 from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Simulator
-from swarmbook.providers.softlayer.simulator.auth import shown_to_slcli
+from swarmbook.providers.softlayer.simulator.auth import slcli_config_file
 from swarmbook.providers.softlayer.simulator.cloud import ROOT_PASSWORD
 from swarmbook.providers.softlayer.types import Instance
 from swarmbook.render.changes import plan_text
@@ -68,7 +68,7 @@ def rehearsal(cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
 @pytest.fixture
 def saved_api_key(rehearsal: Simulator, home: Path) -> Iterator[None]:
     """Write the simulator's API key to the home, as `swarmbook rehearse --serve` does."""
-    with shown_to_slcli(home, rehearsal.xmlrpc, rehearsal.key):
+    with slcli_config_file(home, rehearsal.xmlrpc, rehearsal.key):
         yield
 
 
@@ -807,7 +807,7 @@ def steps(
     home: Path,
 ) -> Callable[..., Book]:
     """Return a factory for books with a fast provider. The SSH check is skipped: the machines have no sshd."""
-    monkeypatch.setattr(provision, "_prove", lambda book, nodes: None)
+    monkeypatch.setattr(provision, "_verify_logins", lambda book, nodes: None)
     monkeypatch.setattr(provision, "provider_for", lambda book: provider(book=book))
     monkeypatch.setattr(provision, "build_and_test", lambda book, architecture: None)
 
@@ -862,7 +862,7 @@ def test_unreachable_machines_do_not_replace_the_saved_inventory(
         assert [each.name for each in nodes] == NAMES
         raise HostUnreachable("sw1 does not answer over SSH", where="sw1")
 
-    monkeypatch.setattr(provision, "_prove", refused)
+    monkeypatch.setattr(provision, "_verify_logins", refused)
     with pytest.raises(HostUnreachable):
         provision.machines(steps(confirm="ORDER"))
     assert Cluster("lab", home).nodes == known

@@ -12,7 +12,7 @@ import pytest
 
 from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Simulator
 from swarmbook.providers.softlayer.simulator.account import Account, AccountFile
-from swarmbook.providers.softlayer.simulator.auth import new_key, read_key, shown_to_slcli
+from swarmbook.providers.softlayer.simulator.auth import new_key, read_key, slcli_config_file
 from swarmbook.providers.softlayer.simulator.service import endpoint
 
 PUBLIC = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAA someone"
@@ -87,7 +87,7 @@ def test_an_oversized_or_invalid_content_length_is_rejected(rehearsal: Simulator
 
 def test_the_slcli_config_file_is_private_and_temporary(rehearsal: Simulator, tmp_path: Path) -> None:
     assert endpoint(rehearsal.xmlrpc, tmp_path, "x") == (rehearsal.xmlrpc, "")
-    with shown_to_slcli(tmp_path, rehearsal.xmlrpc, rehearsal.key) as file:
+    with slcli_config_file(tmp_path, rehearsal.xmlrpc, rehearsal.key) as file:
         assert file.stat().st_mode & 0o777 == 0o600 and file.parent.stat().st_mode & 0o777 == 0o700
         assert read_key(tmp_path, rehearsal.xmlrpc) == rehearsal.key
         assert endpoint(rehearsal.xmlrpc, tmp_path, "x") == (rehearsal.xmlrpc, rehearsal.key)
