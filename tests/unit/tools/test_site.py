@@ -113,3 +113,8 @@ def test_a_report_may_link_to_a_run_that_is_not_shown(tmp_path: Path) -> None:
     copy([run], site)
     (site / "run.html").touch()
     assert faults(site) == []
+
+
+def test_every_page_has_a_place_in_the_site(root: Path) -> None:
+    index = (root / "tools" / "site" / "theme" / "index.md").read_text()
+    assert [page.name for page in (root / "docs").glob("*.md") if f"\ndocs/{page.stem}\n" not in index] == []

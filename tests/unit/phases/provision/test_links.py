@@ -225,8 +225,3 @@ def test_a_timeout_reports_progress_and_stops_the_listeners(node: MakeNode) -> N
         nodes = [node(name) for name in hosts]
         check_links(fleet, nodes, [SQL], no_ports, dict.fromkeys(hosts, 1500), dict.fromkeys(hosts, ""), timeout_s=0)
     assert all("rm -rf" in host.asked[-1] for host in hosts.values())
-
-
-def test_every_page_has_a_place_in_the_site(root: Path) -> None:
-    index = (root / "tools" / "site" / "theme" / "index.md").read_text()
-    assert [page.name for page in (root / "docs").glob("*.md") if f"\ndocs/{page.stem}\n" not in index] == []

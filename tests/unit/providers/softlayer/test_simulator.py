@@ -6,6 +6,7 @@ import ast
 import socket
 import time
 from collections.abc import Callable, Iterator
+from importlib.util import resolve_name
 from pathlib import Path
 from typing import Any
 
@@ -286,14 +287,22 @@ def test_the_simulator_listens_only_on_localhost(rehearsal: Simulator) -> None:
         other.connect(("127.0.0.2", port))  # also loopback, but not the listening address
 
 
-def test_the_simulator_imports_nothing_from_swarmbook(root: Path) -> None:
+def test_the_simulator_imports_nothing_from_the_softlayer_provider(root: Path) -> None:
     """A fake that shared code with the provider would share its bugs."""
-    for file in (root / "swarmbook" / "testing" / "softlayer").rglob("*.py"):
+    provider = "swarmbook.providers.softlayer"
+    files = list((root / "swarmbook/providers/softlayer/simulator").rglob("*.py"))
+    assert files
+    for file in files:
+        package = ".".join(file.parent.relative_to(root).parts)
+        names: list[str] = []
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
             if isinstance(node, ast.ImportFrom):
-                assert node.level <= 1 and not (node.module or "").startswith("swarmbook"), file
+                module = resolve_name("." * node.level + (node.module or ""), package)
+                names += [f"{module}.{alias.name}" for alias in node.names]
             elif isinstance(node, ast.Import):
-                assert not any(name.name.startswith("swarmbook") for name in node.names), file
+                names += [alias.name for alias in node.names]
+        shared = [name for name in names if name.startswith(provider) and not name.startswith(f"{provider}.simulator")]
+        assert shared == [], file
 
 
 # -- masks and filters ---------------------------------------------------------------------------------------------------
