@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_settled
-from swarmbook.base.hints import use_file
+from swarmbook.base.hints import use_file, use_provider
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import register_references
 from swarmbook.base.translate import translate_errors
@@ -86,6 +86,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         else:
             params, changed = _own_params(own, namespace, saved, injected if headless else None, interactive)
         use_file(os.path.relpath(file, home()) if file and saved and saved.cluster == params.cluster else "")
+        use_provider((saved or params).provider)
         path = own.path if own else path or home() / "notebooks" / PHASES[phase].file
         if file:
             _require_matching_cluster(file, params, changed, namespace)

@@ -30,9 +30,10 @@ NO_SKIPS = os.environ.get("SWARMBOOK_NO_SKIPS") == "1"
 
 
 @pytest.fixture(autouse=True)
-def _same_working_directory(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Restore the working directory after each test, so that no result depends on the order of the tests."""
+def _same_process_state(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Restore the process-wide state after each test, so that no result depends on the order of the tests."""
     monkeypatch.chdir(os.getcwd())
+    monkeypatch.setattr("swarmbook.base.hints._sudo", False)
 
 
 def pytest_collection_finish() -> None:

@@ -11,7 +11,7 @@ from swarmbook.api import selection
 from swarmbook.api.results import PlanResult, Run
 from swarmbook.api.session import Session, planned, register_secrets
 from swarmbook.base.errors import UsageError
-from swarmbook.base.hints import use_file
+from swarmbook.base.hints import use_file, use_provider
 from swarmbook.model.plan import Plan
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, load_params
@@ -29,10 +29,11 @@ Notebook = str | int | Path | None
 
 
 def _load(params: Parameters, only: Notebook = None) -> Params:
-    if isinstance(params, Params):
-        return params
-    use_file(os.fspath(params))
-    return load_params(os.fspath(params), notebook=only)
+    if not isinstance(params, Params):
+        use_file(os.fspath(params))
+        params = load_params(os.fspath(params), notebook=only)
+    use_provider(params.provider)
+    return params
 
 
 def plan(

@@ -1,4 +1,4 @@
-"""Replace the placeholder PARAMS in suggested commands with the parameter file that is in use."""
+"""Adapt suggested commands to the cluster: name its parameter file, and add --sudo where the login is not root."""
 
 from __future__ import annotations
 
@@ -7,13 +7,20 @@ import re
 from swarmbook.base.text import shell_quoted
 
 _COMMAND = re.compile(r"(\bswarmbook (?:--debug )?[a-z-]+ )PARAMS\b(?!\.\.\.)")
-_file = ""
+_SSH = re.compile(r"\bswarmbook ssh (?!--sudo)")
+_file, _sudo = "", False
 
 
 def use_file(file: str) -> None:
     """Set the parameter file of this process. An empty string means that the file is unknown."""
     global _file
     _file = file
+
+
+def use_provider(provider: str) -> None:
+    """Set the provider of this process's cluster. An empty string means that the provider is unknown."""
+    global _sudo
+    _sudo = provider in ("ec2", "generic")
 
 
 def current_file() -> str:
@@ -33,4 +40,5 @@ def with_file(text: str, file: str = "") -> str:
         file: The file to insert instead of the one set by :func:`use_file`.
     """
     file = file or _file
+    text = _SSH.sub("swarmbook ssh --sudo ", text) if _sudo else text
     return _COMMAND.sub(lambda match: match[1] + shell_quoted(file), text) if file else text

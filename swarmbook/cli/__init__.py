@@ -14,7 +14,7 @@ from typing import Any
 import click
 
 from swarmbook import __version__
-from swarmbook.base.hints import use_file
+from swarmbook.base.hints import use_file, use_provider
 from swarmbook.base.process import handled
 from swarmbook.base.terminal import say
 from swarmbook.base.translate import to_swarmbook_error
@@ -110,6 +110,7 @@ class _Group(click.Group):
             ctx.exit(error.exit_code)
         finally:
             use_file("")
+            use_provider("")
 
 
 @click.group(cls=_Group, commands=_Commands(), context_settings={"help_option_names": ["-h", "--help"]})

@@ -12,7 +12,7 @@ import click
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder
-from swarmbook.base.hints import use_file
+from swarmbook.base.hints import use_file, use_provider
 from swarmbook.base.terminal import say
 from swarmbook.cli.completion import node_names
 from swarmbook.params import Params, load_params
@@ -57,9 +57,11 @@ def read_params(file: str, *, names_cluster: bool = False, given: Sequence[str] 
     """
     use_file("" if any(override.startswith("cluster=") for override in given) else file)
     context = click.get_current_context(silent=True)
-    return load_params(
+    params = load_params(
         file, names_cluster=names_cluster, given=given, notebook=context.params.get("only") if context else None
     )
+    use_provider(params.provider)
+    return params
 
 
 def screen() -> int:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import difflib
 import json
 import os
+import shlex
 import sys
 from itertools import islice
 from pathlib import Path
@@ -213,7 +214,7 @@ class _Remote(click.Command):
                 rest += words
             elif word == "--cluster":
                 own += [word, *islice(words, 1)]
-            elif word.startswith("--cluster=") or (word in ctx.help_option_names and len(rest) < 2):
+            elif word.startswith("--cluster=") or (word in (*ctx.help_option_names, "--sudo") and len(rest) < 2):
                 own.append(word)
             else:
                 rest.append(word)
@@ -227,11 +228,16 @@ class _Remote(click.Command):
 )
 @click.argument("node", shell_complete=node_names)
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
+@click.option("--sudo", is_flag=True, help="Become root, if the node's SSH user is not root.")
 @cluster_option
-def ssh(node: str, command: tuple[str, ...], cluster: str | None) -> None:
+def ssh(node: str, command: tuple[str, ...], cluster: str | None, sudo: bool = False) -> None:
     """Log in to a node, or run a command on it."""
     selected = select_cluster(cluster, node)
-    _exec(["ssh", "-F", str(selected.ssh_config), find_node(selected, node).name, *command])
+    target, terminal = find_node(selected, node), []
+    if sudo and target.user != "root":
+        terminal = [] if command else ["-t"]
+        command = ("sudo", "-n", "sh", "-c", shlex.quote(" ".join(command))) if command else ("sudo", "-i")
+    _exec(["ssh", "-F", str(selected.ssh_config), *terminal, target.name, *command])
 
 
 @click.command(

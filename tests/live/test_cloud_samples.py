@@ -34,7 +34,7 @@ def ec2(make_lab, docker_engine, monkeypatch):
 
 
 def sh(lab, node, script):
-    return lab.ssh(node, script).expect(0).out.strip()
+    return lab.ssh(node, "--sudo", script).expect(0).out.strip()
 
 
 def sql(lab, node, query):

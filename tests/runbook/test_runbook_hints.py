@@ -56,3 +56,13 @@ def test_terminal_and_notebook_name_the_file_but_json_does_not(monkeypatch: pyte
     assert stream.getvalue() == f"{real}\n"
     error = WorldError("failed", next=HINT)
     assert error._render_traceback_()[-1].endswith(real) and error.next == HINT
+
+
+@pytest.mark.parametrize(
+    ("provider", "option"), [("lab", ""), ("softlayer", ""), ("ec2", "--sudo "), ("generic", "--sudo ")]
+)
+def test_a_suggested_ssh_command_becomes_root_where_the_login_may_not_be(monkeypatch, provider, option):
+    monkeypatch.setattr(hints, "_sudo", False)
+    hints.use_provider(provider)
+    once = hints.with_file("next: swarmbook ssh sw1 docker ps")
+    assert once == hints.with_file(once) == f"next: swarmbook ssh {option}sw1 docker ps"
