@@ -133,7 +133,8 @@ class Discard(Step[Others, Params]):
         ]
 
     def forecast(self, ahead: Forecast, seen: Others, changes: list[Change]) -> None:
-        ahead.absent |= {change.host for change in changes}
+        ahead.deleted |= {change.host for change in changes}
+        ahead.absent |= ahead.deleted
 
 
 discard = Discard()

@@ -263,6 +263,11 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
             rows.append(Check(name, "machine", "running", found, machine is not None and machine.word == "running"))
         return rows
 
+    def assume(self, ahead: Forecast, params: Params, seen: Machines | None) -> Machines:
+        assert seen is not None
+        remaining = tuple(machine for machine in seen.found if machine.name not in ahead.deleted)
+        return seen if remaining == seen.found else replace(seen, found=remaining, nodes=())
+
     def forecast(self, ahead: Forecast, seen: Machines, changes: list[Change]) -> None:
         ahead.absent |= {change.host for change in changes if change.action in NEW_NODE}
         first_order = not seen.found and any(change.action in NEW_NODE for change in changes)

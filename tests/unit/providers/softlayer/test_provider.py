@@ -22,6 +22,7 @@ from swarmbook.base.errors import (  # fmt: skip
     WorldError,
 )
 from swarmbook.book.book import Book
+from swarmbook.book.forecast import PlannedBook, plan_step
 from swarmbook.docker.api import local_engine
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.node import Endpoint, Node
@@ -29,6 +30,7 @@ from swarmbook.model.plan import Plan, PlannedStep
 from swarmbook.params import Params, load_params
 from swarmbook.phases.planner import make_plan
 from swarmbook.phases.provision import step as provision
+from swarmbook.phases.replacement import Others, discard
 from swarmbook.providers import costs_money, provider_for
 from swarmbook.providers.base import MachineState
 from swarmbook.providers.softlayer.api import SoftLayerApi
@@ -850,6 +852,14 @@ def test_the_steps_price_order_and_cancel_with_confirmation(
         provision.cancel(steps("91"))
     cancelled = provision.cancel(steps("91", confirm="CANCEL"))
     assert len(cancelled.changes) == 5 and cloud.guests == {} and not Cluster("lab", home).folder.exists()
+
+
+def test_a_replacement_plans_the_order_of_the_new_machine(steps, params, home):
+    provision.machines(steps(confirm="ORDER"))
+    with PlannedBook("01", params(), Cluster("lab", home)) as book:
+        discard.forecast(book.ahead, Others(), [Change("sw3", Action.REMOVE, ("instance",), Word.CANCEL)])
+        plan_step(book, provision.machines)
+    assert [(change.host, change.word) for change in book.ahead.steps[0].changes] == [("sw3", Word.ORDER)]
 
 
 def test_unreachable_machines_do_not_replace_the_saved_inventory(
