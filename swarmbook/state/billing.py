@@ -6,6 +6,7 @@ import json
 from collections.abc import Collection, Mapping
 
 from swarmbook.base.files import write_atomic
+from swarmbook.base.text import subject
 from swarmbook.state.cluster import Cluster
 
 _FILE = "ordered.json"
@@ -48,10 +49,10 @@ def billing_notice(cluster: Cluster) -> str:
     if inventory <= orders.keys():
         end = "swarmbook cancel PARAMS"
     elif orders.keys() <= inventory:
-        end = "remove them from `nodes`, then: swarmbook scale PARAMS"
+        end = "remove the new nodes from `nodes`, then: swarmbook scale PARAMS"
     else:
         end = "aws ec2 terminate-instances --instance-ids ID, or: slcli vs cancel ID"
     return (
-        f"billing: the machines ordered for {', '.join(orders)} are billed {cost}.\n"
-        f"  The next run continues with them. To delete them and end the charges: {end}"
+        f"billing: the new {'machine' if len(orders) == 1 else 'machines'} {subject(orders, 'is', 'are')} billed {cost}.\n"
+        f"  The next run reuses what was ordered. To end the charges: {end}"
     )

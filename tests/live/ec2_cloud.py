@@ -5,6 +5,7 @@ docs/rehearsal.md lists the guests' traits and their sources.
 
 import contextlib
 import ipaddress
+import os
 import secrets
 import subprocess
 import threading
@@ -92,9 +93,10 @@ class Ec2Cloud:
                     }}
                 }}"""
             pid = self.docker.api.inspect_container(self.machines.container(instance.id))["State"]["Pid"]
-            subprocess.run(
-                ["nsenter", f"--target={pid}", "--net", "nft", "-f", "-"], input=table, text=True, check=True
-            )
+            # An older nft crashes on the rules of a newer one, so the guest's own is used once it has one.
+            mount = ["--mount"] if os.path.exists(f"/proc/{pid}/root/usr/sbin/nft") else []
+            command = ["nsenter", f"--target={pid}", "--net", *mount, "nft", "-f", "-"]
+            subprocess.run(command, input=table, text=True, check=True)
 
     def _accepts(self, rule):
         group = rule.source_group.get("GroupId")

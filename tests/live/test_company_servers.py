@@ -19,7 +19,7 @@ def test_clones_with_other_hostnames_a_wide_route_and_one_disk(make_lab):
         lab.host(name).sh(f"""set -e
             hostname {hostname}
             echo 0123456789abcdef0123456789abcdef > /etc/machine-id
-            echo 192.0.2.77 h1 h2 >> /etc/hosts
+            echo 192.0.2.77 h1 h2 {hostname} >> /etc/hosts
             ip route add 10.0.0.0/8 dev eth0
             mkfs.btrfs -q /dev/disk/by-id/lab-second-disk
             mkdir -p /var/lib/docker && mount /dev/disk/by-id/lab-second-disk /var/lib/docker""")

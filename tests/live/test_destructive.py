@@ -73,4 +73,4 @@ def test_undo_storage_wipes_the_disk_only_after_confirmation(lab):
     assert kept(lab, "x1") == [1, 2]
     lab.book("destroy", "--yes", undo_storage=True).expect(0)
     assert machine.try_sh(f"blkid -p $(readlink -f {DISK})") == (2, "")
-    assert "/var/lib/docker" not in machine.sh("cat /etc/fstab /proc/mounts")
+    assert "/var/lib/docker" not in machine.sh("cat /etc/fstab; findmnt -rno TARGET").split()

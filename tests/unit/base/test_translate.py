@@ -205,6 +205,7 @@ ADAPTERS = {
 #: Modules that use a library only on local files and values. Their exceptions are converted by the caller (a step,
 #: open_book, the notebook runner or a command), which is also tested with every exception.
 WITHIN = {
+    "swarmbook.components.consul.container": "the transport of consul.api, which converts its exceptions",
     "swarmbook.net.http": "called by the adapters",
     "swarmbook.net.tls": "called by the adapters",
     "swarmbook.state.cluster": "a lock on a file",
@@ -305,6 +306,8 @@ def _value(kind: Any, name: str) -> Any:
         return {"a": "b"}
     if origin is __import__("collections").abc.Callable:
         return lambda *_: None
+    if typing.get_args(kind) == (ec2_types.Rule,):
+        return [ec2_types.Rule("tcp", 22, 22, "192.0.2.0/24")]
     if origin is not None:
         return ["a"]
     return sh("true") if name == "command" else "a:1"
@@ -660,7 +663,7 @@ def test_an_invalid_docker_config_is_reported_as_such(
 
 
 @pytest.mark.parametrize(
-    "docker_host", ["unix:///nope.sock", "tcp://host:abc", "tcp://1.2.3.4:99999", "nonsense", "fd://"]
+    "docker_host", ["unix:///nope.sock", "tcp://host:abc", "tcp://127.0.0.1:99999", "nonsense", "fd://"]
 )
 @pytest.mark.parametrize("command", [["plan"], ["run"], ["prune"], ["images"]])
 def test_an_unusable_docker_host_is_named_in_the_error(
