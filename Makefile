@@ -56,7 +56,7 @@ PYTEST := SWARMBOOK_NO_SKIPS=1 $(BIN)/pytest
 
 .PHONY: test
 test: $(DEV) ## run the unit tests, and build a temporary lab cluster
-	@tools/needs.sh restic ssh sshd fish tcsh zsh ps gpg gpgv curl unzip zstd systemd-analyze promtool age
+	@tools/needs.sh restic ssh sshd fish tcsh zsh ps gpg gpgv curl unzip zstd systemd-analyze promtool age cc
 	@$(PYTEST) -n $(WORKERS) --dist loadfile --no-loadscope-reorder -m 'not long' tests/live/test_main_job.py tests/runbook tests/unit
 
 .PHONY: test-live

@@ -70,7 +70,7 @@ RUN sed -i '/wsrep_log_error "Cleanup after exit with status/a\        [ "$WSREP
 RUN sed -i 's/^\( *\)DATA="$TDATA"$/&; sync -f "$DATA" || exit 22/' /usr/bin/wsrep_sst_mariabackup
 
 # Build the plugin and the time zone script, and remove the tools that they need. See docs/decisions/applications.md.
-COPY prefer_innodb.c /usr/share/swarmbook/
+COPY prefer_innodb.c rewrite.h /usr/share/swarmbook/
 RUN set -eu; \
     export DEBIAN_FRONTEND=noninteractive; \
     mkdir /tmp/build; \
