@@ -37,7 +37,7 @@ sql() {
 _STATEMENTS = "printf '%s' @{statements} | sql"
 
 # Independent of mariadb_settings. A lock wait is short, because the caller retries.
-_SESSION = (
+SESSION = (
     "SET SESSION sql_mode = '', time_zone = '+00:00', max_statement_time = 0, sql_big_selects = 1, group_concat_max_len = 1048576, "
     "sql_select_limit = 18446744073709551615, lock_wait_timeout = 10, wsrep_sync_wait = 0, completion_type = 'NO_CHAIN'"
 )
@@ -98,8 +98,15 @@ _PARTS = (
 
 #: A 64-bit hash. The sum of these hashes does not depend on the order of the rows.
 _HASH = "CAST(CONV(LEFT(MD5({0}), 16), 16, 10) AS UNSIGNED)"
-_QUOTED = "CONCAT('`', REPLACE({0}, '`', '``'), '`')"
-_TABLE = f"CONCAT({_QUOTED.format('t.db')}, '.', {_QUOTED.format('t.name')})"
+QUOTED = "CONCAT('`', REPLACE({0}, '`', '``'), '`')"
+_TABLE = f"CONCAT({QUOTED.format('t.db')}, '.', {QUOTED.format('t.name')})"
+
+#: Sets @digest to an aggregate expression for the count and the hash of the rows of the table t.db, t.name. A FLOAT is
+#: widened because its text has only six digits.
+ROWS_DIGEST = f"""SELECT GROUP_CONCAT('IFNULL(MD5(', {QUOTED.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '), ''-'')'
+                        ORDER BY ORDINAL_POSITION) INTO @columns
+      FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND IS_GENERATED = 'NEVER';
+    SET @digest = CONCAT('CONCAT(COUNT(*), '':'', IFNULL(SUM({_HASH.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))')"""  # noqa: S608 - constants
 
 _DEFINITIONS = " UNION ALL ".join(
     # Only constants are interpolated.
@@ -124,19 +131,15 @@ END//
 
 # Prints the statements that read the tables. The DDL count includes the barrier's statement in advance.
 # A table's first digest is empty, and remains so if a schema change makes the second statement fail or rolls the
-# transaction back. The rollback to the savepoint releases the table's metadata lock. A FLOAT is widened because its
-# text has only six digits.
+# transaction back. The rollback to the savepoint releases the table's metadata lock.
 _CHECKSUMS = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {_DDL_COUNT} + 1, ')//')//
 {_SYNC}BEGIN NOT ATOMIC
   FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, HEX(CONCAT('table ', TABLE_SCHEMA, '.', TABLE_NAME)) AS object
             FROM information_schema.TABLES WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND {_USER_SCHEMA.format("TABLE_SCHEMA")}
             HAVING @selected = '' OR FIND_IN_SET(object, @selected)) DO
     SET @start = CONCAT('SELECT JSON_ARRAY(''digest'', _utf8mb4 0x', t.object, ', ');
-    SELECT GROUP_CONCAT('IFNULL(MD5(', {_QUOTED.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '), ''-'')'
-                        ORDER BY ORDINAL_POSITION) INTO @columns
-      FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND IS_GENERATED = 'NEVER';
-    SELECT CONCAT(@start, QUOTE(''), ')// ', @start, 'CONCAT(COUNT(*), '':'', IFNULL(SUM(',
-      '{_HASH.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))) FROM ', {_TABLE},
+    {ROWS_DIGEST};
+    SELECT CONCAT(@start, QUOTE(''), ')// ', @start, @digest, ') FROM ', {_TABLE},
       ' WHERE @@in_transaction HAVING @@in_transaction// ROLLBACK TO unlocked//');
   END FOR;
 END//
@@ -225,7 +228,7 @@ def parse(output: Output, node: str) -> Reading:
 
 def _run(book: Book, node: str, work: Script, timeout_s: float) -> Output:
     running = docker_ps_command(service_name(book.params, node))
-    script = sh(_CLIENT, running=running, seconds=f"{timeout_s:.0f}", session=_SESSION, work=work)
+    script = sh(_CLIENT, running=running, seconds=f"{timeout_s:.0f}", session=SESSION, work=work)
     return book.fleet[node].run(script, check=False, timeout_s=timeout_s)
 
 

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
-from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.backup.fetch import cleanup_command, fetch, require_room
 from swarmbook.components.backup.repository import repository_of
+from swarmbook.components.backup.table_copy import Database, copy_tables
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
@@ -26,18 +25,11 @@ from swarmbook.phases.restore.install import restore_marker
 from swarmbook.phases.restore.probe import data_directory_probe
 from swarmbook.phases.restore.replay import APPROXIMATE, replay
 from swarmbook.phases.restore.step import restore, selected_snapshot
-from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 
 _CONTAINER = "swarmbook-copy"
 #: The new database's comment until it is complete. Only a database with this comment is ever replaced.
 _INCOMPLETE = "swarmbook: incomplete restore"
-_ROOT = ("--user=root",)
-#: Galera cannot replicate table locks, and limits the size of a transaction.
-_DUMP = (
-    "--single-transaction", "--skip-add-locks", "--skip-no-autocommit", "--skip-triggers", "--hex-blob",
-    "--dump-history", "--max-allowed-packet=1G", "--default-character-set=utf8mb4",
-)  # fmt: skip
 
 
 @dataclass(frozen=True)
@@ -137,22 +129,14 @@ class RestoreCopy(Step[_CopyState, Params]):
 copy = RestoreCopy()
 
 
-def _query(container: str, login: Sequence[str], sql: str) -> Script:
-    client = ["mariadb", *login, "--batch", "--raw", "--skip-column-names", "--default-character-set=utf8mb4"]
-    return sh("docker exec @{container} @{client} -e @{sql}", container=container, client=client, sql=sql)
-
-
 def _load(host: Host, params: Params, seen: _CopyState) -> None:
-    """Copy the tables from the temporary server to the writer, and compare their row counts."""
-    source, into, timeout_s = f"{_CONTAINER}-source", _target_database(params), params.backup_timeout
+    """Copy the tables from the temporary server into the new database, and mark it as complete if they are equal."""
+    into = _target_database(params)
     database, _, table = params.restore_only.partition(".")
-    # The parameters' patterns exclude quotes.
-    listing = (
-        f"SELECT table_name FROM information_schema.tables WHERE table_schema = '{database}' AND table_type <> 'VIEW'"  # noqa: S608
-    )
-    present = host.run(_query(source, LOGIN, listing)).stdout.splitlines()
-    tables = [name for name in present if table in ("", name)]
-    if not tables:
+    source = Database(host, f"{_CONTAINER}-source", LOGIN, database, params.backup_timeout)
+    target = Database(host, seen.container, ("--user=root",), into, params.backup_timeout)
+    present = source.tables()
+    if not present or (table and table not in present):
         raise UsageError(
             f"the backup has no table in {params.restore_only} at that point; nothing was changed",
             seen=f"tables in {database}: {', '.join(present[:20]) or 'none'}",
@@ -160,23 +144,11 @@ def _load(host: Host, params: Params, seen: _CopyState) -> None:
         )
     replacing = "OR REPLACE " if seen.comment == _INCOMPLETE else ""
     host.run(sql_command(seen.container, f"CREATE {replacing}DATABASE `{into}` COMMENT '{_INCOMPLETE}'"))
-    pipeline = sh(
-        "docker exec @{source} mariadb-dump @{options} -- @{database} @{tables} | "
-        "docker exec -i @{member} mariadb --user=root --max-allowed-packet=1G @{into}",
-        source=source, options=[*LOGIN, *_DUMP], database=database, tables=tables, member=seen.container, into=into,
-    )  # fmt: skip
-    result = host.run(sh("bash -o pipefail -c @{pipeline}", pipeline=pipeline), check=False, timeout_s=timeout_s)
-
-    def row_counts(container: str, login: Sequence[str], schema: str) -> str:
-        quoted = (name.replace("`", "``") for name in tables)
-        sql = "".join(f"SELECT COUNT(*) FROM `{name}`;" for name in quoted)  # noqa: S608
-        return host.run(_query(container, [*login, f"--database={schema}"], sql), timeout_s=timeout_s).stdout
-
-    if not result.ok or row_counts(source, LOGIN, database) != row_counts(seen.container, _ROOT, into):
+    if problem := copy_tables(source, target, table):
         raise WorldError(
             f"the database {into} is incomplete; no other database was changed",
             where=host.name,
-            seen=mask(result.stderr[-2000:]) or "the row counts differ from those in the backup",
+            seen=problem,
             next=f"fix the cause; then: swarmbook restore PARAMS --only {params.restore_only} --into {into}",
         )
     host.run(sql_command(seen.container, f"ALTER DATABASE `{into}` COMMENT '{_completion_comment(params, seen)}'"))

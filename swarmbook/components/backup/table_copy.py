@@ -1,0 +1,120 @@
+"""Copy tables exactly from a temporary server into a member, and compare their contents."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from swarmbook.base.secrets import mask
+from swarmbook.components.galera.digests import QUOTED, ROWS_DIGEST, SESSION
+from swarmbook.ssh.channel import Output
+from swarmbook.ssh.commands import Script, sh
+from swarmbook.ssh.hosts import Host
+
+#: The largest value that MariaDB allows.
+_MAX_PACKET = 1 << 30
+#: Galera cannot replicate table locks, and limits the size of a transaction.
+_DUMP = (
+    "--single-transaction", "--skip-add-locks", "--skip-no-autocommit", "--skip-triggers", "--hex-blob",
+    "--dump-history", f"--max-allowed-packet={_MAX_PACKET}", "--default-character-set=utf8mb4",
+)  # fmt: skip
+_NAME = QUOTED.format("t.name")
+#: The variable @table names the table to copy. It is empty for all tables.
+_SELECTED = "TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY TABLE_NAME)"
+
+# A foreign key into another database would make the copy a child of a live table.
+_ISOLATE = f"""FOR t IN (SELECT DISTINCT BINARY TABLE_NAME, TABLE_NAME AS name, CONSTRAINT_NAME AS id
+  FROM information_schema.KEY_COLUMN_USAGE WHERE {_SELECTED} AND REFERENCED_TABLE_NAME IS NOT NULL
+    AND NOT (BINARY REFERENCED_TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY REFERENCED_TABLE_NAME))) DO
+  EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_NAME}, ' DROP FOREIGN KEY ', {QUOTED.format("t.id")});
+END FOR//
+FOR t IN (SELECT TABLE_NAME AS name FROM information_schema.TABLES WHERE {_SELECTED} AND TABLE_TYPE = 'VIEW') DO
+  EXECUTE IMMEDIATE CONCAT('DROP VIEW ', {_NAME});
+END FOR//"""  # noqa: S608 - constants
+
+# mariadb-dump prints six digits of a FLOAT, but all digits of a DOUBLE. The target rounds each back to the same FLOAT.
+_WIDEN = f"""FOR t IN (SELECT TABLE_NAME AS name, GROUP_CONCAT(' MODIFY ', {QUOTED.format("COLUMN_NAME")}, ' DOUBLE') AS changes
+  FROM information_schema.COLUMNS WHERE {_SELECTED} AND DATA_TYPE = 'float' AND IS_GENERATED = 'NEVER'
+  GROUP BY BINARY TABLE_NAME) DO
+  EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_NAME}, t.changes);
+END FOR//"""  # noqa: S608 - constants
+
+_DIGESTS = f"""FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, TABLE_TYPE AS kind FROM information_schema.TABLES
+  WHERE {_SELECTED} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')) DO
+  {ROWS_DIGEST};
+  SET @name = t.name;
+  EXECUTE IMMEDIATE CONCAT('SELECT @name, ', @digest, ' FROM ', {_NAME}, IF(t.kind = 'BASE TABLE', '', ' FOR SYSTEM_TIME ALL'));
+END FOR//"""  # noqa: S608 - constants
+
+
+@dataclass(frozen=True)
+class Database:
+    """A database of the server in a container. Its name, like the name of a table to copy, contains no quotes."""
+
+    host: Host
+    container: str
+    login: Sequence[str]
+    name: str
+    timeout_s: int
+
+    def command(self, program: str, *options: str) -> Script:
+        """Build the command that runs a client program in the container."""
+        return sh(
+            "docker exec -i @{container} @{words}", container=self.container, words=[program, *self.login, *options]
+        )
+
+    def query(self, sql: str, table: str = "") -> list[str]:
+        """Run statements that end in ``//``, and return their rows."""
+        session = (
+            f"{SESSION}, system_versioning_alter_history = KEEP, foreign_key_checks = 0, check_constraint_checks = 0"
+        )
+        options = ["--batch", "--skip-column-names", "--default-character-set=utf8mb4", "--delimiter=//"]
+        script = sh(
+            "printf '%s' @{sql} | @!{client}",
+            sql=f"{session}, @table = '{table}'//\n{sql}",
+            client=self.command("mariadb", *options),
+        )
+        return self.host.run(script, timeout_s=self.timeout_s).stdout.split("\n")[:-1]
+
+    def use(self, sql: str, table: str) -> list[str]:
+        """Run statements in this database."""
+        return self.query(f"USE `{self.name}`//\n{sql}", table)
+
+    def tables(self) -> list[str]:
+        """List the tables and sequences; empty if the database does not exist."""
+        return self.query(
+            "SELECT TABLE_NAME FROM information_schema.TABLES "  # noqa: S608
+            f"WHERE TABLE_SCHEMA = '{self.name}' AND TABLE_TYPE <> 'VIEW'//"
+        )
+
+
+def copy_tables(source: Database, target: Database, table: str) -> str:
+    """Copy one table, or all tables if ``table`` is empty. Return why the copy is incomplete; empty if it is exact.
+
+    The source's tables are altered, so the source must be disposable.
+    """
+    source.use(_ISOLATE, table)
+    expected = set(source.use(_DIGESTS, table))
+    if (result := _transfer(source, target, table, "--no-data")).ok:
+        source.use(_WIDEN, table)
+        result = _transfer(source, target, table, "--no-create-info", "--complete-insert")
+    if not result.ok:
+        return mask(result.stderr[-2000:]) or f"exit code {result.exit}"
+    different = sorted({row.rpartition("\t")[0] for row in expected ^ set(target.use(_DIGESTS, ""))})
+    return f"these tables differ from the backup: {', '.join(different[:20])}" if different else ""
+
+
+def _transfer(source: Database, target: Database, table: str, *options: str) -> Output:
+    # A session takes max_allowed_packet from the global value when it connects, so that value is raised for a moment.
+    (limit,) = target.query("SELECT @@GLOBAL.max_allowed_packet//")
+    reconnect = (
+        f"SET GLOBAL max_allowed_packet = {_MAX_PACKET};\nconnect;\nSET GLOBAL max_allowed_packet = {int(limit)};"
+    )
+    pipeline = sh(
+        "{ echo @{reconnect}; @!{dump} < /dev/null; } | @!{load}",
+        reconnect=reconnect,
+        dump=source.command("mariadb-dump", *_DUMP, *options, "--", source.name, *([table] if table else [])),
+        load=target.command("mariadb", f"--max-allowed-packet={_MAX_PACKET}", target.name),
+    )
+    script = sh("bash -o pipefail -c @{pipeline}", pipeline=pipeline)
+    return source.host.run(script, check=False, timeout_s=source.timeout_s)
