@@ -43,6 +43,9 @@ BEGIN NOT ATOMIC
     EXECUTE IMMEDIATE CONCAT('TRUNCATE ', @new);
     SET wsrep_trx_fragment_unit = 'bytes', wsrep_trx_fragment_size = 16777216;
     EXECUTE IMMEDIATE CONCAT('INSERT INTO ', @new, ' (', @columns, ') SELECT ', @columns, ' FROM ', @kept);
+    SELECT GREATEST({{counter}}, IFNULL(MAX(AUTO_INCREMENT), 0)) INTO @counter FROM information_schema.TABLES
+      WHERE TABLE_SCHEMA = @db AND TABLE_NAME = CONCAT(@name, '{KEPT}');
+    IF @counter > 1 THEN EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', @new, ' AUTO_INCREMENT = ', @counter); END IF;
   END;
   EXECUTE IMMEDIATE CONCAT('RENAME TABLE ', @new, ' TO ', @table);
 END//
@@ -57,10 +60,26 @@ class Unconverted:
     node: str = ""
 
 
-def _convert_command(service: str, table: Table) -> Script:
+def _highest_counter(book: Book, table: Table) -> int:
+    """Return the table's highest AUTO_INCREMENT counter on any member, because each member has issued its own IDs."""
+    names = ", ".join(f"_utf8mb4 x'{name.encode().hex()}'" for name in (table.table, table.table + KEPT))
+    query = (
+        "SELECT JSON_ARRAY(IFNULL(AUTO_INCREMENT, 0)) FROM information_schema.TABLES "  # noqa: S608 - hexadecimal
+        f"WHERE TABLE_SCHEMA = _utf8mb4 x'{table.database.encode().hex()}' AND TABLE_NAME IN ({names})"
+    )
+    counters = book.fleet.each(
+        lambda host: host.ask(rows_of(service_name(book.params, host.name), query, int)) or (),
+        book.ready(book.params.members()),
+    )
+    return max((counter for each in counters.values() for counter in each), default=0)
+
+
+def _convert_command(service: str, table: Table, counter: int) -> Script:
     return sh(
         "printf '%s' @{statements} | docker exec -i $(@!{running} -q | head -n 1) mariadb --database=mysql --delimiter=//",
-        statements=_CONVERT.format(database=table.database.encode().hex(), table=table.table.encode().hex()),
+        statements=_CONVERT.format(
+            database=table.database.encode().hex(), table=table.table.encode().hex(), counter=counter
+        ),
         running=docker_ps_command(service),
     )
 
@@ -116,7 +135,8 @@ class Convert(Step[Unconverted, Params]):
     def apply(self, book: Book, wanted: Params, seen: Unconverted, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             for change in todo.take(Action.CONVERT_TABLE):
-                script = _convert_command(service_name(wanted, change.host), seen.tables[change.things[0]])
+                table = seen.tables[change.things[0]]
+                script = _convert_command(service_name(wanted, change.host), table, _highest_counter(book, table))
                 book.fleet[change.host].run(script, timeout_s=wanted.verify_timeout)
 
     def verify(self, wanted: Params, seen: Unconverted) -> list[Check]:
