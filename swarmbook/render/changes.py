@@ -220,7 +220,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.AWAIT_MEMBER: _template("wait until the member is Synced"),
     Action.UPDATE_MEMBER: _template("member restarted with its new settings"),
     Action.CONVERT_TABLE: _template("table {} converted to InnoDB with this member's rows, and unavailable meanwhile"),
-    Action.LOGIN: lambda change: "account {}, authenticated by {}".format(*change.things),
+    Action.LOGIN: lambda change: "account {}, authenticated by {}".format(*change.things) + _with_reason("")(change),
     Action.REMOVE_LOGIN: _template("remote account {} removed"),
     Action.CREATE_DATABASE: _template("database {} created"),
     Action.MARK_LOGIN: _template("account {} marked as managed by swarmbook"),

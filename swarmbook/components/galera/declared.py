@@ -84,9 +84,8 @@ def declared_by(book: Book, catalog: Catalog) -> Declared:
         database = stored(params.mariadb_database)
         # Without declarations, privileges that an operator narrowed by hand must not be widened again.
         granted = None if params.mariadb_grants else catalog.grants.get(params.mariadb_user, {}).get(database)
-        grants[params.mariadb_user].setdefault(
-            database, granted if granted and granted < PRIVILEGES else frozenset({ALL})
-        )
+        narrowed = granted if granted and PRIVILEGES - granted else None
+        grants[params.mariadb_user].setdefault(database, narrowed or frozenset({ALL}))
     databases = tuple(dict.fromkeys(map(stored, databases_of(params))))
     return Declared(databases, logins, grants, params.mariadb_user, params.mariadb_admin, standby)
 

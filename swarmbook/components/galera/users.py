@@ -55,7 +55,7 @@ class Login:
     def description(self) -> str:
         """A description of the account's authentication method."""
         if self.locked:
-            return "nothing"
+            return "nothing, because the account is locked"
         if self.subject:
             return f"a certificate of {self.subject}"
         return f"{self.plugin or 'anyone'}, {'over TLS' if self.tls else 'also without TLS'}"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from swarmbook.base.errors import OutOfOrder
@@ -19,17 +19,21 @@ from swarmbook.components.galera.declared import (
     sql_of,
     users_of,
 )
-from swarmbook.components.galera.members import service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.sql import VERIFIER, VERIFY_SCHEMA
 from swarmbook.components.galera.users import Login, Logins, account_statements, logins_of, run_sql_file_command
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import KeyUsage, Purpose
 
 #: Earlier versions created a network login for root.
 _RETIRED_ACCOUNTS = ("root",)
 _FILE = "/run/swarmbook-logins.sql"
+#: The changes that take access away from the user that they name. An open session would keep that access.
+_RESTRICTING = (Action.REMOVE_LOGIN, Action.RESET_GRANTS, Action.REVOKE, Action.LOCK_LOGIN, Action.DROP_USER)
 
 
 @dataclass(frozen=True)
@@ -97,8 +101,9 @@ class Accounts(Step[Logins, DesiredAccounts]):
         return DesiredAccounts(logins, _admin_subject_prefix(params), issued, declared)
 
     def plan(self, wanted: DesiredAccounts, seen: Logins) -> list[Change]:
+        locked = {name for name, login in seen.by_name.items() if login.locked}
         changes = [
-            Change("cluster", Action.LOGIN, (name, login.description))
+            Change("cluster", Action.LOGIN, (name, login.description), because="unlocks the account" * (name in locked))
             for name, login in wanted.logins.items()
             if seen.by_name.get(name) != login
         ]
@@ -118,6 +123,8 @@ class Accounts(Step[Logins, DesiredAccounts]):
         host = book.fleet[seen.node]
         host.put(_FILE, account_statements(to_set, to_drop) + declared, mode=0o600)
         host.run(run_sql_file_command(seen.container, _FILE))
+        if users := sorted({change.things[0] for change in changes if change.action in _RESTRICTING}):
+            _end_sessions(book, users)
 
     def verify(self, wanted: DesiredAccounts, seen: Logins) -> list[Check]:
         rows = [*_login_checks(wanted.logins, seen), *declared_checks(wanted.declared, seen.catalog)]
@@ -129,6 +136,20 @@ class Accounts(Step[Logins, DesiredAccounts]):
 
 
 accounts = Accounts()
+
+
+def _end_sessions(book: Book, users: Sequence[str]) -> None:
+    """Kill the users' sessions on every member, after that member has applied the changes to their accounts."""
+    # The local root account is swarmbook's own login, and the removed one is root@'%'.
+    kills = "".join(f"KILL USER '{user}';" for user in users if user != "root")
+    sql = f"SET SESSION wsrep_sync_wait = 1; SELECT COUNT(*) FROM mysql.wsrep_cluster; {kills}"  # noqa: S608 - validated
+
+    def end(host: Host) -> None:
+        # A member that is not Synced may reject the wait. Its sessions are killed all the same.
+        script = "for c in $(@!{running} -q); do echo @{sql} | docker exec -i $c mariadb --force; done"
+        host.run(sh(script, running=docker_ps_command(service_name(book.params, host.name)), sql=sql), check=False)
+
+    book.fleet.each(end, book.ready(book.params.members()))
 
 
 def drift(book: Book) -> list[Check]:

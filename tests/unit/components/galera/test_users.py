@@ -66,7 +66,7 @@ OPEN = '{"name": "app", "priv": {"access":0,"plugin":"mysql_native_password","au
     [
         (TWO_PASSWORDS, "app", Login(frozenset({"AAA", "BBB"}), ED25519), "ed25519, over TLS"),
         (BY_CERTIFICATE, "swarmbook", Login(subject="/CN=operator"), "a certificate of /CN=operator"),
-        (LOCKED, "app", Login(frozenset({"invalid"}), NATIVE, locked=True), "nothing"),
+        (LOCKED, "app", Login(frozenset({"invalid"}), NATIVE, locked=True), "nothing, because the account is locked"),
         (OPEN, "app", Login(tls=False), "anyone, also without TLS"),
     ],
 )

@@ -1,0 +1,109 @@
+"""Copies, conversions and account changes have exactly the requested effect. Runs on both MariaDB series."""
+
+import contextlib
+import os
+import shlex
+
+import pymysql
+import pytest
+
+from .test_endpoint import inside
+from .writer import SQL, ask, connect
+
+pytestmark = pytest.mark.long
+NODE = "f1"
+SHOP = r"""
+CREATE TABLE app.customers (id INT PRIMARY KEY); INSERT INTO app.customers VALUES (1), (2);
+CREATE DATABASE shop; USE shop;
+CREATE TABLE `o``dd 'é` (id INT PRIMARY KEY, f FLOAT, g FLOAT(9,2), hidden FLOAT INVISIBLE DEFAULT 48.137154,
+  twice DOUBLE AS (f * 2) STORED, u UUID, b BIT(9), l VARCHAR(9) CHARSET latin1, p POINT, t TIMESTAMP(3) NULL);
+INSERT INTO `o``dd 'é` (id, f, g, u, b, l, p, t) VALUES (1, 1234567, 1234567.25, UUID(), 257, x'80ff', POINT(1, 2), NOW(3)),
+  (2, 3.4028234e38, NULL, NULL, NULL, '', NULL, NULL), (3, 1.1754944e-38, 0, NULL, 0, '\\', NULL, 0);
+CREATE TABLE prices (id INT PRIMARY KEY, f FLOAT) WITH SYSTEM VERSIONING;
+INSERT INTO prices VALUES (1, 12345.67); UPDATE prices SET f = 7654321;
+CREATE TABLE orders (id INT PRIMARY KEY, customer INT REFERENCES app.customers (id), parent INT REFERENCES orders (id));
+INSERT INTO orders VALUES (1, 1, NULL), (2, 2, 1);
+CREATE TABLE documents (id INT PRIMARY KEY, body LONGBLOB, more LONGBLOB);
+INSERT INTO documents VALUES (1, REPEAT(x'00ff', 6000000), REPEAT(x'27', 12000000));
+CREATE SEQUENCE numbers NOCACHE; CREATE VIEW everything AS SELECT * FROM orders;
+"""
+
+
+@pytest.fixture(scope="module", params=os.environ.get("SWARMBOOK_TEST_SERIES", "11.8 10.11").split())
+def lab(request, make_lab):
+    lab = make_lab([NODE], swarm_managers=1, lab_disk_gb=5, mariadb_port=SQL, mariadb_version=request.param)
+    lab.params["backup_repository"] = str(lab.home / "backups")
+    lab.need()
+    root(lab, SHOP)
+    lab.book("backup").expect(0)
+    yield lab
+    lab.close()
+
+
+def root(lab, statements):
+    return inside(lab, NODE, f"mariadb -N --default-character-set=utf8mb4 -e {shlex.quote(statements)}")
+
+
+def foreign_keys(lab, database):
+    return root(
+        lab,
+        "SELECT CONCAT(UNIQUE_CONSTRAINT_SCHEMA, '.', REFERENCED_TABLE_NAME) "
+        f"FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA = '{database}'",
+    ).split()
+
+
+def test_a_copy_has_the_exact_values_and_no_foreign_key_into_live_tables(lab):
+    limit = root(lab, "SELECT @@max_allowed_packet")
+    assert int(root(lab, "SELECT LENGTH(body) + LENGTH(more) FROM shop.documents")) > int(limit)
+    lab.book("restore", "--only", "shop", "--into", "copy").expect(0)
+    values = """USE {}; SELECT f + 0e0, g + 0e0, hidden + 0e0, twice, u, HEX(b), HEX(l), HEX(p), t FROM `o``dd 'é`;
+        SELECT f + 0e0, ROW_START, ROW_END FROM prices FOR SYSTEM_TIME ALL ORDER BY 1;
+        SELECT MD5(body), MD5(more) FROM documents; SHOW CREATE TABLE prices; SHOW CREATE TABLE `o``dd 'é`"""
+    copied = root(lab, values.format("copy"))
+    assert copied == root(lab, values.format("shop")) and copied.split()[0] == "1234567"
+    assert foreign_keys(lab, "copy") == ["copy.orders"] and len(foreign_keys(lab, "shop")) == 2
+    assert root(lab, "SELECT @@max_allowed_packet") == limit
+
+
+def test_a_copy_that_differs_from_the_backup_is_not_reported_as_complete(lab):
+    """MariaDB stores this date only in a special SQL mode, and loads it from a dump as a zero date."""
+    root(
+        lab,
+        "SET sql_mode = ALLOW_INVALID_DATES; CREATE TABLE app.dates (id INT PRIMARY KEY, d DATE) SELECT 1 id, '2026-02-30' d",
+    )
+    lab.book("backup").expect(0)
+    lab.book("restore", "--only", "app.dates", "--into", "altered").refused(3, "dates")
+    assert root(lab, "SELECT d FROM altered.dates") == "0000-00-00"
+
+
+def test_a_converted_table_keeps_its_counter(lab):
+    table = "ids (id INT AUTO_INCREMENT PRIMARY KEY) ENGINE=MyISAM AUTO_INCREMENT=1000"
+    ask(lab, NODE, f"EXECUTE IMMEDIATE 'CREATE TABLE {table}'")
+    lab.book("run", "--only", "07", mariadb_convert_tables=True).expect(0)
+    assert "ENGINE=InnoDB" in ask(lab, NODE, "SHOW CREATE TABLE ids")[0][1]
+    assert ask(lab, NODE, "INSERT INTO ids VALUES () RETURNING id") == [(1000,)]
+
+
+def test_only_a_privileged_account_chooses_a_definer(lab):
+    ask(lab, NODE, "CREATE DEFINER=mysql@localhost VIEW by_app AS SELECT 1")
+    root(lab, "CREATE DEFINER=mysql@localhost VIEW app.by_root AS SELECT 1")
+    query = "SELECT DEFINER FROM information_schema.VIEWS WHERE TABLE_SCHEMA = 'app' ORDER BY TABLE_NAME"
+    assert root(lab, query).split() == ["app@%", "mysql@localhost"]
+
+
+def test_revoked_privileges_stay_revoked_and_a_plan_shows_an_unlock(lab):
+    root(lab, "REVOKE DROP, ALTER ON app.* FROM app; ALTER USER app ACCOUNT LOCK")
+    lab.book("plan", "--only", "07").expect(0, "unlock")
+    lab.book("run", "--only", "07").expect(0)
+    with pytest.raises(pymysql.OperationalError) as denied:
+        ask(lab, NODE, "DROP TABLE customers")
+    assert denied.value.args[0] == pymysql.constants.ER.TABLEACCESS_DENIED_ERROR
+
+
+def test_revoking_a_privilege_ends_the_open_sessions(lab):
+    with contextlib.closing(connect(lab, NODE)) as connection:
+        connection.query("INSERT INTO customers VALUES (3)")
+        lab.book("run", "--only", "07", mariadb_grants=["SELECT ON app TO app"]).expect(0)
+        with pytest.raises(pymysql.OperationalError):
+            connection.query("INSERT INTO customers VALUES (4)")
+    assert ask(lab, NODE, "SELECT MAX(id) FROM customers") == [(3,)]
