@@ -22,6 +22,8 @@ MARK = "swarmbook-binlog"
 Span = tuple[int, int]
 #: For each transaction number, the seconds at which it was the cluster's last commit. See ``agent/commit_index.py``.
 Index = Mapping[int, Span]
+#: Seconds by which the members' samples may contradict each other. With equal clocks, the limit is one second.
+_MAX_SKEW_S = 2
 _SPAN = re.compile(r"([0-9]{1,19})-([0-9]{1,19})")
 _SOURCE = re.compile(r"[0-9]{1,10}-[0-9]{1,10}")
 _ENTRY = re.compile(rb"^([0-9]{1,10}) ([0-9]{1,10}) ([0-9]{1,19}) *$", re.MULTILINE)
@@ -207,6 +209,21 @@ def number_at(index: Index, second: int) -> int | None:
     If members disagree, the lowest number is returned, because a later transaction may be the mistake to undo.
     """
     return min((number for number, (first, last) in index.items() if first <= second <= last), default=None)
+
+
+def clocks_disagree(index: Index, second: int) -> bool:
+    """Tell whether one member recorded a transaction by this second, while another recorded an earlier one well after it.
+
+    Example:
+        >>> [clocks_disagree({5: (10, 30), 6: (20, 40)}, second) for second in (19, 20, 30, 31)]
+        [False, True, True, False]
+    """
+    latest = 0  # the last second of any lower number
+    for _, (first, last) in sorted(index.items()):
+        if first <= second <= latest and latest - first > _MAX_SKEW_S:
+            return True
+        latest = max(latest, last)
+    return False
 
 
 def span_in_words(source: str, span: Span) -> str:

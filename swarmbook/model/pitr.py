@@ -10,7 +10,16 @@ from datetime import datetime, timedelta, timezone
 from enum import Enum
 from functools import cached_property
 
-from swarmbook.model.archive import Segment, Span, missing_spans, number_at, number_of, read_index, span_in_words
+from swarmbook.model.archive import (
+    Segment,
+    Span,
+    clocks_disagree,
+    missing_spans,
+    number_at,
+    number_of,
+    read_index,
+    span_in_words,
+)
 from swarmbook.model.gtids import ahead_of
 from swarmbook.model.snapshots import Snapshot, kept_by
 
@@ -129,6 +138,7 @@ class Obstacle(str, Enum):
     GAP = "it is after a gap in the archive"
     UNKNOWN = "no backup and no segment has this transaction"
     UNRECORDED = "no member recorded the cluster's position at that second"
+    CLOCKS = "the members recorded different positions for that second; their clocks may have differed"
     STANDBY = "the cluster received transactions as a standby after the preceding backup, and they cannot be replayed"
     AMBIGUOUS = (
         "the GTID is not archived in the latest history, but an earlier history has a transaction with that GTID"
@@ -290,6 +300,8 @@ def _to_indexed_time(
     second, history = int(at.timestamp()), covering[-1].history
     covering = [segment for segment in covering if segment.history == history]
     index = read_index(b"".join(map(index_of, covering)))
+    if clocks_disagree(index, second):
+        return Refusal(Obstacle.CLOCKS)
     number = number_at(index, second)
     if number is None:
         earlier = max((last for _, last in index.values() if last < second), default=None)

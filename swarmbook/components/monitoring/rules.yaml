@@ -56,7 +56,7 @@ groups:
       - alert: GaleraDivergedData
         expr: swarmbook_member_diverged_datadirs > 0
         for: "@{for}"
-        labels: {severity: ticket}
+        labels: {severity: page}
         annotations:
           what: "The member on {{ $labels.node }} has set aside data with transactions that the cluster lacks."
           next: "swarmbook explain diverged-data"
@@ -135,6 +135,17 @@ groups:
         annotations:
           what: "The disk of {{ $labels.node }} at {{ $labels.mountpoint }} is filling up."
           next: "swarmbook ssh {{ $labels.node }} df -h"
+
+      # Each node's offset from Prometheus's clock is compared with the median. The minimum removes the delay of slow scrapes.
+      - alert: ClockSkew
+        expr: >-
+          abs(min_over_time((node_time_seconds - timestamp(node_time_seconds))[2m:10s])
+          - scalar(quantile(0.5, min_over_time((node_time_seconds - timestamp(node_time_seconds))[2m:10s])))) > 2
+        for: "@{for}"
+        labels: {severity: ticket}
+        annotations:
+          what: "The clock of {{ $labels.node }} differs from the others, so this period cannot be restored by time."
+          next: "swarmbook ssh {{ $labels.node }} timedatectl"
 
       # A run renews certificates in time; one that gets this old says that no run has come to its end for weeks. No page: there are days left.
       - alert: CertificateDays

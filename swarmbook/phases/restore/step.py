@@ -40,6 +40,10 @@ from swarmbook.phases.restore.probe import DataDirectory, data_directory_probe
 from swarmbook.phases.restore.replay import APPROXIMATE, ReplayPosition, replay
 from swarmbook.ssh.commands import sh
 
+_NEXT = {
+    Obstacle.UNRECORDED: "swarmbook archive PARAMS",
+    Obstacle.CLOCKS: "restore to a GTID instead of a time; to find one: swarmbook find-statement PARAMS TEXT",
+}
 _NEAREST = {
     Obstacle.NO_BACKUP: "the earliest point",
     Obstacle.NO_GTID: "the earliest point",
@@ -344,7 +348,7 @@ def _set_aside(book: Book, name: str, aside: str) -> None:
 def unreachable_target_error(refusal: Refusal, target: RecoveryTarget, owner: str, repository: str) -> UsageError:
     """Build the error for a target that cannot be restored."""
     gap = refusal.why is Obstacle.GAP
-    next_action = "swarmbook archive PARAMS" if refusal.why is Obstacle.UNRECORDED else "swarmbook backup PARAMS"
+    next_action = _NEXT.get(refusal.why, "swarmbook backup PARAMS")
     if refusal.nearest:
         description = _NEAREST.get(refusal.why, "the latest point before it")
         next_action = f"to restore {description}: swarmbook restore PARAMS --to {shell_quoted(refusal.nearest)}"

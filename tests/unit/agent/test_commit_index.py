@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from swarmbook.agent.client import Client
 from swarmbook.agent.commit_index import UNLOGGED, Index, sample
-from swarmbook.model.archive import index_text, number_at, read_index
+from swarmbook.model.archive import clocks_disagree, index_text, number_at, read_index
 
 UUID = "a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef"
 STATUS = ["wsrep_cluster_state_uuid", UUID]
@@ -102,3 +102,4 @@ def test_the_index_is_exact_however_slowly_the_members_sample(
     for second in range(27):
         number = number_at(index, second)
         assert number is None or committed(second - 1) <= number <= committed(second)
+        assert not clocks_disagree(index, second)

@@ -10,7 +10,7 @@ tests:
       - eval_time: 2m30s
         alertname: GaleraDivergedData
         exp_alerts:
-          - exp_labels: {severity: ticket, node: sw2}
+          - exp_labels: {severity: page, node: sw2}
             exp_annotations:
               what: "The member on sw2 has set aside data with transactions that the cluster lacks."
               next: "swarmbook explain diverged-data"

@@ -457,6 +457,14 @@ def test_a_time_is_converted_by_the_index() -> None:
     assert obstacle(planned(121)) is Obstacle.AFTER_THE_END
 
 
+@pytest.mark.parametrize(("skew", "refused"), [(0, False), (1, False), (5, True), (-5, True), (20, True)])
+def test_a_time_is_refused_if_one_clock_is_wrong(skew, refused):
+    """One commit per second, recorded by a member with a correct clock and by one whose clock is off."""
+    index = {number: (number + min(skew, 0), number + max(skew, 0)) for number in range(10, 26)}
+    plan = plan_to(18, [base(10)], INDEXED, index=index)
+    assert plan == Refusal(Obstacle.CLOCKS) if refused else parts(plan) == [(10, 18 - skew)]
+
+
 def test_a_second_between_two_indexes_is_not_approximated() -> None:
     segments = [segment((11, 12), 30, since=at(0)), segment((13, 20), 50, since=at(40))]
     assert obstacle(plan_to(35, [base(10)], segments, index=INDEX)) is Obstacle.UNRECORDED
