@@ -23,15 +23,15 @@ import threading
 import time
 from dataclasses import replace
 
-from swarmbook.agent import commit_index
+from swarmbook.agent import commit_index, datadir
 from swarmbook.agent.client import Client, NoServer, ServerError
 from swarmbook.agent.election import Action, Decision, MemberId, Memory, Row, decide
 from swarmbook.agent.election_sql import ElectionClient, Poll
 from swarmbook.agent.eviction import Eviction, signal_server
 from swarmbook.agent.evs_control import TimeoutControl
-from swarmbook.agent.fence import fence
+from swarmbook.agent.fence import FenceBlocked, fence, read_lock_holders
 from swarmbook.agent.log import log
-from swarmbook.agent.paths import SAVED_VIEW
+from swarmbook.agent.paths import DATA, SAVED_VIEW, SERVER_STATUS
 from swarmbook.agent.peers import PORT, is_synced, wake
 from swarmbook.agent.polling import MAX_STATUS_AGE_S, POLL_INTERVAL_S, PollInterval
 from swarmbook.agent.publisher import Publisher
@@ -57,6 +57,7 @@ class Agent:
         self._memory = Memory()
         self._last_poll = 0.0
         self._last_logged = ""
+        self._blocked_by = ""  # the session that blocked the last handover
         # Shared with the signal handler and the other threads:
         self.stop = threading.Event()
         self.publisher = Publisher(cluster, name, network, self.stop)
@@ -116,7 +117,12 @@ class Agent:
         self._last_poll = started
         was_writer = poll.is_writer
         if was_writer and poll.row is not None and (self._memory.stopping or poll.row.asked or not poll.synced):
-            self._memory = replace(self._memory, candidates=_synced_candidates(poll, stopping=self._memory.stopping))
+            self._blocked_by = "" if poll.row.asked else self._blocked_by
+            self._memory = replace(
+                self._memory,
+                candidates=_synced_candidates(poll, stopping=self._memory.stopping),
+                read_lock_holders=read_lock_holders(self._server) if poll.donor else (),
+            )
         decision = decide(poll, self._memory, time.monotonic())
         if decision.action is Action.CAUSAL_READ:
             poll = self._poll(causal=True)
@@ -148,6 +154,8 @@ class Agent:
         action, row = decision.action, poll.row
         # The server cannot commit until it restarts, and fencing it would hang.
         if poll.cluster_status == "Disconnected":
+            with contextlib.suppress(OSError):  # the reason must survive a power cut
+                datadir.sync(SERVER_STATUS, DATA)
             return False
         if action is Action.OPEN:
             self._server.query("SET GLOBAL read_only = 0;")
@@ -159,6 +167,8 @@ class Agent:
             self._hand_over(row, decision, poll)
         elif action is Action.CANCEL_SWITCHOVER and row is not None:
             self._election.cancel_switchover(row)
+        elif action is Action.END_READ_LOCK:
+            self._server.query(*(f"KILL {each};" for each in self._memory.read_lock_holders))
         else:
             return False
         return True
@@ -177,6 +187,10 @@ class Agent:
             fence(self._server, kill=True)
             publisher.status = replace(publisher.status, writer=503, observed_at=time.monotonic())
             self._election.set_writer(row, decision.to or MemberId("", ""), decision.why)
+        except FenceBlocked as blocker:
+            log(f"the handover is withdrawn, because it is blocked by {blocker}")
+            self._blocked_by, self._memory = str(blocker), replace(self._memory, fence_blocked=True)
+            self._election.cancel_switchover(row)
         finally:
             publisher.handing_over = False
 
@@ -200,6 +214,7 @@ class Agent:
             members=len(poll.view),
             changing=poll.membership_changing,
             read_only=poll.read_only,
+            blocked_by=self._blocked_by,
             follows=poll.following.source if poll.following is not None else "",
             replica=self._replication.replica if poll.is_writer else None,
         )
@@ -229,12 +244,19 @@ def _view_version() -> tuple[int, int] | None:
     return None
 
 
+def _exit_on_thread_error(failure: threading.ExceptHookArgs) -> None:
+    """Exit, so that the supervisor starts an agent with all its threads."""
+    log(f"a thread failed: {failure.exc_value!r}")
+    os._exit(1)
+
+
 def main() -> None:
     """Run the agent of this container's member."""
     agent = Agent(os.environ["GALERA_CLUSTER"], os.environ["GALERA_MEMBER"])
     signal.signal(signal.SIGTERM, lambda *_: agent.stop.set())
     listener = socket.create_server(("", PORT), backlog=64)
     commit_index.start()
+    threading.excepthook = _exit_on_thread_error
     threading.Thread(target=agent.writer_tasks.run, daemon=True).start()
     threading.Thread(target=agent.publisher.http.serve, args=(listener,), daemon=True).start()
     agent.run()

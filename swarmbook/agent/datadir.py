@@ -10,8 +10,18 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from swarmbook.agent.history import NOTHING, UUID, Condition, Data, Fork, Position, read_forks, read_position
-from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SAVED_VIEW, SOCKET
+from swarmbook.agent.history import (
+    NOTHING,
+    UUID,
+    Condition,
+    Data,
+    Fork,
+    Position,
+    outvoted_with_data,
+    read_forks,
+    read_position,
+)
+from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SAVED_VIEW, SERVER_STATUS, SOCKET
 from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, as_mysql, log, show_errors
 from swarmbook.agent.startup import Orders, View
 
@@ -97,7 +107,10 @@ def saved_state() -> Position:
 def recover_position(processes: Processes) -> str:
     """Return InnoDB's ``UUID:SEQNO[,GTID]``, or an empty string. Requires the server's configuration file."""
     output = RUN / "recover.log"
-    processes.run([*AS_MYSQL, "mariadbd", f"--defaults-file={CONFIG}", "--wsrep-recover"], output)
+    # The empty option keeps the stopped server's SERVER_STATUS.
+    processes.run(
+        [*AS_MYSQL, "mariadbd", f"--defaults-file={CONFIG}", "--wsrep-status-file=", "--wsrep-recover"], output
+    )
     positions: list[str] = re.findall(rf"WSREP: Recovered position: *({UUID}:[0-9]+(?:,[0-9-]+)?)", read(output))
     if not positions:
         log("InnoDB did not report a position; its errors and last lines:")
@@ -122,8 +135,11 @@ def examine(processes: Processes) -> tuple[Data, str]:
     recovered = recover_position(processes)
     position = read_position(recovered)
     if position is None or position.uuid == NOTHING.uuid:
-        return Data(Condition.NONE, None, forks), ""
-    return Data(Condition.SOUND if position.uuid == saved.uuid else Condition.UNSAFE, position, forks), recovered
+        return Data(Condition.NONE, None, forks, irreplaceable=True), ""
+    if position.uuid == saved.uuid:
+        return Data(Condition.SOUND, position, forks), recovered
+    with as_mysql():
+        return Data(Condition.UNSAFE, position, forks, outvoted_with_data(read(SERVER_STATUS))), recovered
 
 
 def members(own: str) -> tuple[str, ...]:

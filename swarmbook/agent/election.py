@@ -23,6 +23,8 @@ CLAIM_STAGGER_S = 1.0
 MAX_UNSYNCED_S = 1.0
 #: Seconds after which a switchover is cancelled if its target is unresponsive or not Synced.
 SWITCHOVER_TIMEOUT_S = 10.0
+#: Seconds for which a session may hold the global read lock on the writer. That is enough to take a disk snapshot.
+MAX_READ_LOCK_S = 8.0
 
 
 @dataclass(frozen=True)
@@ -86,6 +88,8 @@ class Memory:
         unsynced_since: The time since which this member, as the writer, has not been Synced.
         candidates: The other members that report Synced. Refreshed only when a handover is possible.
         pending_switchover: A switchover target that does not report Synced, and the time when that was first seen.
+        read_lock_holders: The sessions that hold the global read lock. Refreshed together with ``candidates``.
+        fence_blocked: A session has blocked a handover since this member was last Synced.
     """
 
     stopping: bool = False
@@ -93,6 +97,8 @@ class Memory:
     unsynced_since: float | None = None
     candidates: tuple[str, ...] = ()
     pending_switchover: tuple[str, float] | None = None
+    read_lock_holders: tuple[int, ...] = ()
+    fence_blocked: bool = False
 
 
 class Action(str, Enum):
@@ -105,6 +111,7 @@ class Action(str, Enum):
     CLAIM = "claim"
     HAND_OVER = "hand-over"
     CANCEL_SWITCHOVER = "forget"  # the switchover target did not become Synced in time
+    END_READ_LOCK = "end-read-lock"
 
 
 @dataclass(frozen=True)
@@ -143,7 +150,9 @@ def decide(observation: Observation, memory: Memory, now: float) -> Decision:
 
 def _as_writer(observation: Observation, row: Row, memory: Memory, now: float) -> Decision:
     unsynced_since = None if observation.synced else memory.unsynced_since if memory.unsynced_since is not None else now
-    memory = replace(memory, unsynced_since=unsynced_since)
+    memory = replace(
+        memory, unsynced_since=unsynced_since, fence_blocked=memory.fence_blocked and not observation.synced
+    )
     if not observation.row_is_current:
         return Decision(Action.CAUSAL_READ, None, "the view has changed", memory)
     candidates = {
@@ -152,6 +161,11 @@ def _as_writer(observation: Observation, row: Row, memory: Memory, now: float) -
         if member.uuid != observation.me.uuid and member.name in memory.candidates
     }
     first = candidates[min(candidates)] if candidates else None
+    if unsynced_since is not None and memory.read_lock_holders:
+        # Under this lock, the writer can neither commit nor hand over.
+        overdue = memory.stopping or (first is not None and now - unsynced_since >= MAX_READ_LOCK_S)
+        why = f"session {memory.read_lock_holders[0]} holds the global read lock"
+        return Decision(Action.END_READ_LOCK if overdue else Action.NOTHING, None, why, memory)
     if memory.stopping:
         return Decision(Action.HAND_OVER, first, "the writer is shutting down", memory)
     if row.asked in candidates:
@@ -170,7 +184,9 @@ def _as_writer(observation: Observation, row: Row, memory: Memory, now: float) -
             )
     else:
         memory = replace(memory, pending_switchover=None)
-    if first is not None and unsynced_since is not None and now - unsynced_since >= MAX_UNSYNCED_S:
+    # A donor can still commit, so another blocked attempt would only interrupt the application.
+    lagging = unsynced_since is not None and now - unsynced_since >= MAX_UNSYNCED_S
+    if first is not None and lagging and not memory.fence_blocked:
         return Decision(Action.HAND_OVER, first, "the writer is not Synced", memory)
     if observation.following is not None:
         return Decision(

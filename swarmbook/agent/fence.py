@@ -24,6 +24,29 @@ _BLOCKED_SESSIONS = f"{_CLIENT_SESSIONS} AND STATE = 'Waiting for backup lock' A
 #: Seconds between attempts to kill those sessions while the fence waits for its lock.
 KILL_INTERVAL_S = 0.1
 
+#: The sessions of other accounts that hold one of the locks that the fence conflicts with, oldest statement first.
+_LOCK_HOLDERS = (
+    "SELECT DISTINCT 'holder', p.ID, p.USER, p.TIME FROM information_schema.METADATA_LOCK_INFO m "
+    "JOIN information_schema.PROCESSLIST p ON p.ID = m.THREAD_ID "
+    "WHERE p.USER NOT IN ('mysql', 'system user') AND m.LOCK_MODE LIKE '{mode}%' ORDER BY p.TIME DESC;"
+)
+
+
+class FenceBlocked(ServerError):
+    """A session that the fence does not kill holds a conflicting lock. The server is still writable."""
+
+
+def read_lock_holders(server: Client) -> tuple[int, ...]:
+    """Return the sessions that hold the global read lock, which stops all commits on this server."""
+    rows = server.query(_LOCK_HOLDERS.format(mode="MDL_BACKUP_FTWRL"))
+    return tuple(int(each[1]) for each in rows if each[0] == "holder")
+
+
+def _describe_blocker(server: Client) -> str:
+    # The statement is left out, because its values may be secret.
+    rows = (each for each in server.query(_LOCK_HOLDERS.format(mode="MDL_BACKUP_")) if each[0] == "holder")
+    return next((f"session {id} of {user}, for {seconds} s" for _, id, user, seconds in rows), "an unknown session")
+
 
 def fence(server: Client, *, kill: bool) -> None:
     """Set read_only. With ``kill``, first wait for running commits, and then kill all client sessions.
@@ -31,18 +54,27 @@ def fence(server: Client, *, kill: bool) -> None:
     The read lock is held until all sessions are killed. Otherwise a session could fail once on read_only and again
     when it is killed, and a client that retries only once would give up.
     """
-    lock = ["FLUSH TABLES WITH READ LOCK;"] if kill else []
     for attempt in range(3):
         with _kill_blockers() if kill else contextlib.nullcontext():
-            rows = server.query(*lock, "SET GLOBAL read_only = 1;", timeout_s=2 * LOCK_TIMEOUT_S + QUERY_TIMEOUT_S)
-        errors = [each[0] for each in rows if each[0].startswith("ERROR")]
+            errors = _errors(server, "FLUSH TABLES WITH READ LOCK;") if kill else []
+            if not _timed_out(errors):
+                errors += _errors(server, "SET GLOBAL read_only = 1;")
         if kill:
             _kill_sessions(server, _CLIENT_SESSIONS)
             server.query("UNLOCK TABLES;")
         if not errors:
             return
         log(f"cannot set read_only (attempt {attempt + 1}): {errors[0]}")
-    raise ServerError(errors[0])
+    raise FenceBlocked(_describe_blocker(server)) if _timed_out(errors) else ServerError(errors[0])
+
+
+def _errors(server: Client, statement: str) -> list[str]:
+    rows = server.query(statement, timeout_s=LOCK_TIMEOUT_S + QUERY_TIMEOUT_S)
+    return [each[0] for each in rows if each[0].startswith("ERROR")]
+
+
+def _timed_out(errors: list[str]) -> bool:
+    return any(each.startswith("ERROR 1205") for each in errors)
 
 
 def _kill_sessions(server: Client, selection: str) -> None:

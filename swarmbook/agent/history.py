@@ -55,11 +55,14 @@ class Data:
     Args:
         position: The last committed position, or the position before a state transfer began. None if it is unknown.
         forks: The forks in its history, oldest first.
+        irreplaceable: The position does not prove that the cluster has all of this member's commits, because the
+            member was outvoted or the position cannot be read. Only the member itself knows this.
     """
 
     condition: Condition = Condition.NONE
     position: Position | None = None
     forks: tuple[Fork, ...] = ()
+    irreplaceable: bool = False
 
 
 @dataclass(frozen=True)
@@ -142,13 +145,22 @@ def diverged(data: Data, uuid: str, forks: Sequence[Fork]) -> bool:
         forks: The cluster's forks.
     """
     position = data.position
-    if position is None or data.condition is Condition.NONE:
-        return False
+    if data.irreplaceable or position is None or data.condition is Condition.NONE:
+        return data.irreplaceable
     if any(seqno < position.seqno for seqno in _unshared(position.uuid, data.forks, forks)):
         return True
     return uuid not in ("", position.uuid) and not any(
         fork.uuid == position.uuid and fork.seqno >= position.seqno for fork, _ in forks
     )
+
+
+def outvoted_with_data(server_errors: str) -> bool:
+    """Tell from a server's last errors whether it lost a vote, and has changes or rows that the cluster lacks.
+
+    That is so if the others failed to apply a change that succeeded here, or if a row change failed only here. A schema
+    change that failed only here leaves nothing to keep.
+    """
+    return "is inconsistent with group" in server_errors or "Failed to apply write set" in server_errors
 
 
 def _unshared(uuid: str, first: Sequence[Fork], other: Sequence[Fork]) -> list[int]:

@@ -9,6 +9,8 @@ ROOT = Path("/var/lib/galera")
 DATA = ROOT / "data"
 #: Galera rewrites this file whenever it installs a primary view.
 SAVED_VIEW = DATA / "gvwstate.dat"
+#: The server's last errors, which show why it left the cluster. The next server start replaces the file.
+SERVER_STATUS = DATA / "wsrep_status.json"
 #: Only root may write here, because root would follow a link that the server placed in it.
 RUN = Path("/run/galera")
 CONFIG = RUN / "my.cnf"

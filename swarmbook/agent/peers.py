@@ -18,7 +18,7 @@ from swarmbook.agent.startup import Decision, Report, State
 
 PORT = 9200
 #: Overall timeout for querying all agents, in seconds.
-_TIMEOUT_S = 1.5
+TIMEOUT_S = 1.5
 _MAX_RESPONSE_BYTES = 65536
 
 
@@ -109,7 +109,7 @@ def resolve(name: str, subnet: str) -> list[str]:
 
 def fetch(addresses: Iterable[str]) -> dict[str, bytes]:
     """Query the agents at these addresses concurrently, and return the bytes received from each before the timeout."""
-    deadline, answers = time.monotonic() + _TIMEOUT_S, dict.fromkeys(addresses, b"")
+    deadline, answers = time.monotonic() + TIMEOUT_S, dict.fromkeys(addresses, b"")
     with contextlib.ExitStack() as stack:
         names = {stack.enter_context(socket.socket()): address for address in answers}
         for connection, address in names.items():

@@ -85,6 +85,10 @@ class Processes:
         process = self.start(command, env={**os.environ, **environment})
         self._services[name] = process, time.monotonic(), command, environment
 
+    def kill(self, name: str) -> None:
+        """Kill the agent or the announcer, so that it is started again."""
+        self._services[name][0].kill()
+
     def start_server(self, *options: str, environment: Mapping[str, str]) -> None:
         """Start the server."""
         command = [*AS_MYSQL, "mariadbd", f"--defaults-file={CONFIG}", *options]

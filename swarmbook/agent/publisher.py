@@ -81,7 +81,7 @@ class Publisher:
                 "member": self._name, "writer": writer == 200, "reader": reader == 200, "leaving": writer == 404, "read_only": status.read_only,
                 "state": status.state, "primary": status.primary, "members": status.members, "term": status.term, "writer_is": status.writer_name, "asked": status.asked, "fresh": fresh, "why": status.why,
                 "reads": reads == 200, "full": status.full, "changing": status.changing, "standby": status.standby() if status.follows else None,
-                "component": status.component, "history": status.history, "forks": report.pop("forks", []), "startup": report,
+                "blocked_by": status.blocked_by, "component": status.component, "history": status.history, "forks": report.pop("forks", []), "startup": report,
                 "view": None,  # members of release 0.1.0 ignore the forks in an answer without this key
             }  # fmt: skip
             return 200, json.dumps(body)

@@ -45,6 +45,8 @@ tmpdir = {root}/tmp
 local_infile = OFF
 plugin_load_add = auth_ed25519
 plugin_load_add = prefer_innodb
+# Tells the agent which session blocks a handover
+plugin_load_add = metadata_lock_info
 bind_address = 0.0.0.0
 port = 3306
 skip_name_resolve = ON
@@ -82,6 +84,8 @@ wsrep_sst_receive_address = {address}
 wsrep_sst_auth = mysql:
 # A member that cannot apply a change leaves the cluster. The default hides failed schema changes and missing rows.
 wsrep_ignore_apply_errors = 0
+# Tells the supervisor whether the member was outvoted
+wsrep_status_file = {data}/wsrep_status.json
 # Lets accounts without SUPER create triggers and functions, which is safe with the ROW format. With OFF, such a statement
 # would fail only on the writer, and evict it.
 log_bin_trust_function_creators = ON

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from enum import Enum
 from itertools import takewhile
 
-from swarmbook.agent.history import Condition, Data, Fork, Position, choose, diverged
+from swarmbook.agent.history import NOTHING, Condition, Data, Fork, Position, choose, diverged
 
 #: Stands in for a member's name when only an operator's decision can end the wait.
 OPERATOR = "operator"
@@ -140,6 +140,17 @@ def decide(me: Report, peers: Sequence[Report], orders: Orders) -> Decision:
     if me.state is not State.WAITING:
         return _supervise(me, others, serving, orders)
     return _join(me, serving) if serving else _after_outage(me, others, orders)
+
+
+def data_when_joining(data: Data, decision: Decision) -> Data:
+    """Return the data that a member reports while it joins or resumes, and after an interrupted state transfer."""
+    same_history = data.position is None or decision.history in ("", data.position.uuid)
+    if data.irreplaceable and same_history:
+        # The others may not have applied its last commits yet, so an outage must still take its position into account.
+        return Data(Condition.NONE, data.position, decision.forks)
+    if decision.set_aside or data.position is None or not same_history:
+        return Data(Condition.NONE, NOTHING, decision.forks)
+    return Data(data.condition, data.position, decision.forks)
 
 
 def _others(me: Report, peers: Sequence[Report]) -> dict[str, Report | None]:

@@ -35,6 +35,7 @@ class Status:
     replica: Replica | None = None
     reads: int = 503  # the response to HAProxy's reader check
     full: bool = False  # max_connections is reached
+    blocked_by: str = ""  # the session that blocked the last handover
 
     def standby(self) -> dict[str, object]:
         """Return the source cluster's name, and the replication state if this member runs the replica."""

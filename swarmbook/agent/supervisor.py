@@ -11,16 +11,18 @@ from dataclasses import replace
 
 from swarmbook.agent import bootstrap, certificates, datadir, peers, time_zones
 from swarmbook.agent.evs_timeouts import MAX_SMALL_GROUP
-from swarmbook.agent.history import NOTHING, Condition, Data, Position
+from swarmbook.agent.history import Condition, Data, Position
 from swarmbook.agent.paths import DATA, READY, REPORT, RUN, SOCKET, STARTING, VISIBLE
 from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, ServerEnded, Stopped, as_mysql, log, show_errors
 from swarmbook.agent.settings import Settings, read_settings, write_private
-from swarmbook.agent.startup import Action, Decision, Report, State, decide
+from swarmbook.agent.startup import Action, Decision, Report, State, data_when_joining, decide
 
 #: Seconds for which a member that stopped cleanly stays out of DNS. It usually finds the cluster in that time.
 _HIDDEN_S = 3.0
 #: Seconds after which a waiting member polls the others less often.
 _FAST_POLL_S = 30.0
+#: Consecutive timeouts after which the agent is restarted. Counting them, instead of seconds, ignores a frozen container.
+_MAX_AGENT_TIMEOUTS = 3
 
 
 def _new_uuid() -> str:
@@ -42,6 +44,7 @@ class Supervisor:
         self._state_since = time.monotonic()
         self._upgrade = False
         self._has_time_zones = False
+        self._agent_timeouts = 0
         self._copy_server: subprocess.Popen[bytes] | None = None
 
     def run(self) -> None:
@@ -139,10 +142,23 @@ class Supervisor:
             self._publish(state=State.JOINING, view=())
         if self._report.state in (State.WAITING, State.RESUMING):
             return self._report
-        me = next(iter(peers.reports(["127.0.0.1"])), self._report)
+        me = self._ask_agent() or self._report
         if me.state is State.PRIMARY:
             self._publish(state=State.UNKNOWN, history=me.history)
         return me
+
+    def _ask_agent(self) -> Report | None:
+        """Return the agent's report. Kill a hung agent, because HAProxy sends no clients to its member."""
+        started = time.monotonic()
+        report = next(iter(peers.reports(["127.0.0.1"])), None)
+        # An agent that is still starting refuses the connection at once.
+        timed_out = report is None and time.monotonic() - started >= peers.TIMEOUT_S
+        self._agent_timeouts = self._agent_timeouts + 1 if timed_out else 0
+        if self._agent_timeouts == _MAX_AGENT_TIMEOUTS:
+            log("the agent does not respond; killing it")
+            self._agent_timeouts = 0
+            self._processes.kill("agent")
+        return report
 
     def _publish(self, **changes: object) -> None:
         self._report = replace(self._report, **changes)  # type: ignore[arg-type]
@@ -231,16 +247,14 @@ class Supervisor:
         return Data(Condition.SOUND, position, forks)
 
     def _prepare_join(self, decision: Decision) -> Data:
-        data = self._report.data
+        data = data_when_joining(self._report.data, decision)
         if decision.set_aside:
             datadir.set_aside()
-        if decision.set_aside or data.position is None or decision.history not in ("", data.position.uuid):
-            data = Data(Condition.NONE, NOTHING)
         if data.condition is not Condition.SOUND:
             datadir.forget_state()
-        datadir.write(datadir.REACHED, f"{data.position}\n")
+        datadir.write(datadir.REACHED, f"{data.position or 'unknown'}\n")
         datadir.write_forks(decision.forks)
-        return replace(data, forks=decision.forks)
+        return data
 
     def _restart(self, why: str, state: State) -> None:
         """Stop the server and wait again. The container stays up, because a leaderless swarm would not replace it."""

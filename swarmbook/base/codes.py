@@ -182,6 +182,7 @@ class Code(str, Enum):
     STANDBY_NOT_SEEDED = "standby-not-seeded"
     STANDBY_OF_NOTHING = "standby-of-nothing"
     SUBNET_TAKEN = "subnet-taken"
+    SWITCHOVER_BLOCKED = "switchover-blocked"
     WRITER_NOT_SYNCED = "writer-not-synced"
 
     def __str__(self) -> str:

@@ -643,6 +643,14 @@ writer-not-synced:
     Wait until `swarmbook status PARAMS` shows the member as Synced, or choose a different member.
   test: tests/live/test_endpoint.py::test_a_member_that_is_not_synced_does_not_become_the_writer
 
+switchover-blocked:
+  title: A session blocks the switchover
+  codes: [switchover-blocked]
+  means: An administrator's session is changing data or holds a table lock, so the writer could not become read-only. swarmbook does not end such a session while the writer can still commit. The writer has not changed.
+  fix: |
+    Wait until the session that the error names has finished, or end it with `KILL ID` on the writer. Then repeat the switchover.
+  test: tests/live/test_stalls.py::test_a_blocked_switchover_is_withdrawn
+
 no-writer:
   title: The cluster has no writer to switch from
   codes: [no-writer]

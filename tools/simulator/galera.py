@@ -41,12 +41,14 @@ class Member:
     log: list[int] = field(default_factory=list)
     synced: int = 0  # how much of the log survives a power cut
     condition: Condition = Condition.SOUND
+    outvoted: bool = False
     reached: Position | None = None
     forks: tuple[Fork, ...] = ()
     saved_view: Group | None = None  # only the rules of release 0.1.0 read it
     orders: Orders = field(default_factory=Orders)
     # In memory
     state: State | None = None  # None while its container is down
+    unreadable: bool = False  # its supervisor failed to read the position
     ticket: str = ""
     data: Data = field(default_factory=Data)
     history: str = ""
@@ -97,6 +99,18 @@ class Galera:
             self.rows[transaction] = row
         return True
 
+    def outvote(self, origin: Member) -> None:
+        """Acknowledge a commit that the other members fail to apply. They skip it, and the origin has to leave."""
+        group = origin.group
+        voters = sum(each.state is State.PRIMARY for each in group.members) if group and group.intact() else 0
+        if group and origin.state is State.PRIMARY and voters >= 3:
+            self._order(group)
+            self.apply(origin)
+            origin.log[-1] = next(self.ids)
+            self.given_up.add(origin.log[-1])
+            origin.condition, origin.outvoted = Condition.UNSAFE, True
+            self.stop(origin)
+
     def _order(self, group: Group) -> int:
         group.log.append(transaction := next(self.ids))
         for each in group.members:
@@ -118,6 +132,7 @@ class Galera:
         del member.log[member.synced :]
         member.state, member.group, member.queue, member.transfer, member.peer_reports = None, None, [], "", []
         member.read_only, member.memory, member.view, member.history = True, Memory(), (), ""
+        member.unreadable = False
 
     def stop(self, member: Member) -> None:
         """Stop a member cleanly. It leaves its group, and no longer counts towards the quorum."""

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from swarmbook.agent import election, startup
 from swarmbook.agent.election import MemberId, Observation, Row
-from swarmbook.agent.history import NOTHING, Condition, Data, Position
+from swarmbook.agent.history import Condition, Data, Position
 from swarmbook.agent.startup import Action, Decision, Orders, Report, State
 from swarmbook.phases.recovery import decide
 from swarmbook.phases.recovery.decide import MemberState
@@ -46,6 +46,7 @@ class Schedule:
         self.galera.begin()
         usual = {self._write: 5, self._apply: 1, self._server: 5, self._supervise: 5, self._boot: 2, self._progress: 12}
         faults = [self._crash, self._stop, self._outage, self._partition, self._heal, self._switch, self._operator]
+        faults += [self._outvote, self._unreadable]
         # Each schedule has its own mix, so that rare combinations are common in some of them.
         events = [*usual, *faults]
         weights = [weight * self.rng.uniform(0.2, 1.8) for weight in usual.values()]
@@ -59,7 +60,7 @@ class Schedule:
         self._recover()
 
     def _do(self, event: Callable[[Member], None], member: Member) -> None:
-        self.trace.append(f"{event.__name__[1:]} {member.name}")
+        self.trace.append(f"{event.__name__.lstrip('_')} {member.name}")
         event(member)
         self.galera.check()
 
@@ -73,7 +74,10 @@ class Schedule:
                 if any(not each.read_only and self.galera.commit(each) for each in self.members):
                     return self.galera.check()
             elif all(each.state is State.WAITING and self._decide(each).waits_for for each in self.members):
-                if all(
+                if unreadable := [each for each in self.members if each.unreadable]:
+                    if self.rng.random() < 0.5:  # after wait_timeout, a new container tries again
+                        self._do(self.galera.crash, unreadable[0])
+                elif all(
                     each.condition is Condition.SOUND and each.uuid == self.members[0].uuid for each in self.members
                 ):
                     raise Violation(
@@ -110,6 +114,13 @@ class Schedule:
 
     def _crash(self, member: Member) -> None:
         self.galera.crash(member, during_ddl=self.rng.random() < 0.1)
+
+    def _outvote(self, member: Member) -> None:
+        self.galera.outvote(member)
+
+    def _unreadable(self, member: Member) -> None:
+        self.galera.crash(member)
+        member.unreadable = member.condition is not Condition.NONE
 
     def _stop(self, member: Member) -> None:
         self.galera.stop(member)
@@ -162,7 +173,9 @@ class Schedule:
     def _boot(self, member: Member) -> None:
         if member.state is None:
             position = Position(member.uuid, len(member.log))
-            member.data = Data(member.condition, member.reached if member.condition is Condition.NONE else position, member.forks)  # fmt: skip
+            member.data = Data(member.condition, member.reached if member.condition is Condition.NONE else position, member.forks, member.outvoted)  # fmt: skip
+            if member.unreadable:
+                member.data = Data(Condition.NONE, None, member.forks, irreplaceable=True)
             member.state, member.ticket, member.decided = State.WAITING, f"ticket-{next(self.galera.ids)}", (None, 0.0)
 
     def _report(self, each: Member) -> Report:
@@ -194,7 +207,7 @@ class Schedule:
         if decision.action is Action.RESTART:
             self.galera.crash(member)
             return self._boot(member)
-        position = member.data.position
+        position, member.outvoted, member.unreadable = member.data.position, False, False
         if decision.action is Action.BOOTSTRAP:
             assert position is not None
             if decision.new_history:
@@ -204,11 +217,10 @@ class Schedule:
             return self.galera.bootstrap(member)
         if decision.set_aside:
             member.condition, member.log, member.synced = Condition.NONE, [], 0
-        if decision.set_aside or position is None or decision.history not in ("", position.uuid):
-            position = NOTHING
-            member.condition = Condition.NONE if member.condition is Condition.NONE else Condition.UNSAFE
-        member.reached, member.forks, member.history = position, decision.forks, decision.history
-        member.data, member.view = replace(member.data, forks=decision.forks), decision.view
+        member.data, member.view = startup.data_when_joining(member.data, decision), decision.view
+        if member.data.condition is Condition.NONE and member.condition is not Condition.NONE:
+            member.condition = Condition.UNSAFE
+        member.reached, member.forks, member.history = member.data.position, decision.forks, decision.history
         member.state = State.JOINING if decision.action is Action.JOIN else State.RESUMING
         self.outages += decision.action is Action.RESUME and member is self.members[0]
         return None
@@ -245,5 +257,7 @@ def _member_state(member: Member) -> MemberState:
         return MemberState(reached=False)
     if member.condition is Condition.NONE:
         return MemberState(broken_off=True, before=member.reached, forks=member.forks)
+    if member.unreadable:
+        return MemberState(data=True, unreadable=True, forks=member.forks)
     unsafe = member.condition is Condition.UNSAFE
     return MemberState(data=True, position=member.data.position, unsafe=unsafe, forks=member.forks)

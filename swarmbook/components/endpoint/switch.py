@@ -40,7 +40,8 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
     Raises:
         UsageError: The node has no member.
         OutOfOrder: Writer election is not enabled.
-        WorldError: The member is not Synced or does not stay Synced, or there is no writer to hand over.
+        WorldError: The member is not Synced or does not stay Synced, a session blocks the handover, or there is no
+            writer to hand over.
         WaitTimeout: The handover does not finish in time.
     """
     params = book.params
@@ -123,6 +124,14 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
         old_writer = current.get(before)
         cancelled = old_writer is not None and old_writer.writer and old_writer.asked == ""
         if cancelled and polled_at - requested_at > _STATUS_DELAY_S:
+            if blocker := current[before].blocked_by:
+                raise WorldError(
+                    f"the switchover was withdrawn, because a session holds a lock; {before} is still the writer",
+                    where=before,
+                    seen=blocker,
+                    next=f"wait until that session has finished, or end it with KILL on {before}; then repeat the switchover",
+                    code=Code.SWITCHOVER_BLOCKED,
+                )
             raise WorldError(
                 f"the switchover was cancelled, because the member on {node} did not stay Synced",
                 where=f"{before}, {node}",

@@ -49,6 +49,7 @@ class AgentStatus:
         follows: The source cluster if this cluster is a standby, or else empty.
         replica: The replica's state, if this member runs it.
         full: The server has reached ``max_connections``.
+        blocked_by: The session that blocked this member's last handover, if any.
     """
 
     container: str
@@ -62,6 +63,7 @@ class AgentStatus:
     follows: str = ""
     replica: Replica | None = None
     full: bool = False
+    blocked_by: str = ""
 
     @property
     def role(self) -> str:
@@ -103,6 +105,7 @@ def parse_agent_status(facts: Facts) -> AgentStatus | None:
         line(str(standby["of"])) if standby else "",
         _parse_replica(standby) if standby and "state" in standby else None,
         data.get("full") is True,
+        line(str(data.get("blocked_by", ""))),
     )
 
 

@@ -94,7 +94,7 @@ def agents(monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[str, bytes]]:
     with socket.create_server(("127.0.7.1", 0)) as first:
         port = first.getsockname()[1]
     monkeypatch.setattr(peers, "PORT", port)
-    monkeypatch.setattr(peers, "_TIMEOUT_S", 0.5)
+    monkeypatch.setattr(peers, "TIMEOUT_S", 0.5)
 
     def serve(listener: socket.socket, answer: bytes) -> None:
         try:

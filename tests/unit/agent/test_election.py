@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from swarmbook.agent.election import (
     CLAIM_STAGGER_S,
     GRACE_S,
+    MAX_READ_LOCK_S,
     MAX_UNSYNCED_S,
     SWITCHOVER_TIMEOUT_S,
     Action,
@@ -278,3 +279,25 @@ def test_a_returning_writer_does_not_take_its_role_back() -> None:
     cluster.change_view({"a", "b", "c"})
     run_agents()
     assert cluster.writable() == ["b"], "the former writer must rejoin as a reader"
+
+
+@pytest.mark.parametrize(
+    ("seconds", "changes", "action"),
+    [
+        (MAX_READ_LOCK_S - 1, {}, Action.NOTHING),
+        (MAX_READ_LOCK_S, {}, Action.END_READ_LOCK),
+        (MAX_READ_LOCK_S, {"candidates": ()}, Action.NOTHING),
+        (0, {"stopping": True}, Action.END_READ_LOCK),
+    ],
+)
+def test_a_global_read_lock_on_the_writer_is_ended_instead_of_handing_over(seconds, changes, action):
+    memory = replace(Memory(unsynced_since=0.0, candidates=(B.name,), read_lock_holders=(17,)), **changes)
+    assert decide(observed(A, A, synced=False, donor=True), memory, seconds).action is action
+
+
+def test_a_blocked_donor_keeps_the_role_until_it_has_been_synced():
+    donor = observed(A, A, synced=False, donor=True)
+    memory = Memory(unsynced_since=0.0, candidates=(B.name,), fence_blocked=True)
+    assert decide(donor, memory, 60).action is Action.NOTHING
+    memory = decide(donor, decide(observed(A, A), memory, 61).memory, 62).memory
+    assert decide(donor, memory, 62 + MAX_UNSYNCED_S).action is Action.HAND_OVER

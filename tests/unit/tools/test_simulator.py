@@ -59,6 +59,15 @@ def test_simulator_finds_commits_that_are_overwritten_instead_of_set_aside():
     assert finds_violation(rules_with(set_aside=False), "overwrites the commits")
 
 
+@pytest.mark.parametrize("fault", ["outvoted", "unreadable"])
+def test_simulator_finds_the_data_that_release_0_2_0_overwrote(fault):
+    def trusts_the_position(member, report, peers):
+        data = replace(report.data, irreplaceable=False) if getattr(member, fault) else report.data
+        return current_rules(member, replace(report, data=data), peers)
+
+    assert finds_violation(trusts_the_position, "overwrites the commits")
+
+
 def test_simulator_finds_a_cluster_that_never_recovers():
     def never_restarts(*facts):
         decision = current_rules(*facts)

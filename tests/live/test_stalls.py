@@ -1,0 +1,139 @@
+"""Faults in which nothing crashes: the cluster keeps committing, and overwrites no data that may be the only copy."""
+
+import contextlib
+import shlex
+
+import pymysql
+import pytest
+
+from .conftest import until
+from .test_endpoint import NODES, WRITER, agent_status, container, inside, writer
+from .writer import ask
+
+pytestmark = pytest.mark.long
+FOLDER = "/var/lib/docker/volumes/galera-data/_data"
+ONLY_HERE = "SET wsrep_on = OFF, sql_log_bin = OFF;"
+
+
+@pytest.fixture(scope="module")
+def lab(make_lab):
+    lab = make_lab(NODES, lab_disk_gb=5, endpoint_writer_port=WRITER, with_endpoint=True, mariadb_binlog_days=1)
+    lab.need()
+    app(lab, "CREATE TABLE beat (id INT AUTO_INCREMENT PRIMARY KEY)")
+    return lab
+
+
+def app(lab, statement):
+    return ask(lab, NODES[0], statement, at=WRITER)
+
+
+def root(lab, node, statements):
+    return inside(lab, node, f"mariadb -N app -e {shlex.quote(statements)}")
+
+
+def commits(lab):
+    with contextlib.suppress(pymysql.OperationalError):
+        return app(lab, "INSERT INTO beat VALUES ()") == []
+    return False
+
+
+def reader(lab):
+    current = writer(lab)
+    return next(node for node in NODES if node != current)
+
+
+def session(lab, node, statements):
+    """Start a root session whose last statement sleeps, and return its ID once it does."""
+    lab.machine(node).sh(f"docker exec -d {container(lab, node)} mariadb app -e {shlex.quote(statements)}")
+    return until(lambda: root(lab, node, "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'"))
+
+
+def is_open(lab, node, session_id):
+    return bool(root(lab, node, f"SELECT ID FROM information_schema.PROCESSLIST WHERE ID = {session_id}"))
+
+
+@contextlib.contextmanager
+def rejoining(lab, node):
+    """Wait until the fault in the context has replaced a member's container, and all members serve again."""
+    before = container(lab, node)
+    yield
+    until(lambda: container(lab, node) not in ("", before))
+    writer(lab)
+
+
+def set_aside(lab):
+    return [node for node in NODES if lab.machine(node).try_sh(f"test -f {FOLDER}/forked-*/ibdata1")[0] == 0]
+
+
+def test_a_hung_agent_is_replaced(lab):
+    node = writer(lab)
+    before, pid = container(lab, node), inside(lab, node, "pgrep -f galera-agent")
+    inside(lab, node, f"sh -c 'kill -STOP {pid}; grep -q stopped /proc/{pid}/status || sleep 0.2'")
+    assert "stopped" in inside(lab, node, f"cat /proc/{pid}/status")
+    until(lambda: agent_status(lab, node).get("writer"))
+    until(lambda: commits(lab))
+    assert container(lab, node) == before and inside(lab, node, "pgrep -f galera-agent") != pid
+
+
+def test_a_blocked_switchover_is_withdrawn(lab):
+    node, target = writer(lab), reader(lab)
+    app(lab, "CREATE TABLE slow (id INT PRIMARY KEY, v INT) SELECT 1 AS id")
+    blocker = session(lab, node, "UPDATE slow SET v = SLEEP(600)")
+    lab.book("switch-writer", target).refused(3, f"session {blocker} of root", "swarmbook explain switchover-blocked")
+    until(lambda: commits(lab))
+    assert writer(lab) == node and is_open(lab, node, blocker)
+    root(lab, node, f"KILL {blocker}")
+    lab.book("switch-writer", target).expect(0)
+
+
+def test_a_global_read_lock_on_the_writer_is_ended(lab):
+    node = writer(lab)
+    holder = session(lab, node, "FLUSH TABLES WITH READ LOCK; DO SLEEP(600)")
+    assert root(lab, node, "SHOW STATUS LIKE 'wsrep_local_state_comment'").endswith("Donor/Desynced")
+    until(lambda: not is_open(lab, node, holder))
+    until(lambda: commits(lab))
+
+
+def test_a_foreign_definer_evicts_no_member(lab):
+    node = writer(lab)
+    views = "SHOW STATUS LIKE 'wsrep_cluster_conf_id'"
+    before = root(lab, node, views)
+    definer = "DEFINER=`root`@`localhost`"
+    app(lab, f"/*!50001 CREATE ALGORITHM=UNDEFINED */ /*!50013 {definer} */ /*!50001 VIEW v AS SELECT 1 */")
+    app(lab, f"/*!50003 CREATE*/ /*!50017 {definer}*/ /*!50003 TRIGGER t AFTER DELETE ON beat FOR EACH ROW DO 1 */")
+    definers = (
+        "SET wsrep_sync_wait = 7; SELECT DEFINER FROM information_schema.VIEWS WHERE TABLE_SCHEMA = 'app' "
+        "UNION ALL SELECT DEFINER FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = 'app'"
+    )
+    assert [root(lab, each, definers).split() for each in NODES] == [["app@%", "app@%"]] * 3
+    assert root(lab, node, views) == before
+
+
+def test_a_schema_change_that_fails_on_one_member_sets_nothing_aside(lab):
+    node = reader(lab)
+    root(lab, node, f"{ONLY_HERE} CREATE TABLE twice (id INT PRIMARY KEY)")
+    with rejoining(lab, node):
+        app(lab, "CREATE TABLE twice (id INT PRIMARY KEY)")
+    assert set_aside(lab) == []
+
+
+def test_an_outvoted_commit_is_set_aside(lab):
+    node = writer(lab)
+    app(lab, "CREATE TABLE votes (id INT PRIMARY KEY, v TEXT)")
+    root(lab, node, f"{ONLY_HERE} INSERT INTO votes VALUES (1, '')")
+    with rejoining(lab, node):
+        app(lab, "UPDATE votes SET v = 'acknowledged'")
+    assert app(lab, "SELECT * FROM votes") == [] and set_aside(lab) == [node]
+    lab.machine(node).sh(f"grep -q acknowledged {FOLDER}/forked-*/app/votes.ibd")
+    lab.book("verify").refused(1, "swarmbook explain diverged-data")
+    lab.machine(node).sh(f"rm -r {FOLDER}/forked-*")
+
+
+def test_data_without_a_readable_position_is_set_aside(lab):
+    node = reader(lab)
+    with rejoining(lab, node):
+        damage = f"dd if=/dev/urandom of={FOLDER}/data/ib_logfile0 bs=4096 count=1 conv=notrunc"
+        lab.machine(node).sh(f"{damage} && docker kill {container(lab, node)}")
+    assert set_aside(lab) == [node]
+    lab.machine(node).sh(f"rm -r {FOLDER}/forked-*")
+    lab.book("verify").expect(0)
