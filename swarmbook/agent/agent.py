@@ -30,6 +30,7 @@ from swarmbook.agent.election_sql import ElectionClient, Poll
 from swarmbook.agent.eviction import Eviction, signal_server
 from swarmbook.agent.evs_control import TimeoutControl
 from swarmbook.agent.fence import FenceBlocked, fence, read_lock_holders
+from swarmbook.agent.flow_control import FlowControl
 from swarmbook.agent.log import log
 from swarmbook.agent.paths import DATA, SAVED_VIEW, SERVER_STATUS
 from swarmbook.agent.peers import PORT, is_synced, wake
@@ -54,6 +55,7 @@ class Agent:
         self._election = ElectionClient(self._server, name)
         self._replication = ReplicaControl(self._server.query, log)
         self._timeouts = TimeoutControl(self._server, network)
+        self._flow_control = FlowControl(self._server)
         self._memory = Memory()
         self._last_poll = 0.0
         self._last_logged = ""
@@ -142,11 +144,14 @@ class Agent:
             self._server.query("SET GLOBAL event_scheduler = OFF;")
         self.writer_tasks.peers = poll.peers
         self._timeouts.update(poll)
+        self._flow_control.update(poll, time.monotonic())
         return poll
 
     def _poll(self, *, causal: bool) -> Poll:
         poll = self._election.poll(causal=causal)
         self.writer_tasks.scheduler_on = poll.scheduler_on
+        if poll.synced and self._flow_control.suspended:  # like a donor, it keeps its clients and gets no new ones
+            return replace(poll, synced=False, donor=True, local_state="Donor/Desynced")
         return poll
 
     def _act(self, decision: Decision, poll: Poll) -> bool:

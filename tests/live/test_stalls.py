@@ -94,6 +94,20 @@ def test_a_global_read_lock_on_the_writer_is_ended(lab):
     until(lambda: commits(lab))
 
 
+def test_a_table_lock_on_a_reader_does_not_stop_commits(lab):
+    node, settings = reader(lab), "SELECT @@wsrep_slave_threads, @@wsrep_provider_gcs_fc_limit"
+    before = root(lab, node, settings)
+    holder = session(lab, node, "LOCK TABLES beat READ; DO SLEEP(600)")
+    # Far more commits than the receive queue holds before flow control starts.
+    app(lab, "BEGIN NOT ATOMIC FOR i IN 1..200 DO INSERT INTO beat VALUES (); END FOR; END")
+    assert int(root(lab, node, "SHOW STATUS LIKE 'wsrep_local_recv_queue'").split()[1]) > 150
+    assert is_open(lab, node, holder) and not agent_status(lab, node)["reader"]
+    root(lab, node, f"KILL {holder}")
+    count = "SELECT COUNT(*) FROM beat"
+    assert root(lab, writer(lab), count) == root(lab, node, f"SET wsrep_sync_wait = 1; {count}")
+    assert root(lab, node, settings) == before
+
+
 def test_a_foreign_definer_evicts_no_member(lab):
     node = writer(lab)
     views = "SHOW STATUS LIKE 'wsrep_cluster_conf_id'"
