@@ -9,6 +9,7 @@ on later steps.
 from __future__ import annotations
 
 import contextlib
+import sys
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
@@ -17,6 +18,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar, cast
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError, UsageError
+from swarmbook.base.hints import with_file
 from swarmbook.base.probe_cache import invalidate
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
@@ -32,10 +34,12 @@ from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.model.deployed import Material
 from swarmbook.model.phases import Kind, phase_of
 from swarmbook.model.plan import Plan
+from swarmbook.model.rundir import RunFolder
 from swarmbook.params import Params
 from swarmbook.render.changes import refuse, sentence
 from swarmbook.render.drawing import timeline, with_here
 from swarmbook.render.progress import ActivityLine
+from swarmbook.state.billing import billing_notice, forget_orders
 
 if TYPE_CHECKING:
     from swarmbook.book.forecast import Forecast
@@ -313,9 +317,20 @@ class _Execution:
             if commands:
                 table = Table(["step"], [["stopped: " + error.what]])
                 display(StepResult((), table, commands, len(self._book.params.nodes), 0.0, stopped=True))
+            self._account_for_orders(failed=True)
         if raw is not None:
             assert error is not None
             raise error from raw
+
+    def _account_for_orders(self, *, failed: bool) -> None:
+        """State the cost of new machines after a failure, until the database serves. A run does this at its end."""
+        book = self._book
+        if RunFolder.of_this_process() is not None:
+            return
+        if failed and (notice := billing_notice(book.cluster)):
+            sys.stderr.write(f"{with_file(notice)}\n")
+        elif not failed and phase_of(book.phase).serves and phase_of(book.phase).verifies:
+            forget_orders(book.cluster)
 
     def result(
         self,
@@ -336,6 +351,7 @@ class _Execution:
         seconds = time.monotonic() - self._started
         picture = timeline(with_here([(0.0, seconds)], work), "Timeline of this step") if work else ""
         result = StepResult(tuple(changes), shown, commands, hosts, seconds, looked, picture, traces=traces, said=said)
+        self._account_for_orders(failed=result.failed)
         if result.failed:
             display(result)
             assert isinstance(shown, CheckTable)

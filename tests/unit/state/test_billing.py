@@ -2,6 +2,11 @@
 
 import pytest
 
+from swarmbook.base.errors import CheckFailed
+from swarmbook.book.book import Book
+from swarmbook.book.step import look
+from swarmbook.model.checks import CheckTable, equal
+from swarmbook.params import Params
 from swarmbook.state.billing import billing_notice, forget_orders, record_orders
 from swarmbook.state.cluster import Cluster
 
@@ -33,4 +38,19 @@ def test_refused_orders_are_not_reported(tmp_path):
     cluster = Cluster("lab", tmp_path)
     record_orders(cluster, {"sw1": (0.09, 0), "sw2": (0.09, 0)}, NODES)
     record_orders(cluster, {}, [])
+    assert billing_notice(cluster) == ""
+
+
+def test_a_notebook_outside_a_run_states_the_cost_until_the_database_serves(tmp_path, capsys):
+    cluster = Cluster("lab", tmp_path)
+    record_orders(cluster, {"sw1": (0.09, 0)}, NODES)
+
+    def check(phase, actual):
+        look()(lambda book: CheckTable([equal("sw1", "state", "up", actual)]))(Book(phase, Params(), cluster=cluster))
+
+    check("05", "up")
+    with pytest.raises(CheckFailed):
+        check("08", "down")
+    assert "0.090" in capsys.readouterr().err
+    check("08", "up")
     assert billing_notice(cluster) == ""
