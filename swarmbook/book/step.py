@@ -351,7 +351,7 @@ class _Execution:
         seconds = time.monotonic() - self._started
         picture = timeline(with_here([(0.0, seconds)], work), "Timeline of this step") if work else ""
         result = StepResult(tuple(changes), shown, commands, hosts, seconds, looked, picture, traces=traces, said=said)
-        self._account_for_orders(failed=result.failed)
+        self._account_for_orders(failed=bool(result.failed))
         if result.failed:
             display(result)
             assert isinstance(shown, CheckTable)
