@@ -9,7 +9,6 @@ on later steps.
 from __future__ import annotations
 
 import contextlib
-import sys
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
@@ -18,7 +17,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar, cast
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError, UsageError
-from swarmbook.base.hints import with_file
 from swarmbook.base.probe_cache import invalidate
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
@@ -328,7 +326,9 @@ class _Execution:
         if RunFolder.of_this_process() is not None:
             return
         if failed and (notice := billing_notice(book.cluster)):
-            sys.stderr.write(f"{with_file(notice)}\n")
+            from swarmbook.base.terminal import say  # a notebook that succeeds need not import click
+
+            say(notice, err=True)
         elif not failed and phase_of(book.phase).serves and phase_of(book.phase).verifies:
             forget_orders(book.cluster)
 

@@ -146,8 +146,12 @@ def _end_sessions(book: Book, users: Sequence[str]) -> None:
 
     def end(host: Host) -> None:
         # A member that is not Synced may reject the wait. Its sessions are killed all the same.
-        script = "for c in $(@!{running} -q); do echo @{sql} | docker exec -i $c mariadb --force; done"
-        host.run(sh(script, running=docker_ps_command(service_name(book.params, host.name)), sql=sql), check=False)
+        script = sh(
+            "for c in $(@!{running} -q); do echo @{sql} | docker exec -i $c mariadb --force; done",
+            running=docker_ps_command(service_name(book.params, host.name)),
+            sql=sql,
+        )
+        host.run(script, check=False)
 
     book.fleet.each(end, book.ready(book.params.members()))
 
