@@ -657,7 +657,7 @@ no-writer:
   means: No member currently reports that it is the writer (the member that accepts writes). If the writer has just failed, the other members elect a new writer within seconds. Alternatively, the writer is still running, but its agent (the program that reports its role) has stopped. The agent then restarts automatically, without an election. A standby cluster never has a writer.
   fix: |
     Check `swarmbook status PARAMS` and repeat the command. If there is still no writer, read the agent's log with `swarmbook logs PARAMS NODE`. To force an election, restart the old writer's container.
-  test: tests/live/test_endpoint.py::test_a_writer_with_a_frozen_agent_is_not_replaced
+  test: tests/live/test_endpoint.py::test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer
 
 # -- backups -----------------------------------------------------------------------------------------------------------
 

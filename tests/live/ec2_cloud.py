@@ -42,7 +42,8 @@ class Ec2Cloud:
         self.backend.reset()
         self.machines = Machines(ensure_engine(), lab_name(home), home)
         self.image = guest_image(self.machines.engine, Params().lab_base_image)
-        self.subnet = ipaddress.ip_network(f"172.31.{64 + secrets.randbelow(128)}.0/24")
+        # Docker assigns the rest of 172.16.0.0/12 to other labs.
+        self.subnet = ipaddress.ip_network(f"172.16.{64 + secrets.randbelow(128)}.0/24")
         docker.networks.create(
             self.machines.network,
             labels=self.machines.labels,

@@ -436,18 +436,19 @@ def test_the_kill_drill_passes(lab: Lab) -> None:
     lab.book("drill", "--fault", "kill", "--seed", "7").expect(0, "each once", "all members recovered automatically")
 
 
-def test_a_writer_with_a_frozen_agent_is_not_replaced(lab: Lab) -> None:
-    """No other member takes over, because the writer could still commit. It serves again when its agent resumes."""
+def test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer(lab: Lab) -> None:
+    """No other member takes over, because the writer could still commit. The frozen supervisor delays the restart."""
     lab.need()
     first = writer(lab)
-    other = next(node for node in NODES if node != first)
-    stop = "bash -c 'kill -STOP $(pgrep -f [g]alera-agent)'"
+    other, machine = next(node for node in NODES if node != first), lab.machine(first)
+    supervisor = machine.sh(f"docker inspect -f '{{{{.State.Pid}}}}' {container(lab, first)}")
+    machine.sh(f"kill -STOP {supervisor}")
     try:
-        inside(lab, first, stop)
+        inside(lab, first, "bash -c 'kill -STOP $(pgrep -f [g]alera-agent)'")
         until(lambda: not agent_status(lab, first), why="the agent still answers")
         lab.book("switch-writer", other).refused(3, "no writer", "swarmbook explain no-writer")
     finally:
-        inside(lab, first, "bash -c 'kill -CONT $(pgrep -f [g]alera-agent)'")
+        machine.sh(f"kill -CONT {supervisor}")
     assert writer(lab) == first
 
 

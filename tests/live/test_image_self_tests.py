@@ -104,6 +104,7 @@ def test_the_consul_image_has_its_licence(docker_engine):
     assert b"MPL-2.0" in docker_engine.containers.run(tag, entrypoint=command, remove=True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("damage", "named"),
     [

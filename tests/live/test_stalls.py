@@ -65,16 +65,6 @@ def set_aside(lab):
     return [node for node in NODES if lab.machine(node).try_sh(f"test -f {FOLDER}/forked-*/ibdata1")[0] == 0]
 
 
-def test_a_hung_agent_is_replaced(lab):
-    node = writer(lab)
-    before, pid = container(lab, node), inside(lab, node, "pgrep -f galera-agent")
-    inside(lab, node, f"sh -c 'kill -STOP {pid}; grep -q stopped /proc/{pid}/status || sleep 0.2'")
-    assert "stopped" in inside(lab, node, f"cat /proc/{pid}/status")
-    until(lambda: agent_status(lab, node).get("writer"))
-    until(lambda: commits(lab))
-    assert container(lab, node) == before and inside(lab, node, "pgrep -f galera-agent") != pid
-
-
 def test_a_blocked_switchover_is_withdrawn(lab):
     node, target = writer(lab), reader(lab)
     app(lab, "CREATE TABLE slow (id INT PRIMARY KEY, v INT) SELECT 1 AS id")

@@ -75,8 +75,10 @@ class Writer:
                     break
                 except (pymysql.MySQLError, OSError) as error:
                     node, self.nodes = self.nodes[0], [*self.nodes[1:], self.nodes[0]]
-                    if error.args[0] == ER.OPTION_PREVENTS_STATEMENT and time.monotonic() < deadline:
-                        continue  # a read-only member; during a handover, all members are read-only
+                    # During a handover, all members are read-only, and the client comes back to the one that is stopping.
+                    returned = len(self.nodes) > 1 and any(each.startswith(f"{node}:") for each in failed)
+                    if (error.args[0] == ER.OPTION_PREVENTS_STATEMENT or returned) and time.monotonic() < deadline:
+                        continue
                     failed.append(f"{node}: {error}")
             else:
                 self.lost_twice.append("; ".join(failed))
