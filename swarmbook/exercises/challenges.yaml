@@ -222,6 +222,12 @@ challenges:
       members continued without flow control while it fell behind. UNLOCK TABLES in another session has no effect.
       Kill the session that holds the lock, and the member catches up without a restart.
     inject:
+      # The writer's agent would end the lock, so a writer hands over first.
+      - at: node
+        until: |-
+          @{mariadb} -Ne 'SELECT name FROM swarmbook.writer' | grep -qx @{galera}-@{node} || exit 0
+          @{mariadb} -e "UPDATE swarmbook.writer SET asked = '@{galera}-@{other}' WHERE name = '@{galera}-@{node}'"
+          exit 1
       - at: node
         run: |-
           docker exec --detach @{container} mariadb -e 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(2592000) AS nightly_backup'

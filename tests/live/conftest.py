@@ -232,6 +232,10 @@ class Machine:
         assert code == 0, f"on {self.container}: {script}\n{output}\n[exit {code}]"
         return output
 
+    def signal_agent(self, signal_name: str) -> None:
+        """Send STOP or CONT to the member's agent, and to the supervisor, which would restart a frozen agent."""
+        assert self.sh(f"pkill -{signal_name} --count -f '[g]alera-(entrypoint|agent)'") == "2"
+
     def stop(self) -> None:
         self._docker.api.stop(self.container, timeout=30)
 

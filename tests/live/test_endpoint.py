@@ -441,14 +441,12 @@ def test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer(lab: Lab) -
     lab.need()
     first = writer(lab)
     other, machine = next(node for node in NODES if node != first), lab.machine(first)
-    supervisor = machine.sh(f"docker inspect -f '{{{{.State.Pid}}}}' {container(lab, first)}")
-    machine.sh(f"kill -STOP {supervisor}")
+    machine.signal_agent("STOP")
     try:
-        inside(lab, first, "bash -c 'kill -STOP $(pgrep -f [g]alera-agent)'")
         until(lambda: not agent_status(lab, first), why="the agent still answers")
         lab.book("switch-writer", other).refused(3, "no writer", "swarmbook explain no-writer")
     finally:
-        machine.sh(f"kill -CONT {supervisor}")
+        machine.sh("pkill -CONT -f '[g]alera-entrypoint'")
     assert writer(lab) == first
 
 

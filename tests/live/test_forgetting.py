@@ -146,9 +146,12 @@ def test_the_loss_is_detected_when_commits_are_not_flushed(lab: Lab) -> None:
     force_new_view(lab)
     # Stop each agent, because it would undo the setting. Do the writer last, because the endpoint drops it after two
     # failed checks.
-    disable_flushing = 'kill -STOP $(pgrep -f [g]alera-agent); mariadb -e "SET GLOBAL innodb_flush_log_at_timeout = 60, GLOBAL innodb_flush_log_at_trx_commit = 0"'
+    disable_flushing = (
+        'mariadb -e "SET GLOBAL innodb_flush_log_at_timeout = 60, GLOBAL innodb_flush_log_at_trx_commit = 0"'
+    )
     last = until(lambda: writer(lab))
     for node in sorted(NODES, key=lambda node: node == last):
+        lab.machine(node).signal_agent("STOP")
         lab.machine(node).sh(f"docker exec $(docker ps -q --filter name=galera_) bash -ec '{disable_flushing}'")
     wait_for_commits(lab, running, 10)
     power_cut(lab)

@@ -228,7 +228,7 @@ def test_a_member_without_quorum_raises_an_alert(lab: Lab) -> None:
 
 
 def test_flow_control_raises_an_alert(lab: Lab) -> None:
-    """A table lock on one member, as in a dump without --single-transaction, makes all the others wait."""
+    """Table locks on one member make all the others wait. Each lock is too short for the agent to intervene."""
     lab.need()
     first = writer(lab)
     other = next(each for each in NODES if each != first)
@@ -239,9 +239,8 @@ def test_flow_control_raises_an_alert(lab: Lab) -> None:
     )
     until(lambda: "t" in sql(lab, other, "SHOW TABLES IN slow"))
     with fires(lab, "GaleraFlowControl"):
-        lab.machine(other).sh(
-            f"docker exec -d {container(lab, other, f'galera_{other}')} mariadb -e 'LOCK TABLES slow.t READ; SELECT SLEEP(20)'"
-        )
+        locks = "LOCK TABLES slow.t READ; DO SLEEP(3); UNLOCK TABLES; DO SLEEP(0.2); " * 7
+        lab.machine(other).sh(f"docker exec -d {container(lab, other, f'galera_{other}')} mariadb -e '{locks}'")
         # The client needs its own timeout, because it keeps running in its container.
         lab.machine(first).sh(
             f"docker exec -d {container(lab, first, f'galera_{first}')} timeout 25 bash -c "
@@ -254,10 +253,9 @@ def test_flow_control_raises_an_alert(lab: Lab) -> None:
 def test_a_missing_writer_raises_an_alert(lab: Lab) -> None:
     lab.need()
     first = writer(lab)
-    inside = f"docker exec {container(lab, first, f'galera_{first}')} bash -c"
     with fires(lab, "WriterMissing"):
-        lab.machine(first).sh(f"{inside} 'kill -STOP $(pgrep -f [g]alera-agent)'")
-    lab.machine(first).sh(f"{inside} 'kill -CONT $(pgrep -f [g]alera-agent)'")
+        lab.machine(first).signal_agent("STOP")
+    lab.machine(first).signal_agent("CONT")
     wait_until_cleared(lab, "WriterMissing", "TargetDown")
 
 
@@ -265,11 +263,10 @@ def test_two_writable_members_raise_an_alert(lab: Lab) -> None:
     """A reader's agent is frozen, and the member is then made writable manually."""
     lab.need()
     other = next(each for each in NODES if each != writer(lab))
-    inside = f"docker exec {container(lab, other, f'galera_{other}')} bash -c"
     with fires(lab, "WriterDoubled"):
-        lab.machine(other).sh(f"{inside} 'kill -STOP $(pgrep -f [g]alera-agent)'")
+        lab.machine(other).signal_agent("STOP")
         sql(lab, other, "SET GLOBAL read_only = 0")
-    lab.machine(other).sh(f"{inside} 'kill -CONT $(pgrep -f [g]alera-agent)'")
+    lab.machine(other).signal_agent("CONT")
     wait_until_cleared(lab, "WriterDoubled", "TargetDown")
 
 
