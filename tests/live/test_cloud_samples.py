@@ -99,9 +99,9 @@ def test_the_ec2_file_builds_and_cancels_one_node(ec2):
     build(lab)
     assert_ec2_traits(lab)
 
-    # The group follows the parameter, also while it locks this computer out. Established connections stay open.
+    # The group follows the parameter, also while it locks this computer out.
     address = inventory(lab)["sw1"]["public_address"]
-    lab.book("run", "--only", "01", ec2_ssh_from=["203.0.113.7/32"]).expect(0)
+    lab.book("run", "--only", "01", ec2_ssh_from=["203.0.113.7/32"], wait_timeout=10).expect(3)
     with pytest.raises(TimeoutError), socket.create_connection((address, 22), timeout=2):
         pass
     lab.book("run", "--only", "01").expect(0)
