@@ -157,6 +157,7 @@ def assert_exact_restore(lab: Lab, model: Model, seconds: list[int]) -> None:
     pytest.fail(f"no member recorded any of the seconds {seconds}")
 
 
+@pytest.mark.long
 def test_a_restore_leaves_out_a_transaction_that_was_still_running(lab: Lab) -> None:
     model = start_workload(lab)
     model.run(["CREATE TABLE model (id INT PRIMARY KEY)"])
