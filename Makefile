@@ -144,7 +144,7 @@ BENCH_OPTIONS = $(foreach each,NODES REPEAT ONLY GB TRANSACTIONS HOSTS FAULTS,$(
 option = --$(shell echo $(1) | tr A-Z a-z)
 
 .PHONY: bench
-bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, backup, sizing, transfers, hosts, ratio or first_hour; see docs/speed.md)
+bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, backup, sizing, transfers, hosts, ratio or first_hour; see docs/performance.md)
 	@tools/needs.sh $(BENCH_NEEDS)
 	@$(BIN)/python -m benchmarks.$(WHAT) $(AGAINST) $(BENCH_OPTIONS)
 
@@ -154,7 +154,7 @@ bench-%:
 first-hour: bench-first_hour ;
 
 .PHONY: drills
-drills: $(DEV) ## inject each fault under load and check every commit; writes docs/what-happens-when.md (ONLY="kill cut" SEEDS=3)
+drills: $(DEV) ## inject each fault under load and check every commit; writes docs/failure-behaviour.md (ONLY="kill cut" SEEDS=3)
 	@tools/needs.sh root docker
 	@$(BIN)/python -m tools.drills $(if $(SEEDS),--seeds $(SEEDS)) $(if $(ONLY),--only $(ONLY),--docs)
 

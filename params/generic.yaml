@@ -44,7 +44,7 @@ mariadb_sizing: auto
 # backup_node_repository: rest:https://nas.example:8000/prod/
 # backup_node_login: file:~/secrets/prod-nodes
 
-# Alerts by email, and a heartbeat for an outside service; see docs/watching.md.
+# Alerts by email, and a heartbeat for an outside service; see docs/monitoring.md.
 # alert_email: [ops@example.com]
 # alert_smtp: mail.example.com:587
 # alert_heartbeat: env:HEARTBEAT_URL

@@ -42,7 +42,7 @@ def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -
 
     Runs a test workload during the fault (notebook 30). The drill passes if every acknowledged commit exists exactly
     once on every member, and all members recover automatically. For a description of each fault, see
-    docs/what-happens-when.md.
+    docs/failure-behaviour.md.
 
     The drill requires the endpoint, which is the proxy that routes all writes to one member. To deploy the endpoint,
     run `swarmbook run PARAMS --only 20`.

@@ -1,6 +1,6 @@
 """An EC2 account whose instances boot: moto's server answers the API, and lab machines are the guests.
 
-docs/rehearsal.md lists the guests' traits and their sources.
+docs/cloud-simulator.md lists the guests' traits and their sources.
 """
 
 import contextlib

@@ -18,7 +18,7 @@ PAGES = (
     "index.html",
     "run.html",
     "notebooks/07_bootstrap_galera.html",
-    "docs/what-happens-when.html",
+    "docs/failure-behaviour.html",
     "docs/parameters.html",
     "reference/api.html",
 )

@@ -3,7 +3,7 @@
 Usage: python -m tools.drills [--seeds 3] [--first 1] [--only FAULT...] [--params FILE] [--docs]
 
 Without --params, it builds a temporary lab. Writes drills.json, and with --docs also docs/drills.json and
-docs/what-happens-when.md. Slow recovery is reported but is not a failure. A missing commit, two simultaneous writers,
+docs/failure-behaviour.md. Slow recovery is reported but is not a failure. A missing commit, two simultaneous writers,
 or a cluster that does not recover by itself is a failure.
 """
 
@@ -63,7 +63,7 @@ def _write(out: Path, results: Sequence[Result], notes: Mapping[str, Any], docs:
     write_atomic(out / "drills.json", text)
     if docs:
         write_atomic(ROOT / "docs" / "drills.json", text)
-        write_atomic(ROOT / "docs" / "what-happens-when.md", page(results, about, date))
+        write_atomic(ROOT / "docs" / "failure-behaviour.md", page(results, about, date))
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -94,7 +94,7 @@ def main(arguments: Sequence[str]) -> int:
         "--out", type=Path, default=Path("bench-results"), metavar="FOLDER", help="output folder for drills.json"
     )
     parser.add_argument(
-        "--docs", action="store_true", help="also update docs/drills.json and docs/what-happens-when.md"
+        "--docs", action="store_true", help="also update docs/drills.json and docs/failure-behaviour.md"
     )
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)

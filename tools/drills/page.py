@@ -1,4 +1,4 @@
-"""Generate docs/what-happens-when.md: the measured effect of each fault, and what to do about it."""
+"""Generate docs/failure-behaviour.md: the measured effect of each fault, and what to do about it."""
 
 from __future__ import annotations
 

@@ -44,7 +44,7 @@ _HINTS = {
     "VcpuLimitExceeded": "request a higher quota from AWS (Service Quotas, Amazon EC2), or choose a smaller ec2_type; then run again",
     "InstanceLimitExceeded": "request a higher quota from AWS (Service Quotas, Amazon EC2), or use fewer nodes; then run again",
     "Insufficient": "EC2 has no capacity in that zone: choose another ec2_type, or ec2_subnets in other zones; or run again later",
-    "UnauthorizedOperation": "grant these credentials the permissions listed in docs/rented-machines.md, then run again",
+    "UnauthorizedOperation": "grant these credentials the permissions listed in docs/cloud-providers.md, then run again",
     "OperationNotPermitted": (
         "if termination protection is on, turn it off: "
         "aws ec2 modify-instance-attribute --no-disable-api-termination --instance-id ID"

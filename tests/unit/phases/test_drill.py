@@ -147,7 +147,7 @@ def test_drills_run_only_on_labs() -> None:
 def test_the_page_matches_the_recorded_results() -> None:
     data = json.loads((ROOT / "docs" / "drills.json").read_text())
     results = [Result(**{**one, "wrong": tuple(one["wrong"])}) for one in data["drills"]]
-    assert (ROOT / "docs" / "what-happens-when.md").read_text() == page(results, data["machine"], data["date"])
+    assert (ROOT / "docs" / "failure-behaviour.md").read_text() == page(results, data["machine"], data["date"])
     assert {one.fault for one in results} <= set(FAULTS) and all(one.kept for one in results)
     missing = {fault.what for name, fault in FAULTS.items() if name not in {one.fault for one in results}}
     assert all(f"- {what}. Not yet" in page(results, data["machine"], data["date"]) for what in missing)

@@ -282,7 +282,7 @@ REFUSALS = {
     "UnauthorizedOperation": (
         403,
         "You are not authorized to perform this operation.",
-        "permissions listed in docs/rented-machines.md",
+        "permissions listed in docs/cloud-providers.md",
     ),
     "Unheard.Of": (400, "No.", "fix the error shown above"),
 }

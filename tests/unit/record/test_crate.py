@@ -1,4 +1,4 @@
-"""The RO-Crate of a run, and the commands in docs/verifying.md."""
+"""The RO-Crate of a run, and the commands in docs/verify-a-run.md."""
 
 from __future__ import annotations
 
@@ -50,12 +50,12 @@ def test_deployed_software_is_listed_once_with_its_hosts() -> None:
     assert consul["softwareVersion"] == "1.22.5" and consul["description"] == "deployed on sw1, sw2"
 
 
-# -- docs/verifying.md ---------------------------------------------------------------------------------------------------
+# -- docs/verify-a-run.md ---------------------------------------------------------------------------------------------------
 
 
 def command_blocks(root: Path) -> list[str]:
-    """Return the shell blocks of docs/verifying.md."""
-    blocks = re.findall(r"^```sh\n(.*?)^```", (root / "docs" / "verifying.md").read_text(), re.MULTILINE | re.DOTALL)
+    """Return the shell blocks of docs/verify-a-run.md."""
+    blocks = re.findall(r"^```sh\n(.*?)^```", (root / "docs" / "verify-a-run.md").read_text(), re.MULTILINE | re.DOTALL)
     assert len(blocks) == 5
     return blocks
 
