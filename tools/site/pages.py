@@ -69,7 +69,7 @@ def _page(text: str) -> str:
     """Convert ``<a id>`` anchors to Sphinx targets, and add the navigation to the list of decisions."""
     if text.startswith("# Decisions\n"):
         text += "\n```{toctree}\n:hidden:\n:glob:\n\n[a-z]*\n```\n"
-    if re.match(r"# Decision \d+\n", text):  # a pointer from an old address, which the navigation leaves out
+    if text.startswith("# Moved\n"):  # a pointer from an old address, which the navigation leaves out
         text = f"---\norphan: true\n---\n{text}"
     return re.sub(r'^<a id="([^"]+)"></a>$', r"(\1)=", text, flags=re.MULTILINE)
 
