@@ -22,7 +22,7 @@ _HIDDEN_S = 3.0
 #: Seconds after which a waiting member polls the others less often.
 _FAST_POLL_S = 30.0
 #: Consecutive timeouts after which the agent is restarted. Counting them, instead of seconds, ignores a frozen container.
-_MAX_AGENT_TIMEOUTS = 3
+MAX_AGENT_TIMEOUTS = 3
 
 
 def _new_uuid() -> str:
@@ -154,7 +154,7 @@ class Supervisor:
         # An agent that is still starting refuses the connection at once.
         timed_out = report is None and time.monotonic() - started >= peers.TIMEOUT_S
         self._agent_timeouts = self._agent_timeouts + 1 if timed_out else 0
-        if self._agent_timeouts == _MAX_AGENT_TIMEOUTS:
+        if self._agent_timeouts == MAX_AGENT_TIMEOUTS:
             log("the agent does not respond; killing it")
             self._agent_timeouts = 0
             self._processes.kill("agent")
@@ -248,11 +248,12 @@ class Supervisor:
 
     def _prepare_join(self, decision: Decision) -> Data:
         data = data_when_joining(self._report.data, decision)
+        # First, or a power cut could leave an empty datadir with the lower position of an earlier state transfer.
+        datadir.write(datadir.REACHED, f"{data.position or 'unknown'}\n")
         if decision.set_aside:
             datadir.set_aside()
         if data.condition is not Condition.SOUND:
             datadir.forget_state()
-        datadir.write(datadir.REACHED, f"{data.position or 'unknown'}\n")
         datadir.write_forks(decision.forks)
         return data
 

@@ -1,0 +1,218 @@
+"""The real supervisor on a temporary directory, with a power cut between any two of its writes.
+
+The server and the other programs are replaced. The file ibdata1 holds the position that InnoDB would recover.
+"""
+
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from swarmbook.agent import bootstrap, datadir, paths, peers, settings, supervisor
+from swarmbook.agent.history import NOTHING, Condition, Data, Position
+from swarmbook.agent.processes import Failure, Stopped
+from swarmbook.agent.startup import Report, State
+from tests.unit.power_cuts import Disk, restore
+
+OLD, NEW = (f"{digit * 8}-1111-1111-1111-111111111111" for digit in "ab")
+FOREVER = 1 << 40
+
+
+class Member:
+    """A member's disk, and a stand-in for its processes."""
+
+    def __init__(self, folder):
+        self.root = folder / "var/lib/galera"
+        self.disk = self.server = None
+        self.peers, self.killed = [], []
+        self.write({"members": "a b c"})
+
+    def write(self, files):
+        for name, text in files.items():
+            (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.root / name).write_text(text)
+
+    def boot(self, *others, rounds=1):
+        """Run a new supervisor for some rounds, and return its last report."""
+        self.peers, self.rounds, self.server = list(others), rounds, None
+        datadir.prepare()
+        supervisor.STARTING.write_text("")
+        own = settings.Settings("c", "a", "peers", "10.0.0.0/24", "", "", "lan", 1, 300, "token", "10.0.0.1", Path(), "", "")  # fmt: skip
+        with contextlib.suppress(Stopped):
+            supervisor.Supervisor(own, self).run()
+        return SimpleNamespace(**json.loads(supervisor.REPORT.read_text()))
+
+    def power_cuts(self, *others):
+        """Start the server, then restore each state that a power cut could leave. Yield whether it may have served."""
+        with contextlib.closing(Disk(self.root)) as disk:
+            self.disk = disk
+            self.boot(*others)
+            final, self.disk = disk.observe(), None
+        assert self.server is not None
+        assert len(disk.states) > len(final)
+        for state in disk.states:
+            restore(self.root, state)
+            yield state in final
+
+    def program(self, command, **_):
+        if command[0] == "install":
+            command[-1].mkdir(parents=True, exist_ok=True)
+        elif command[0] == "rm":
+            for path in command[3:]:
+                shutil.rmtree(path) if path.is_dir() else path.unlink(missing_ok=True)
+        elif command[0] == "sync" and self.disk:
+            self.disk.sync()
+        return subprocess.CompletedProcess(command, 0, b"Synced")
+
+    # The interface of Processes
+
+    def run(self, command, output):
+        if command[0] == "mariadb-install-db":
+            self.write(data(0))
+        output.write_text(f"WSREP: Recovered position: {(self.root / 'data/ibdata1').read_text()}")
+        return 0
+
+    def start_server(self, *options, environment):
+        self.server = SimpleNamespace(options=options)
+        supervisor.SOCKET.touch()
+
+    def stop_server(self, *_):
+        pass
+
+    def keep_running(self, *_):
+        pass
+
+    def kill(self, name):
+        self.killed.append(name)
+
+    def sleep(self, _):
+        self.rounds -= 1
+        if not self.rounds:
+            raise Stopped
+
+
+@pytest.fixture
+def member(tmp_path, monkeypatch):
+    member = Member(tmp_path)
+    for module in (bootstrap, datadir, paths, settings, supervisor):
+        for name, value in vars(module).items():
+            if isinstance(value, Path):
+                monkeypatch.setattr(module, name, tmp_path / value.relative_to("/"))
+    monkeypatch.setattr(datadir.make_datadir, "__defaults__", (datadir.DATA,))
+    monkeypatch.setattr(datadir, "as_mysql", contextlib.nullcontext)
+    monkeypatch.setattr(datadir, "image_series", lambda: "11.8")
+    for module in (settings, supervisor):
+        monkeypatch.setattr(module, "write_private", Path.write_text)
+    monkeypatch.setattr(subprocess, "run", member.program)
+    monkeypatch.setattr(peers, "resolve", lambda *_: [])
+    monkeypatch.setattr(peers, "reports", lambda addresses: [] if "127.0.0.1" in addresses else member.peers)
+    monkeypatch.setattr(os, "fsync", lambda descriptor: member.disk and member.disk.sync(descriptor))
+
+    def observed(write):
+        def call(*arguments, **options):
+            write(*arguments, **options)
+            if member.disk:
+                member.disk.observe()
+
+        return call
+
+    for name in ("write_text", "replace", "rename", "unlink", "mkdir", "touch"):
+        monkeypatch.setattr(Path, name, observed(getattr(Path, name)))
+    return member
+
+
+def data(seqno, saved=OLD):
+    """Return the files of a crashed server."""
+    return {"data/ibdata1": f"{OLD}:{seqno}", "data/grastate.dat": f"uuid: {saved}\nseqno: -1\n"}
+
+
+def serving(history=OLD, fork=None):
+    forks = ((Position(OLD, fork), "1"),) if fork else ()
+    return Report("b", State.PRIMARY, NEW, data=Data(forks=forks), history=history, address="10.0.0.2")
+
+
+OUTVOTED = {**data(9, NOTHING.uuid), "data/wsrep_status.json": "is inconsistent with group"}
+
+
+@pytest.mark.parametrize(
+    ("files", "peer"),
+    [(OUTVOTED, serving()), (data("unreadable"), serving()), (data(9), serving(NEW, 5)), (data(9), serving(OLD, 5))],
+    ids=["outvoted", "unreadable", "diverged", "diverged with the same UUID"],
+)
+def test_the_only_copy_of_a_commit_is_set_aside_before_any_state_transfer(member, files, peer):
+    member.write(files)
+    for _ in member.power_cuts(peer):
+        assert member.boot(peer).state == "joining"
+        assert [each.read_text() for each in member.root.glob("forked-*/ibdata1")] == [files["data/ibdata1"]]
+        assert not datadir.has_data()
+
+
+@pytest.mark.parametrize("earlier", [{}, {"reached": f"{OLD}:2"}], ids=["", "after a recent transfer"])
+@pytest.mark.parametrize(
+    ("files", "position"),
+    [(data(9), f"{OLD}:9"), (data(9, NOTHING.uuid), f"{OLD}:9"), (OUTVOTED, f"{OLD}:9"), (data("unreadable"), "")],
+    ids=["sound", "unsafe", "outvoted", "unreadable"],
+)
+def test_a_joiner_still_reports_the_position_that_it_had_reached(member, files, position, earlier):
+    member.write(files | earlier)
+    for _ in member.power_cuts(serving()):
+        assert member.boot().position == position
+
+
+def test_an_incomplete_state_transfer_never_passes_for_data(member):
+    member.write({**data(20), "data/.sst/part": "", "data/app/t.ibd": "", "reached": f"{OLD}:9"})
+    for _ in member.power_cuts(serving()):
+        report = member.boot()
+        assert (report.condition, report.position, datadir.has_data()) == ("none", f"{OLD}:9", False)
+
+
+@pytest.mark.parametrize("option", ["", "new-history"])
+def test_an_order_to_bootstrap_starts_at_most_one_server(member, option):
+    member.write({**data(9), "recover": f"{OLD}:9 {FOREVER} {option}"})
+    for served in member.power_cuts():
+        member.boot()
+        assert not (served and member.server)
+
+
+def test_a_new_history_has_its_fork_and_no_old_write_sets(member):
+    member.write({**data(9), "data/galera.cache": "old", "recover": f"{OLD}:9 {FOREVER} new-history"})
+    for served in member.power_cuts():
+        report = member.boot()
+        if served or report.position != f"{OLD}:9":
+            assert OLD not in report.position
+            assert [each.rpartition(":")[0] for each in report.forks] == [f"{OLD}:9"]
+            assert not (member.root / "data/galera.cache").exists()
+
+
+def test_a_saved_view_is_never_used_for_a_second_server(member):
+    member.write(data(9))
+    waiting = [Report(name, State.WAITING, NEW, tuple("abc"), Data(Condition.SOUND, Position(OLD, 7))) for name in "bc"]
+    for _ in member.power_cuts(*waiting):
+        assert member.boot().state == "waiting"
+        assert member.boot(serving()).state == "joining"
+        assert not datadir.SAVED_VIEW.exists()
+
+
+def test_a_database_is_created_once_and_never_served_incomplete(member):
+    member.write({"bootstrap": "token"})
+    for served in member.power_cuts():
+        untouched = not list(member.root.glob("data/*"))
+        try:
+            report = member.boot()
+        except Failure:
+            assert not served
+        else:
+            assert untouched if member.server else (report.condition, report.position) == ("sound", f"{OLD}:0")
+
+
+@pytest.mark.parametrize(("timeout_s", "killed"), [(0, ["agent"]), (1000, [])], ids=["hung", "starting"])
+def test_only_an_agent_that_times_out_is_killed(member, monkeypatch, timeout_s, killed):
+    monkeypatch.setattr(peers, "TIMEOUT_S", timeout_s)
+    member.write(data(9))
+    member.boot(serving(), rounds=1 + supervisor.MAX_AGENT_TIMEOUTS)
+    assert member.killed == killed
