@@ -18,7 +18,7 @@ from benchmarks.sampler import Sample
 from swarmbook.base.calls import Call, Kind
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.text import by_number, truncate
-from swarmbook.base.titles import title_of
+from swarmbook.model.phases import step_title
 from swarmbook.model.record import Record
 from swarmbook.render.drawing import busy, merge_spans, picture, text_at
 from tools.lab import columns
@@ -138,7 +138,7 @@ class Profile:
 def profile(record: Record, counted: Counted, cores: int) -> Profile:
     """Attribute the measurements to a run's steps."""
     steps = (
-        _cost(f"{step.number} {title_of('step', step.title)}", step.began, step.began + step.seconds, counted)
+        _cost(f"{step.number} {step_title(step.title)}", step.began, step.began + step.seconds, counted)
         for step in record.steps
         if step.began
     )
@@ -265,7 +265,7 @@ def svg(record: Record, counted: Counted, run_profile: Profile, title: str) -> s
                     y,
                     16,
                     scale,
-                    f"{title_of('step', step.title)}: {step.seconds:.1f} s",
+                    f"{step_title(step.title)}: {step.seconds:.1f} s",
                 )
             drawn += _figures(
                 sum((s.work for s in run_profile.steps if s.what.startswith(chapter.number)), Work()), y + 13

@@ -248,5 +248,5 @@ def warm(*numbers: str) -> None:
     import fabric  # noqa: F401
     import pymysql  # noqa: F401
 
-    for module in {step.partition(":")[0] for number in numbers or PHASES for step in phase_of(number).steps}:
+    for module in {step.module for number in numbers or PHASES for step in phase_of(number).steps}:
         importlib.import_module(f"swarmbook.phases.{module}")

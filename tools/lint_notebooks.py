@@ -244,7 +244,7 @@ def _shadows(phase: str, cells: list[Cell]) -> Findings:
 
 def _steps(phase: str, cells: list[Cell]) -> Findings:
     """Check that the cells call exactly the steps that the library lists, and that plans rely on."""
-    expected = [f"{step.replace(':', '.')}(book)" for step in PHASES[phase].steps]
+    expected = [f"{step.function}(book)" for step in PHASES[phase].steps]
     actual = [
         cell.source.strip()
         for cell in cells

@@ -6,7 +6,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from swarmbook.base.titles import title_of
+from swarmbook.model.phases import plan_title
 from swarmbook.model.plan import Plan
 from swarmbook.model.record import Record
 from swarmbook.render.changes import sentence
@@ -31,7 +31,7 @@ class PlanResult(Plan):
 
         rows = []
         for step in self.steps:
-            start = (step.phase, title_of("plan", step.step))
+            start = (step.phase, plan_title(step.step))
             rows += [(*start, c.host, sentence(c), c.word.value if c.word else "") for c in step.changes]
             rows += [(*start, "", f"not known yet: {step.unknown}", "")] if step.unknown else []
         return pandas.DataFrame(rows, columns=_CHANGE_COLUMNS)

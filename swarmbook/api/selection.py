@@ -10,7 +10,7 @@ from swarmbook import __version__
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import subject
 from swarmbook.model.notebooks import reference
-from swarmbook.model.phases import PHASES, ROTATIONS, Kind, numbers_of, rotation_phases
+from swarmbook.model.phases import PHASES, ROTATIONS, Kind, PhaseId, numbers_of, rotation_phases
 from swarmbook.model.plan import Plan, read_plan
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, differing, params_from_record
@@ -22,19 +22,21 @@ if TYPE_CHECKING:
 
 
 BUILD = numbers_of(Kind.START, Kind.BUILD)  # 00 runs only when selected by number
-_BACKUPS, _ENDPOINT, _MONITORING = "11", "20", "24"
 #: The built-in notebooks that can run alone. Each of the others has its own command.
-_STANDALONE = [*BUILD, "09", _BACKUPS, _ENDPOINT, _MONITORING, "30"]
+_STANDALONE = [*BUILD, PhaseId.WORKLOAD, PhaseId.SCHEDULED_BACKUPS, PhaseId.ENDPOINT, PhaseId.MONITORING, PhaseId.DRILL]
 #: The notebooks that each command runs. Those of `run` depend on its options.
 COMMANDS = {
     "run": [],
-    "destroy": ["90"],
-    "cancel": ["91"],
-    "rebuild": ["90", *(number for number in PHASES["90"].takes_away if PHASES[number].kind is Kind.BUILD)],
+    "destroy": [PhaseId.DESTROY],
+    "cancel": [PhaseId.CANCEL],
+    "rebuild": [
+        PhaseId.DESTROY,
+        *(number for number in PHASES[PhaseId.DESTROY].takes_away if PHASES[number].kind is Kind.BUILD),
+    ],
     "rotate": rotation_phases(ROTATIONS),
-    "replace": ["23", *numbers_of(Kind.BUILD)],
-    "restore": ["27", "07", "08"],
-    "scale": ["21", *numbers_of(Kind.BUILD)],
+    "replace": [PhaseId.REPLACE_NODE, *numbers_of(Kind.BUILD)],
+    "restore": [PhaseId.RESTORE, PhaseId.GALERA, PhaseId.VERIFY_GALERA],
+    "scale": [PhaseId.SCALE, *numbers_of(Kind.BUILD)],
 }
 
 
@@ -48,7 +50,7 @@ def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
     if command in ("destroy", "cancel"):
         return params, COMMANDS[command]
     if command == "restore" and params.restore_only:
-        return params, ["12"]
+        return params, [PhaseId.RESTORE_COPY]
     if command == "rotate":
         return _rotation(params)
     if command == "rebuild":  # it continues from 03, so it keeps the packages that 02 installed
@@ -63,10 +65,10 @@ def _rotation(params: Params) -> tuple[Params, list[str]]:
     everything = not params.rotate or "all" in params.rotate
     names = [name for name in ROTATIONS if everything or name in params.rotate]
     numbers = dict.fromkeys(with_services(with_03(rotation_phases(names), params), params))
-    numbers.pop(_ENDPOINT, None)  # HAProxy has no secrets
+    numbers.pop(PhaseId.ENDPOINT, None)  # HAProxy has no secrets
     # `run --only 24` deploys monitoring without with_watch.
     if not params.with_watch and not saved_file(Cluster(params.cluster), monitoring_stack(params)).exists():
-        numbers.pop(_MONITORING, None)
+        numbers.pop(PhaseId.MONITORING, None)
     return params.model_copy(update={"rotate": ["all"] if everything else names}), list(numbers)
 
 
@@ -78,23 +80,27 @@ def with_03(numbers: list[str], params: Params) -> list[str]:
     """
     if not params.without:
         return numbers
-    rest = [number for number in numbers if number not in ("01", "03")]
-    if all(number not in PHASES or PHASES[number].verifies for number in rest) and "03" not in numbers:
+    rest = [number for number in numbers if number not in (PhaseId.PROVISION, PhaseId.SWARM)]
+    if all(number not in PHASES or PHASES[number].verifies for number in rest) and PhaseId.SWARM not in numbers:
         return rest
-    first = [number for number in rest if number in ("02", "29")]
-    return [*first, "03", *(number for number in rest if number not in first)]
+    first = [number for number in rest if number in (PhaseId.POST_PROVISION, PhaseId.ROTATE)]
+    return [*first, PhaseId.SWARM, *(number for number in rest if number not in first)]
 
 
 def with_services(numbers: Iterable[str], params: Params) -> list[str]:
     """Append the notebooks of the endpoint, monitoring and scheduled backups, if the parameters enable them."""
-    enabled = {_ENDPOINT: params.with_endpoint, _MONITORING: params.with_watch, _BACKUPS: params.with_backups}
+    enabled = {
+        PhaseId.ENDPOINT: params.with_endpoint,
+        PhaseId.MONITORING: params.with_watch,
+        PhaseId.SCHEDULED_BACKUPS: params.with_backups,
+    }
     return [*numbers, *(number for number, on in enabled.items() if on)]
 
 
 def whole_run(params: Params) -> list[str]:
     """List the notebooks of a run without ``--from``, ``--to`` or ``--only``."""
     leaving = Cluster(params.cluster).leaving(params.nodes)
-    return [*(["21"] if leaving else []), *selected(params, None, None, None)]
+    return [*([PhaseId.SCALE] if leaving else []), *selected(params, None, None, None)]
 
 
 def selected(
@@ -107,7 +113,8 @@ def selected(
     """
     if only is not None:
         return [_single_notebook(only, _STANDALONE)]
-    start, end = reference("01" if first is None else first), reference("08" if last is None else last)
+    start = reference(PhaseId.PROVISION if first is None else first)
+    end = reference(PhaseId.VERIFY_GALERA if last is None else last)
     numbers = [number for number in BUILD if start <= number <= end]
     if not numbers or not {start, end} <= set(BUILD):
         raise UsageError(

@@ -25,7 +25,7 @@ from swarmbook.base.text import many
 from swarmbook.model.change import typed
 from swarmbook.model.checks import CheckTable
 from swarmbook.model.notebooks import notebook_path
-from swarmbook.model.phases import PHASES, Kind, phase_of
+from swarmbook.model.phases import PHASES, Kind, PhaseId, phase_of
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.model.rundir import RunFolder, home
 from swarmbook.params import Params
@@ -48,7 +48,10 @@ _PROGRESS_INTERVAL_S = 15.0
 
 _REHEARSAL = "REHEARSAL: cloud machines are simulated on this computer; nothing is ordered or charged"
 #: Secrets that only one notebook reads. They are checked before the run, because that notebook comes last.
-_GIVEN_SECRETS = {"11": ("backup_node_login",), "24": ("alert_smtp_password", "alert_webhook", "alert_heartbeat")}
+_GIVEN_SECRETS = {
+    PhaseId.SCHEDULED_BACKUPS: ("backup_node_login",),
+    PhaseId.MONITORING: ("alert_smtp_password", "alert_webhook", "alert_heartbeat"),
+}
 #: Errors that the nodes' logs cannot explain further.
 _SELF_EXPLANATORY = (Code.LOCK_HELD, Code.PLAN_MISMATCH)
 
@@ -305,7 +308,7 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
     """Run the checks, beyond parameter validation, that are possible before any notebook starts."""
     allow_open_files()
     register_secrets(params)
-    if {"07", "08"} & set(numbers):
+    if {PhaseId.GALERA, PhaseId.VERIFY_GALERA} & set(numbers):
         for user, reference in map(parse_user, params.mariadb_users):
             if reference != "generate":  # fails now if it is missing, and is masked from now on
                 cluster.secret(password_name(params, user), reference)
@@ -313,19 +316,19 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
         for name in names if number in numbers else ():
             if getattr(params, name).startswith(("env:", "file:")):
                 cluster.secret(name, getattr(params, name))
-    if {"01", "03", "04"} & set(numbers):
+    if {PhaseId.PROVISION, PhaseId.SWARM, PhaseId.CONSUL} & set(numbers):
         from swarmbook.images.pins import download_notice
 
         if notice := download_notice(cluster.folder, params):
             say(notice, err=True)
-    if "07" in numbers and params.mariadb_init_scripts:
+    if PhaseId.GALERA in numbers and params.mariadb_init_scripts:
         from swarmbook.components.galera.scripts import initial_scripts
 
         # The scripts are read only at bootstrap, so they need not exist afterwards.
         initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())
     if phase_of(numbers[-1]).kind is not Kind.TAKE_AWAY:
         cluster.refuse_lost()
-    if "91" in numbers and (files := _referring_to(cluster)):
+    if PhaseId.CANCEL in numbers and (files := _referring_to(cluster)):
         say(
             f"warning: files in {cluster.folder} will be deleted, but are used by {', '.join(files)}. "
             "Copy them elsewhere and update those parameters first.",

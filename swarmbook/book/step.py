@@ -20,7 +20,6 @@ from swarmbook.base.errors import CheckFailed, SwarmbookError, UsageError
 from swarmbook.base.probe_cache import invalidate
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
-from swarmbook.base.titles import title_of
 from swarmbook.base.translate import foreign, to_swarmbook_error
 from swarmbook.book.approval import confirm, enforced_plan
 from swarmbook.book.book import Book
@@ -30,7 +29,7 @@ from swarmbook.book.result import Displayed, StepResult
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.model.deployed import Material
-from swarmbook.model.phases import Kind, phase_of
+from swarmbook.model.phases import Kind, PhaseId, phase_of, plan_title
 from swarmbook.model.plan import Plan
 from swarmbook.model.rundir import RunFolder
 from swarmbook.params import Params
@@ -183,7 +182,7 @@ class Step(ABC, Generic[Seen, Wanted]):
     def _lock_nodes(self, book: Book, what: str) -> contextlib.AbstractContextManager[None]:
         """Lock the nodes, unless this phase creates or removes the machines that would hold the locks."""
         phase = phase_of(book.phase)
-        return contextlib.nullcontext() if phase.orders or "01" in phase.takes_away else leased(book, what)
+        return contextlib.nullcontext() if phase.orders or PhaseId.PROVISION in phase.takes_away else leased(book, what)
 
     def _run_stage(self, book: Book, held: Plan | None = None) -> tuple[list[Change], Wanted, Seen]:
         with book.asking():
@@ -197,7 +196,7 @@ class Step(ABC, Generic[Seen, Wanted]):
                 confirm(book, changes)
                 book.transcript.planned(self.name, [(change, sentence(change)) for change in changes])
                 with (
-                    book.cluster.lock(what := f"{book.phase}: {title_of('plan', self.name)}"),
+                    book.cluster.lock(what := f"{book.phase}: {plan_title(self.name)}"),
                     self._lock_nodes(book, what),
                 ):
                     commit_staged()

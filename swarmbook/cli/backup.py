@@ -17,6 +17,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, finish, require_machines, say, screen, with_json, with_parameters
 from swarmbook.cli.run import approvals, record_options
 from swarmbook.model.checks import CheckTable
+from swarmbook.model.phases import PhaseId
 from swarmbook.model.pitr import format_time, parse_target
 from swarmbook.params import Params, params_from_record
 
@@ -47,7 +48,7 @@ def backup(params: Params, verify: bool, maintain: bool, **options: Any) -> None
     require_machines(params, "backup")
     flags = {"backup_verify": verify, "backup_maintain": maintain}
     params = params.model_copy(update={name: True for name, given in flags.items() if given})
-    finish(Session(params, ["26"], "backup", **options).run())
+    finish(Session(params, [PhaseId.BACKUP], "backup", **options).run())
 
 
 @click.command(epilog=example("swarmbook archive params/lab.yaml"))
@@ -70,7 +71,7 @@ def archive(params: Params, as_json: bool) -> None:
 
     require_machines(params, "archive")
     register_secrets(params)
-    book = Book("26", params)
+    book = Book(PhaseId.BACKUP, params)
     hooks, database = hooks_of(params, book.cluster.root), params.mariadb_cluster_name
 
     def notify(problem: str, message: str) -> None:
@@ -139,7 +140,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
             next="swarmbook find-statement PARAMS TEXT --since 2026-11-28T14:03:07Z",
         )
     register_secrets(params)
-    book, owner = Book("27", params), owner or params.restore_cluster
+    book, owner = Book(PhaseId.RESTORE, params), owner or params.restore_cluster
     try:
         contents = contents_of(book, required=True)
         database_id = f"{owner or params.cluster}/{params.mariadb_cluster_name}"

@@ -31,6 +31,7 @@ from swarmbook.cli.common import (
 from swarmbook.cli.run import record_options
 from swarmbook.cli.shipped import copy_to
 from swarmbook.components.backup.repository import contents_of, repository_address
+from swarmbook.model.phases import Kind, PhaseId, numbers_of
 from swarmbook.model.pitr import coverage_of
 from swarmbook.params import Params, params_from_record
 from swarmbook.params.overrides import parse_overrides
@@ -124,11 +125,13 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
             next="repeat the command with -p backup_repository=ADDRESS",
         )
     latest = next((each.latest for each in coverage_of(backups[-1:], contents.pieces, owner) if each.pieces), "")
-    if (built := Session(params, ["01", "02", "03", "04", "05", "06"], "restore-kit", **options).run()).exit_code:
+    before_database = [number for number in numbers_of(Kind.BUILD) if number < PhaseId.GALERA]
+    if (built := Session(params, before_database, "restore-kit", **options).run()).exit_code:
         finish(built)
     values = {"restore_cluster": original, "restore_to": params.restore_to or latest, "recovery_began": began}
     params = params_from_record({**params.model_dump(), **values}, "the recovery kit")
-    finish(Session(params, [*with_services(COMMANDS["restore"], params), "13"], "restore-kit", **options).run())
+    restore = [*with_services(COMMANDS["restore"], params), PhaseId.RECOVERY_REPORT]
+    finish(Session(params, restore, "restore-kit", **options).run())
 
 
 def _unpack(kit: kits.Kit, given: Sequence[str]) -> str:

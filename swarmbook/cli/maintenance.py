@@ -12,6 +12,7 @@ from swarmbook.api.session import Session
 from swarmbook.cli.common import example, finish, read_params, require_machines, with_json, with_parameters
 from swarmbook.cli.completion import node_names
 from swarmbook.cli.run import approvals, record_options
+from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params
 
 _FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
@@ -53,7 +54,7 @@ def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -
     require_machines(params, "drill")
     given = {"drill_fault": fault, "drill_seed": seed}
     overrides = {key: value for key, value in given.items() if value is not None}
-    finish(Session(params.model_copy(update=overrides), ["30"], "drill", **options).run())
+    finish(Session(params.model_copy(update=overrides), [PhaseId.DRILL], "drill", **options).run())
 
 
 @click.command(epilog=example("swarmbook recover params/lab.yaml"))
@@ -76,7 +77,7 @@ def recover(params: Params, member: str, **options: Any) -> None:
     number of lost transactions.
     """
     require_machines(params, "recover")
-    finish(Session(params.model_copy(update={"recover_member": member}), ["25"], "recover", **options).run())
+    finish(Session(params.model_copy(update={"recover_member": member}), [PhaseId.RECOVER], "recover", **options).run())
 
 
 @click.command(epilog=example("swarmbook replace params/lab.yaml sw3"))
@@ -113,7 +114,7 @@ def roll(params: str, what: Any, **options: Any) -> None:
     """
     given = read_params(params).model_copy(update={"roll": what})
     require_machines(given, "roll")
-    finish(Session(given, ["22"], "roll", **options).run())
+    finish(Session(given, [PhaseId.ROLLING], "roll", **options).run())
 
 
 @click.command(epilog=example("swarmbook scale params/lab.yaml"))

@@ -9,6 +9,7 @@ import click
 from swarmbook.api.session import Session
 from swarmbook.cli.common import example, finish, require_machines, with_json, with_parameters
 from swarmbook.cli.run import approvals, record_options
+from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params
 
 
@@ -39,4 +40,11 @@ def standby(params: Params, takeover: Any, **options: Any) -> None:
     """
     require_machines(params, "standby")
     params = params.model_copy(update={"takeover": takeover or params.takeover})
-    finish(Session(params, ["28"] if params.takeover != "no" else ["07", "28"], "standby", **options).run())
+    finish(
+        Session(
+            params,
+            [PhaseId.STANDBY] if params.takeover != "no" else [PhaseId.GALERA, PhaseId.STANDBY],
+            "standby",
+            **options,
+        ).run()
+    )

@@ -18,6 +18,7 @@ from swarmbook.exercises.challenge_lab import Lab, require_lab
 from swarmbook.exercises.incidents import Attempt, reset_steps, result_checks
 from swarmbook.model.checks import CheckTable
 from swarmbook.model.health import MachineState
+from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params
 from swarmbook.phases.drill.lab import machines_of
 from swarmbook.phases.recovery.collect import collect_states
@@ -147,7 +148,7 @@ def reset(params: Params, say: Callable[[str], None], *, yes: bool = False) -> i
     with Book("", params) as book:
         folder, code = book.cluster.folder, 0
         running = {machine.name for machine in machines_of(book).all() if machine.state is MachineState.RUNNING}
-    if not running >= set(params.nodes) and (code := functions.run(params, last="02").exit_code):
+    if not running >= set(params.nodes) and (code := functions.run(params, last=PhaseId.POST_PROVISION).exit_code):
         return code
     try:
         with Book("", params) as book:
@@ -183,8 +184,8 @@ def _repair(book: Book, params: Params, say: Callable[[str], None], yes: bool) -
             if member.usable and member.position
         }
         chosen = params.model_copy(update={"recover_member": max(ranks, key=ranks.__getitem__, default="")})
-        digest = planned(chosen, ["25"], book.cluster).digest if yes else None
-        if not Session(chosen, ["25"], "recover", approve=digest).run().ok:
+        digest = planned(chosen, [PhaseId.RECOVER], book.cluster).digest if yes else None
+        if not Session(chosen, [PhaseId.RECOVER], "recover", approve=digest).run().ok:
             raise WorldError("the recovery failed", seen="see the error above", next="swarmbook rebuild PARAMS")
     with book.cluster.lock("challenge"):
         lab.wait_until_passed(lab.node_checks)

@@ -12,7 +12,7 @@ from swarmbook.base.markup import Markup, tag
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import by_number, many, named
-from swarmbook.base.titles import title_of
+from swarmbook.model.released_checks import title_of
 
 if TYPE_CHECKING:
     import pandas

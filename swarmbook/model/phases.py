@@ -11,6 +11,37 @@ from enum import Enum
 from types import MappingProxyType
 
 
+class PhaseId:
+    """The numbers of the built-in phases. They are plain strings, as in plans, records and ``--only``."""
+
+    START = "00"
+    PROVISION = "01"
+    POST_PROVISION = "02"
+    SWARM = "03"
+    CONSUL = "04"
+    VERIFY_SWARM = "05"
+    OVERLAY = "06"
+    GALERA = "07"
+    VERIFY_GALERA = "08"
+    WORKLOAD = "09"
+    SCHEDULED_BACKUPS = "11"
+    RESTORE_COPY = "12"
+    RECOVERY_REPORT = "13"
+    ENDPOINT = "20"
+    SCALE = "21"
+    ROLLING = "22"
+    REPLACE_NODE = "23"
+    MONITORING = "24"
+    RECOVER = "25"
+    BACKUP = "26"
+    RESTORE = "27"
+    STANDBY = "28"
+    ROTATE = "29"
+    DRILL = "30"
+    DESTROY = "90"
+    CANCEL = "91"
+
+
 class Kind(Enum):
     """The purpose of a phase."""
 
@@ -22,6 +53,29 @@ class Kind(Enum):
 
 
 @dataclass(frozen=True)
+class StepEntry:
+    """A step of a built-in notebook.
+
+    Args:
+        function: The step's path below ``swarmbook.phases``. Its cell calls ``module.function(book)``.
+        title: The step's heading in the notebook, which reports and progress lines also display.
+        id: The step's ID in JSON output and run records, if it differs from the title. Never change a released ID,
+            because ``swarmbook diff`` uses it to match runs.
+        in_plan: The step's ID in plans (``Step.name``) and the title to display there, if the two differ.
+    """
+
+    function: str
+    title: str
+    id: str = ""
+    in_plan: tuple[str, str] | None = None
+
+    @property
+    def module(self) -> str:
+        """The name of the step's module below ``swarmbook.phases``."""
+        return self.function.partition(".")[0]
+
+
+@dataclass(frozen=True)
 class Phase:
     """One notebook and its properties.
 
@@ -29,8 +83,7 @@ class Phase:
         number: Two digits, which determine the order.
         name: The notebook's file is ``NUMBER_NAME.ipynb``.
         kind: Its purpose.
-        steps: The steps in order, as ``module:function`` below ``swarmbook.phases``. A cell calls
-            ``module.function(book)``.
+        steps: The steps, in order.
         log_sources: The log sections to search after a failure, most likely first (see ``diagnosis/logs.sh``).
         orders: It creates machines, which may cost money.
         wipes: It may wipe disks that the parameters name.
@@ -49,7 +102,7 @@ class Phase:
     number: str
     name: str
     kind: Kind
-    steps: tuple[str, ...]
+    steps: tuple[StepEntry, ...]
     log_sources: tuple[str, ...] = ()
     orders: bool = False
     wipes: bool = False
@@ -78,97 +131,167 @@ class Phase:
         return f"{self.number}_{self.name}.ipynb"
 
 
-_MACHINE = ("node", "disk", "kernel", "system")
-_CONSUL = ("node", "consul", "swarm", "engine", "disk", "kernel")
-_GALERA = ("node", "galera", "swarm", "disk", "kernel", "engine")
+_MACHINE_LOGS = ("node", "disk", "kernel", "system")
+_CONSUL_LOGS = ("node", "consul", "swarm", "engine", "disk", "kernel")
+_GALERA_LOGS = ("node", "galera", "swarm", "disk", "kernel", "engine")
+_ON_SWARM = (
+    PhaseId.SWARM, PhaseId.CONSUL, PhaseId.VERIFY_SWARM, PhaseId.OVERLAY, PhaseId.GALERA, PhaseId.VERIFY_GALERA,
+    PhaseId.SCHEDULED_BACKUPS, PhaseId.ENDPOINT, PhaseId.MONITORING,
+)  # fmt: skip
 
 #: The phases by number, in order.
 PHASES: Mapping[str, Phase] = MappingProxyType({
     phase.number: phase
     for phase in (
-        Phase("00", "start_here", Kind.START, ("start:picture", "start:prerequisites", "start:edit")),
-        Phase(
-            "01", "provision_instances", Kind.BUILD,
-            ("provision:key", "provision:price", "provision:machines", "provision:reach", "provision:preflight"),
-            _MACHINE, orders=True,
-        ),
-        Phase(
-            "02", "post_provision", Kind.BUILD, ("post_provision:system", "post_provision:lay_out"), _MACHINE,
-            wipes=True,
-        ),
-        Phase(
-            "03", "build_swarm", Kind.BUILD, ("firewalls:build", "renewal:renew", "engine:configure", "swarm:build"),
-            ("node", "engine", "disk", "kernel", "swarm"),
-            builds="swarm",
-        ),
-        Phase("04", "deploy_consul", Kind.BUILD, ("consul:deploy", "consul:prove"), _CONSUL, builds="consul"),
-        Phase(
-            "05", "verify_swarm", Kind.BUILD,
-            ("swarm:nodes_table", "dns:from_containers", "firewalls:from_outside", "certificates:left"), _CONSUL,
-            verifies=True,
-        ),
-        Phase(
-            "06", "create_overlay", Kind.BUILD, ("overlay:create", "overlay:anchor", "overlay:reach"),
-            ("node", "swarm", "engine", "kernel", "disk"),
-        ),
-        Phase(
-            "07", "bootstrap_galera", Kind.BUILD, ("galera:bootstrap", "galera:accounts", "galera:convert"), _GALERA,
-            builds="galera", serves=True,
-        ),
-        Phase(
-            "08", "verify_galera", Kind.BUILD,
-            ("galera:state", "galera:replication", "certificates:of_members", "history:course"), _GALERA, serves=True,
-            verifies=True,
-        ),
-        Phase("09", "use_it", Kind.CARE, ("workload:reach", "workload:work", "workload:prove"), _GALERA),
-        Phase("11", "schedule_backups", Kind.CARE, ("scheduled_backups:deploy",), _GALERA),
-        Phase("12", "restore_copy", Kind.CARE, ("restore:copy",), _GALERA, measures=True),
-        Phase("13", "recovery_report", Kind.CARE, ("restore:report",), _GALERA, measures=True),
-        Phase(
-            "20", "endpoint", Kind.CARE, ("endpoint:elect", "endpoint:deploy", "endpoint:prove"), _GALERA, serves=True
-        ),
-        Phase("21", "scale", Kind.CARE, ("scale:shrink",), _GALERA, cancels=True, shrinks=True),
-        Phase("22", "rolling_change", Kind.CARE, ("rolling:roll",), _GALERA),
-        Phase("23", "replace_node", Kind.CARE, ("replacement:discard",), _MACHINE, cancels=True),
-        Phase(
-            "24", "watch", Kind.CARE,
-            ("monitoring:admit", "monitoring:deploy", "monitoring:prove", "monitoring:pictures"), _CONSUL,
-        ),
-        Phase("25", "recover", Kind.CARE, ("recovery:positions", "recovery:recover"), _GALERA, serves=True, loses=True),
-        Phase(
-            "26", "backup", Kind.CARE, ("backup:snapshots", "backup:take", "backup:archive", "backup:prove"), _GALERA
-        ),
-        Phase("27", "restore", Kind.CARE, ("restore:snapshots", "restore:restore"), _GALERA, replaces=True),
-        Phase(
-            "28", "standby", Kind.CARE, ("standby:lag", "standby:follow", "standby:take_over"), _GALERA, promotes=True
-        ),
-        Phase("29", "rotate", Kind.CARE, ("rotation:begin",), ("swarm", "engine", "node")),
-        Phase("30", "drill", Kind.CARE, ("drill:parts", "drill:drill"), _GALERA, measures=True),
-        Phase(
-            "90", "destroy_swarm", Kind.TAKE_AWAY, ("destroy:doomed", "destroy:destroy"),
-            ("node", "swarm", "engine", "disk", "kernel"),
-            takes_away=("03", "04", "05", "06", "07", "08", "11", "20", "24"),
-        ),
-        Phase(
-            "91", "cancel_instances", Kind.TAKE_AWAY, ("provision:doomed", "provision:cancel"),
-            ("node", "disk", "kernel"),
-            takes_away=("01", "02", "03", "04", "05", "06", "07", "08", "11", "20", "24"),
-        ),
+        Phase(PhaseId.START, "start_here", Kind.START, (
+            StepEntry("start.picture", "See what will be built"),
+            StepEntry("start.prerequisites", "Check the prerequisites"),
+            StepEntry("start.edit", "Write your own parameters"),
+        )),
+        Phase(PhaseId.PROVISION, "provision_instances", Kind.BUILD, (
+            StepEntry("provision.key", "Create an SSH key"),
+            StepEntry("provision.price", "See the price"),
+            StepEntry("provision.machines", "Create the machines"),
+            StepEntry("provision.reach", "Log in to the nodes", id="Reach them"),
+            StepEntry("provision.preflight", "Run the preflight checks", id="Preflight"),
+        ), _MACHINE_LOGS, orders=True),
+        Phase(PhaseId.POST_PROVISION, "post_provision", Kind.BUILD, (
+            StepEntry("post_provision.system", "Install the packages"),
+            StepEntry("post_provision.lay_out", "Format and mount the second disk", id="Lay out the second disk"),
+        ), _MACHINE_LOGS, wipes=True),
+        Phase(PhaseId.SWARM, "build_swarm", Kind.BUILD, (
+            StepEntry("firewalls.build", "Configure the firewall", id="Put up the walls", in_plan=("wall", "firewall")),
+            StepEntry(
+                "renewal.renew", "Renew expired certificates", id="Renew what has ended",
+                in_plan=("certificates that have ended", "expired certificates"),
+            ),
+            StepEntry("engine.configure", "Install and configure the engine"),
+            StepEntry("swarm.build", "Form the swarm and send the images"),
+        ), ("node", "engine", "disk", "kernel", "swarm"), builds="swarm"),
+        Phase(PhaseId.CONSUL, "deploy_consul", Kind.BUILD, (
+            StepEntry("consul.deploy", "Deploy the agents"),
+            StepEntry("consul.prove", "Test the agents"),
+        ), _CONSUL_LOGS, builds="consul"),
+        Phase(PhaseId.VERIFY_SWARM, "verify_swarm", Kind.BUILD, (
+            StepEntry("swarm.nodes_table", "Check the nodes"),
+            StepEntry("dns.from_containers", "Test DNS from a container", id="Ask Consul from inside a container"),
+            StepEntry("firewalls.from_outside", "Check the firewall", id="Look from outside"),
+            StepEntry("certificates.left", "Check the certificates", id="Look at the certificates"),
+        ), _CONSUL_LOGS, verifies=True),
+        Phase(PhaseId.OVERLAY, "create_overlay", Kind.BUILD, (
+            StepEntry("overlay.create", "Create the network"),
+            StepEntry("overlay.anchor", "Attach every node to the network", id="Keep every node in it"),
+            StepEntry("overlay.reach", "Test with full-size packets", id="Test it with full-size packets"),
+        ), ("node", "swarm", "engine", "kernel", "disk")),
+        Phase(PhaseId.GALERA, "bootstrap_galera", Kind.BUILD, (
+            StepEntry("galera.bootstrap", "Start the Galera cluster", id="Bootstrap one, join the rest"),
+            StepEntry("galera.accounts", "Create the database accounts", id="Let the right ones in"),
+            StepEntry("galera.convert", "Convert tables to InnoDB"),
+        ), _GALERA_LOGS, builds="galera", serves=True),
+        Phase(PhaseId.VERIFY_GALERA, "verify_galera", Kind.BUILD, (
+            StepEntry("galera.state", "Check each member's state"),
+            StepEntry("galera.replication", "Test replication", id="Write on each, read on all"),
+            StepEntry(
+                "certificates.of_members", "Check the members' certificates",
+                id="Look at the members' certificates",
+            ),
+            StepEntry("history.course", "Show the timeline", id="Who worked when"),
+        ), _GALERA_LOGS, serves=True, verifies=True),
+        Phase(PhaseId.WORKLOAD, "use_it", Kind.CARE, (
+            StepEntry("workload.reach", "Connect as the application", id="Log in as the application does"),
+            StepEntry("workload.work", "Run the workload", id="Let it work, and break something"),
+            StepEntry("workload.prove", "Verify the committed data", id="Hold it against what is there"),
+        ), _GALERA_LOGS),
+        Phase(PhaseId.SCHEDULED_BACKUPS, "schedule_backups", Kind.CARE, (
+            StepEntry("scheduled_backups.deploy", "Start the schedulers"),
+        ), _GALERA_LOGS),
+        Phase(PhaseId.RESTORE_COPY, "restore_copy", Kind.CARE, (
+            StepEntry("restore.copy", "Restore into a new database"),
+        ), _GALERA_LOGS, measures=True),
+        Phase(PhaseId.RECOVERY_REPORT, "recovery_report", Kind.CARE, (
+            StepEntry("restore.report", "Measure the recovery"),
+        ), _GALERA_LOGS, measures=True),
+        Phase(PhaseId.ENDPOINT, "endpoint", Kind.CARE, (
+            StepEntry("endpoint.elect", "Elect a writer", in_plan=("election", "writer election")),
+            StepEntry("endpoint.deploy", "Deploy HAProxy", id="Put HAProxy in front"),
+            StepEntry("endpoint.prove", "Test the endpoint", id="Ask as an application asks"),
+        ), _GALERA_LOGS, serves=True),
+        Phase(PhaseId.SCALE, "scale", Kind.CARE, (
+            StepEntry("scale.shrink", "Remove the surplus nodes", id="Let them go", in_plan=("shrink", "node removal")),
+        ), _GALERA_LOGS, cancels=True, shrinks=True),
+        Phase(PhaseId.ROLLING, "rolling_change", Kind.CARE, (
+            StepEntry("rolling.roll", "Process one node at a time", id="Each in turn"),
+        ), _GALERA_LOGS),
+        Phase(PhaseId.REPLACE_NODE, "replace_node", Kind.CARE, (
+            StepEntry("replacement.discard", "Discard the old machine", in_plan=("discard", "machine removal")),
+        ), _MACHINE_LOGS, cancels=True),
+        Phase(PhaseId.MONITORING, "watch", Kind.CARE, (
+            StepEntry(
+                "monitoring.admit", "Create the monitoring credentials", id="Let the watchers in",
+                in_plan=("admission", "monitoring credentials"),
+            ),
+            StepEntry(
+                "monitoring.deploy", "Deploy Prometheus and the exporters", id="Put Prometheus on the swarm",
+                in_plan=("watch", "monitoring"),
+            ),
+            StepEntry("monitoring.prove", "Check the targets and alert rules", id="Is everyone asked?"),
+            StepEntry("monitoring.pictures", "Plot recent metrics", id="The last minutes"),
+        ), _CONSUL_LOGS),
+        Phase(PhaseId.RECOVER, "recover", Kind.CARE, (
+            StepEntry("recovery.positions", "Compare the members' positions", id="Where the members stand"),
+            StepEntry("recovery.recover", "Recover the cluster", id="Decide, and go on"),
+        ), _GALERA_LOGS, serves=True, loses=True),
+        Phase(PhaseId.BACKUP, "backup", Kind.CARE, (
+            StepEntry("backup.snapshots", "List the existing backups", id="What is there"),
+            StepEntry("backup.take", "Take a backup", id="Take one"),
+            StepEntry("backup.archive", "Archive the binary logs", id="Archive what comes after it"),
+            StepEntry("backup.prove", "Run a test restore", id="Restore it for a trial"),
+        ), _GALERA_LOGS),
+        Phase(PhaseId.RESTORE, "restore", Kind.CARE, (
+            StepEntry("restore.snapshots", "List the restorable backups", id="What can be restored"),
+            StepEntry("restore.restore", "Restore the backup", id="Fetch, prepare, put in place"),
+        ), _GALERA_LOGS, replaces=True),
+        Phase(PhaseId.STANDBY, "standby", Kind.CARE, (
+            StepEntry(
+                "standby.lag", "Show the replication status",
+                id="Why a second cluster, and why not one large one",
+            ),
+            StepEntry("standby.follow", "Start replication", id="Follow", in_plan=("follow", "replication")),
+            StepEntry("standby.take_over", "Promote the standby", id="Take over", in_plan=("take over", "promotion")),
+        ), _GALERA_LOGS, promotes=True),
+        Phase(PhaseId.ROTATE, "rotate", Kind.CARE, (
+            StepEntry("rotation.begin", "Generate new secrets", id="Make new ones"),
+        ), ("swarm", "engine", "node")),
+        Phase(PhaseId.DRILL, "drill", Kind.CARE, (
+            StepEntry("drill.parts", "Review the fault", id="Who would be hit"),
+            StepEntry("drill.drill", "Inject the fault", id="Do it"),
+        ), _GALERA_LOGS, measures=True),
+        Phase(PhaseId.DESTROY, "destroy_swarm", Kind.TAKE_AWAY, (
+            StepEntry("destroy.doomed", "See what would be removed"),
+            StepEntry("destroy.destroy", "Remove the cluster"),
+        ), ("node", "swarm", "engine", "disk", "kernel"), takes_away=_ON_SWARM),
+        Phase(PhaseId.CANCEL, "cancel_instances", Kind.TAKE_AWAY, (
+            StepEntry("provision.doomed", "See what would be removed"),
+            StepEntry("provision.cancel", "Delete the machines", id="Cancel"),
+        ), ("node", "disk", "kernel"), takes_away=(PhaseId.PROVISION, PhaseId.POST_PROVISION, *_ON_SWARM)),
     )
 })  # fmt: skip
 
+#: The entry for a cell that the reader has added to a built-in notebook.
+CUSTOM_CELL = StepEntry("", "Custom cell", id="A cell of one's own")
+_STEPS = (CUSTOM_CELL, *(step for phase in PHASES.values() for step in phase.steps))
 
 #: The credentials that phase 29 rotates, each with the phases that deploy it. Phase 29 itself deploys the rest.
 ROTATIONS: Mapping[str, tuple[str, ...]] = MappingProxyType({
-    "engine": ("03",),
-    "consul": ("04",),
-    "replication": ("07",),
-    "database": ("07",),
+    "engine": (PhaseId.SWARM,),
+    "consul": (PhaseId.CONSUL,),
+    "replication": (PhaseId.GALERA,),
+    "database": (PhaseId.GALERA,),
     "swarm": (),
-    "gossip-key": ("04",),
-    "consul-tokens": ("04", "07"),
-    "password": ("07",),
-    "watch-password": ("24",),
+    "gossip-key": (PhaseId.CONSUL,),
+    "consul-tokens": (PhaseId.CONSUL, PhaseId.GALERA),
+    "password": (PhaseId.GALERA,),
+    "watch-password": (PhaseId.MONITORING,),
     "join-tokens": (),
     "unlock-key": (),
 })  # fmt: skip
@@ -176,7 +299,7 @@ ROTATIONS: Mapping[str, tuple[str, ...]] = MappingProxyType({
 
 def rotation_phases(names: Iterable[str]) -> list[str]:
     """List the phases that rotate and deploy the named :data:`ROTATIONS`."""
-    return ["29", *sorted({number for name in names for number in ROTATIONS[name]})]
+    return [PhaseId.ROTATE, *sorted({number for name in names for number in ROTATIONS[name]})]
 
 
 def numbers_of(*kinds: Kind) -> list[str]:
@@ -187,3 +310,18 @@ def numbers_of(*kinds: Kind) -> list[str]:
 def phase_of(reference: str) -> Phase:
     """Return a built-in phase by its number, or a phase without special properties for any other reference."""
     return PHASES.get(reference) or Phase(reference, "", Kind.OWN, ())
+
+
+def step_id(title: str) -> str:
+    """Return the ID of the step with this notebook heading. A user's heading is its own ID."""
+    return next((step.id for step in _STEPS if step.id and step.title == title), title)
+
+
+def step_title(id: str) -> str:
+    """Return the title of the step that has this ID in a run record."""
+    return next((step.title for step in _STEPS if step.id and step.id == id), id)
+
+
+def plan_title(id: str) -> str:
+    """Return the title of the step that has this ID in a plan."""
+    return dict(step.in_plan for step in _STEPS if step.in_plan).get(id, id)

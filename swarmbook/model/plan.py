@@ -19,6 +19,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.model.change import WAITS, Action, Change, Word
 from swarmbook.model.formats import Format
+from swarmbook.model.phases import PhaseId
 
 #: The name of the plan file in a run's folder.
 FILE = "plan.json"
@@ -153,7 +154,8 @@ class Plan:
 
         The file sorts them by number, but ``rebuild`` starts with 90.
         """
-        return sorted(self.notebooks, key=lambda number: (number not in ("21", "23", "27", "29", "90"), number))
+        first = (PhaseId.SCALE, PhaseId.REPLACE_NODE, PhaseId.RESTORE, PhaseId.ROTATE, PhaseId.DESTROY)
+        return sorted(self.notebooks, key=lambda number: (number not in first, number))
 
     def words(self) -> dict[Word, list[Change]]:
         """Return the changes that need approval, by confirmation word."""

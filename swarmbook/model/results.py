@@ -9,10 +9,10 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.text import many
-from swarmbook.base.titles import title_of
 from swarmbook.model import states
 from swarmbook.model.checks import Check
 from swarmbook.model.notebooks import OwnNotebook
+from swarmbook.model.phases import step_title
 from swarmbook.model.transcript import Command
 
 
@@ -161,7 +161,7 @@ class StepRecord:
     @property
     def heading(self) -> str:
         """The title for display. ``title`` is the step's stable ID."""
-        return title_of("step", self.title)
+        return step_title(self.title)
 
     def to_json(self) -> dict[str, Any]:
         """Return the counts for ``summary.json``. The details are in the ledger and the notebook."""

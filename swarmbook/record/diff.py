@@ -12,9 +12,10 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.text import truncate
-from swarmbook.base.titles import title_of
 from swarmbook.model.checks import Check, Table
+from swarmbook.model.phases import step_title
 from swarmbook.model.record import Record
+from swarmbook.model.released_checks import title_of
 from swarmbook.record.reader import read_unbroken
 
 
@@ -65,7 +66,7 @@ class Difference:
         name = re.sub(r" \(\d+\)$", "", self.name)
         return replace(
             self,
-            step=title_of("step", self.step),
+            step=step_title(self.step),
             name=title_of("check", name) + self.name.removeprefix(name),
             before=_displayed(self.before),
             after=_displayed(self.after),

@@ -14,8 +14,8 @@ import nbformat
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_settled
-from swarmbook.base.titles import step_id
 from swarmbook.model import states
+from swarmbook.model.phases import step_id
 from swarmbook.model.results import StepRecord
 from swarmbook.model.step_output import read_outputs
 

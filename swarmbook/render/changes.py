@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from swarmbook.base.errors import PlanMismatch
 from swarmbook.base.text import many
-from swarmbook.base.titles import title_of
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Table
 from swarmbook.model.health import EngineBefore
+from swarmbook.model.phases import plan_title
 from swarmbook.model.plan import Cost, Mismatch, Plan
 
 #: The display name of each disk layer.
@@ -292,7 +292,7 @@ def plan_table(plan: Plan) -> Table:
     """Render a plan as a table with one row per change. Identical changes on several hosts share a row."""
     rows: list[list[str]] = []
     for step in plan.steps:
-        title = title_of("plan", step.step)
+        title = plan_title(step.step)
         if step.unknown:
             rows.append([step.phase, title, "", f"not known yet: {step.unknown}", ""])
         groups: dict[tuple[str, str, str], list[str]] = {}
@@ -361,7 +361,7 @@ def refuse(plan: Plan, phase: str, step: str, mismatch: Mismatch) -> None:
     unknown = planned.unknown if planned else ""
     raise PlanMismatch(
         "the cluster has changed since the plan was made; this step was not started",
-        where=f"{phase}, {title_of('plan', step)}",
+        where=f"{phase}, {plan_title(step)}",
         wanted=f"only the changes in plan {plan.digest[:23]}"
         + (f" (none for this step: {unknown})" if unknown else ""),
         seen="\n".join(lines[:20]),

@@ -16,8 +16,8 @@ from swarmbook.base.hints import with_file
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import many, truncate
-from swarmbook.base.titles import title_of
 from swarmbook.model import states
+from swarmbook.model.phases import step_title
 
 if TYPE_CHECKING:
     from swarmbook.model.results import ChapterRecord, RunResult, StepRecord
@@ -69,7 +69,7 @@ class Console:
     def step_started(self, number: str, name: str, title: str) -> None:
         self._last_output = time.monotonic()
         if self._bar is not None:
-            self._bar.set_description_str(f"{number} {truncate(title_of('step', title) or name, 30, self.dots)} ")
+            self._bar.set_description_str(f"{number} {truncate(step_title(title) or name, 30, self.dots)} ")
 
     def waiting(self, title: str, seconds: float, at: Callable[[], str] = str) -> None:
         """Show that a step is still running: in the bar on a terminal, otherwise in a periodic line.
@@ -81,7 +81,7 @@ class Console:
         elif not self.tty and time.monotonic() - self._last_output >= PROGRESS_INTERVAL_S:
             doing = plain(at())
             self.line(
-                f"{self.dots} still running: {title_of('step', title)} ({seconds:.0f} s)"
+                f"{self.dots} still running: {step_title(title)} ({seconds:.0f} s)"
                 + (f": {truncate(doing, _ACTIVITY_WIDTH, self.dots)}" if doing else "")
             )
 

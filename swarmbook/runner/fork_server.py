@@ -19,6 +19,7 @@ import time
 from typing import Any
 
 from swarmbook.base.process import blocked_imports
+from swarmbook.model.phases import PhaseId
 
 #: The poll interval, in seconds, that detects a kernel that has exited while one of its children keeps its pipe open.
 _POLL_S = 1.0
@@ -29,7 +30,7 @@ _FAST_POLL_S = 0.01
 def serve() -> None:
     """Fork a kernel for each request. This returns only in a kernel, when that kernel has finished."""
     gc.disable()  # imported objects are never freed; each kernel enables the collector again
-    _warm("01")  # takes about as long as the runner's own startup; importing all phases would delay it
+    _warm(PhaseId.PROVISION)  # takes about as long as the runner's own startup; importing all phases would delay it
     # A headless notebook needs no debugger, and importing it takes a tenth of a second.
     with blocked_imports("debugpy"):
         from ipykernel.kernelapp import launch_new_instance

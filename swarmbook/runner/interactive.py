@@ -14,10 +14,10 @@ from typing import Any
 from nbformat import v4
 
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.base.titles import title_of
 from swarmbook.base.translate import translate_errors
 from swarmbook.model import states
 from swarmbook.model.ledger import Ledger
+from swarmbook.model.phases import CUSTOM_CELL, step_title
 from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
 from swarmbook.record.evidence import BY_HAND, Evidence
@@ -31,8 +31,6 @@ from swarmbook.state.cluster import Cluster
 
 _NOTE = f"{BY_HAND}: these cells were run interactively in a notebook, in the order shown"
 _PAPERMILL = "PAPERMILL: this notebook was executed by papermill or a similar tool, not by swarmbook run"
-#: The title of a cell that is not in the notebook's file.
-_EXTRA_CELL = "A cell of one's own"
 
 
 #: The MIME type of a widget. Widgets are not recorded, because they need a running kernel.
@@ -105,7 +103,7 @@ class InteractiveRecord:
 
     def _start(self, source: str) -> None:
         step = next((step for step in self._skipped if step[1] == source), None)
-        self._title = step[0] if step else self._titles.get(source, _EXTRA_CELL)
+        self._title = step[0] if step else self._titles.get(source, CUSTOM_CELL.id)
         if step:
             self._skipped.remove(step)
         with contextlib.suppress(SwarmbookError), translate_errors():
@@ -114,7 +112,7 @@ class InteractiveRecord:
             assert self._evidence is not None
             self._evidence.step_began(self._chapter, self._title)
         self._cell = v4.new_code_cell(source, metadata={"papermill": {"start_time": _now(), "status": states.RUNNING}})
-        self._nb.cells += [v4.new_markdown_cell(f"## {title_of('step', self._title)}"), self._cell]
+        self._nb.cells += [v4.new_markdown_cell(f"## {step_title(self._title)}"), self._cell]
         sys.stdout, sys.stderr = _RecordingStream(sys.stdout, self._cell), _RecordingStream(sys.stderr, self._cell)
 
     def _on_display(self, message: Any) -> Any:

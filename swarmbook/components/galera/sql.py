@@ -22,6 +22,7 @@ from swarmbook.components.galera.members import (
     service_name,
 )
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
+from swarmbook.model.phases import PhaseId
 from swarmbook.net.tls import NamedContext
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line
@@ -124,7 +125,7 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
         OutOfOrder: The swarm has no such service.
         WorldError: The container is not running, or the swarm has no leader.
     """
-    host, phase = book.fleet[name], "20" if endpoint else "07"
+    host, phase = book.fleet[name], PhaseId.ENDPOINT if endpoint else PhaseId.GALERA
     service = endpoint_service(book.params, endpoint) if endpoint else service_name(book.params, name)
     container = ask_cached(book, host, container_address_probe(service))
     # The swarm removes the container of a service that is scaled down, so the node alone cannot tell.
@@ -135,7 +136,7 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
             wanted=f"a running container of the service {service}",
             seen=container.ended or "the service exists, but has no running container on this node",
             next=f"swarmbook logs PARAMS {host.name}; then: "
-            + ("swarmbook run PARAMS" if phase == "07" else "swarmbook run PARAMS --only 20"),
+            + ("swarmbook run PARAMS" if phase == PhaseId.GALERA else "swarmbook run PARAMS --only 20"),
             code=Code.MEMBER_DOWN,
         )
     if not container.address:
@@ -143,7 +144,7 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
             f"{service} has no container on {host.name}; run notebook {phase} first",
             where=host.name,
             wanted=f"a running container of the service {service}",
-            next="swarmbook run PARAMS --from 07" if phase == "07" else "swarmbook run PARAMS --only 20",
+            next="swarmbook run PARAMS --from 07" if phase == PhaseId.GALERA else "swarmbook run PARAMS --only 20",
         )
     return container.address
 

@@ -19,9 +19,9 @@ from swarmbook.state.cluster import Cluster
 from tests.unit.steps import make_step
 
 ALL = [
-    pytest.param(step, id=f"{number}-{name.replace(':', '.')}")
+    pytest.param(step, id=f"{number}-{entry.function}")
     for number, phase in PHASES.items()
-    for name, step in zip(phase.steps, steps_of(number))
+    for entry, step in zip(phase.steps, steps_of(number))
 ]
 STEPS = [param for param in ALL if isinstance(param.values[0], Step)]
 

@@ -40,7 +40,7 @@ def valid_notebook(linter: Any, phase: str = "06") -> dict[str, Any]:
                 "## Make it\n\nBy hand:\n\n```sh\n# no heading\n## none either\ndocker network create x\n```\n"
             )
         )
-        steps.append(new.new_code_cell(f"{step.replace(':', '.')}(book)"))
+        steps.append(new.new_code_cell(f"{step.function}(book)"))
     cells = [
         new.new_markdown_cell(HEADER),
         new.new_code_cell(

@@ -1,4 +1,4 @@
-"""Display titles for the IDs of steps and checks. JSON output and run records contain the IDs."""
+"""Display text for the released names and values of checks, which JSON output and run records must keep."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ import re
 from pathlib import Path
 from typing import Literal
 
-Section = Literal["step", "plan", "check", "value"]
+Section = Literal["check", "value"]
 PLACEHOLDER = re.compile(r"\{(\w+)(\.\.\.)?\}")
 
 
 @functools.cache
 def titles() -> dict[Section, dict[str, str]]:
-    """Return the contents of ``titles.yaml``."""
+    """Return the contents of ``released_checks.yaml``."""
     import yaml
 
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # every kernel reads the file, and the C loader is faster
-    return dict(yaml.load(Path(__file__).with_name("titles.yaml").read_bytes(), loader))  # noqa: S506
+    return dict(yaml.load(Path(__file__).with_name("released_checks.yaml").read_bytes(), loader))  # noqa: S506
 
 
 @functools.cache
@@ -48,8 +48,3 @@ def title_of(section: Section, id: str) -> str:
     # A value may have details after a comma, such as a duration.
     head, comma, details = id.partition(", ")
     return titles()[section].get(head, head) + comma + details if section == "value" else id
-
-
-def step_id(heading: str) -> str:
-    """Return the ID of the step with this notebook heading. A heading that is not a known title is its own ID."""
-    return next((id for id, title in titles()["step"].items() if title == heading), heading)

@@ -10,10 +10,13 @@ import nbformat
 import pytest
 
 from swarmbook.base.errors import CheckFailed
-from swarmbook.base.titles import PLACEHOLDER, Section, step_id, title_of, titles
+from swarmbook.book.step import Step
 from swarmbook.model.checks import Check, CheckTable
+from swarmbook.model.phases import PHASES, plan_title, step_id, step_title
 from swarmbook.model.record import Record
+from swarmbook.model.released_checks import PLACEHOLDER, Section, title_of, titles
 from swarmbook.model.results import ChapterRecord, StepRecord
+from swarmbook.phases.planner import steps_of
 from swarmbook.record.diff import compare
 from swarmbook.record.notebooks import step_titles
 from swarmbook.record.report import report_html
@@ -34,14 +37,23 @@ def strings(root: Path) -> set[str]:
 
 
 def test_every_id_still_occurs_in_the_source(root: Path) -> None:
-    notebooks = [nbformat.read(file, as_version=4) for file in (root / "notebooks").glob("*.ipynb")]
-    source = strings(root) | {id for nb in notebooks for id in step_titles(nb)}
+    source = strings(root)
     assert [id for section in titles().values() for id in section if PLACEHOLDER.sub("{}", id) not in source] == []
-    headings = {cell.source.partition("\n")[0].removeprefix("## ") for nb in notebooks for cell in nb.cells}
-    assert not headings & set(titles()["step"]), "a notebook's heading must be the title, not the ID"
 
 
-@pytest.mark.parametrize("section", ["step", "plan", "check", "value"])
+@pytest.mark.parametrize("number", PHASES)
+def test_the_registry_matches_the_notebook_headings_and_step_names(root: Path, number: str) -> None:
+    entries = PHASES[number].steps
+    notebook = nbformat.read(root / "notebooks" / PHASES[number].file, as_version=4)
+    assert list(filter(None, step_titles(notebook))) == [entry.id or entry.title for entry in entries]
+    lines = {line for cell in notebook.cells for line in cell.source.splitlines()}
+    for entry, step in zip(entries, steps_of(number)):
+        assert f"## {entry.title}" in lines and step_title(entry.id or entry.title) == entry.title
+        if entry.in_plan:
+            assert isinstance(step, Step) and (step.name, plan_title(step.name)) == entry.in_plan
+
+
+@pytest.mark.parametrize("section", ["check", "value"])
 def test_every_entry_is_reached_and_has_its_own_title(section: Section) -> None:
     entries = titles()[section]
     assert len(set(entries.values())) == len(entries)

@@ -1,64 +1,7 @@
-# Display titles, by ID.
+# The display text of the check names and values that release 0.1.0 stored in run records and JSON output.
 #
-# IDs appear in JSON output and run records, and `swarmbook diff` matches runs by them, so never change an ID.
-# An ID without an entry is displayed unchanged. In an ID, {name} matches one word and {name...} matches any text.
-
-# Notebook steps. The title is also the step's heading in the notebook, and must be unique.
-step:
-  Reach them: Log in to the nodes
-  Preflight: Run the preflight checks
-  Lay out the second disk: Format and mount the second disk
-  Put up the walls: Configure the firewall
-  Renew what has ended: Renew expired certificates
-  Ask Consul from inside a container: Test DNS from a container
-  Look from outside: Check the firewall
-  Look at the certificates: Check the certificates
-  Keep every node in it: Attach every node to the network
-  Test it with full-size packets: Test with full-size packets
-  Bootstrap one, join the rest: Start the Galera cluster
-  Let the right ones in: Create the database accounts
-  Write on each, read on all: Test replication
-  Look at the members' certificates: Check the members' certificates
-  Who worked when: Show the timeline
-  Log in as the application does: Connect as the application
-  Let it work, and break something: Run the workload
-  Hold it against what is there: Verify the committed data
-  Put HAProxy in front: Deploy HAProxy
-  Ask as an application asks: Test the endpoint
-  Let them go: Remove the surplus nodes
-  Each in turn: Process one node at a time
-  Let the watchers in: Create the monitoring credentials
-  Put Prometheus on the swarm: Deploy Prometheus and the exporters
-  Is everyone asked?: Check the targets and alert rules
-  The last minutes: Plot recent metrics
-  Where the members stand: Compare the members' positions
-  Decide, and go on: Recover the cluster
-  What is there: List the existing backups
-  Take one: Take a backup
-  Archive what comes after it: Archive the binary logs
-  Restore it for a trial: Run a test restore
-  What can be restored: List the restorable backups
-  Fetch, prepare, put in place: Restore the backup
-  Why a second cluster, and why not one large one: Show the replication status
-  Follow: Start replication
-  Take over: Promote the standby
-  Make new ones: Generate new secrets
-  Who would be hit: Review the fault
-  Do it: Inject the fault
-  Cancel: Delete the machines
-  A cell of one's own: Custom cell
-
-# Steps in a plan.
-plan:
-  wall: firewall
-  certificates that have ended: expired certificates
-  election: writer election
-  shrink: node removal
-  discard: machine removal
-  admission: monitoring credentials
-  watch: monitoring
-  follow: replication
-  take over: promotion
+# Records contain only the keys, and `swarmbook diff` matches runs by them, so never change a key.
+# A new check needs no entry: it is displayed as written. In a key, {name} matches one word and {name...} any text.
 
 check:
   # 00 to 02
