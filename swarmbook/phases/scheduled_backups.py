@@ -5,15 +5,12 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.base.secrets import register
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.book.forecast import Forecast
-from swarmbook.book.step import Step
 from swarmbook.components.backup.append_only import APPEND_ONLY
 from swarmbook.components.backup.pipes import MYSQL
 from swarmbook.components.backup.repository import (
@@ -29,18 +26,13 @@ from swarmbook.components.backup.services import backup_stack, document, metrics
 from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
 from swarmbook.components.galera.users import NATIVE, Logins, logins_of, password_hash, run_sql_file_command
 from swarmbook.components.images.delivery import (
-    ensure_images,
-    image_materials,
     image_of,
-    image_sboms,
-    nodes_without_image,
 )
 from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.stack_step import DesiredStack, StackState, StackStep
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, plan_labels
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
-from swarmbook.model.deployed import Material
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line
@@ -88,37 +80,35 @@ def report_of(service: str) -> Probe[Report]:
 
 
 @dataclass(frozen=True)
-class _CurrentState:
+class _CurrentState(StackState):
     repository: str = ""
     exists: bool = False
     account: Logins | None = None
-    without_image: tuple[str, ...] = ()
-    secrets: frozenset[str] = frozenset()
-    specs: Mapping[str, str] = field(default_factory=dict)
-    prepared: frozenset[str] = frozenset()
     reports: Mapping[str, Report] = field(default_factory=dict)
     backups: int = 0
 
 
-@dataclass(frozen=True)
-class _DesiredState:
-    params: Params
-    document: Mapping[str, Any]
-    secrets: Mapping[str, str] = field(repr=False)
-    hash: str = field(repr=False)
+@dataclass(frozen=True, kw_only=True)
+class _DesiredState(DesiredStack):
+    password_hash: str = field(repr=False)
 
 
-class ScheduleBackups(Step[_CurrentState, _DesiredState]):
+class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
     """Create the repository and the backup account, start a scheduler beside each member, and wait for a backup."""
 
     name = "scheduled backups"
+    empty_state = _CurrentState()
 
     def hosts(self, book: Book) -> int:
         return len(book.params.members())
 
-    def observe(self, book: Book) -> _CurrentState:
-        params, name = book.params, backup_stack(book.params)
-        engine, members = book.engine(require_swarm(book)), book.ready(params.members())
+    def stack_name(self, params: Params) -> str:
+        return backup_stack(params)
+
+    def images(self, params: Params) -> Mapping[str, tuple[str, ...]]:
+        return dict.fromkeys(params.members(), ("backup",))
+
+    def observe_services(self, book: Book) -> _CurrentState:
         contents = contents_of(book)
         owners = {each.owner for kind in (contents.snapshots, contents.pieces) for each in kind} if contents else set()
         if others := sorted(owners - {owner_of(book)}):
@@ -132,11 +122,7 @@ class ScheduleBackups(Step[_CurrentState, _DesiredState]):
         return _CurrentState(
             repository_address(book),
             contents is not None,
-            _account(book, members),
-            tuple(nodes_without_image(book.engines(members), image_of(book, "backup"))),
-            engine.secrets(),
-            stack.specs(engine, name),
-            labelled_nodes(engine, name),
+            _account(book, book.ready(book.params.members())),
             _reports(book),
             sum(each.complete for each in contents.snapshots) if contents else 0,
         )
@@ -168,61 +154,74 @@ class ScheduleBackups(Step[_CurrentState, _DesiredState]):
             for target, text in {**shared, "my.cnf": options}.items():
                 full = stack.secret_name(salt, f"{name}-{target if target in shared else f'{node}.cnf'}", text)
                 contents[full], names.setdefault(node, {})[target] = text, full
-        return _DesiredState(
-            params, document(params, image_of(book, "backup"), names), contents, password_hash(NATIVE, password)
-        )
+        stack_file = document(params, image_of(book, "backup"), names)
+        return _DesiredState(params, stack_file, secrets=contents, password_hash=password_hash(NATIVE, password))
 
-    def plan(self, wanted: _DesiredState, seen: _CurrentState) -> list[Change]:
+    def plan_preparation(self, wanted: _DesiredState, seen: _CurrentState) -> list[Change]:
         params, name = wanted.params, backup_stack(wanted.params)
         account = seen.account.by_name.get(_LOGIN) if seen.account else None
-        changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (seen.repository,))]
-        if account is None or account.locked or account.hashes != {wanted.hash}:
+        repository = seen.repository or params.backup_repository
+        changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (repository,))]
+        if account is None or account.locked or account.hashes != {wanted.password_hash}:
             changes.append(Change("cluster", Action.LOGIN, (_LOGIN, "a password over TLS, to take backups")))
-        changes += [Change(node, Action.IMAGES, ("the backup image",)) for node in seen.without_image]
-        new = [each for each in wanted.secrets if each not in seen.secrets]
-        changes += [Change("cluster", Action.SECRET, (stack.secret_base(each),)) for each in new]
-        changes += [
-            Change("cluster", Action.DEPLOY, (f"{name}_{node}",))
-            for node, service in wanted.document["services"].items()
-            if seen.specs.get(node) != service["deploy"]["labels"][stack.SPEC_LABEL]
-        ]
         if surplus := sorted(set(seen.specs) - {*params.members(), *params.without}):
             changes.append(Change("cluster", Action.REMOVE_SERVICES, tuple(f"{name}_{node}" for node in surplus)))
-        changes += plan_labels(name, params.members(), seen.prepared)
-        if not changes and _pending(params, seen.reports):
-            changes.append(Change("cluster", Action.AWAIT_BACKUPS))
-        if not params.without and (old := stack.replaced_secrets(seen.secrets, wanted.secrets)):
-            changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
         return changes
 
-    def apply(self, book: Book, wanted: _DesiredState, seen: _CurrentState, changes: list[Change]) -> None:
-        params, manager = wanted.params, require_swarm(book)
-        with Todo(changes) as todo:
-            if todo.take(Action.MAKE_REPOSITORY):
-                repository_of(book).make()
-            record_repository_use(book)
-            if todo.take(Action.LOGIN):
-                assert seen.account is not None
-                authentication = f"IDENTIFIED VIA {NATIVE} USING '{wanted.hash}' REQUIRE SSL"
-                sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication}; GRANT {_PRIVILEGES} ON *.* TO {_LOGIN};\n"
-                book.fleet[seen.account.node].put(_FILE, sql, mode=0o600)
-                book.fleet[seen.account.node].run(run_sql_file_command(seen.account.container, _FILE))
-            ensure_images(book, {change.host: ["backup"] for change in todo.take(Action.IMAGES)})
-            wanted = self.want(book, seen)  # the image has its full tag now
-            if todo.take(Action.SECRET):
-                stack.ensure_secrets(book, book.engine(manager), wanted.secrets, {})
-            labels = todo.take(Action.LABEL)
-            folder = sh("install -d -o @{user} -m 0755 @{folder}", user=MYSQL, folder=metrics_folder(params))
-            book.fleet.each(lambda host: host.run(folder), [change.host for change in labels])
-            for change in todo.take(Action.REMOVE_SERVICES):
-                book.fleet[manager].run(sh("docker service rm @{names} >/dev/null", names=change.things))
-            if todo.take(Action.DEPLOY):
-                stack.deploy(book, manager, backup_stack(params), wanted.document)
-            apply_labels(book, manager, labels)
-            todo.take(Action.AWAIT_BACKUPS)
-            _wait(book)
-            for change in todo.take(Action.REMOVE_SECRETS):
-                stack.remove_secrets(book, manager, change.things)
+    def prepare(self, book: Book, wanted: _DesiredState, seen: _CurrentState, todo: Todo) -> None:
+        if todo.take(Action.MAKE_REPOSITORY):
+            repository_of(book).make()
+        record_repository_use(book)
+        if todo.take(Action.LOGIN):
+            assert seen.account is not None
+            authentication = f"IDENTIFIED VIA {NATIVE} USING '{wanted.password_hash}' REQUIRE SSL"
+            sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication}; GRANT {_PRIVILEGES} ON *.* TO {_LOGIN};\n"
+            book.fleet[seen.account.node].put(_FILE, sql, mode=0o600)
+            book.fleet[seen.account.node].run(run_sql_file_command(seen.account.container, _FILE))
+        new_nodes = [node for node in wanted.params.members() if node not in seen.labelled_nodes]
+        make_folder = sh("install -d -o @{user} -m 0755 @{folder}", user=MYSQL, folder=metrics_folder(wanted.params))
+        book.fleet.each(lambda host: host.run(make_folder), new_nodes)
+        for change in todo.take(Action.REMOVE_SERVICES):
+            book.fleet[require_swarm(book)].run(sh("docker service rm @{names} >/dev/null", names=change.things))
+
+    def obsolete_secrets(self, wanted: _DesiredState, seen: _CurrentState) -> tuple[str, ...]:
+        # The service of a skipped node still uses the old secrets.
+        return () if wanted.params.without else super().obsolete_secrets(wanted, seen)
+
+    def plan_waits(self, wanted: _DesiredState, seen: _CurrentState) -> list[Change]:
+        return [Change("cluster", Action.AWAIT_BACKUPS)] if _pending(wanted.params, seen.reports) else []
+
+    def wait(self, book: Book) -> None:
+        """Wait until every scheduler works, and then for the first backup, which may take much longer."""
+        params, name = book.params, backup_stack(book.params)
+        engine = book.engine(require_swarm(book))
+        logs = f"swarmbook ssh {params.nodes[0]} docker service logs --tail 20 {name}_{params.members()[-1]}"
+
+        def started() -> tuple[bool, str]:
+            updating = [node for node, service in engine.stack_services(name).items() if service.update == "updating"]
+            errors = [f"{node}: {report.error}" for node, report in _reports(book).items() if report.error]
+            return not updating and not errors, "; ".join(errors) or f"updating: {', '.join(updating)}"
+
+        def backed_up() -> tuple[bool, str]:
+            reports = _reports(book)
+            pending = _pending(params, reports)
+            if pending and all(report.backup_error for report in reports.values()):
+                raise OutOfOrder(
+                    "every scheduler failed to take a backup", seen=pending, next=logs, code=Code.BACKUP_FAILED
+                )
+            return not pending, pending
+
+        wait_for(
+            "the backup schedulers are working",
+            started,
+            timeout_s=params.wait_timeout,
+            where=name,
+            next=logs,
+            first_s=1,
+        )
+        wait_for(
+            "the first backup is stored", backed_up, timeout_s=params.backup_timeout, where=name, next=logs, first_s=1
+        )
 
     def verify(self, wanted: _DesiredState, seen: _CurrentState) -> list[Check]:
         rows = []
@@ -237,19 +236,6 @@ class ScheduleBackups(Step[_CurrentState, _DesiredState]):
             archive = max((report.archive for report in seen.reports.values()), default="")
             rows.append(Check("cluster", "latest archive segment", "stored", archive or "none", bool(archive)))
         return rows
-
-    def files(self, book: Book, wanted: _DesiredState) -> Mapping[str, str]:
-        name, engine = backup_stack(wanted.params), book.engine(wanted.params.members()[0])
-        files = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
-        return files | image_sboms(engine, [image_of(book, "backup")])
-
-    def materials(self, book: Book, wanted: _DesiredState, seen: _CurrentState) -> list[Material]:
-        return image_materials(book.engines(seen.reports), {node: [image_of(book, "backup")] for node in seen.reports})
-
-    def assume(self, ahead: Forecast, params: Params, seen: _CurrentState | None) -> _CurrentState:
-        known = seen or _CurrentState(params.backup_repository)
-        new = [node for node in params.members() if node not in known.reports]
-        return replace(known, without_image=(*known.without_image, *new), prepared=known.prepared - set(new))
 
 
 deploy = ScheduleBackups()
@@ -276,29 +262,3 @@ def _pending(params: Params, reports: Mapping[str, Report]) -> str:
     if params.mariadb_binlog_days and not any(report.archive for report in reports.values()):
         errors.append("no binary logs are archived yet")
     return "; ".join(errors)
-
-
-def _wait(book: Book) -> None:
-    """Wait until every scheduler works, and then for the first backup, which may take much longer."""
-    params, name = book.params, backup_stack(book.params)
-    engine = book.engine(require_swarm(book))
-    logs = f"swarmbook ssh {params.nodes[0]} docker service logs --tail 20 {name}_{params.members()[-1]}"
-
-    def started() -> tuple[bool, str]:
-        updating = [node for node, service in engine.stack_services(name).items() if service.update == "updating"]
-        errors = [f"{node}: {report.error}" for node, report in _reports(book).items() if report.error]
-        return not updating and not errors, "; ".join(errors) or f"updating: {', '.join(updating)}"
-
-    def backed_up() -> tuple[bool, str]:
-        reports = _reports(book)
-        pending = _pending(params, reports)
-        if pending and all(report.backup_error for report in reports.values()):
-            raise OutOfOrder(
-                "every scheduler failed to take a backup", seen=pending, next=logs, code=Code.BACKUP_FAILED
-            )
-        return not pending, pending
-
-    wait_for(
-        "the backup schedulers are working", started, timeout_s=params.wait_timeout, where=name, next=logs, first_s=1
-    )
-    wait_for("the first backup is stored", backed_up, timeout_s=params.backup_timeout, where=name, next=logs, first_s=1)

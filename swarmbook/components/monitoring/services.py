@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 from swarmbook.base import secrets
@@ -15,6 +15,7 @@ from swarmbook.components.galera.members import monitoring_service, monitoring_s
 from swarmbook.components.images.delivery import image_of
 from swarmbook.components.monitoring.alertmanager import alertmanager_yml
 from swarmbook.components.monitoring.config import node_targets, prometheus_yml, rules_yaml
+from swarmbook.components.stack_step import DesiredStack
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import labelled_placement
 from swarmbook.params import Params
@@ -30,36 +31,11 @@ _CONSUL_CA = "/etc/swarmbook/consul/public"
 _USER = "65534"
 
 
-@dataclass(frozen=True)
-class DesiredMonitoring:
-    """The desired monitoring stack.
+@dataclass(frozen=True, kw_only=True)
+class DesiredMonitoring(DesiredStack):
+    """The desired monitoring stack, and the identity line of each node (see :func:`node_line`)."""
 
-    Args:
-        params: The parameters.
-        document: The stack file.
-        configs: The contents of the swarm configs, by name.
-        secrets: The contents of the swarm secrets, by full name.
-        lines: The identity line of each node; see :func:`node_line`.
-        images: The names of the images that each node needs.
-        tags: The images' tags, by name.
-        tokens: The Consul tokens, each with its own policy.
-    """
-
-    params: Params
-    document: Mapping[str, Any]
-    configs: Mapping[str, str]
-    secrets: Mapping[str, str] = field(repr=False)
-    lines: Mapping[str, str]
-    images: Mapping[str, tuple[str, ...]]
-    tags: Mapping[str, str]
-    tokens: tuple[Token, ...] = ()
-
-    @property
-    def specs(self) -> dict[str, str]:
-        """The definition hash of each service."""
-        return {
-            name: service["deploy"]["labels"][stack.SPEC_LABEL] for name, service in self.document["services"].items()
-        }
+    identities: Mapping[str, str]
 
 
 def password_of(book: Book) -> Secret:
@@ -122,7 +98,7 @@ def desired_monitoring(book: Book) -> DesiredMonitoring:
         document(params, book.cluster.name, tags, secrets, configs),
         {configs[part]: text for part, text in texts.items()},
         {secrets[part]: text for part, text in contents.items()},
-        {
+        identities={
             node.name: node_line(
                 node.name,
                 node.private_address,
@@ -131,9 +107,6 @@ def desired_monitoring(book: Book) -> DesiredMonitoring:
             )
             for node in book.nodes
         },
-        image_nodes(params),
-        tags,
-        (reads, registers),
     )
 
 

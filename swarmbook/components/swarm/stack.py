@@ -10,7 +10,7 @@ import hmac
 import json
 import re
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +19,7 @@ import yaml
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine
+from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check, equal
 from swarmbook.ssh.commands import sh
 from swarmbook.state.cluster import Cluster
@@ -141,14 +142,38 @@ def remove_secrets(book: Book, manager: str, names: Iterable[str]) -> None:
         book.fleet[manager].run(sh("docker secret rm @{name}", name=name), check=False)
 
 
-def ensure_secrets(book: Book, engine: Engine, desired: Mapping[str, str | bytes], labels: Mapping[str, str]) -> None:
-    """Create the missing swarm secrets. ``desired`` maps full names to contents; ``labels`` adds to the cluster's."""
+def plan_secrets(desired: Iterable[str], existing: Container[str]) -> list[Change]:
+    """Plan the missing swarm secrets. The changes omit the hash, which differs each time a secret is generated."""
+    return [Change("cluster", Action.SECRET, (secret_base(name),)) for name in desired if name not in existing]
+
+
+def create_secrets(
+    book: Book, manager: str, changes: Iterable[Change], contents: Mapping[str, str | bytes], labels: Mapping[str, str]
+) -> None:
+    """Apply the changes of :func:`plan_secrets`. Each secret gets the cluster's label and ``labels``."""
+    engine, planned = book.engine(manager), {change.things[0] for change in changes}
     existing = engine.secrets()
-    for name, content in desired.items():
-        if name in existing:
+    for name, content in contents.items():
+        if name in existing or secret_base(name) not in planned:
             continue
         started = time.monotonic()
         data = content.encode() if isinstance(content, str) else content
         engine.create_secret(name, data, labels={CLUSTER_LABEL: book.cluster.name, **labels})
         command = sh("docker secret create @{name} -", name=name)
-        book.transcript.record(engine.name, f"{command}   # content over standard input", 0, time.monotonic() - started)
+        book.transcript.record(manager, f"{command}   # content over standard input", 0, time.monotonic() - started)
+
+
+def plan_configs(desired: Iterable[str], existing: Container[str]) -> list[Change]:
+    """Plan the missing swarm configs."""
+    return [Change("cluster", Action.CONFIG, (name,)) for name in desired if name not in existing]
+
+
+def create_configs(
+    book: Book, manager: str, changes: Iterable[Change], contents: Mapping[str, str], labels: Mapping[str, str]
+) -> None:
+    """Apply the changes of :func:`plan_configs`. Each config gets the cluster's label and ``labels``."""
+    for change in changes:
+        name, started = change.things[0], time.monotonic()
+        book.engine(manager).create_config(name, contents[name].encode(), {CLUSTER_LABEL: book.cluster.name, **labels})
+        command = f"docker config create {name} - <<'END'\n{contents[name]}END"
+        book.transcript.record(manager, command, 0, time.monotonic() - started)

@@ -139,11 +139,7 @@ class Deploy(Step[Agents, DesiredConsul]):
 
     def plan(self, wanted: DesiredConsul, seen: Agents) -> list[Change]:
         _refuse_version(wanted, seen)
-        changes = [
-            Change("cluster", Action.SECRET, (stack.secret_base(name),))
-            for name in wanted.secrets
-            if name not in seen.secrets
-        ]
+        changes = stack.plan_secrets(wanted.secrets, seen.secrets)
         for name, state in seen.nodes.items():
             config = wanted.configs[name]
             _refuse_taken_ports(name, state, config)
@@ -185,7 +181,6 @@ class Deploy(Step[Agents, DesiredConsul]):
 
     def apply(self, book: Book, wanted: DesiredConsul, seen: Agents, changes: list[Change]) -> None:
         manager = require_swarm(book)
-        engine = book.engine(manager)
         with Todo(changes) as todo:
             todo.take(Action.REPLACE_AUTHORITY)  # done in stages by `advance`
             ensure_images(book, {c.host: ["consul"] for c in todo.take(Action.IMAGES)})
@@ -197,9 +192,7 @@ class Deploy(Step[Agents, DesiredConsul]):
             servers = [name for name, config in wanted.configs.items() if config["server"]]
             # The first node may be a new replacement that has no agent yet.
             api_server = next((name for name in servers if seen.nodes[name].running == f"{STACK}_server"), servers[0])
-            bases = {thing for change in todo.take(Action.SECRET) for thing in change.things}
-            contents = {name: content for name, content in wanted.secrets.items() if stack.secret_base(name) in bases}
-            stack.ensure_secrets(book, engine, contents, {})
+            stack.create_secrets(book, manager, todo.take(Action.SECRET), wanted.secrets, {})
             files = {c.host: c.things for c in todo.take(Action.PUT_FILES)}
             book.fleet.each(lambda host: _put(host, wanted, files[host.name], formed=bool(seen.leader)), files)
             tokens = [thing for change in todo.take(Action.TOKEN) for thing in change.things]

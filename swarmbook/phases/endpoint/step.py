@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import hashlib
 import math
-import time
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.book.forecast import Forecast
-from swarmbook.book.step import Step
 from swarmbook.components.endpoint.haproxy import haproxy_cfg, published_port
 from swarmbook.components.firewall.ports import port_owner
 from swarmbook.components.galera.members import (
@@ -25,68 +21,42 @@ from swarmbook.components.galera.members import (
     endpoint_stack,
 )
 from swarmbook.components.images.delivery import (
-    ensure_images,
-    image_materials,
     image_of,
-    image_sboms,
-    nodes_without_image,
 )
-from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.stack_step import DesiredStack, StackState, StackStep
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, labelled_placement, plan_labels
-from swarmbook.model.change import Action, Change, Todo
+from swarmbook.components.swarm.node_labels import labelled_placement
+from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check, equal
-from swarmbook.model.deployed import Material
 from swarmbook.params import Params
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
 
 @dataclass(frozen=True)
-class Endpoint:
+class EndpointState(StackState):
     """The observed state of the endpoint.
 
     Args:
-        lacking: The nodes without the HAProxy image.
-        configs: The names of the swarm's configs.
-        specs: The specification hash on each service, by role.
         health: Each container's health status, by node and role.
-        taken: The other process that listens on one of the endpoint's ports, by node.
-        prepared: The nodes whose label allows HAProxy to start there.
+        port_conflicts: The other process that listens on one of the endpoint's ports, by node.
     """
 
-    lacking: tuple[str, ...] = ()
-    configs: frozenset[str] = frozenset()
-    specs: Mapping[str, str] = field(default_factory=dict)
     health: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    taken: Mapping[str, str] = field(default_factory=dict)
-    prepared: frozenset[str] = frozenset()
+    port_conflicts: Mapping[str, str] = field(default_factory=dict)
+
+    def containers(self) -> list[tuple[str, str, str]]:
+        """List the node, role and health status of each expected container."""
+        return [(node, role, health.get(role, "none")) for node, health in self.health.items() for role in ROLES]
 
 
-@dataclass(frozen=True)
-class DesiredEndpoint:
-    """The endpoint's stack file, and its HAProxy configurations by config name."""
-
-    params: Params
-    image: str
-    document: Mapping[str, Any]
-    settings: Mapping[str, str]
-
-    @property
-    def specs(self) -> dict[str, str]:
-        """The specification hash of each service, by role."""
-        return {
-            role: service["deploy"]["labels"][stack.SPEC_LABEL] for role, service in self.document["services"].items()
-        }
-
-
-def desired_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint:
+def desired_endpoint(params: Params, cluster: str, image: str) -> DesiredStack:
     """Build the endpoint's stack for the swarmbook cluster ``cluster``, with this HAProxy image."""
-    services, settings = {}, {}
+    services, configs = {}, {}
     for role in ROLES:
         text = haproxy_cfg(params, role)
         config = f"{endpoint_name(params, role)}-{hashlib.sha256(text.encode()).hexdigest()[:10]}"
-        settings[config] = text
+        configs[config] = text
         service: dict[str, Any] = {
             "image": image,
             "user": "haproxy",
@@ -128,12 +98,12 @@ def desired_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoin
         "version": "3.12",
         "services": services,
         "networks": {"overlay": {"external": True, "name": params.overlay_network}},
-        "configs": {name: {"external": True} for name in settings},
+        "configs": {name: {"external": True} for name in configs},
     }
-    return DesiredEndpoint(params, image, document, settings)
+    return DesiredStack(params, document, configs)
 
 
-class Deploy(Step[Endpoint, DesiredEndpoint]):
+class Deploy(StackStep[EndpointState, DesiredStack]):
     """Start two HAProxy containers on every node, one for the writer and one for the readers.
 
     Raises:
@@ -142,131 +112,55 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
     """
 
     name = "endpoint"
+    empty_state = EndpointState()
 
-    def observe(self, book: Book) -> Endpoint:
-        manager = require_swarm(book)
-        client, params = book.engine(manager), book.params
-        lacking = nodes_without_image(book.engines(), image_of(book, "haproxy"))
-        results = book.fleet.each(lambda host: host.ask(_containers_probe(params), quiet=True), book.ready())
-        return Endpoint(
-            tuple(lacking),
-            client.configs(),
-            stack.specs(client, endpoint_stack(params)),
+    def stack_name(self, params: Params) -> str:
+        return endpoint_stack(params)
+
+    def images(self, params: Params) -> Mapping[str, tuple[str, ...]]:
+        return dict.fromkeys(params.nodes, ("haproxy",))
+
+    def observe_services(self, book: Book) -> EndpointState:
+        results = book.fleet.each(lambda host: host.ask(_containers_probe(book.params), quiet=True), book.ready())
+        return EndpointState(
             {node: health for node, (health, _) in results.items()},
-            {node: taken for node, (_, taken) in results.items() if taken},
-            labelled_nodes(client, endpoint_stack(params)),
+            {node: listener for node, (_, listener) in results.items() if listener},
         )
 
-    def want(self, book: Book, seen: Endpoint) -> DesiredEndpoint:
+    def want(self, book: Book, seen: EndpointState) -> DesiredStack:
         return desired_endpoint(book.params, book.cluster.name, image_of(book, "haproxy"))
 
-    def plan(self, wanted: DesiredEndpoint, seen: Endpoint) -> list[Change]:
-        for node, taken in seen.taken.items():
+    def plan(self, wanted: DesiredStack, seen: EndpointState) -> list[Change]:
+        for node, listener in seen.port_conflicts.items():
             raise WorldError(
                 f"a port of the endpoint is in use on {node}",
                 where=node,
                 wanted="free ports endpoint_writer_port and endpoint_reader_port",
-                seen=taken,
+                seen=listener,
                 next="choose another port, or stop the process that listens on it",
                 code=Code.MEMBER_PORT_TAKEN,
             )
-        changes = [Change(node, Action.IMAGES, ("HAProxy's image",)) for node in seen.lacking]
-        changes += plan_labels(endpoint_stack(wanted.params), seen.health, seen.prepared)
-        changes += [Change("cluster", Action.CONFIG, (name,)) for name in wanted.settings if name not in seen.configs]
-        changes += [
-            Change("cluster", Action.DEPLOY, (endpoint_service(wanted.params, role),))
-            for role, spec in wanted.specs.items()
-            if seen.specs.get(role) != spec
-        ]
-        if changes:
-            return changes
+        return super().plan(wanted, seen)
+
+    def plan_waits(self, wanted: DesiredStack, seen: EndpointState) -> list[Change]:
         return [
             Change(node, Action.AWAIT_ENDPOINT, (endpoint_service(wanted.params, role),))
-            for node, health in seen.health.items()
-            for role in ROLES
-            if health.get(role) != "healthy"
+            for node, role, health in seen.containers()
+            if health != "healthy"
         ]
 
-    def apply(self, book: Book, wanted: DesiredEndpoint, seen: Endpoint, changes: list[Change]) -> None:
-        params, manager = wanted.params, require_swarm(book)
-        with Todo(changes) as todo:
-            ensure_images(book, {change.host: ["haproxy"] for change in todo.take(Action.IMAGES)})
-            wanted = self.want(book, seen)  # the image has its full tag now
-            for change in todo.take(Action.CONFIG):
-                content = wanted.settings[change.things[0]]
-                labels = {stack.CLUSTER_LABEL: book.cluster.name, "swarmbook.galera": params.mariadb_cluster_name}
-                started = time.monotonic()
-                book.engine(manager).create_config(change.things[0], content.encode(), labels=labels)
-                command = f"docker config create {change.things[0]} - <<'END'\n{content}END"
-                book.transcript.record(manager, command, 0, time.monotonic() - started)
-            deployed = {change.things[0] for change in todo.take(Action.DEPLOY)}
-            if deployed:
-                stack.deploy(book, manager, endpoint_stack(params), wanted.document)
-            # Label the nodes after deploying. Otherwise Swarm would start the old version there and replace it at once.
-            apply_labels(book, manager, todo.take(Action.LABEL))
-            todo.take(Action.AWAIT_ENDPOINT)
-        self._wait(book, wanted)
+    def wait(self, book: Book) -> None:
+        def unhealthy() -> list[str]:
+            containers = self.observe_services(book).containers()
+            return [f"{node}: {role} {health}" for node, role, health in containers if health != "healthy"]
 
-    def _wait(self, book: Book, wanted: DesiredEndpoint) -> None:
-        client = book.engine(require_swarm(book))
+        self.wait_for_rollout(book, "the endpoint's containers are healthy on every node", "writer", unhealthy)
 
-        def poll() -> tuple[bool, str]:
-            results = book.fleet.each(lambda host: host.ask(_containers_probe(wanted.params), quiet=True), book.ready())
-            unhealthy = [
-                f"{node}: {role} {health.get(role, 'none')}"
-                for node, (health, _) in results.items()
-                for role in ROLES
-                if health.get(role) != "healthy"
-            ]
-            rolling = [
-                f"{role}: update {service.update}"
-                for role, service in client.stack_services(endpoint_stack(wanted.params)).items()
-                if service.update not in ("", "completed")
-            ]
-            return not unhealthy and not rolling, "; ".join([*unhealthy, *rolling])
-
-        wait_for(
-            "the endpoint's containers are healthy on every node",
-            poll,
-            timeout_s=wanted.params.wait_timeout,
-            where="cluster",
-            next=f"swarmbook ssh {wanted.params.nodes[0]} docker service ps --no-trunc {endpoint_service(wanted.params, 'writer')}",
-            first_s=0.2,
-        )
-
-    def verify(self, wanted: DesiredEndpoint, seen: Endpoint) -> list[Check]:
-        rows = [
-            equal(
-                "cluster", f"service {endpoint_service(wanted.params, role)}", "as the file says",
-                "as the file says" if seen.specs.get(role) == spec else "another",
-            )
-            for role, spec in wanted.specs.items()
-        ]  # fmt: skip
-        return rows + [
-            equal(node, f"container of {endpoint_name(wanted.params, role)}", "healthy", health.get(role, "none"))
-            for node, health in seen.health.items()
-            for role in ROLES
+    def verify(self, wanted: DesiredStack, seen: EndpointState) -> list[Check]:
+        return self.check_definitions(wanted, seen) + [
+            equal(node, f"container of {endpoint_name(wanted.params, role)}", "healthy", health)
+            for node, role, health in seen.containers()
         ]
-
-    def files(self, book: Book, wanted: DesiredEndpoint) -> Mapping[str, str]:
-        name = endpoint_stack(wanted.params)
-        files = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
-        if not nodes_without_image({wanted.params.nodes[0]: book.engine(book.ready()[0])}, wanted.image):
-            files |= image_sboms(book.engine(book.ready()[0]), [wanted.image])
-        return files
-
-    def materials(self, book: Book, wanted: DesiredEndpoint, seen: Endpoint) -> list[Material]:
-        return image_materials(book.engines(seen.health), {node: [wanted.image] for node in seen.health})
-
-    def assume(self, ahead: Forecast, params: Params, seen: Endpoint | None) -> Endpoint:
-        known = seen or Endpoint()
-        new = [node for node in params.nodes if node not in known.health]
-        return replace(
-            known,
-            lacking=(*known.lacking, *new),
-            health={**known.health, **{node: {} for node in new}},
-            prepared=known.prepared - set(new),
-        )
 
 
 _HEALTH = ("starting", "healthy", "unhealthy")

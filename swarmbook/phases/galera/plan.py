@@ -63,12 +63,8 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
     changes = [
         Change(name, Action.IMAGES, ("MariaDB's image",)) for name, member in members.items() if not member.image
     ]
-    changes += [
-        Change("cluster", Action.SECRET, (stack.secret_base(name),))
-        for name in desired.secrets
-        if name not in observed.secrets
-    ]
-    changes += [Change("cluster", Action.CONFIG, (name,)) for name in desired.settings if name not in observed.configs]
+    changes += stack.plan_secrets(desired.secrets, observed.secrets)
+    changes += stack.plan_configs(desired.settings, observed.configs)
     if not observed.token:
         changes.append(Change("cluster", Action.TOKEN, (token_name(params.mariadb_cluster_name),)))
     folder = (data_folder(params),)

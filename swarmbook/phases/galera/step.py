@@ -148,16 +148,9 @@ class Bootstrap(Step[Galera, GaleraStack]):
         """Create the secrets, the config with the server's settings, and the members' token."""
         cluster = wanted.params.mariadb_cluster_name
         manager = require_swarm(book)
-        client = book.engine(manager)
         labels = {"swarmbook.galera": cluster}
-        bases = {base for change in todo.take(Action.SECRET) for base in change.things}
-        contents = {name: content for name, content in wanted.secrets.items() if stack.secret_base(name) in bases}
-        stack.ensure_secrets(book, client, contents, labels)
-        for change in todo.take(Action.CONFIG):
-            (name,) = change.things
-            content = wanted.settings[name]
-            client.create_config(name, content.encode(), labels={stack.CLUSTER_LABEL: book.cluster.name, **labels})
-            book.transcript.record(manager, f"docker config create {name} - <<'END'\n{content}END", 0, 0.0)
+        stack.create_secrets(book, manager, todo.take(Action.SECRET), wanted.secrets, labels)
+        stack.create_configs(book, manager, todo.take(Action.CONFIG), wanted.settings, labels)
         for change in todo.take(Action.TOKEN):
             token = _token(book)
             assert change.things == (token.name,)

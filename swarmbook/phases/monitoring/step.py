@@ -2,35 +2,21 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
-from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.book.forecast import Forecast
-from swarmbook.book.step import Step
 from swarmbook.components.galera.members import (
     MONITORING_SERVICES,
     docker_ps_command,
     monitoring_service,
     monitoring_stack,
 )
-from swarmbook.components.images.delivery import (
-    ensure_images,
-    image_materials,
-    image_of,
-    image_sboms,
-    missing_images,
-)
 from swarmbook.components.monitoring.services import FOLDER, DesiredMonitoring, desired_monitoring, image_nodes
-from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.stack_step import StackState, StackStep
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, plan_labels
-from swarmbook.images.pins import recipe_of
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
-from swarmbook.model.deployed import Material
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe
@@ -59,24 +45,10 @@ class NodeServices:
 
 
 @dataclass(frozen=True)
-class MonitoringState:
-    """The observed state of the monitoring stack.
-
-    Args:
-        nodes: The services on each node.
-        lacking: The tags of the missing images, by node.
-        configs: The names of the swarm's configs.
-        secrets: The names of the swarm's secrets.
-        specs: The definition hash of each service.
-        prepared: The nodes that are labelled to run the node exporter.
-    """
+class MonitoringState(StackState):
+    """The observed state of the monitoring stack, with the services on each node."""
 
     nodes: Mapping[str, NodeServices]
-    lacking: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    configs: frozenset[str] = frozenset()
-    secrets: frozenset[str] = frozenset()
-    specs: Mapping[str, str] = field(default_factory=dict)
-    prepared: frozenset[str] = frozenset()
 
 
 def on_node(params: Params) -> Probe[NodeServices]:
@@ -101,7 +73,7 @@ c=$(@!{prometheus} -q | head -n 1)
     return Probe(script, read)
 
 
-def not_running(wanted: DesiredMonitoring, state: MonitoringState) -> list[str]:
+def not_running(state: MonitoringState) -> list[str]:
     """Describe the services that are not running yet."""
     problems = [
         f"{node}: no node-exporter" for node, services in state.nodes.items() if "node-exporter" not in services.running
@@ -113,7 +85,7 @@ def not_running(wanted: DesiredMonitoring, state: MonitoringState) -> list[str]:
     return problems
 
 
-class Deploy(Step[MonitoringState, DesiredMonitoring]):
+class Deploy(StackStep[MonitoringState, DesiredMonitoring]):
     """Start Prometheus and the mysqld exporter on a manager, and a node exporter on every node.
 
     Raises:
@@ -121,142 +93,45 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
     """
 
     name = "watch"
+    empty_state = MonitoringState({})
 
-    def observe(self, book: Book) -> MonitoringState:
-        client, params = book.engine(require_swarm(book)), book.params
-        tags = {node: [image_of(book, name) for name in names] for node, names in image_nodes(params).items()}
-        ready = book.ready()
-        lacking = missing_images(book.engines(), {node: tags[node] for node in ready})
-        return MonitoringState(
-            book.fleet.each(lambda host: host.ask(on_node(params), quiet=True), ready),
-            {node: found for node, found in lacking.items() if found},
-            client.configs(),
-            client.secrets(),
-            stack.specs(client, monitoring_stack(params)),
-            labelled_nodes(client, monitoring_stack(params)),
-        )
+    def stack_name(self, params: Params) -> str:
+        return monitoring_stack(params)
+
+    def images(self, params: Params) -> Mapping[str, tuple[str, ...]]:
+        return image_nodes(params)
+
+    def observe_services(self, book: Book) -> MonitoringState:
+        return MonitoringState(book.fleet.each(lambda host: host.ask(on_node(book.params), quiet=True), book.ready()))
 
     def want(self, book: Book, seen: MonitoringState) -> DesiredMonitoring:
         return desired_monitoring(book)
 
-    def plan(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Change]:
-        changes = [
-            # Omit the content hash: it is unknown until the image is built, so the plan would change after the build.
-            Change(node, Action.IMAGES, tuple(tag.partition("-")[0] for tag in lacking))
-            for node, lacking in seen.lacking.items()
-        ]
-        changes += [
+    def plan_preparation(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Change]:
+        return [
             Change(node, Action.PUT_FILES, (_IDENTITY_FILE,))
-            for node, line in wanted.lines.items()
-            if seen.nodes[node].line != line
+            for node, identity in wanted.identities.items()
+            if seen.nodes.get(node, NodeServices()).line != identity
         ]
-        changes += plan_labels(monitoring_stack(wanted.params), wanted.lines, seen.prepared)
-        changes += [
-            Change("cluster", Action.SECRET, (stack.secret_base(name),))
-            for name in wanted.secrets
-            if name not in seen.secrets
-        ]
-        changes += [Change("cluster", Action.CONFIG, (name,)) for name in wanted.configs if name not in seen.configs]
-        changes += [
-            Change("cluster", Action.DEPLOY, (monitoring_service(wanted.params, name),))
-            for name, spec in wanted.specs.items()
-            if seen.specs.get(name) != spec
-        ]
-        if not changes and not_running(wanted, seen):
-            changes.append(Change("cluster", Action.AWAIT_WATCH))
-        if old := stack.replaced_secrets(seen.secrets, wanted.secrets):
-            changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
-        return changes
 
-    def apply(self, book: Book, wanted: DesiredMonitoring, seen: MonitoringState, changes: list[Change]) -> None:
-        params, manager = wanted.params, require_swarm(book)
-        labels = {"swarmbook.galera": params.mariadb_cluster_name}
-        with Todo(changes) as todo:
-            ensure_images(book, {change.host: wanted.images[change.host] for change in todo.take(Action.IMAGES)})
-            wanted = self.want(book, seen)  # the images' full tags are known now
-            for change in todo.take(Action.PUT_FILES):
-                book.fleet[change.host].put(_README, _README_TEXT)
-                book.fleet[change.host].put(_IDENTITY_FILE, wanted.lines[change.host])
-            bases = {change.things[0] for change in todo.take(Action.SECRET)}
-            made = {name: text for name, text in wanted.secrets.items() if stack.secret_base(name) in bases}
-            stack.ensure_secrets(book, book.engine(manager), made, labels)
-            for change in todo.take(Action.CONFIG):
-                content = wanted.configs[change.things[0]]
-                started = time.monotonic()
-                book.engine(manager).create_config(
-                    change.things[0], content.encode(), labels={stack.CLUSTER_LABEL: book.cluster.name, **labels}
-                )
-                command = f"docker config create {change.things[0]} - <<'END'\n{content}END"
-                book.transcript.record(manager, command, 0, time.monotonic() - started)
-            if todo.take(Action.DEPLOY):
-                stack.deploy(book, manager, monitoring_stack(params), wanted.document)
-            # label after deploying, so that only the new definition starts
-            apply_labels(book, manager, todo.take(Action.LABEL))
-            todo.take(Action.AWAIT_WATCH)
-            self._wait(book, wanted)
-            for change in todo.take(Action.REMOVE_SECRETS):
-                stack.remove_secrets(book, manager, change.things)
+    def prepare(self, book: Book, wanted: DesiredMonitoring, seen: MonitoringState, todo: Todo) -> None:
+        for change in todo.take(Action.PUT_FILES):
+            book.fleet[change.host].put(_README, _README_TEXT)
+            book.fleet[change.host].put(_IDENTITY_FILE, wanted.identities[change.host])
 
-    def _wait(self, book: Book, wanted: DesiredMonitoring) -> None:
-        client = book.engine(require_swarm(book))
+    def plan_waits(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Change]:
+        return [Change("cluster", Action.AWAIT_WATCH)] if not_running(seen) else []
 
-        def done() -> tuple[bool, str]:
-            state = MonitoringState(
-                book.fleet.each(lambda host: host.ask(on_node(wanted.params), quiet=True), book.ready())
-            )
-            rolling = [
-                f"{name}: update {service.update}"
-                for name, service in client.stack_services(monitoring_stack(wanted.params)).items()
-                if service.update not in ("", "completed")
-            ]
-            missing = [*not_running(wanted, state), *rolling]
-            return not missing, "; ".join(missing)
-
-        wait_for(
-            "Prometheus and the exporters are running",
-            done,
-            timeout_s=wanted.params.wait_timeout,
-            where="cluster",
-            next=f"swarmbook ssh {wanted.params.nodes[0]} docker service ps --no-trunc {monitoring_service(wanted.params, 'prometheus')}",
-            first_s=0.2,
-        )
+    def wait(self, book: Book) -> None:
+        goal = "Prometheus and the exporters are running"
+        self.wait_for_rollout(book, goal, "prometheus", lambda: not_running(self.observe_services(book)))
 
     def verify(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Check]:
-        rows = [
-            equal(
-                "cluster", f"service {monitoring_service(wanted.params, name)}", "as the file says",
-                "as the file says" if seen.specs.get(name) == spec else "another",
-            )
-            for name, spec in wanted.specs.items()
-        ]  # fmt: skip
-        rows.append(equal("cluster", "does not run yet", "none", "; ".join(not_running(wanted, seen)) or "none"))
-        return [*rows, stack.replaced_secrets_check(seen.secrets, wanted.secrets)]
-
-    def files(self, book: Book, wanted: DesiredMonitoring) -> Mapping[str, str]:
-        name = monitoring_stack(wanted.params)
-        found = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
-        node = next((node for node in book.ready() if len(wanted.images[node]) == len(wanted.tags)), "")
-        tags = list(wanted.tags.values())
-        if node and not any(missing_images({node: book.engine(node)}, {node: tags}).values()):
-            found |= image_sboms(book.engine(node), tags)
-        return found
-
-    def materials(self, book: Book, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Material]:
-        tags = {node: [wanted.tags[name] for name in wanted.images[node]] for node in seen.nodes}
-        return image_materials(book.engines(seen.nodes), tags)
-
-    def assume(self, ahead: Forecast, params: Params, seen: MonitoringState | None) -> MonitoringState:
-        known = seen or MonitoringState({})
-        names = image_nodes(params)
-        new = [node for node in params.nodes if node not in known.nodes]
-        return MonitoringState(
-            {**known.nodes, **{node: NodeServices() for node in new}},
-            {**known.lacking, **{node: tuple(recipe_of(params, name).tag for name in names[node]) for node in new}},
-            known.configs,
-            known.secrets,
-            known.specs,
-            known.prepared - set(new),
-        )
+        return [
+            *self.check_definitions(wanted, seen),
+            equal("cluster", "does not run yet", "none", "; ".join(not_running(seen)) or "none"),
+            stack.replaced_secrets_check(seen.secrets, wanted.secrets),
+        ]
 
 
 deploy = Deploy()

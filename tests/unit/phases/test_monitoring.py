@@ -141,12 +141,12 @@ def test_services_that_are_not_running_are_listed() -> None:
         return MonitoringState(nodes)
 
     whole = NodeServices("n1", frozenset({"node-exporter", "mysqld-exporter", "prometheus"}), True)
-    assert not_running(None, seen(n1=whole, n2=NodeServices("n2", frozenset({"node-exporter"})))) == []  # type: ignore[arg-type]
-    assert not_running(None, seen(n1=NodeServices())) == [
+    assert not_running(seen(n1=whole, n2=NodeServices("n2", frozenset({"node-exporter"})))) == []
+    assert not_running(seen(n1=NodeServices())) == [
         "n1: no node-exporter",
         "Prometheus is not ready",
         "no mysqld-exporter",
-    ]  # type: ignore[arg-type]
+    ]
 
 
 def test_with_watch_adds_notebook_24_to_a_run() -> None:

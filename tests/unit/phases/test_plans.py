@@ -445,16 +445,15 @@ def test_endpoint_plans_match_their_cases(file: Path) -> None:
         desired = endpoint_step.desired_endpoint(params, "lab", "swarmbook/haproxy:x")
         for change in case.get("changes", ()):  # a config's name ends with the hash of its content
             change["things"] = [
-                next(name for name in desired.settings if name.startswith(thing[: -len("CONFIG")])) if thing.endswith("-CONFIG") else thing
+                next(name for name in desired.configs if name.startswith(thing[: -len("CONFIG")])) if thing.endswith("-CONFIG") else thing
                 for thing in change["things"]
             ]  # fmt: skip
         if observed.get("configs") == "wanted":
-            observed["configs"] = frozenset(desired.settings)
+            observed["configs"] = frozenset(desired.configs)
         if observed.get("specs") == "wanted":
             observed["specs"] = desired.specs
-        observed["lacking"] = tuple(observed.get("lacking", ()))
-        observed["prepared"] = frozenset(observed.get("prepared", params.nodes))
-        return partial(endpoint.deploy.plan, desired, endpoint_step.Endpoint(**observed))
+        observed["labelled_nodes"] = frozenset(observed.get("labelled_nodes", params.nodes))
+        return partial(endpoint.deploy.plan, desired, endpoint_step.EndpointState(**observed))
 
     check(file, "20", prepare)
 
@@ -471,9 +470,7 @@ def test_monitoring_plans_match_their_cases(file: Path) -> None:
             services.document(params, "lab", tags, secrets, configs),
             dict.fromkeys(configs.values(), "text"),
             dict.fromkeys(secrets.values(), "secret"),
-            {node: services.node_line(node, "192.0.2.1", 8501, "manager") for node in params.nodes},
-            services.image_nodes(params),
-            tags,
+            identities={node: services.node_line(node, "192.0.2.1", 8501, "manager") for node in params.nodes},
         )
         for key, names in (("secrets", secrets), ("configs", configs)):
             given = observed.get(key, ())
@@ -482,17 +479,12 @@ def test_monitoring_plans_match_their_cases(file: Path) -> None:
             observed["specs"] = desired.specs
         nodes = {}
         for node, raw in observed["nodes"].items():
-            line = desired.lines[node] if raw.get("line") == "wanted" else raw.get("line", "")
+            line = desired.identities[node] if raw.get("line") == "wanted" else raw.get("line", "")
             nodes[node] = monitoring_step.NodeServices(
                 line, frozenset(raw.get("running", ())), raw.get("healthy", False)
             )
-        observed["prepared"] = frozenset(observed.get("prepared", params.nodes))
-        lacking = {node: tuple(images) for node, images in observed.get("lacking", {}).items()}
-        return partial(
-            monitoring.deploy.plan,
-            desired,
-            monitoring_step.MonitoringState(**{**observed, "nodes": nodes, "lacking": lacking}),
-        )
+        observed["labelled_nodes"] = frozenset(observed.get("labelled_nodes", params.nodes))
+        return partial(monitoring.deploy.plan, desired, monitoring_step.MonitoringState(**{**observed, "nodes": nodes}))
 
     check(file, "24", prepare)
 

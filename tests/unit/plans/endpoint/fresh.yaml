@@ -1,12 +1,12 @@
 case: there is no endpoint yet
 observed:
-  prepared: []
-  lacking: [sw1, sw2, sw3]
+  labelled_nodes: []
+  missing_images: {sw1: ["swarmbook/haproxy:1-2"], sw2: ["swarmbook/haproxy:1-2"], sw3: ["swarmbook/haproxy:1-2"]}
   health: {sw1: {}, sw2: {}, sw3: {}}
 changes:
-- {host: sw1, action: images, things: ["HAProxy's image"]}
-- {host: sw2, action: images, things: ["HAProxy's image"]}
-- {host: sw3, action: images, things: ["HAProxy's image"]}
+- {host: sw1, action: images, things: ["swarmbook/haproxy:1"]}
+- {host: sw2, action: images, things: ["swarmbook/haproxy:1"]}
+- {host: sw3, action: images, things: ["swarmbook/haproxy:1"]}
 - {host: sw1, action: label, things: [galera-endpoint=ready]}
 - {host: sw2, action: label, things: [galera-endpoint=ready]}
 - {host: sw3, action: label, things: [galera-endpoint=ready]}

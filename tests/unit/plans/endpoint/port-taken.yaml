@@ -1,7 +1,7 @@
 case: another process listens on a port to be published
 params: {endpoint_writer_port: 3307}
 observed:
-  taken: {sw2: 'LISTEN 0.0.0.0:3307 users:(("nc"))'}
+  port_conflicts: {sw2: 'LISTEN 0.0.0.0:3307 users:(("nc"))'}
   health: {sw1: {}, sw2: {}, sw3: {}}
 error: WorldError
 says: ["a port of the endpoint is in use on sw2", "nc"]
