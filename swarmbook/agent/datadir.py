@@ -127,7 +127,9 @@ def examine(processes: Processes) -> tuple[Data, str]:
         remove(*(path for path in DATA.iterdir() if path.name not in (".sst", "lost+found")), DATA / ".sst")
     (DATA / "sst_in_progress").unlink(missing_ok=True)
     if not (DATA / "ibdata1").exists():
-        return Data(Condition.NONE, read_position(read(REACHED)), forks), ""
+        # Unreadable data that was set aside may hold the last commits, until a state transfer has succeeded.
+        reached = read(REACHED)
+        return Data(Condition.NONE, read_position(reached), forks, irreplaceable=reached == "unknown\n"), ""
     saved = saved_state()
     if saved.uuid != NOTHING.uuid and saved.seqno >= 0:
         return Data(Condition.SOUND, saved, forks), ""
@@ -185,6 +187,8 @@ def set_aside() -> None:
     Raises:
         Failure: The disk has no room for a second datadir.
     """
+    if not (DATA / "ibdata1").exists():  # an earlier attempt to join has moved it
+        return
     used = sum(os.lstat(f"{folder}/{name}").st_blocks * 512 for folder, _, names in os.walk(DATA) for name in names)
     disk = os.statvfs(DATA)
     problem = "this member's data may hold transactions that the cluster lacks"

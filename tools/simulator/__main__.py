@@ -1,4 +1,4 @@
-"""Run seeded fault schedules against the startup, recovery and election rules.
+"""Run seeded fault schedules against the startup, recovery, election and restore rules.
 
 Usage: python -m tools.simulator [--schedules 100000] [--members 3 5] [--first 0]
 
@@ -11,6 +11,7 @@ import argparse
 import sys
 import time
 
+from tools.simulator.clocks import restore_with_a_wrong_clock
 from tools.simulator.galera import Violation
 from tools.simulator.schedule import Schedule
 
@@ -28,6 +29,7 @@ def main() -> int:
             schedule = Schedule(seed, size)
             try:
                 schedule.run()
+                restore_with_a_wrong_clock(seed, size)
             except Violation as violation:
                 print(*schedule.trace, f"{size} members, seed {seed}: {violation}", sep="\n")
                 return 1

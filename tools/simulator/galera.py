@@ -1,4 +1,4 @@
-"""A model of Galera and InnoDB, and the safety rules. docs/startup.md lists the assumptions that it makes."""
+"""A model of Galera and InnoDB, and the safety rules. CONTRIBUTING.md lists the assumptions that it makes."""
 
 from __future__ import annotations
 
@@ -61,6 +61,15 @@ class Member:
     read_only: bool = True
     memory: Memory = field(default_factory=Memory)
     causal_view: Group | None = None  # the view in which its agent last made a causal read
+    agent_hung_at: float | None = None
+    fence_fails_at: float | None = None  # set while a blocked handover keeps it out of HAProxy
+    long_statement: bool = False  # an administrator's write, which blocks the fence
+    read_lock: bool = False  # an administrator holds the global read lock
+
+    @property
+    def accepts_writes(self) -> bool:
+        """Whether it is writable, and its agent passes HAProxy's health check."""
+        return not self.read_only and self.agent_hung_at is None and self.fence_fails_at is None
 
 
 class Galera:
@@ -89,7 +98,7 @@ class Galera:
 
     def commit(self, origin: Member, row: Row | None = None) -> bool:
         """Commit a client's transaction or a change of the election's row. The other members only receive it."""
-        if origin.state is not State.PRIMARY or not origin.group or not origin.group.intact():
+        if origin.state is not State.PRIMARY or not origin.group or not origin.group.intact() or origin.read_lock:
             return False
         transaction = self._order(origin.group)
         self.apply(origin)
@@ -132,7 +141,8 @@ class Galera:
         del member.log[member.synced :]
         member.state, member.group, member.queue, member.transfer, member.peer_reports = None, None, [], "", []
         member.read_only, member.memory, member.view, member.history = True, Memory(), (), ""
-        member.unreadable = False
+        member.unreadable = member.long_statement = member.read_lock = False
+        member.agent_hung_at = member.fence_fails_at = None
 
     def stop(self, member: Member) -> None:
         """Stop a member cleanly. It leaves its group, and no longer counts towards the quorum."""
@@ -192,6 +202,7 @@ class Galera:
             self._install(group.uuid, group.log, reachable, group)
         elif member.state is State.PRIMARY:
             member.state, member.group = State.NON_PRIMARY, None
+            member.long_statement = member.read_lock = False  # the server closes its sessions
         else:
             self.crash(member)
 
@@ -259,7 +270,7 @@ class Galera:
         serving = [each for each in self.members if each.group in intact and each.state is State.PRIMARY]
         if len({each.group for each in serving}) > 1:
             raise Violation("rule 3: two primary components serve, and each elects a writer")
-        if len(writers := [each.name for each in serving if not each.read_only]) > 1:
+        if len(writers := [each.name for each in serving if each.accepts_writes]) > 1:
             raise Violation(f"rule 3: {' and '.join(writers)} accept writes")
         for each in serving:
             assert each.group is not None

@@ -1,25 +1,28 @@
-"""The two startup shortcuts of release 0.1.0 that could lose commits. Tests use them to validate the simulator."""
+"""The rules of earlier releases that lost or stopped commits. Tests use them to validate the simulator."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
+from swarmbook.agent.election import Row
 from swarmbook.agent.history import Condition
 from swarmbook.agent.startup import Action, Decision, Report, State
 from tools.simulator.galera import Member
-from tools.simulator.schedule import current_rules
+from tools.simulator.schedule import Schedule, current_rules
 
 
 def _last_view(member: Member, decision: Decision) -> list[Member]:
     """Return the members of the last primary view, if this member waits and is free to use a shortcut."""
     waits = member.state is State.WAITING and decision.action is Action.WAIT and not member.orders.hold
     return (
-        list(member.saved_view.members) if waits and member.saved_view and member.condition is Condition.SOUND else []
+        list(member.saved_view.members)
+        if waits and member.saved_view and member.data.condition is Condition.SOUND
+        else []
     )
 
 
 def last_view_is_enough(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
-    """Resume once all members of the last primary view are back, unless another responding member is further ahead."""
+    """0.1.0: resume once all members of the last primary view are back, unless another responding member is further ahead."""
     decision = current_rules(member, report, peers)
     last = _last_view(member, decision)
     waiting = {each.name: each for each in (report, *peers) if each.state is State.WAITING and each.data.position}
@@ -37,8 +40,22 @@ def last_view_is_enough(member: Member, report: Report, peers: Sequence[Report])
 
 
 def last_alone_is_enough(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
-    """Bootstrap if this member was alone in its last primary view, and no member that serves has answered for 5 s."""
+    """0.1.0: bootstrap if this member was alone in its last primary view, and no serving member has answered for 5 s."""
     decision = current_rules(member, report, peers)
     if len(_last_view(member, decision)) == 1:
         return Decision(Action.BOOTSTRAP, "this member was alone in the last view", 5)
     return decision
+
+
+class UnwatchedAgents(Schedule):
+    """0.2.0: the supervisor restarts an agent only when it exits."""
+
+    def _watch_agent(self, member: Member) -> None:
+        pass
+
+
+class EndlessHandovers(Schedule):
+    """0.2.0: after a failed fence, the agent starts the same handover again."""
+
+    def _withdraw_handover(self, member: Member, row: Row) -> None:
+        pass

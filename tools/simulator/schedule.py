@@ -7,9 +7,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from swarmbook.agent import election, startup
+from swarmbook.agent.client import LOCK_TIMEOUT_S
 from swarmbook.agent.election import MemberId, Observation, Row
 from swarmbook.agent.history import Condition, Data, Position
+from swarmbook.agent.peers import TIMEOUT_S
 from swarmbook.agent.startup import Action, Decision, Orders, Report, State
+from swarmbook.agent.supervisor import MAX_AGENT_TIMEOUTS
 from swarmbook.phases.recovery import decide
 from swarmbook.phases.recovery.decide import MemberState
 from tools.simulator.galera import Galera, Member, Violation
@@ -19,6 +22,8 @@ Rules = Callable[[Member, Report, Sequence[Report]], Decision]
 _STEPS = 70
 #: Rounds of five seconds in which the cluster must recover after the last fault.
 _ROUNDS = 100
+#: Seconds for which one stuck session or process may stop the commits of a healthy cluster.
+_MAX_PAUSE_S = 15
 
 
 def current_rules(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
@@ -46,7 +51,8 @@ class Schedule:
         self.galera.begin()
         usual = {self._write: 5, self._apply: 1, self._server: 5, self._supervise: 5, self._boot: 2, self._progress: 12}
         faults = [self._crash, self._stop, self._outage, self._partition, self._heal, self._switch, self._operator]
-        faults += [self._outvote, self._unreadable]
+        stuck = [self._hang_agent, self._block_handover, self._read_lock]
+        faults += [self._outvote, self._unreadable, self.rng.choice(stuck)]
         # Each schedule has its own mix, so that rare combinations are common in some of them.
         events = [*usual, *faults]
         weights = [weight * self.rng.uniform(0.2, 1.8) for weight in usual.values()]
@@ -58,6 +64,7 @@ class Schedule:
         self._unreliable = 0
         self._heal(self.members[0])
         self._recover()
+        self._bound_pause(self.rng.choice(stuck))
 
     def _do(self, event: Callable[[Member], None], member: Member) -> None:
         self.trace.append(f"{event.__name__.lstrip('_')} {member.name}")
@@ -71,7 +78,7 @@ class Schedule:
             for member in self.rng.sample(self.members, len(self.members)):
                 self._do(self._progress, member)
             if all(each.state is State.PRIMARY and each.group is self.members[0].group for each in self.members):
-                if any(not each.read_only and self.galera.commit(each) for each in self.members):
+                if not any(each.agent_hung_at for each in self.members) and self._commit():
                     return self.galera.check()
             elif all(each.state is State.WAITING and self._decide(each).waits_for for each in self.members):
                 if unreadable := [each for each in self.members if each.unreadable]:
@@ -86,6 +93,19 @@ class Schedule:
                 self._do(self._operator, self.rng.choice(self.members))
         raise Violation(f"no recovery: {[(each.name, each.state, self._decide(each).why) for each in self.members]}")
 
+    def _bound_pause(self, fault: Callable[[Member], None]) -> None:
+        """Inject one fault into the recovered cluster, and require a commit within the time limit."""
+        for member in self.members:
+            member.long_statement = False
+        self._do(fault, self.rng.choice(self.members))
+        for _ in range(2 * _MAX_PAUSE_S):
+            self._now += 0.5
+            for member in self.members:
+                self._do(self._progress, member)
+            if self._commit():
+                return
+        raise Violation(f"rule 9: no commit for {_MAX_PAUSE_S} s after {fault.__name__.lstrip('_')}")
+
     def _progress(self, member: Member) -> None:
         """Give each process of a member one turn."""
         self._boot(member)
@@ -99,10 +119,24 @@ class Schedule:
 
     # Clients and faults
 
+    def _commit(self) -> bool:
+        return any(each.accepts_writes and self.galera.commit(each) for each in self.members)
+
     def _write(self, _: Member) -> None:
+        self._commit()
+
+    def _hang_agent(self, member: Member) -> None:
+        if member.state is State.PRIMARY and member.agent_hung_at is None:
+            member.agent_hung_at = self._now
+
+    def _block_handover(self, target: Member) -> None:
+        """Start an endless statement on the writer, and request a switchover."""
         for member in self.members:
-            if not member.read_only:
-                self.galera.commit(member)
+            member.long_statement |= member.accepts_writes and member.state is State.PRIMARY
+        self._switch(target)
+
+    def _read_lock(self, member: Member) -> None:
+        member.read_lock |= member.accepts_writes and member.state is State.PRIMARY and not member.long_statement
 
     def _apply(self, member: Member) -> None:
         self.galera.apply(member, self.rng.choice((1, 100)))
@@ -174,7 +208,7 @@ class Schedule:
         if member.state is None:
             position = Position(member.uuid, len(member.log))
             member.data = Data(member.condition, member.reached if member.condition is Condition.NONE else position, member.forks, member.outvoted)  # fmt: skip
-            if member.unreadable:
+            if member.unreadable or member.data.position is None:
                 member.data = Data(Condition.NONE, None, member.forks, irreplaceable=True)
             member.state, member.ticket, member.decided = State.WAITING, f"ticket-{next(self.galera.ids)}", (None, 0.0)
 
@@ -187,12 +221,24 @@ class Schedule:
             reachable = (
                 each
                 for each in self.members
-                if each.state and each.partition == member.partition and each is not member
+                if each.state
+                and each.agent_hung_at is None
+                and each.partition == member.partition
+                and each is not member
             )
             member.peer_reports = [self._report(each) for each in reachable if self.rng.random() >= self._unreliable]
         return self._rules(member, self._report(member), member.peer_reports) if member.state else Decision()
 
+    def _watch_agent(self, member: Member) -> None:
+        """Replace a hung agent. The supervisor pauses for a second between its requests."""
+        if member.agent_hung_at and self._now - member.agent_hung_at >= MAX_AGENT_TIMEOUTS * (TIMEOUT_S + 1):
+            member.agent_hung_at = member.fence_fails_at = member.causal_view = None
+            member.memory = election.Memory()
+            for _ in range(2):  # a new agent makes a causal read and acts on it before it passes a health check
+                self._elect(member)
+
     def _supervise(self, member: Member) -> None:
+        self._watch_agent(member)
         if member.state in (None, State.PRIMARY):
             return
         decision = self._decide(member)
@@ -228,15 +274,24 @@ class Schedule:
     # The agent
 
     def _elect(self, member: Member) -> None:
-        if member.state not in (State.PRIMARY, State.NON_PRIMARY):
+        if member.state is None or member.agent_hung_at:
             return
         galera, group, primary = self.galera, member.group, member.state is State.PRIMARY
         view = tuple(MemberId(ticket, each.name) for each, ticket in group.members.items()) if group else ()
         candidates = tuple(each.name for each in group.members if each.state is State.PRIMARY) if group else ()
         me, row = MemberId(member.ticket, member.name), galera.row(member.log)
-        observation = Observation(me, primary, primary, False, member.read_only, view, row, member.causal_view is group)
-        decision = election.decide(observation, replace(member.memory, candidates=candidates), self._now)
+        desynced, current = member.read_lock, member.causal_view is group
+        observation = Observation(me, primary, primary and not desynced, desynced, member.read_only, view, row, current)
+        memory = replace(member.memory, candidates=candidates, read_lock_holders=(1,) * member.read_lock)
+        decision = election.decide(observation, memory, self._now)
         member.memory, action = decision.memory, decision.action
+        if action is election.Action.HAND_OVER and (member.long_statement or member.read_lock):
+            member.fence_fails_at = member.fence_fails_at or self._now + 3 * LOCK_TIMEOUT_S
+            if self._now >= member.fence_fails_at:
+                self._withdraw_handover(member, row)
+            return
+        member.fence_fails_at = None
+        member.read_lock &= action is not election.Action.END_READ_LOCK
         if action in (election.Action.OPEN, election.Action.FENCE, election.Action.HAND_OVER):
             member.read_only = action is not election.Action.OPEN
         if group is None or not group.intact():
@@ -250,6 +305,11 @@ class Schedule:
             galera.commit(member, Row(row.term + 1, decision.to or MemberId("", "")))
         elif action is election.Action.CANCEL_SWITCHOVER:
             galera.commit(member, replace(row, asked=""))
+
+    def _withdraw_handover(self, member: Member, row: Row) -> None:
+        member.memory, member.fence_fails_at = replace(member.memory, fence_blocked=True), None
+        if member.group and self.galera.row(member.group.log) == row:
+            self.galera.commit(member, replace(row, asked=""))
 
 
 def _member_state(member: Member) -> MemberState:

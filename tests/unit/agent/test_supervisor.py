@@ -149,7 +149,7 @@ def test_the_only_copy_of_a_commit_is_set_aside_before_any_state_transfer(member
     for _ in member.power_cuts(peer):
         assert member.boot(peer).state == "joining"
         assert [each.read_text() for each in member.root.glob("forked-*/ibdata1")] == [files["data/ibdata1"]]
-        assert not datadir.has_data()
+        assert len(list(member.root.glob("forked-*"))) == 1 and not datadir.has_data()
 
 
 @pytest.mark.parametrize("earlier", [{}, {"reached": f"{OLD}:2"}], ids=["", "after a recent transfer"])
@@ -161,7 +161,7 @@ def test_the_only_copy_of_a_commit_is_set_aside_before_any_state_transfer(member
 def test_a_joiner_still_reports_the_position_that_it_had_reached(member, files, position, earlier):
     member.write(files | earlier)
     for _ in member.power_cuts(serving()):
-        assert member.boot().position == position
+        assert [member.boot(*others).position for others in ([], [serving()], [])] == [position] * 3
 
 
 def test_an_incomplete_state_transfer_never_passes_for_data(member):

@@ -6,8 +6,10 @@ import pytest
 
 from swarmbook.agent import election
 from swarmbook.agent.startup import Action, Decision
+from swarmbook.model import pitr
+from tools.simulator.clocks import restore_with_a_wrong_clock
 from tools.simulator.galera import Violation
-from tools.simulator.released import last_alone_is_enough, last_view_is_enough
+from tools.simulator.released import EndlessHandovers, UnwatchedAgents, last_alone_is_enough, last_view_is_enough
 from tools.simulator.schedule import Schedule, current_rules
 
 
@@ -27,10 +29,10 @@ def test_a_seed_always_gives_the_same_schedule():
     assert first.trace == second.trace
 
 
-def finds_violation(rules, message, *, unattended=False):
+def finds_violation(rules, message, *, unattended=False, kind=Schedule):
     """Tell whether any schedule ends in a violation that contains this message."""
     for seed in range(3000):
-        schedule = Schedule(seed, 3, rules)
+        schedule = kind(seed, 3, rules)
         try:
             schedule.run()
         except Violation as violation:
@@ -79,3 +81,23 @@ def test_simulator_finds_a_cluster_that_never_recovers():
 def test_simulator_finds_an_election_that_opens_too_many_members(monkeypatch):
     monkeypatch.setattr(election, "_as_reader", lambda *_: election.Decision(election.Action.OPEN))
     assert finds_violation(current_rules, "rule 3")
+
+
+@pytest.mark.parametrize(("kind", "fault"), [(UnwatchedAgents, "hang_agent"), (EndlessHandovers, "block_handover")])
+def test_simulator_finds_the_write_outages_of_release_0_2_0(kind, fault):
+    assert finds_violation(current_rules, f"s after {fault}", kind=kind)
+
+
+def test_simulator_finds_a_read_lock_that_is_tolerated_for_too_long(monkeypatch):
+    monkeypatch.setattr(election, "MAX_READ_LOCK_S", 20)
+    assert finds_violation(current_rules, "s after read_lock")
+
+
+def test_a_restore_with_a_wrong_clock_is_right_or_refused():
+    assert {restore_with_a_wrong_clock(seed, 3) for seed in range(300)} == {True, False}
+
+
+def test_simulator_finds_the_commits_that_release_0_2_0_omitted_with_a_fast_clock(monkeypatch):
+    monkeypatch.setattr(pitr, "clocks_disagree", lambda *_: False)
+    with pytest.raises(Violation, match="rule 4"):
+        [restore_with_a_wrong_clock(seed, 3) for seed in range(300)]
