@@ -146,7 +146,7 @@ class StackStep(Step[State, Desired]):
             apply_labels(book, manager, todo.take(Action.LABEL))
             self.wait(book)
             for change in todo.take(Action.REMOVE_SECRETS):
-                stack.remove_secrets(book, manager, change.things)
+                stack.remove_secrets(book, manager, change.names)
 
     def wait_for_rollout(self, book: Book, goal: str, main_service: str, problems: Callable[[], list[str]]) -> None:
         """Wait until Swarm has updated every service and ``problems`` returns nothing."""

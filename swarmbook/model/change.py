@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
+from typing import Any, Generic, TypeVar
 
 from swarmbook.base.secrets import mask
 
 __all__ = ["NEW_NODE", "WAITS", "Action", "Change", "Todo", "Word", "by_host", "refuse_unknown", "typed"]
+
+_T = TypeVar("_T")
 
 
 class Word(str, Enum):
@@ -23,113 +26,124 @@ class Word(str, Enum):
 
 
 class Action(str, Enum):
-    """Every kind of change that a step can make. Each comment describes the contents of ``Change.things``.
+    """Every kind of change that a step can make.
+
+    The second string of an action lists the fields of its :class:`Change`, in their order in ``things``. ``*names``
+    takes any number of values, and ``name?`` may be missing.
 
     The values are stored in plan files and the ledger. Adding a value is compatible, but renaming a value requires a
     new plan ``FORMAT``.
     """
 
+    _value_: str
+    fields: tuple[str, ...]
+
+    def __new__(cls, value: str, fields: str = "") -> Action:
+        action = str.__new__(cls, value)
+        action._value_, action.fields = value, tuple(fields.split())
+        return action
+
     # A user's own step
-    CUSTOM = "custom"  # the description
+    CUSTOM = "custom", "*details"  # the description
     # 01: the key, the machines, the inventory
-    TAKE_KEY = "take-key"  # the key's file
+    TAKE_KEY = "take-key", "path"
     GENERATE_KEY = "generate-key"
     START_ENGINE_HERE = "start-engine-here"
-    CREATE = "create"  # price, if any
+    CREATE = "create", "*details"  # the price, if any
     ADOPT = "adopt"
-    ORDER = "order"  # specification, price
+    ORDER = "order", "name *details"  # the kind of machine, and its price
     AWAIT_MACHINE = "await-machine"
     START_MACHINE = "start-machine"
     PUT_KEY = "put-key"
-    SECURITY_GROUP = "security-group"  # the address ranges that may use SSH
+    SECURITY_GROUP = "security-group", "*addresses"  # the ranges that may use SSH
     JOIN_SECURITY_GROUP = "join-security-group"
-    TAG = "tag"  # tags
+    TAG = "tag", "*names"
     INVENTORY = "inventory"
     PIN = "pin"
-    REMOVE = "remove"  # one of the provider's resources, or the cluster's folder
+    REMOVE = "remove", "name"  # one of the provider's resources, or the cluster's folder
     # 02: packages and the second disk
     UPDATE = "update"
-    INSTALL = "install"  # packages
-    WIPE_DISK = "wipe-disk"  # device, then its contents
-    LAY_OUT = "lay-out"  # device, layout, then the layers to create; only the device if the kernel is unknown
-    MOUNT = "mount"  # device, mount point
-    REMOUNT = "remount"  # device, options
-    FSTAB = "fstab"  # device, options
-    GUARD = "guard"  # device
+    INSTALL = "install", "*names"
+    WIPE_DISK = "wipe-disk", "device *layers"
+    LAY_OUT = "lay-out", "device layout? *layers"  # only the device if the kernel is unknown
+    MOUNT = "mount", "device path"
+    REMOUNT = "remount", "device options"
+    FSTAB = "fstab", "device options"
+    GUARD = "guard", "device"
     # 03: firewalls, engines, the swarm, images
-    WALL = "wall"  # "PORT/PROTOCOL for SOURCES" for each of the cluster's ports
-    REMOVE_WALL = "remove-wall"  # the table, paths
-    OPEN_PORTS = "open-ports"  # rules for the host's own firewall
-    CLOSE_PORTS = "close-ports"  # rules that were added to the host's own firewall
-    ISSUE = "issue"  # name of a certificate that is kept on this computer
-    INSTALL_ENGINE = "install-engine"  # package source: system or docker
-    CERTIFICATE = "certificate"  # the certificate's subject names
-    REPLACE_AUTHORITY = "replace-authority"  # the CA's purpose
-    RENEW_IN_PLACE = "renew-in-place"  # the certificate's owner
-    SETTINGS = "settings"  # the file
-    LISTEN = "listen"  # kind of address, port
+    WALL = "wall", "*rules"  # "PORT/PROTOCOL for SOURCES"
+    REMOVE_WALL = "remove-wall", "table *paths"
+    OPEN_PORTS = "open-ports", "*rules"  # in the host's own firewall
+    CLOSE_PORTS = "close-ports", "*rules"  # in the host's own firewall
+    ISSUE = "issue", "name"  # a certificate that is kept on this computer
+    INSTALL_ENGINE = "install-engine", "source?"  # "system" or "docker"
+    CERTIFICATE = "certificate", "*names"  # the subject's names
+    REPLACE_AUTHORITY = "replace-authority", "name"  # the CA's purpose
+    RENEW_IN_PLACE = "renew-in-place", "name"  # the certificate's owner
+    SETTINGS = "settings", "path"
+    LISTEN = "listen", "*addresses port"  # the kind of address is missing from early records
     ENABLE = "enable"
     START = "start"
     RESTART = "restart"
     INIT_SWARM = "init-swarm"
-    JOIN_SWARM = "join-swarm"  # role
+    JOIN_SWARM = "join-swarm", "role"
     PROMOTE = "promote"
-    AUTOLOCK = "autolock"  # on or off
-    HEARTBEAT = "heartbeat"  # the period, in seconds
+    AUTOLOCK = "autolock", "state"  # "on" or "off"
+    HEARTBEAT = "heartbeat", "seconds"
     UNLOCK = "unlock"
     RECORD_SWARM = "record-swarm"
-    LABEL = "label"  # KEY=VALUE
+    LABEL = "label", "label"  # KEY=VALUE
     AWAIT_NODE = "await-node"
-    LEAVE_OUT = "leave-out"  # swarm node id
-    TAKE_BACK = "take-back"  # swarm node id
-    FORGET = "forget"  # swarm node id, role
-    IMAGES = "images"  # tags, or a description of the image
+    LEAVE_OUT = "leave-out", "node_id"
+    TAKE_BACK = "take-back", "node_id"
+    FORGET = "forget", "node_id role"
+    IMAGES = "images", "*names"  # tags, or a description of the image
     # 04: Consul
-    SECRET = "secret"  # noqa: S105  # name without the content hash
-    REMOVE_SECRETS = "remove-secrets"  # full names
-    PUT_FILES = "put-files"  # paths
-    RESTART_AGENT = "restart-agent"  # service
-    AWAIT_AGENT = "await-agent"  # service
-    DEPLOY = "deploy"  # service
-    TOKEN = "token"  # noqa: S105  # token name
-    REMOVE_TOKEN = "remove-token"  # noqa: S105  # token name
+    SECRET = "secret", "name"  # without the content hash
+    REMOVE_SECRETS = "remove-secrets", "*names"  # with their content hashes
+    PUT_FILES = "put-files", "*paths"
+    RESTART_AGENT = "restart-agent", "service"
+    AWAIT_AGENT = "await-agent", "service"
+    DEPLOY = "deploy", "service"
+    TOKEN = "token", "name"
+    REMOVE_TOKEN = "remove-token", "name"
     GOSSIP_KEY = "gossip-key"
     # 06: the overlay network
-    CREATE_NETWORK = "create-network"  # name, subnet, MTU, and "encrypted" if it is encrypted
+    CREATE_NETWORK = "create-network", "name subnet mtu options?"  # the only option is "encrypted"
     # 07: Galera
-    CONFIG = "config"  # name
-    MAKE_FOLDER = "make-folder"  # path or volume
-    SET_ASIDE = "set-aside"  # path
-    WITHDRAW_MARK = "withdraw-mark"  # path of the data folder
-    ALONE = "alone"  # only in records of release 0.1.0: path of the data folder, "yes" or "no"
-    LIST_MEMBERS = "list-members"  # path of the data folder, and the names of all members
+    CONFIG = "config", "name"
+    MAKE_FOLDER = "make-folder", "path"
+    SET_ASIDE = "set-aside", "path"
+    WITHDRAW_MARK = "withdraw-mark", "path"
+    ALONE = "alone", "*paths state"  # only in records of release 0.1.0; "yes" or "no"
+    LIST_MEMBERS = "list-members", "path *names"
     BOOTSTRAP = "bootstrap"
     AWAIT_FIRST = "await-first"
-    REUNITE = "reunite"  # seconds
+    REUNITE = "reunite", "seconds"
     JOIN_CLUSTER = "join-cluster"
     AWAIT_MEMBER = "await-member"
     UPDATE_MEMBER = "update-member"
-    LOGIN = "login"  # user, authentication method
-    REMOVE_LOGIN = "remove-login"  # user
-    CREATE_DATABASE = "create-database"  # database name
-    MARK_LOGIN = "mark-login"  # user
-    GRANT = "grant"  # user, database, then the privileges
-    REVOKE = "revoke"  # user, database, then the privileges
-    RESET_GRANTS = "reset-grants"  # user, then the kinds of undeclared privileges
-    LOCK_LOGIN = "lock-login"  # user
-    DROP_USER = "drop-user"  # user
-    CONVERT_TABLE = "convert-table"  # DATABASE.TABLE
+    LOGIN = "login", "user method"
+    REMOVE_LOGIN = "remove-login", "user"
+    CREATE_DATABASE = "create-database", "database"
+    MARK_LOGIN = "mark-login", "user"
+    GRANT = "grant", "user database *privileges"
+    REVOKE = "revoke", "user database *privileges"
+    RESET_GRANTS = "reset-grants", "user *privileges"  # the kinds of undeclared privileges
+    LOCK_LOGIN = "lock-login", "user"
+    DROP_USER = "drop-user", "user"
+    CONVERT_TABLE = "convert-table", "table"  # DATABASE.TABLE
     # 11: scheduled backups
     AWAIT_BACKUPS = "await-backups"
     # 12: restore a copy
-    RESTORE_COPY = "restore-copy"  # database or table, the new database, the snapshot and point in time
+    RESTORE_COPY = "restore-copy", "name database source"  # the source is a snapshot and a point in time
     # 20: the endpoint
-    ELECT = "elect"  # the first writer
-    AWAIT_ENDPOINT = "await-endpoint"  # service
+    ELECT = "elect", "name"  # the first writer
+    AWAIT_ENDPOINT = "await-endpoint", "service"
     # 21: scale
     DEMOTE = "demote"
-    REMOVE_MEMBER = "remove-member"  # service
-    LEAVE_CONSUL = "leave-consul"  # role: server or client
+    REMOVE_MEMBER = "remove-member", "service"
+    LEAVE_CONSUL = "leave-consul", "role"
     UNLIST = "unlist"
     # 22: rolling change
     RESTART_MEMBER = "restart-member"
@@ -137,43 +151,43 @@ class Action(str, Enum):
     # 24: monitoring
     AWAIT_WATCH = "await-watch"
     # 25: recovery
-    RECOVER = "recover"  # position, "living" or "stopped", and the number of lost transactions or UNKNOWN
-    REJOIN = "rejoin"  # how many transactions it lacks, or "all"
+    RECOVER = "recover", "position state transactions?"  # "living" or "stopped"; the number lost, or "UNKNOWN"
+    REJOIN = "rejoin", "transactions"  # the number that the member lacks, or "all"
     # 26: backup
-    MAKE_REPOSITORY = "make-repository"  # the repository
-    BACKUP = "backup"  # the repository
-    FORGET_BACKUPS = "forget-backups"  # the retention policy
-    EXPIRE_BACKUPS = "expire-backups"  # the number of segments, then the backups
-    REMOVE_BROKEN = "remove-broken"  # snapshots that are not complete
-    REMOVE_MERGED = "remove-merged"  # the number of segments that a merged segment repeats
+    MAKE_REPOSITORY = "make-repository", "repository"
+    BACKUP = "backup", "repository"
+    FORGET_BACKUPS = "forget-backups", "options"  # the retention policy
+    EXPIRE_BACKUPS = "expire-backups", "segments *names"
+    REMOVE_BROKEN = "remove-broken", "*names"  # incomplete snapshots
+    REMOVE_MERGED = "remove-merged", "segments"  # the segments that a merged segment repeats
     # 27: restore
-    FETCH = "fetch"  # snapshot ID, its owner, position
-    REPLAY = "replay"  # point in time, number of archive segments
-    REPLACE_DATA = "replace-data"  # the data folder, the name under which its old contents are kept
-    PUT_IN_PLACE = "put-in-place"  # id of the snapshot
-    FOUND_RESTORED = "found-restored"  # id of the snapshot
+    FETCH = "fetch", "snapshot source position"
+    REPLAY = "replay", "position segments *details"
+    REPLACE_DATA = "replace-data", "path name *databases"  # the old data is kept under this name
+    PUT_IN_PLACE = "put-in-place", "snapshot"
+    FOUND_RESTORED = "found-restored", "snapshot"
     # 28: standby
-    SOURCE_LOGIN = "source-login"  # source cluster, replication user, authentication method
-    FOLLOW = "follow"  # source cluster, addresses of its members
-    FENCE_SOURCE = "fence-source"  # source cluster
-    TAKE_OVER = "take-over"  # former source cluster, "switch" or "lost"
+    SOURCE_LOGIN = "source-login", "source user method"
+    FOLLOW = "follow", "source source_hosts"
+    FENCE_SOURCE = "fence-source", "source"
+    TAKE_OVER = "take-over", "source method"  # "switch" or "lost"
     # 29: rotation
-    ROTATE = "rotate"  # name of the credential
-    END_OVERLAP = "end-overlap"  # name of the credential
+    ROTATE = "rotate", "name"
+    END_OVERLAP = "end-overlap", "name"
     # 90: destroy
-    REMOVE_SERVICES = "remove-services"  # services
+    REMOVE_SERVICES = "remove-services", "*names"
     LEAVE_SWARM = "leave-swarm"
-    REMOVE_CONTAINERS = "remove-containers"  # names, without the ids of tasks
-    REMOVE_VOLUMES = "remove-volumes"  # names
-    REMOVE_DATA = "remove-data"  # path
-    REMOVE_IMAGES = "remove-images"  # tags
-    SET_BACK_ENGINE = "set-back-engine"  # an EngineBefore, then the folders that are emptied
-    REMOVE_FILES = "remove-files"  # paths
-    REMOVE_PACKAGES = "remove-packages"
-    UNDO_LAYOUT = "undo-layout"  # device, then its contents, then the owner's objects in the engine
+    REMOVE_CONTAINERS = "remove-containers", "*names"  # without the task IDs
+    REMOVE_VOLUMES = "remove-volumes", "*names"
+    REMOVE_DATA = "remove-data", "path"
+    REMOVE_IMAGES = "remove-images", "*names"
+    SET_BACK_ENGINE = "set-back-engine", "state *paths"  # an EngineBefore, and the folders to empty
+    REMOVE_FILES = "remove-files", "*paths"
+    REMOVE_PACKAGES = "remove-packages", "*names"  # packages and repository files
+    UNDO_LAYOUT = "undo-layout", "device *layers"  # followed by the user's own Docker objects on the disk
 
     def __str__(self) -> str:
-        return self.value
+        return self._value_
 
 
 #: Actions that add a node.
@@ -194,11 +208,47 @@ WAITS = frozenset(
 )
 
 
+class _Field(Generic[_T]):
+    """A typed, read-only view of the part of ``Change.things`` that the change's action declares under this name."""
+
+    def __init__(self, convert: Callable[[Any], _T]) -> None:
+        self._convert = convert
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name
+
+    def __get__(self, change: Change | None, owner: type) -> _T:
+        if change is None:
+            return self  # type: ignore[return-value]
+        values = _values_by_field(change)
+        if self._name not in values:
+            raise AttributeError(f"this {change.action} change has no {self._name}: {change.things}")
+        return self._convert(values[self._name])
+
+
+def _values_by_field(change: Change) -> dict[str, str | list[str]]:
+    values: dict[str, str | list[str]] = {}
+    fields, rest = list(change.action.fields), list(change.things)
+    while fields:
+        name = fields.pop(0)
+        if name.startswith("*"):
+            values[name[1:]] = [rest.pop(0) for _ in range(len(rest) - len(fields))]
+        elif rest or name.endswith("?"):
+            values[name.rstrip("?")] = rest.pop(0) if rest else ""
+    return values
+
+
 @dataclass(frozen=True)
 class Change:
     """One planned change.
 
     A step applies a change using only its ``things`` and the desired state, so it does exactly what was approved.
+    Read ``things`` through the fields that the action declares. Any other field raises AttributeError.
+
+    Example:
+        >>> change = Change("cluster", Action.GRANT, ("app", "shop", "SELECT", "INSERT"))
+        >>> change.user, change.database, change.privileges
+        ('app', 'shop', ('SELECT', 'INSERT'))
 
     Args:
         host: A node's name, ``cluster`` for a cluster-wide change, or ``here`` for this computer.
@@ -213,6 +263,40 @@ class Change:
     things: tuple[str, ...] = ()
     word: Word | None = None
     because: str = field(default="", compare=False)
+
+    mtu = _Field(int)
+    port = _Field(int)
+    seconds = _Field(int)
+    segments = _Field(int)
+    database = _Field(str)
+    device = _Field(str)
+    label = _Field(str)
+    layout = _Field(str)
+    method = _Field(str)
+    name = _Field(str)
+    node_id = _Field(str)
+    options = _Field(str)
+    path = _Field(str)
+    position = _Field(str)
+    repository = _Field(str)
+    role = _Field(str)
+    service = _Field(str)
+    snapshot = _Field(str)
+    source = _Field(str)
+    source_hosts = _Field(str)
+    state = _Field(str)
+    subnet = _Field(str)
+    table = _Field(str)
+    transactions = _Field(str)
+    user = _Field(str)
+    addresses = _Field(tuple[str, ...])
+    databases = _Field(tuple[str, ...])
+    details = _Field(tuple[str, ...])
+    layers = _Field(tuple[str, ...])
+    names = _Field(tuple[str, ...])
+    paths = _Field(tuple[str, ...])
+    privileges = _Field(tuple[str, ...])
+    rules = _Field(tuple[str, ...])
 
     def __post_init__(self) -> None:
         if not isinstance(self.action, Action):
@@ -249,11 +333,8 @@ def typed(word: Word, changes: Iterable[Change]) -> str:
     Example:
         >>> typed(Word.LOSE, [Change("sw2", Action.RECOVER, ("a:7", "stopped", "17"), Word.LOSE)])
         'LOSE 17'
-
-    Args:
-            word: The confirmation word.
-            changes: The changes that require it.
     """
+    # The amount is the last value for any action, because a user's step may require LOSE too.
     return " ".join([word.value, *(change.things[-1] for change in changes if word is Word.LOSE)])
 
 

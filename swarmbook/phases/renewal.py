@@ -97,7 +97,7 @@ class Renew(Step[Mapping[str, Expiries], DesiredCertificates]):
         self, book: Book, wanted: DesiredCertificates, seen: Mapping[str, Expiries], changes: list[Change]
     ) -> None:
         with Todo(changes) as todo:
-            names = {(change.host, change.things[0]) for change in todo.take(Action.RENEW_IN_PLACE)}
+            names = {(change.host, change.name) for change in todo.take(Action.RENEW_IN_PLACE)}
         files = {
             host: {holder: each for holder, each in holders.items() if (host, _name(host, holder)) in names}
             for host, holders in wanted.files.items()

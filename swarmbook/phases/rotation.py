@@ -72,8 +72,8 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
 
     def apply(self, book: Book, wanted: Sequence[PendingRotation], seen: frozenset[str], changes: list[Change]) -> None:
         with Todo(changes) as todo:
-            names = [c.things[0] for c in todo.take(Action.ROTATE)]
-            ended = [c.things[0] for c in todo.take(Action.END_OVERLAP)]
+            names = [c.name for c in todo.take(Action.ROTATE)]
+            ended = [c.name for c in todo.take(Action.END_OVERLAP)]
         manager = book.fleet[require_swarm(book)]
         if "join-tokens" in names:
             manager.run(NEW_JOIN_TOKENS)

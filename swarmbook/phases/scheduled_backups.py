@@ -182,7 +182,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         make_folder = sh("install -d -o @{user} -m 0755 @{folder}", user=MYSQL, folder=metrics_folder(wanted.params))
         book.fleet.each(lambda host: host.run(make_folder), new_nodes)
         for change in todo.take(Action.REMOVE_SERVICES):
-            book.fleet[require_swarm(book)].run(sh("docker service rm @{names} >/dev/null", names=change.things))
+            book.fleet[require_swarm(book)].run(sh("docker service rm @{names} >/dev/null", names=change.names))
 
     def obsolete_secrets(self, wanted: _DesiredState, seen: _CurrentState) -> tuple[str, ...]:
         # The service of a skipped node still uses the old secrets.

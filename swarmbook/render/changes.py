@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from swarmbook.base.errors import PlanMismatch
@@ -31,22 +32,21 @@ def describe_layers(layers: Iterable[str], unfinished: bool = False) -> str:
 
 
 def _describe_layout(change: Change) -> str:
-    device, *rest = change.things
-    if not rest:
+    device, layout, layers = change.device, change.layout, change.layers
+    if not layout:
         return f"{device} formatted as lvm-btrfs, lvm-xfs or btrfs, depending on kernel support"
-    layout, *layers = rest
     finished = change.because == "finished"
     several = f": {describe_layers(layers)}" if finished or len(layers) > 1 else ""
     return f"{layout} {'completed' if finished else 'created'} on {device}{several}"
 
 
 def _describe_files(change: Change) -> str:
-    names = " ".join(posixpath.basename(path) for path in change.things)
-    return f"{names} written to {posixpath.dirname(change.things[0])}"
+    names = " ".join(posixpath.basename(path) for path in change.paths)
+    return f"{names} written to {posixpath.dirname(change.paths[0])}"
 
 
 def _describe_revert(change: Change) -> str:
-    before, *emptied = change.things
+    before, emptied = change.state, change.paths
     state = "stopped, data kept" if before == EngineBefore.HELD else before
     return f"Docker Engine setup reverted (state afterwards: {state})" + (
         f"; {', '.join(emptied)} emptied" if emptied else ""
@@ -54,12 +54,13 @@ def _describe_revert(change: Change) -> str:
 
 
 def _template(template: str) -> Callable[[Change], str]:
-    """Return a formatter for a template in which ``{}`` stands for all of ``things`` and ``{0}`` for the first."""
+    """Return a formatter for a template. ``{user}`` stands for that field, and ``{}`` for all of ``things``."""
 
-    def describe(change: Change) -> str:
-        return template.replace("{}", " ".join(change.things)).replace("{0}", next(iter(change.things), ""))
+    def value(change: Change, field: str) -> str:
+        found = getattr(change, field) if field else " ".join(change.things)
+        return ", ".join(found) if isinstance(found, tuple) else str(found)
 
-    return describe
+    return lambda change: re.sub(r"\{(\w*)\}", lambda match: value(change, match[1]), template)
 
 
 def _with_reason(template: str) -> Callable[[Change], str]:
@@ -67,60 +68,55 @@ def _with_reason(template: str) -> Callable[[Change], str]:
 
 
 def _describe_listener(change: Change) -> str:
-    *where, port = change.things  # records of earlier versions contain only the port
+    where, port = change.addresses, change.port
     return f"API on the node's {where[0]}, port {port}" if where else f"API on port {port}"
 
 
 def _describe_firewall(change: Change) -> str:
     ports: dict[str, list[str]] = {}
-    for thing in change.things:
-        port, _, users = thing.partition(" for ")
+    for rule in change.rules:
+        port, _, users = rule.partition(" for ")
         ports.setdefault(users, []).append(port)
     template = "; ".join(f"{' '.join(numbers)} restricted to {users}" for users, numbers in ports.items())
     return f"firewall: {template}" + (f" ({change.because})" if change.because else "")
 
 
 def _with_price(template: str) -> Callable[[Change], str]:
-    return lambda change: ", ".join([template, *change.things])
+    return lambda change: ", ".join([template, *change.details])
 
 
 def _describe_recovery(change: Change) -> str:
-    position, how, *lost = change.things
-    action = "running member made the primary component" if how == "living" else "cluster bootstrapped"
-    which = (
-        "any later transactions on other members"
-        if not lost or lost == ["UNKNOWN"]
-        else many(int(lost[0]), "transaction")
-    )
+    lost = change.transactions
+    action = "running member made the primary component" if change.state == "living" else "cluster bootstrapped"
+    which = "any later transactions on other members" if lost in ("", "UNKNOWN") else many(int(lost), "transaction")
     return (
-        f"{action} at {position}"
+        f"{action} at {change.position}"
         + (f"; lost: {which}" if lost else "")
         + (f" ({change.because})" if change.because else "")
     )
 
 
 def _describe_rejoin(change: Change) -> str:
-    if change.things[0] == "all":
+    if change.transactions == "all":
         return "rejoins with a full state transfer (SST)"
-    if change.things[0] == "0":
+    if change.transactions == "0":
         return "rejoins; already up to date"
-    return f"rejoins; {many(int(change.things[0]), 'transaction')} behind (IST if still in the donor's cache, otherwise SST)"
+    return f"rejoins; {many(int(change.transactions), 'transaction')} behind (IST if still in the donor's cache, otherwise SST)"
 
 
 def _describe_replacement(change: Change) -> str:
-    folder, old_data, *databases = change.things
+    folder, old_data, databases = change.path, change.name, change.databases
     held = f" (databases: {', '.join(databases)})" if databases else ""
     return f"member stopped and {folder}/data replaced{held}; the old data is kept in {folder}/{old_data}"
 
 
 def _describe_promotion(change: Change) -> str:
-    source, how = change.things
-    first = "after applying all of its commits" if how == "switch" else "losing any commits that were not replicated"
-    return f"promoted to replace {source}, {first}"
-
-
-def _grant_template(template: str) -> Callable[[Change], str]:
-    return lambda change: template.format(", ".join(change.things[2:]), change.things[1], change.things[0])
+    first = (
+        "after applying all of its commits"
+        if change.method == "switch"
+        else "losing any commits that were not replicated"
+    )
+    return f"promoted to replace {change.source}, {first}"
 
 
 _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
@@ -129,41 +125,39 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.START_ENGINE_HERE: _template("Docker Engine started"),
     Action.CREATE: _with_price("machine created"),
     Action.ADOPT: _with_reason("existing host added; host key pinned on first connection"),
-    Action.ORDER: lambda change: ", ".join([f"{change.things[0]} ordered", *change.things[1:]]),
+    Action.ORDER: lambda change: ", ".join([f"{change.name} ordered", *change.details]),
     Action.AWAIT_MACHINE: _with_reason("wait for the machine"),
     Action.START_MACHINE: _with_reason("machine started"),
     Action.PUT_KEY: _template("cluster SSH key installed"),
-    Action.SECURITY_GROUP: lambda change: (
-        f"security group set to admit SSH from {', '.join(change.things)}, and all traffic between the nodes"
+    Action.SECURITY_GROUP: _template(
+        "security group set to admit SSH from {addresses}, and all traffic between the nodes"
     ),
     Action.JOIN_SECURITY_GROUP: _template("added to the cluster's security group"),
-    Action.TAG: lambda change: f"tagged {', '.join(change.things)}",
+    Action.TAG: _template("tagged {names}"),
     Action.INVENTORY: _template("written to the inventory"),
     Action.PIN: _template("host key pinned"),
     Action.CUSTOM: lambda change: change.description,
     Action.REMOVE: _template("{} removed"),
     Action.UPDATE: _with_reason("packages upgraded"),
     Action.INSTALL: _template("installed {}"),
-    Action.WIPE_DISK: lambda change: f"{change.things[0]} wiped ({describe_layers(change.things[1:])})",
+    Action.WIPE_DISK: lambda change: f"{change.device} wiped ({describe_layers(change.layers)})",
     Action.LAY_OUT: _describe_layout,
-    Action.MOUNT: lambda change: f"mounted at {change.things[1]}",
-    Action.REMOUNT: lambda change: f"mounted with {change.things[1]}",
-    Action.FSTAB: lambda change: f"added to fstab with {change.things[1]}",
+    Action.MOUNT: _template("mounted at {path}"),
+    Action.REMOUNT: _template("mounted with {options}"),
+    Action.FSTAB: _template("added to fstab with {options}"),
     Action.GUARD: _template("Docker Engine configured to require the mount"),
     Action.REMOVE_PACKAGES: lambda change: _with_reason(
-        f"{'package' if len(change.things) == 1 else 'packages'} {{}}"
-        if change.things
+        f"{'package' if len(change.names) == 1 else 'packages'} {{}}"
+        if change.names
         else "the record of installed packages (no packages are removed)"
     )(change),
     Action.WALL: _describe_firewall,
-    Action.REMOVE_WALL: lambda change: (
-        f"the firewall: nftables table {change.things[0]}, {' '.join(change.things[1:])}"
-    ),
-    Action.OPEN_PORTS: lambda change: f"{many(len(change.things), 'rule')} added to the host's firewall",
-    Action.CLOSE_PORTS: lambda change: f"swarmbook's rules in the host's firewall: {'; '.join(change.things)}",
+    Action.REMOVE_WALL: lambda change: f"the firewall: nftables table {change.table}, {' '.join(change.paths)}",
+    Action.OPEN_PORTS: lambda change: f"{many(len(change.rules), 'rule')} added to the host's firewall",
+    Action.CLOSE_PORTS: lambda change: f"swarmbook's rules in the host's firewall: {'; '.join(change.rules)}",
     Action.ISSUE: _with_reason("certificate {} issued"),
     Action.INSTALL_ENGINE: lambda change: (
-        "engine installed" + (" from Docker's repository" if change.things == ("docker",) else "")
+        "engine installed" + (" from Docker's repository" if change.source == "docker" else "")
     ),
     Action.REPLACE_AUTHORITY: _template("{} CA replaced, with an overlap"),
     Action.CERTIFICATE: _with_reason("certificate installed"),
@@ -176,7 +170,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.INIT_SWARM: _template("swarm initialised"),
     Action.JOIN_SWARM: _template("joined as {}"),
     Action.AUTOLOCK: lambda change: (
-        "autolock enabled and unlock key saved" if change.things == ("on",) else "autolock disabled"
+        "autolock enabled and unlock key saved" if change.state == "on" else "autolock disabled"
     ),
     Action.HEARTBEAT: _template("heartbeat set to {} s; a node is marked down after three missed heartbeats"),
     Action.UNLOCK: _template("manager unlocked"),
@@ -189,7 +183,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.FORGET: _template("swarm entry of the previous machine removed"),
     Action.IMAGES: _template("{} sent"),
     Action.SECRET: _template("swarm secret {}"),
-    Action.REMOVE_SECRETS: lambda change: f"obsolete swarm secrets removed: {', '.join(change.things)}",
+    Action.REMOVE_SECRETS: _template("obsolete swarm secrets removed: {names}"),
     Action.PUT_FILES: _describe_files,
     Action.RESTART_AGENT: _template("agent restarted"),
     Action.AWAIT_AGENT: _template("wait until the agent is running"),
@@ -203,7 +197,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.ROTATE: _template("{} replaced"),
     Action.END_OVERLAP: _template("old {} revoked"),
     Action.CREATE_NETWORK: lambda change: (
-        "overlay {}, {}, MTU {}".format(*change.things) + ", encrypted" * (len(change.things) > 3)
+        f"overlay {change.name}, {change.subnet}, MTU {change.mtu}" + ", encrypted" * bool(change.options)
     ),
     Action.CONFIG: _template("swarm config {}"),
     Action.MAKE_FOLDER: _template("data directory created"),
@@ -212,23 +206,21 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.BOOTSTRAP: _template("cluster bootstrapped"),
     Action.AWAIT_FIRST: _with_reason("wait for the first member"),
     Action.ALONE: lambda change: (
-        f"restart without the other members {'enabled' if change.things[-1] == 'yes' else 'disabled'}"
+        f"restart without the other members {'enabled' if change.state == 'yes' else 'disabled'}"
     ),
-    Action.LIST_MEMBERS: lambda change: f"member list set to {', '.join(change.things[1:])}",
+    Action.LIST_MEMBERS: _template("member list set to {names}"),
     Action.REUNITE: _template("wait up to {} s for the members with data to reconnect"),
     Action.JOIN_CLUSTER: _template("joined by state transfer"),
     Action.AWAIT_MEMBER: _template("wait until the member is Synced"),
     Action.UPDATE_MEMBER: _template("member restarted with its new settings"),
     Action.CONVERT_TABLE: _template("table {} converted to InnoDB with this member's rows, and unavailable meanwhile"),
-    Action.LOGIN: lambda change: "account {}, authenticated by {}".format(*change.things) + _with_reason("")(change),
+    Action.LOGIN: _with_reason("account {user}, authenticated by {method}"),
     Action.REMOVE_LOGIN: _template("remote account {} removed"),
     Action.CREATE_DATABASE: _template("database {} created"),
     Action.MARK_LOGIN: _template("account {} marked as managed by swarmbook"),
-    Action.GRANT: _grant_template("{} on {} granted to {}"),
-    Action.REVOKE: _grant_template("{} on {} revoked from {}"),
-    Action.RESET_GRANTS: lambda change: (
-        f"all privileges of {change.things[0]} revoked, to remove its undeclared {', '.join(change.things[1:])}"
-    ),
+    Action.GRANT: _template("{privileges} on {database} granted to {user}"),
+    Action.REVOKE: _template("{privileges} on {database} revoked from {user}"),
+    Action.RESET_GRANTS: _template("all privileges of {user} revoked, to remove its undeclared {privileges}"),
     Action.LOCK_LOGIN: _template("account {} locked instead of dropped, because it is the definer of stored objects"),
     Action.DROP_USER: _template("account {} dropped"),
     Action.DEMOTE: _template("demoted to worker"),
@@ -238,23 +230,21 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.REJOIN: _describe_rejoin,
     Action.MAKE_REPOSITORY: _template("repository created: {}"),
     Action.BACKUP: _template("member backed up to {}"),
-    Action.FORGET_BACKUPS: _template("backups removed, except {0} and those that the archive needs"),
+    Action.FORGET_BACKUPS: _template("backups removed, except {options} and those that the archive needs"),
     Action.EXPIRE_BACKUPS: lambda change: (
-        f"expired backups removed: {', '.join(change.things[1:]) or 'none'}; expired segments: {change.things[0]}"
+        f"expired backups removed: {', '.join(change.names) or 'none'}; expired segments: {change.segments}"
     ),
     Action.AWAIT_BACKUPS: _template("wait for the first scheduled backup"),
-    Action.RESTORE_COPY: lambda change: "{} restored into the database {}, from {}".format(*change.things),
+    Action.RESTORE_COPY: _template("{name} restored into the database {database}, from {source}"),
     Action.REMOVE_MERGED: _template("redundant archive segments removed: {}"),
     Action.REMOVE_BROKEN: _template("incomplete snapshots removed: {}"),
-    Action.FETCH: lambda change: "snapshot {} of {}, at {}, fetched and prepared".format(*change.things),
-    Action.REPLAY: lambda change: "; ".join([f"binary logs replayed up to {change.things[0]}", *change.things[2:]]),
+    Action.FETCH: _template("snapshot {snapshot} of {source}, at {position}, fetched and prepared"),
+    Action.REPLAY: lambda change: "; ".join([f"binary logs replayed up to {change.position}", *change.details]),
     Action.REPLACE_DATA: _describe_replacement,
     Action.PUT_IN_PLACE: _template("data restored from snapshot {}"),
     Action.FOUND_RESTORED: _template("cluster bootstrapped from snapshot {}"),
-    Action.SOURCE_LOGIN: lambda change: "account {1} on {0}, authenticated by {2}".format(*change.things),
-    Action.FOLLOW: lambda change: "all members set to read-only; replication started from {} at {}".format(
-        *change.things
-    ),
+    Action.SOURCE_LOGIN: _template("account {user} on {source}, authenticated by {method}"),
+    Action.FOLLOW: _template("all members set to read-only; replication started from {source} at {source_hosts}"),
     Action.FENCE_SOURCE: _template("{} set to read-only"),
     Action.TAKE_OVER: _describe_promotion,
     Action.RESTART_MEMBER: _template("member restarted"),
@@ -269,7 +259,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.SET_BACK_ENGINE: _describe_revert,
     Action.REMOVE_FILES: _template("files {}"),
     Action.UNDO_LAYOUT: lambda change: (
-        f"the disk layout and all data on {change.things[0]}: {describe_layers(change.things[1:])}, "
+        f"the disk layout and all data on {change.device}: {describe_layers(change.layers)}, "
         "its mount and its fstab entry"
     ),
 }

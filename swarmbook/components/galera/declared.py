@@ -160,14 +160,14 @@ def _removed(declared: Declared, catalog: Catalog) -> list[Account]:
 
 def sql_of(change: Change) -> str:
     """Return the statements for a change that :func:`plan_declared` planned."""
-    name, *rest = change.things
-    account = f"'{name}'@'%'"
+    if change.action is Action.CREATE_DATABASE:
+        return f"CREATE DATABASE IF NOT EXISTS `{change.database}`;\n"
+    account = f"'{change.user}'@'%'"
     if change.action in (Action.GRANT, Action.REVOKE):
         verb, to = ("GRANT", "TO") if change.action is Action.GRANT else ("REVOKE", "FROM")
-        return f"{verb} {', '.join(rest[1:])} ON {_pattern(rest[0])} {to} {account};\n"
+        return f"{verb} {', '.join(change.privileges)} ON {_pattern(change.database)} {to} {account};\n"
     mark = f"GRANT SHOW VIEW ON {_pattern(MARKER)} TO {account};\n"
     return {
-        Action.CREATE_DATABASE: f"CREATE DATABASE IF NOT EXISTS `{name}`;\n",
         Action.MARK_LOGIN: mark,
         Action.RESET_GRANTS: f"REVOKE ALL PRIVILEGES, GRANT OPTION FROM {account};\n{mark}",
         Action.LOCK_LOGIN: f"ALTER USER {account} ACCOUNT LOCK;\n",

@@ -44,7 +44,7 @@ def apply_labels(book: Book, manager: str, changes: Iterable[Change]) -> None:
         return
     ids = {node.name: node.id for node in book.engine(manager).swarm_nodes()}
     updates = (
-        sh("docker node update --label-add @{label} @{id} >/dev/null", label=change.things[0], id=ids[change.host])
+        sh("docker node update --label-add @{label} @{id} >/dev/null", label=change.label, id=ids[change.host])
         for change in changes
     )
     book.fleet[manager].run(lines(sh("set -e"), *updates))

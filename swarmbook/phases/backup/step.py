@@ -172,7 +172,7 @@ class TakeBackup(Step[Backups, Params]):
                 restic.make()
             for change in todo.take(Action.BACKUP):
                 _take_backup(book, restic, change.host, seen.container)
-            ids = [name for change in todo.take(Action.REMOVE_BROKEN) for name in change.things]
+            ids = [name for change in todo.take(Action.REMOVE_BROKEN) for name in change.names]
             if todo.take(Action.REMOVE_MERGED):
                 ids += [each.id for each in seen.repeated]
             if todo.take(Action.EXPIRE_BACKUPS):

@@ -193,10 +193,10 @@ class Deploy(Step[Agents, DesiredConsul]):
             # The first node may be a new replacement that has no agent yet.
             api_server = next((name for name in servers if seen.nodes[name].running == f"{STACK}_server"), servers[0])
             stack.create_secrets(book, manager, todo.take(Action.SECRET), wanted.secrets, {})
-            files = {c.host: c.things for c in todo.take(Action.PUT_FILES)}
+            files = {c.host: c.paths for c in todo.take(Action.PUT_FILES)}
             book.fleet.each(lambda host: _put(host, wanted, files[host.name], formed=bool(seen.leader)), files)
-            tokens = [thing for change in todo.take(Action.TOKEN) for thing in change.things]
-            replaced = [*tokens, *(thing for change in todo.take(Action.REMOVE_TOKEN) for thing in change.things)]
+            tokens = [change.name for change in todo.take(Action.TOKEN)]
+            replaced = [*tokens, *(change.name for change in todo.take(Action.REMOVE_TOKEN))]
             new_key = bool(todo.take(Action.GOSSIP_KEY))
             if seen.leader:  # create tokens first: an agent that starts without its token caches it as unknown
                 bootstrap_acl(book, api_server)  # a killed run may have stopped right after the leader election
@@ -206,7 +206,7 @@ class Deploy(Step[Agents, DesiredConsul]):
             labels = todo.take(Action.LABEL)
             if labels:
                 book.fleet[manager].run(lines(sh("set -e"), *map(_label, labels)))
-            deployed = [thing for change in todo.take(Action.DEPLOY) for thing in change.things]
+            deployed = [change.service for change in todo.take(Action.DEPLOY)]
             if deployed:
                 stack.deploy(book, manager, STACK, wanted.document)
                 changed = [name for name in deployed if name.removeprefix(f"{STACK}_") in seen.specs]
@@ -215,11 +215,11 @@ class Deploy(Step[Agents, DesiredConsul]):
             if not seen.leader:
                 _make_tokens(book, wanted, api_server, tokens)
             for change in todo.take(Action.RESTART_AGENT):  # one at a time, so that Raft keeps its quorum
-                _restart(book.fleet[change.host], change.things[0])
+                _restart(book.fleet[change.host], change.service)
                 # The other agents still report a stopped agent as alive for a while.
-                wait_for_container(book, book.fleet[change.host], change.things[0])
+                wait_for_container(book, book.fleet[change.host], change.service)
                 wait_for_agents(book, {name: api(book, name) for name in servers})
-            awaited = {change.host: change.things[0] for change in todo.take(Action.AWAIT_AGENT)}
+            awaited = {change.host: change.service for change in todo.take(Action.AWAIT_AGENT)}
             book.fleet.each(lambda host: wait_for_container(book, host, awaited[host.name]), awaited)
             wait_for_agents(book, {name: api(book, name) for name in servers})
             if seen.leader:
@@ -227,7 +227,7 @@ class Deploy(Step[Agents, DesiredConsul]):
                     book, api(book, api_server), [wanted.tokens[name] for name in replaced if name in wanted.tokens]
                 )
             for change in todo.take(Action.REMOVE_SECRETS):
-                stack.remove_secrets(book, manager, change.things)
+                stack.remove_secrets(book, manager, change.names)
             if new_key:
                 gossip.remove_other_keys(book, api(book, api_server), wanted.gossip)
 
@@ -342,7 +342,7 @@ def _put(host: Host, desired: DesiredConsul, paths: tuple[str, ...], *, formed: 
 def _label(change: Change) -> Script:
     return sh(
         "docker node update --label-add @{label} $(docker node ls -q --filter @{filter})",
-        label=change.things[0],
+        label=change.label,
         filter=f"node.label=name={change.host}",
     )
 

@@ -33,20 +33,20 @@ def _leave_swarm(change: Change, installation: Installation) -> list[Script]:
 
 
 def _remove_containers(change: Change, installation: Installation) -> list[Script]:
-    chosen = [container for container in installation.containers if container.partition(".")[0] in change.things]
+    chosen = [container for container in installation.containers if container.partition(".")[0] in change.names]
     return [sh("docker rm -f @{names} >/dev/null 2>&1 || true", names=chosen)]
 
 
 def _remove_volumes(change: Change, installation: Installation) -> list[Script]:
-    return [sh("docker volume rm -f @{names} >/dev/null", names=change.things)]
+    return [sh("docker volume rm -f @{names} >/dev/null", names=change.names)]
 
 
 def _remove_data(change: Change, installation: Installation) -> list[Script]:
-    return [sh("rm -rf --one-file-system @{path}", path=path) for path in change.things]
+    return [sh("rm -rf --one-file-system @{path}", path=change.path)]
 
 
 def _remove_images(change: Change, installation: Installation) -> list[Script]:
-    return [sh("docker rmi -f @{tags} >/dev/null", tags=change.things)]
+    return [sh("docker rmi -f @{tags} >/dev/null", tags=change.names)]
 
 
 def _restore_engine(change: Change, installation: Installation) -> list[Script]:
@@ -63,7 +63,7 @@ def _restore_engine(change: Change, installation: Installation) -> list[Script]:
         sh("rmdir /etc/systemd/system/docker.service.d /etc/cni/net.d /etc/cni 2>/dev/null || true"),
         sh("systemctl daemon-reload"),
     ]
-    before, *emptied = change.things
+    before, emptied = change.state, change.paths
     if not EngineBefore(before).ours:  # the engine's contents are kept
         script.append(sh("docker network rm docker_gwbridge >/dev/null 2>&1 || true"))
     if before == EngineBefore.RUNNING:
@@ -92,11 +92,11 @@ btrfs subvolume delete @{folder}/btrfs/subvolumes/* >/dev/null 2>&1 || true
 
 
 def _remove_files(change: Change, installation: Installation) -> list[Script]:
-    return [sh("rm -rf @{files}", files=change.things)]
+    return [sh("rm -rf @{files}", files=change.paths)]
 
 
 def _close_ports(change: Change, installation: Installation) -> list[Script]:
-    return [remove_rules(change.things)]
+    return [remove_rules(change.rules)]
 
 
 def _remove_firewall(change: Change, installation: Installation) -> list[Script]:
@@ -104,7 +104,7 @@ def _remove_firewall(change: Change, installation: Installation) -> list[Script]
 
 
 def _undo_layout(change: Change, installation: Installation) -> list[Script]:
-    commands = list(layouts.undo_commands(change.things[0]))
+    commands = list(layouts.undo_commands(change.device))
     # An engine that ran before swarmbook's setup is still enabled. Start it again on the system disk.
     commands.append(
         sh("if systemctl is-enabled -q docker.service 2>/dev/null; then systemctl start docker.service; fi")
@@ -114,13 +114,13 @@ def _undo_layout(change: Change, installation: Installation) -> list[Script]:
 
 def _remove_packages(change: Change, installation: Installation) -> list[Script]:
     # Remove only the approved packages, even if more have become removable since.
-    packages = [package for package in installation.packages if package in change.things]
+    packages = [package for package in installation.packages if package in change.names]
     return [
         removal_script(
             installation.family,
             packages,
             installation.kept,
-            [file for file in installation.lists if file in change.things],
+            [file for file in installation.lists if file in change.names],
         )
     ]
 

@@ -147,7 +147,7 @@ class Destroy(Step[Mapping[str, Installation], None]):
 
     def apply(self, book: Book, wanted: None, seen: Mapping[str, Installation], changes: list[Change]) -> None:
         hosts = by_host(changes)
-        services = [service for change in hosts.pop("cluster", []) for service in change.things]
+        services = [service for change in hosts.pop("cluster", []) for service in change.names]
         refuse_unknown([change for host_changes in hosts.values() for change in host_changes], COMMANDS)
         if services:
             manager = next(host for host, installation in seen.items() if installation.services)

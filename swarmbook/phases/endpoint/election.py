@@ -74,7 +74,7 @@ class Elect(Step[Mapping[str, AgentStatus], Params]):
     def apply(self, book: Book, wanted: Params, seen: Mapping[str, AgentStatus], changes: list[Change]) -> None:
         with Todo(changes) as todo:
             for change in todo.take(Action.ELECT):
-                member = change.things[0]
+                member = change.name
                 node = next(node for node in seen if member_name(wanted, node) == member)
                 sql = f"{_TABLE}; {_INSERT_FIRST_WRITER.format(member=member)}"
                 book.fleet[node].run(sql_command(seen[node].container, sql))

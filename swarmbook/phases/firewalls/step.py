@@ -46,7 +46,7 @@ class DesiredFirewalls:
     rules: Mapping[str, str] = field(default_factory=dict)
     host_rules: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
-    def things(self) -> tuple[str, ...]:
+    def port_rules(self) -> tuple[str, ...]:
         """List each port with its allowed sources."""
         return tuple(f"{port} for {self.sources(port)}" for port in self.ports)
 
@@ -114,7 +114,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
             _require_nftables(host, firewall)
             if why := _difference(wanted.rules[host], firewall):
                 because = "" if not firewall.installed else why
-                changes.append(Change(host, Action.WALL, wanted.things(), because=because))
+                changes.append(Change(host, Action.WALL, wanted.port_rules(), because=because))
             required = wanted.host_rules.get(host, ())
             if missing := firewall.host_firewall.missing(required):
                 changes.append(Change(host, Action.OPEN_PORTS, tuple(missing)))
@@ -131,7 +131,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
             book.fleet.each(remove_firewall, [change.host for change in todo.take(Action.REMOVE_WALL)])
             names = [change.host for change in todo.take(Action.WALL)]
             for action, script in ((Action.OPEN_PORTS, add_rules), (Action.CLOSE_PORTS, remove_rules)):
-                _run_each(book, {change.host: script(change.things) for change in todo.take(action)})
+                _run_each(book, {change.host: script(change.rules) for change in todo.take(action)})
         if not names:
             return
         before = unanswered(book, wanted.ports)

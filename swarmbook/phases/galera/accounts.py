@@ -115,15 +115,15 @@ class Accounts(Step[Logins, DesiredAccounts]):
     def apply(self, book: Book, wanted: DesiredAccounts, seen: Logins, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             todo.take(Action.ISSUE)  # the certificate is already saved in the cluster's folder
-            to_set = {change.things[0]: wanted.logins[change.things[0]] for change in todo.take(Action.LOGIN)}
-            to_drop = [change.things[0] for change in todo.take(Action.REMOVE_LOGIN)]
+            to_set = {change.user: wanted.logins[change.user] for change in todo.take(Action.LOGIN)}
+            to_drop = [change.user for change in todo.take(Action.REMOVE_LOGIN)]
             declared = "".join(sql_of(change) for action in ACTIONS for change in todo.take(action))
         if not (to_set or to_drop or declared):
             return
         host = book.fleet[seen.node]
         host.put(_FILE, account_statements(to_set, to_drop) + declared, mode=0o600)
         host.run(run_sql_file_command(seen.container, _FILE))
-        if users := sorted({change.things[0] for change in changes if change.action in _RESTRICTING}):
+        if users := sorted({change.user for change in changes if change.action in _RESTRICTING}):
             _end_sessions(book, users)
 
     def verify(self, wanted: DesiredAccounts, seen: Logins) -> list[Check]:

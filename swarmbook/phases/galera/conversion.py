@@ -135,7 +135,7 @@ class Convert(Step[Unconverted, Params]):
     def apply(self, book: Book, wanted: Params, seen: Unconverted, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             for change in todo.take(Action.CONVERT_TABLE):
-                table = seen.tables[change.things[0]]
+                table = seen.tables[change.table]
                 script = _convert_command(service_name(wanted, change.host), table, _highest_counter(book, table))
                 book.fleet[change.host].run(script, timeout_s=wanted.verify_timeout)
 

@@ -115,12 +115,12 @@ class Bootstrap(Step[Galera, GaleraStack]):
                 validate_settings(book.fleet[name], str(service["image"]), wanted.params)
             new_token = Action.TOKEN in todo
             self._create_swarm_objects(book, wanted, todo)
-            operations.make_folders({c.host: c.things[0] for c in todo.take(Action.MAKE_FOLDER)})
+            operations.make_folders({c.host: c.path for c in todo.take(Action.MAKE_FOLDER)})
             for change in todo.take(Action.WITHDRAW_MARK):
-                operations.remove_markers(change.host, change.things[0])
-            operations.write_member_lists({c.host: c.things for c in todo.take(Action.LIST_MEMBERS)})
+                operations.remove_markers(change.host, change.path)
+            operations.write_member_lists({c.host: (c.path, *c.names) for c in todo.take(Action.LIST_MEMBERS)})
             for change in todo.take(Action.SET_ASIDE):
-                operations.set_aside(change.host, change.things[0])
+                operations.set_aside(change.host, change.path)
             joining = [c.host for c in todo.take(Action.JOIN_CLUSTER)]
             # With init scripts, the others join afterwards by state transfer, because the scripts may run for hours.
             awaited = [c.host for c in todo.take(Action.AWAIT_MEMBER)]
@@ -132,13 +132,13 @@ class Bootstrap(Step[Galera, GaleraStack]):
             for change in todo.take(Action.AWAIT_FIRST):
                 operations.wait([change.host], founder="" if seen.members[change.host].bootstrapped else change.host)
             for change in todo.take(Action.REUNITE):
-                operations.wait_for_resume(int(change.things[0]))
+                operations.wait_for_resume(change.seconds)
             if not together:
                 operations.join(joining)
                 operations.wait(awaited)
             operations.update([c.host for c in todo.take(Action.UPDATE_MEMBER)])
             for change in todo.take(Action.REMOVE_SECRETS):
-                stack.remove_secrets(book, require_swarm(book), change.things)
+                stack.remove_secrets(book, require_swarm(book), change.names)
             if new_token:  # no member uses the old token any more
                 delete_replaced_tokens(book, api(book, wanted.params.nodes[0]), [_token(book)])
         with book.asking():
@@ -153,7 +153,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
         stack.create_configs(book, manager, todo.take(Action.CONFIG), wanted.settings, labels)
         for change in todo.take(Action.TOKEN):
             token = _token(book)
-            assert change.things == (token.name,)
+            assert change.name == token.name
             write_token(book, api(book, wanted.params.nodes[0]), token)
 
     def verify(self, wanted: GaleraStack, seen: Galera) -> list[Check]:

@@ -165,7 +165,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
     def apply(self, book: Book, wanted: DesiredAccess, seen: AccessState, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             consul = api(book, book.ready()[0])
-            named = {change.things[0] for change in todo.take(Action.TOKEN)}
+            named = {change.name for change in todo.take(Action.TOKEN)}
             made = [token for token in wanted.tokens if token.name in named]
             for token in made:
                 write_token(book, consul, token)

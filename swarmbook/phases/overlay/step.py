@@ -188,8 +188,8 @@ class Create(Step[Overlay, Network]):
     def apply(self, book: Book, wanted: Network, seen: Overlay, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             for change in todo.take(Action.CREATE_NETWORK):
-                name, subnet, mtu, *encrypted = change.things
-                underlay_mtu = int(mtu) + VXLAN_BYTES + (ESP_BYTES if encrypted else 0)
+                name, subnet, encrypted = change.name, change.subnet, change.options.split()
+                underlay_mtu = change.mtu + VXLAN_BYTES + (ESP_BYTES if encrypted else 0)
                 options = [f"{_MTU_OPTION}={underlay_mtu}", *encrypted]
                 book.fleet[require_swarm(book)].run(
                     sh(

@@ -217,26 +217,26 @@ def _plan(params: Params, name: str, target: Target, disk: Disk) -> list[Change]
 
 
 def _wipe(target: Target, change: Change) -> list[Script]:
-    return layouts.wipe_commands(change.things[0])
+    return layouts.wipe_commands(change.device)
 
 
 def _create_layout(target: Target, change: Change) -> list[Script]:
-    device, *rest = change.things
+    device = change.device
     # A plan made before the kernel was probed names only the device. The target has the layers by now.
-    layers = tuple(rest[1:]) or target.layers
+    layers = change.layers or target.layers
     return layouts.make_commands(target.layout, device, layers, target.bare)
 
 
 def _mount(target: Target, change: Change) -> list[Script]:
-    return layouts.mount_commands(target.layout, change.things[0], target.bare, "mount")
+    return layouts.mount_commands(target.layout, change.device, target.bare, "mount")
 
 
 def _remount(target: Target, change: Change) -> list[Script]:
-    return layouts.mount_commands(target.layout, change.things[0], target.bare, "remount")
+    return layouts.mount_commands(target.layout, change.device, target.bare, "remount")
 
 
 def _write_fstab(target: Target, change: Change) -> list[Script]:
-    return layouts.mount_commands(target.layout, change.things[0], target.bare, "")
+    return layouts.mount_commands(target.layout, change.device, target.bare, "")
 
 
 COMMANDS: Mapping[Action, Callable[[Target, Change], list[Script]]] = {

@@ -238,7 +238,7 @@ def command_for(family: Family, change: Change) -> Script:
     """Return the command that applies a change on its node."""
     if change.action is Action.UPDATE:
         return sh("@!{refresh} && @!{upgrade}", refresh=family.refresh, upgrade=family.upgrade)
-    return family.install_command(change.things)
+    return family.install_command(change.names)
 
 
 system = Software()

@@ -128,7 +128,7 @@ class Key(Step[KeyFile, str]):
         comment = f"swarmbook-{book.cluster.name}"
         with Todo(changes) as todo:
             for change in todo.take(Action.TAKE_KEY):
-                import_key(Path(change.things[0]), book.cluster.key_file, comment)
+                import_key(Path(change.path), book.cluster.key_file, comment)
             for _ in todo.take(Action.GENERATE_KEY):
                 generate_key(book.cluster.key_file, comment)
 
@@ -437,7 +437,7 @@ class Cancel(Step[tuple[str, ...], None]):
 
     def apply(self, book: Book, wanted: None, seen: tuple[str, ...], changes: list[Change]) -> None:
         with Todo(changes) as todo:
-            approved = {thing for change in todo.take(Action.REMOVE) for thing in change.things}
+            approved = {change.name for change in todo.take(Action.REMOVE)}
         # A provider removes all of the cluster's resources at once, including any created after the approval.
         if unapproved := [thing for thing in _removable_resources(book) if thing not in approved]:
             raise PlanMismatch(

@@ -126,8 +126,8 @@ class Recover(Step[Outage, Verdict]):
     def apply(self, book: Book, wanted: Verdict, seen: Outage, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             for change in todo.take(Action.RECOVER):
-                if change.things[1] == "living":
-                    _promote_running_server(book, change.host, change.things[0])
+                if change.state == "living":
+                    _promote_running_server(book, change.host, change.position)
                 else:
                     _bootstrap(book, wanted, seen)
             pending = [*todo.take(Action.REJOIN), *todo.take(Action.AWAIT_MEMBER)]

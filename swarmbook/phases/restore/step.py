@@ -212,9 +212,9 @@ class Restore(Step[RestoreState, DesiredRestore]):
                 reached = replay(
                     book, repository_of(book), change.host, seen.replay_plan, image_of(book, "galera"), _CONTAINER, new
                 )
-            services = [change.things[0] for change in todo.take(Action.REMOVE_MEMBER)]
+            services = [change.service for change in todo.take(Action.REMOVE_MEMBER)]
             _stop_members(book, services, list(seen.directories))
-            aside = {change.host: change.things[1] for change in todo.take(Action.REPLACE_DATA)}
+            aside = {change.host: change.name for change in todo.take(Action.REPLACE_DATA)}
             book.fleet.each(lambda host: _set_aside(book, host.name, aside[host.name]), aside)
             for change in todo.take(Action.PUT_IN_PLACE):
                 mark = restore_marker(snapshot, wanted.params.restore_to)

@@ -94,7 +94,7 @@ class _Removal:
             left: list[str] = []
             for change in todo.take(Action.REMOVE_MEMBER):
                 left.append(change.host)
-                self._remove_member(change.host, change.things[0], left)
+                self._remove_member(change.host, change.service, left)
             for change in todo.take(Action.LEAVE_CONSUL):
                 self._leave_consul(change.host)
             for change in todo.take(Action.DEMOTE):
@@ -102,9 +102,9 @@ class _Removal:
             for change in todo.take(Action.LEAVE_SWARM):
                 self._leave_swarm(change.host)
             for change in todo.take(Action.FORGET):
-                self._forget(change.things[0])
+                self._forget(change.node_id)
             for change in todo.take(Action.REMOVE_SECRETS):
-                stack.remove_secrets(self._book, self._manager, change.things)
+                stack.remove_secrets(self._book, self._manager, change.names)
             if removed := sorted({change.host for change in todo.take(Action.REMOVE)}):
                 provider_for(self._book).remove(removed)
             if unlisted := {change.host for change in todo.take(Action.UNLIST)}:

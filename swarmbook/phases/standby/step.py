@@ -125,11 +125,11 @@ class Follow(Step[Pair, DesiredReplication]):
         assert seen.upstream is not None
         with Todo(changes) as todo:
             for change in todo.take(Action.SOURCE_LOGIN):
-                _create_replication_user(book, seen, seen.upstream, change.things[1], wanted.login.subject)
+                _create_replication_user(book, seen, seen.upstream, change.user, wanted.login.subject)
             for change in todo.take(Action.FOLLOW):
                 row = Row(
-                    change.things[0],
-                    change.things[1],
+                    change.source,
+                    change.source_hosts,
                     wanted.row.login,
                     start_position(seen),
                     history=seen.upstream.history,

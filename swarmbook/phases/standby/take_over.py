@@ -95,7 +95,7 @@ class TakeOver(Step[Pair, DesiredPromotion]):
         with Todo(changes) as todo:
             must_fence = todo.take(Action.FENCE_SOURCE)
             for change in todo.take(Action.TAKE_OVER):
-                if change.things[1] == "switch":
+                if change.method == "switch":
                     _switch_over(book, seen, wanted, bool(must_fence))
                 else:
                     _wait_until_applied(book, source.domain, 0, wanted)

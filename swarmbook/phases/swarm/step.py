@@ -128,7 +128,7 @@ class Form(Step[Swarm, Params]):
                 _join_all(book, joins, address, leader)
                 book.fleet[leader].run(NEW_JOIN_TOKENS)
                 new += [change.host for change in joins]
-                if joins[-1].things == (Role.MANAGER.value,):
+                if joins[-1].role == Role.MANAGER.value:
                     _wait_for_heartbeat(book, joins[-1].host)
             ids = {name: local.id for name, local in seen.local.items()}
             ids |= {name: local.id for name, local in book.fleet.each(lambda host: host.ask(LOCAL), new).items()}
@@ -140,7 +140,7 @@ class Form(Step[Swarm, Params]):
                     sh(
                         "docker node update --availability drain --label-add @{mark}=yes @{id}",
                         mark=_LEFT_OUT,
-                        id=change.things[0],
+                        id=change.node_id,
                     )
                 )
             for change in todo.take(Action.TAKE_BACK):
@@ -148,21 +148,21 @@ class Form(Step[Swarm, Params]):
                     sh(
                         "docker node update --availability active --label-rm @{mark} @{id}",
                         mark=_LEFT_OUT,
-                        id=change.things[0],
+                        id=change.node_id,
                     )
                 )
             for change in todo.take(Action.LABEL):
-                (label,) = change.things
+                label = change.label
                 script.append(sh("docker node update --label-add @{label} @{id}", label=label, id=ids[change.host]))
             for change in todo.take(Action.HEARTBEAT):
                 script.append(
-                    sh("docker swarm update --dispatcher-heartbeat @{period}s >/dev/null", period=change.things[0])
+                    sh("docker swarm update --dispatcher-heartbeat @{period}s >/dev/null", period=change.seconds)
                 )
             if script[1:]:
                 book.fleet[leader].run(lines(*script))
             todo.take(Action.AWAIT_NODE)
             for change in todo.take(Action.AUTOLOCK):
-                lock(book, leader, change.things == ("on",))
+                lock(book, leader, change.state == "on")
         return _wait_until_ready(book)
 
     def verify(self, wanted: Params, seen: Swarm) -> list[Check]:
@@ -182,7 +182,7 @@ class Form(Step[Swarm, Params]):
             change.host
             for change in changes
             if change.action in (Action.INIT_SWARM, Action.PROMOTE)
-            or (change.action is Action.JOIN_SWARM and change.things == (Role.MANAGER.value,))
+            or (change.action is Action.JOIN_SWARM and change.role == Role.MANAGER.value)
         }
 
 
@@ -224,7 +224,7 @@ def _plan_drains(params: Params, swarm: Swarm) -> list[Change]:
 
 
 def _remove_node_script(change: Change) -> Script:
-    id, role = change.things
+    id, role = change.node_id, change.role
     demote = sh("docker node demote @{id}", id=id) if role == Role.MANAGER.value else sh("true")
     return lines(demote, sh("docker node rm --force @{id}", id=id))
 
@@ -255,7 +255,7 @@ def _ready_manager(params: Params, swarm: Swarm) -> str:
 def _join_all(book: Book, joins: list[Change], address: Mapping[str, str], leader: str) -> None:
     tokens = book.engine(leader).join_tokens()
     remote = f"{address[leader]}:{_PORT}"
-    by_role = {role: [c.host for c in joins if c.things == (role.value,)] for role in Role}
+    by_role = {role: [c.host for c in joins if c.role == role.value] for role in Role}
     # Managers join one at a time, because each changes the Raft group: two concurrent joins took up to twice as long.
     # Workers join concurrently.
     for name in by_role[Role.MANAGER]:

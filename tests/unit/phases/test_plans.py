@@ -93,7 +93,11 @@ def check(file: Path, phase: str, prepare: Callable[[Params, Any], Plan]) -> Non
     assert [as_case(change) for change in changes] == case["changes"]
     with no_side_effects():
         assert plan() == changes
-    assert all(sentence(change) for change in changes)
+    for change in changes:
+        assert sentence(change)
+        values = [getattr(change, field.strip("*?")) for field in change.action.fields]
+        flat = [str(each) for value in values for each in (value if isinstance(value, tuple) else [value])]
+        assert list(filter(None, flat)) == list(filter(None, change.things)), "the fields cover all of things"
 
 
 def test_every_case_folder_has_a_test() -> None:
