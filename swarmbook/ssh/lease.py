@@ -26,8 +26,14 @@ LEASE_TIMEOUT_S = 90
 _RESPONSE_TIMEOUT_S = 30.0
 #: The maximum number of bytes that the login may print before the response.
 _MAX_BANNER_BYTES = 1 << 20
+#: The note is empty for a moment while a holder acquires or releases the lock, so an empty note is read again.
 _SCRIPT = """exec 9>>@{file} || exit
-if ! flock -n 9; then echo "busy $(head -c 400 @{note} | tr -d '\\n')"; exit; fi
+tries=0
+until flock -n 9; do
+  holder=$(head -c 400 @{note} 2>/dev/null | tr -d '\\n')
+  if [ -n "$holder" ] || ((++tries > 50)); then echo "busy $holder"; exit; fi
+  sleep 0.1
+done
 printf '%s' @{holder} > @{note}
 echo held
 while read -t @{silence} -r beat; do :; done

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import fcntl
 import getpass
+import os
 import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
 from typing import cast
@@ -162,3 +165,16 @@ def test_waiting_for_a_stale_lease_times_out(
     take("me: 03: wall", folder=held._folder_id(cluster))
     with raises(Code.LOCK_HELD, "sw1", "me: 03: wall"), held.leased(fake_book(hosts, cluster), "03"):
         pass
+
+
+def test_a_holder_that_is_just_exiting_does_not_block_a_run(take: Callable[..., Lease], tmp_path: Path) -> None:
+    """The note is a pipe, so that the holder exits exactly when the new run reads the note."""
+    note = tmp_path / "swarmbook-lab.lease.holder"
+    os.mkfifo(note)
+    with (tmp_path / "swarmbook-lab.lease").open("w") as lock, ThreadPoolExecutor() as pool:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        attempt = pool.submit(take, "another")
+        with note.open("w"):
+            note.unlink()
+            fcntl.flock(lock, fcntl.LOCK_UN)
+        assert attempt.result().holder is None
