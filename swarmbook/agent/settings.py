@@ -45,6 +45,9 @@ tmpdir = {root}/tmp
 local_infile = OFF
 plugin_load_add = auth_ed25519
 plugin_load_add = prefer_innodb
+plugin_load_add = force_binlog
+# The server must not run without it
+force_binlog = FORCE_PLUS_PERMANENT
 # Tells the agent which session blocks a handover
 plugin_load_add = metadata_lock_info
 bind_address = 0.0.0.0

@@ -69,8 +69,8 @@ RUN sed -i '/wsrep_log_error "Cleanup after exit with status/a\        [ "$WSREP
 # the data as invalid, so syncing here is safe.
 RUN sed -i 's/^\( *\)DATA="$TDATA"$/&; sync -f "$DATA" || exit 22/' /usr/bin/wsrep_sst_mariabackup
 
-# Build the plugin and the time zone script, and remove the tools that they need. See docs/decisions/applications.md.
-COPY prefer_innodb.c rewrite.h /usr/share/swarmbook/
+# Build the plugins and the time zone script, and remove the tools that they need. See docs/decisions/applications.md.
+COPY force_binlog.c prefer_innodb.c rewrite.h /usr/share/swarmbook/
 RUN set -eu; \
     export DEBIAN_FRONTEND=noninteractive; \
     mkdir /tmp/build; \
@@ -83,8 +83,10 @@ RUN set -eu; \
     apt-get download -q "libmariadbd-dev=$version" "mariadb-client=$version" "mariadb-server=$version"; \
     dpkg-deb --fsys-tarfile libmariadbd-dev_*.deb | tar -x ./usr/include; \
     for package in mariadb-*.deb; do dpkg-deb -x "$package" .; done; \
-    gcc -O2 -Wall -Werror -s -shared -fPIC -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server \
-        -o /usr/lib/mysql/plugin/prefer_innodb.so /usr/share/swarmbook/prefer_innodb.c; \
+    for plugin in force_binlog prefer_innodb; do \
+        gcc -O2 -Wall -Werror -s -shared -fPIC -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server \
+            -o "/usr/lib/mysql/plugin/$plugin.so" "/usr/share/swarmbook/$plugin.c"; \
+    done; \
     cp -rL /usr/share/zoneinfo zoneinfo; \
     rm -rf zoneinfo/right zoneinfo/posix; \
     usr/bin/mariadb-tzinfo-to-sql --skip-write-binlog zoneinfo > zones.sql; \
