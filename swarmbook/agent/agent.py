@@ -1,13 +1,14 @@
 """A member's agent: keeps the writer writable and the other members read-only, and reports the role over HTTP.
 
-Three threads share the work:
+These threads share the work:
 
 - The control loop (:class:`Agent`) polls the server, decides, acts and publishes the status.
 - The HTTP thread answers health checks from that status (:class:`Publisher`).
 - A third thread runs the writer's blocking tasks (:class:`WriterTasks`).
+- Two more threads check the member's progress and its disk (:class:`Watchdog`).
 
-``Publisher`` and ``WriterTasks`` hold all the state that the threads share. Everything else belongs to the control
-loop, including its connection: a persistent ``mariadb`` client on the Unix socket.
+``Publisher``, ``WriterTasks`` and ``Watchdog`` hold all the state that the threads share. Everything else belongs to
+the control loop, including its connection: a persistent ``mariadb`` client on the Unix socket.
 
 Environment: GALERA_CLUSTER, GALERA_MEMBER, GALERA_NETWORK, GALERA_EVENTS. On SIGTERM, a writer hands over before the
 agent exits.
@@ -30,7 +31,6 @@ from swarmbook.agent.election_sql import ElectionClient, Poll
 from swarmbook.agent.eviction import Eviction, signal_server
 from swarmbook.agent.evs_control import TimeoutControl
 from swarmbook.agent.fence import FenceBlocked, fence, read_lock_holders
-from swarmbook.agent.flow_control import FlowControl
 from swarmbook.agent.log import log
 from swarmbook.agent.paths import DATA, SAVED_VIEW, SERVER_STATUS
 from swarmbook.agent.peers import PORT, is_synced, wake
@@ -38,6 +38,7 @@ from swarmbook.agent.polling import MAX_STATUS_AGE_S, POLL_INTERVAL_S, PollInter
 from swarmbook.agent.publisher import Publisher
 from swarmbook.agent.replica import ReplicaControl
 from swarmbook.agent.status import Status
+from swarmbook.agent.watchdog import Watchdog
 from swarmbook.agent.writer_tasks import WriterTasks
 
 #: Maximum time between draining HAProxy and setting read_only, in seconds. HAProxy checks every 100 ms, or less often
@@ -55,14 +56,14 @@ class Agent:
         self._election = ElectionClient(self._server, name)
         self._replication = ReplicaControl(self._server.query, log)
         self._timeouts = TimeoutControl(self._server, network)
-        self._flow_control = FlowControl(self._server)
         self._memory = Memory()
         self._last_poll = 0.0
         self._last_logged = ""
         self._blocked_by = ""  # the session that blocked the last handover
         # Shared with the signal handler and the other threads:
         self.stop = threading.Event()
-        self.publisher = Publisher(cluster, name, network, self.stop)
+        self.watchdog: Watchdog = Watchdog(name, lambda: self.publisher.status.writer_name == name)
+        self.publisher = Publisher(cluster, name, network, self.stop, lambda: self.watchdog.progress)
         self.writer_tasks = WriterTasks(lambda: self.publisher.status.term)
 
     def run(self) -> None:
@@ -144,13 +145,13 @@ class Agent:
             self._server.query("SET GLOBAL event_scheduler = OFF;")
         self.writer_tasks.peers = poll.peers
         self._timeouts.update(poll)
-        self._flow_control.update(poll, time.monotonic())
         return poll
 
     def _poll(self, *, causal: bool) -> Poll:
         poll = self._election.poll(causal=causal)
         self.writer_tasks.scheduler_on = poll.scheduler_on
-        if poll.synced and self._flow_control.suspended:  # like a donor, it keeps its clients and gets no new ones
+        if poll.synced and self.watchdog.flow_control.suspended:
+            # Like a donor, the member keeps its clients and gets no new ones.
             return replace(poll, synced=False, donor=True, local_state="Donor/Desynced")
         return poll
 
@@ -262,7 +263,8 @@ def main() -> None:
     listener = socket.create_server(("", PORT), backlog=64)
     commit_index.start()
     threading.excepthook = _exit_on_thread_error
-    threading.Thread(target=agent.writer_tasks.run, daemon=True).start()
+    for task in (agent.writer_tasks, agent.watchdog, agent.watchdog.disk):
+        threading.Thread(target=task.run, daemon=True).start()
     threading.Thread(target=agent.publisher.http.serve, args=(listener,), daemon=True).start()
     agent.run()
 

@@ -21,7 +21,7 @@ from swarmbook.agent.history import (
     read_forks,
     read_position,
 )
-from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SAVED_VIEW, SERVER_STATUS, SOCKET
+from swarmbook.agent.paths import CONFIG, DATA, EVICTED, ROOT, RUN, SAVED_VIEW, SERVER_STATUS, SOCKET
 from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, as_mysql, log, show_errors
 from swarmbook.agent.startup import Orders, View
 
@@ -141,7 +141,10 @@ def examine(processes: Processes) -> tuple[Data, str]:
     if position.uuid == saved.uuid:
         return Data(Condition.SOUND, position, forks), recovered
     with as_mysql():
-        return Data(Condition.UNSAFE, position, forks, outvoted_with_data(read(SERVER_STATUS))), recovered
+        errors = read(SERVER_STATUS)
+    if "Inconsistency detected" in errors and not outvoted_with_data(errors):
+        write(EVICTED, time.strftime("%FT%TZ\n", time.gmtime()))
+    return Data(Condition.UNSAFE, position, forks, outvoted_with_data(errors)), recovered
 
 
 def members(own: str) -> tuple[str, ...]:

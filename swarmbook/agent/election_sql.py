@@ -21,9 +21,6 @@ _STATUS_VARIABLES = (
     "wsrep_gcomm_uuid",
     "wsrep_cluster_conf_id",
     "wsrep_evs_state",
-    "wsrep_last_committed",
-    "wsrep_local_recv_queue",
-    "wsrep_flow_control_requested",
     "Threads_connected",
 )
 _VARIABLES = ("read_only", "event_scheduler", "max_connections", durability.VARIABLE)
@@ -42,9 +39,6 @@ class Poll(Observation):
     membership_changing: bool = False
     scheduler_on: bool = False
     connections_full: bool = False
-    position: int = 0  # the last committed seqno
-    queue: int = 0  # write sets that are received but not applied
-    requests_flow_control: bool = False
 
     @property
     def is_writer(self) -> bool:
@@ -116,9 +110,6 @@ class ElectionClient:
             membership_changing=status["wsrep_evs_state"] != "OPERATIONAL",
             scheduler_on=values.get("event_scheduler") == "ON",
             connections_full=int(status["Threads_connected"] or 0) >= int(values.get("max_connections", 1)),
-            position=int(status["wsrep_last_committed"] or 0),
-            queue=int(status["wsrep_local_recv_queue"] or 0),
-            requests_flow_control=status["wsrep_flow_control_requested"] == "true",
         )
 
     def _update_durability(self, state: str, current: str) -> None:

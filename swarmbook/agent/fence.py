@@ -28,7 +28,7 @@ KILL_INTERVAL_S = 0.1
 _LOCK_HOLDERS = (
     "SELECT DISTINCT 'holder', p.ID, p.USER, p.TIME FROM information_schema.METADATA_LOCK_INFO m "
     "JOIN information_schema.PROCESSLIST p ON p.ID = m.THREAD_ID "
-    "WHERE p.USER NOT IN ('mysql', 'system user') AND m.LOCK_MODE LIKE '{mode}%' ORDER BY p.TIME DESC;"
+    "WHERE p.USER NOT IN ('mysql', 'system user') AND m.LOCK_MODE RLIKE '^{mode}' ORDER BY p.TIME DESC;"
 )
 
 
@@ -37,8 +37,8 @@ class FenceBlocked(ServerError):
 
 
 def read_lock_holders(server: Client) -> tuple[int, ...]:
-    """Return the sessions that hold the global read lock, which stops all commits on this server."""
-    rows = server.query(_LOCK_HOLDERS.format(mode="MDL_BACKUP_FTWRL"))
+    """Return the sessions that stop all commits on this server, with the global read lock or BACKUP STAGE."""
+    rows = server.query(_LOCK_HOLDERS.format(mode="MDL_BACKUP_(FTWRL|WAIT_COMMIT)"))
     return tuple(int(each[1]) for each in rows if each[0] == "holder")
 
 

@@ -11,6 +11,8 @@ DATA = ROOT / "data"
 SAVED_VIEW = DATA / "gvwstate.dat"
 #: The server's last errors, which show why it left the cluster. The next server start replaces the file.
 SERVER_STATUS = DATA / "wsrep_status.json"
+#: Holds the time of the member's last eviction over a schema change, until an operator deletes the file.
+EVICTED = ROOT / "evicted"
 #: Only root may write here, because root would follow a link that the server placed in it.
 RUN = Path("/run/galera")
 CONFIG = RUN / "my.cnf"

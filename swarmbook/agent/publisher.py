@@ -17,12 +17,14 @@ from __future__ import annotations
 import json
 import threading
 import time
+from collections.abc import Callable
 from dataclasses import replace
 
 from swarmbook.agent.http_server import Pollers, Server
 from swarmbook.agent.peers import own_report
 from swarmbook.agent.polling import MAX_STATUS_AGE_S, STABLE_AFTER_S
-from swarmbook.agent.status import Status, metrics
+from swarmbook.agent.stalls import Progress
+from swarmbook.agent.status import Status, metrics, stall_metric
 
 
 class Publisher:
@@ -32,9 +34,11 @@ class Publisher:
     readers need no lock. The HTTP thread runs :meth:`answer` and :meth:`may_hold`. Any thread may call :meth:`wake`.
     """
 
-    def __init__(self, cluster: str, name: str, network: str, stop: threading.Event) -> None:
+    def __init__(
+        self, cluster: str, name: str, network: str, stop: threading.Event, progress: Callable[[], Progress]
+    ) -> None:
         self._cluster, self._name, self._network, self._stop = cluster, name, network, stop
-        self._status = Status()
+        self._status, self._progress = Status(), progress
         self.handing_over = False  # the status does not expire meanwhile, although the control loop does not poll
         self.last_change = time.monotonic()
         self.pollers = Pollers()
@@ -82,6 +86,7 @@ class Publisher:
                 "state": status.state, "primary": status.primary, "members": status.members, "term": status.term, "writer_is": status.writer_name, "asked": status.asked, "fresh": fresh, "why": status.why,
                 "reads": reads == 200, "full": status.full, "changing": status.changing, "standby": status.standby() if status.follows else None,
                 "blocked_by": status.blocked_by, "component": status.component, "history": status.history, "forks": report.pop("forks", []), "startup": report,
+                "progress": vars(self._progress()),
                 "view": None,  # members of release 0.1.0 ignore the forks in an answer without this key
             }  # fmt: skip
             return 200, json.dumps(body)
@@ -89,6 +94,7 @@ class Publisher:
             self.wake()
             return 200, status.state
         if path == "/metrics":
-            return 200, metrics(status, writer == 200, reader == 200, fresh, own_report().get("waits_for", ()))
+            gauges = metrics(status, writer == 200, reader == 200, fresh, own_report().get("waits_for", ()))
+            return 200, f"{stall_metric(self._progress())}\n{gauges}"
         code = {"/writer": writer, "/reader": reads if cluster else reader}.get(path, 400)
         return code, status.state

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import contextlib
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from swarmbook.agent.paths import ROOT
+from swarmbook.agent.paths import EVICTED, ROOT
 from swarmbook.agent.replica import Replica
+from swarmbook.agent.stalls import Progress
 
 #: Holds the certificate expiry metrics. The entrypoint writes it when it installs the certificates.
 CERTIFICATES = "/run/galera/certificates"
@@ -49,7 +51,7 @@ def metrics(status: Status, writer: bool, reader: bool, fresh: bool, waits_for: 
     """Return the status as Prometheus metrics. A stale status reports no role and no primary component."""
     gauges = {
         "writer": writer, "synced": reader, "primary": fresh and status.primary, "open": fresh and not status.read_only, "term": status.term, "fresh": fresh,
-        "diverged_datadirs": len(list(ROOT.glob("forked-*"))), "connections_exhausted": fresh and status.full,
+        "diverged_datadirs": len(list(ROOT.glob("forked-*"))), "evicted": EVICTED.exists(), "connections_exhausted": fresh and status.full,
     }  # fmt: skip
     if fresh and status.follows:
         gauges["follows"] = True
@@ -66,3 +68,9 @@ def metrics(status: Status, writer: bool, reader: bool, fresh: bool, waits_for: 
     with contextlib.suppress(OSError), open(CERTIFICATES, encoding="ascii") as file:
         lines.append(file.read().strip())
     return "\n".join(lines)
+
+
+def stall_metric(progress: Progress) -> str:
+    """Return the time for which the member has held up commits, labelled with the cause."""
+    name, cause = "swarmbook_member_stalled_seconds", re.sub(r"[^\w ,.-]", "?", progress.cause)
+    return f'# TYPE {name} gauge\n{name}{{cause="{cause}"}} {progress.stalled_s:.0f}'

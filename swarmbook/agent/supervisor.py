@@ -9,10 +9,10 @@ import sys
 import time
 from dataclasses import replace
 
-from swarmbook.agent import bootstrap, certificates, datadir, peers, time_zones
+from swarmbook.agent import bootstrap, certificates, datadir, peers, time_zones, vitals
 from swarmbook.agent.evs_timeouts import MAX_SMALL_GROUP
 from swarmbook.agent.history import Condition, Data, Position
-from swarmbook.agent.paths import DATA, READY, REPORT, RUN, SOCKET, STARTING, VISIBLE
+from swarmbook.agent.paths import DATA, READY, REPORT, ROOT, RUN, SOCKET, STARTING, VISIBLE
 from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, ServerEnded, Stopped, as_mysql, log, show_errors
 from swarmbook.agent.settings import Settings, read_settings, write_private
 from swarmbook.agent.startup import Action, Decision, Report, State, data_when_joining, decide
@@ -293,6 +293,9 @@ def main() -> None:
     processes, failed = Processes(), False
     try:
         datadir.prepare()
+        with as_mysql():
+            if not vitals.is_writable(ROOT / "tmp"):  # the member would stop all commits again
+                raise Failure("No space left on the data disk, or the disk is read-only")
         STARTING.write_text("reading the data\n")
         Supervisor(read_settings(os.environ, certificates.install()), processes).run()
     except Stopped:

@@ -21,11 +21,13 @@ _CFG = """# The {role} of {cluster}: connections are passed on as they are, TLS 
 global
     log stdout format raw local0 notice
     maxconn 4000
+    # For the watchdog, which restarts a hung HAProxy.
+    stats socket 127.0.0.1:8405 level user
     # Unused server slots are scheduled too. Starting all checks together lets one wake-up serve them all.
     max-spread-checks 1
     lua-load /usr/local/share/swarmbook/cut.lua
     lua-load /usr/local/share/swarmbook/hold.lua
-    # One that is replaced finishes what is short. A pooled connection never ends by itself, and its node takes no new ones meanwhile.
+    # On a stop, let short sessions finish. Pooled connections never close, and the node accepts no new connections meanwhile.
     hard-stop-after 2s
 
 defaults
@@ -42,16 +44,16 @@ defaults
     retries 3
     option redispatch 1
 
-# The engine's own name server knows all members by one name. One that starts again has another address then.
+# Docker's DNS resolves one name to all members. A restarted member has a new address.
 resolvers engine
     nameserver engine 127.0.0.11:53
-    # As many addresses as there are members come in one answer.
+    # One response holds the addresses of all members.
     accepted_payload_size 8192
     resolve_retries 2
     timeout resolve 1s
     timeout retry 300ms
     hold valid 500ms
-    # An address that is no longer named is asked for so long all the same: a member that stops has no name before it has handed over.
+    # Keep checking an address that has left DNS, because a stopping member leaves DNS before it hands over.
     hold obsolete 2m
     hold nx 20d
     hold refused 20d
@@ -73,7 +75,7 @@ frontend {role}
 backend members
     balance {balance}
     option httpchk
-    # An address may have been given to another cluster's member meanwhile, whose agent denies it by this.
+    # If the address now belongs to a member of another cluster, this header makes its agent fail the check.
     http-check send meth GET uri /{role} hdr X-Galera-Cluster {cluster}
     http-check disable-on-404
     default-server check port {port} inter {inter}ms fastinter 50ms downinter {inter}ms fall 2 rise 1 resolvers engine init-addr none resolve-prefer ipv4

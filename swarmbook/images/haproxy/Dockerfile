@@ -11,10 +11,10 @@ RUN set -eu; \
     rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /var/lib/dpkg/*-old /etc/haproxy/haproxy.cfg; \
     haproxy -v
 
-COPY cut.lua hold.lua /usr/local/share/swarmbook/
+COPY cut.lua hold.lua haproxy-watchdog /usr/local/share/swarmbook/
 
 ENV LANG=C.UTF-8
 EXPOSE 3306
 # HAProxy's soft stop: finish the current sessions and accept no new ones.
 STOPSIGNAL SIGUSR1
-ENTRYPOINT ["haproxy", "-W", "-db", "-f", "/etc/swarmbook/haproxy.cfg"]
+ENTRYPOINT ["bash", "/usr/local/share/swarmbook/haproxy-watchdog", "-f", "/etc/swarmbook/haproxy.cfg"]
