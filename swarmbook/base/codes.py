@@ -154,6 +154,9 @@ class Code(str, Enum):
 
     # Swarm, Consul, network, members.
     CONSUL_PORT_TAKEN = "consul-port-taken"
+    COMMITS_STALLED = "commits-stalled"
+    MEMBER_EVICTED = "member-evicted"
+    UNSAFE_DEFINER = "unsafe-definer"
     DIVERGED_DATA = "diverged-data"
     FOUNDING_FAILED = "founding-failed"
     MEMBER_DOWN = "member-down"

@@ -643,6 +643,32 @@ writer-not-synced:
     Wait until `swarmbook status PARAMS` shows the member as Synced, or choose a different member.
   test: tests/live/test_endpoint.py::test_a_member_that_is_not_synced_does_not_become_the_writer
 
+member-evicted:
+  title: A schema change evicted a member
+  codes: [member-evicted]
+  means: A DDL statement failed on one member and succeeded on the others, so that member resynchronized. The statement took effect, even if its client was denied.
+  fix: |
+    Find the statement with `swarmbook logs PARAMS NODE`, and undo it if it should not have run. `docs/divergence.md` lists such statements.
+
+    Then delete the file that `swarmbook verify PARAMS` names, with `swarmbook ssh --sudo NODE rm PATH`.
+  test: tests/live/test_stalls.py::test_a_statement_that_evicts_a_member_fails_verify
+
+unsafe-definer:
+  title: An object has a missing or privileged definer
+  codes: [unsafe-definer]
+  means: A view, trigger, routine or event fails if its definer does not exist. If a routine's definer is root or an administrator, its callers can write on read-only members and standbys.
+  fix: |
+    Create the object again as the application's account, or with `SQL SECURITY INVOKER`.
+  test: tests/live/test_stalls.py::test_verify_names_unsafe_definers
+
+commits-stalled:
+  title: A member holds up commits
+  codes: [commits-stalled]
+  means: Writes are waiting for a lock, a schema change or a member with a fault. Such a member leaves the cluster by itself only if a healthy majority remains.
+  fix: |
+    Run `swarmbook status PARAMS` to see the member and the cause. End a session that holds a lock with `KILL ID` on that member, or repair its disk. Let a schema change finish.
+  test: tests/live/test_stalls.py::test_status_names_the_session_that_holds_up_commits
+
 switchover-blocked:
   title: A session blocks the switchover
   codes: [switchover-blocked]

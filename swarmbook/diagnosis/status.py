@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
@@ -40,6 +41,7 @@ class Row:
             ``fenced`` until the member accepts writes, and then empty.
         waiting: Why its member cannot continue by itself after an outage; usually empty.
         full: Whether its member refuses clients because it has reached ``max_connections``.
+        stall: The session or the fault with which its member holds up commits; usually empty.
     """
 
     node: str
@@ -54,6 +56,7 @@ class Row:
     part: str = ""
     waiting: str = ""
     full: bool = False
+    stall: str = ""
 
     @property
     def reachable(self) -> bool:
@@ -67,13 +70,16 @@ class Row:
 
     @property
     def fine(self) -> bool:
-        return self.reachable and self.serves and not self.full and self.consul is ContainerState.RUNNING
+        return (
+            self.reachable and self.serves and not (self.full or self.stall) and self.consul is ContainerState.RUNNING
+        )
 
     @property
     def member(self) -> str:
         """A description of its member's state."""
         full = "max_connections reached" if self.full else ""
-        return ", ".join(filter(None, [_describe(self.galera, self.component, ", "), full, self.part]))
+        stall = f"holds up commits ({self.stall})" if self.stall else ""
+        return ", ".join(filter(None, [_describe(self.galera, self.component, ", "), full, stall, self.part]))
 
     def cells(self) -> list[str]:
         """Return the row's table cells. For an unresponsive node, only the reason is shown."""
@@ -148,7 +154,9 @@ def status(book: Book) -> list[Row]:
                 return replace(row, galera=GaleraState.NOT_WANTED)
             row = _with_member(row, host.ask(member_probe(book.params, host.name), quiet=True))
             agent_status = host.ask(agent_status_probe(book.params, host.name), quiet=True)
-            return replace(row, part=role_of(agent_status), full=agent_status is not None and agent_status.full)
+            if agent_status is None:
+                return row
+            return replace(row, part=role_of(agent_status), full=agent_status.full, stall=agent_status.stall)
         except SwarmbookError as error:
             return Row(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
 
@@ -161,7 +169,9 @@ def status_table(rows: list[Row]) -> Table:
 
 
 def outage(rows: list[Row]) -> str:
-    """Explain what the members are waiting for and what to do; empty unless they are waiting and none is serving."""
+    """Explain why commits have stopped or the database is down, and what to do; empty if neither is so."""
+    if stalls := [f"  {row.node}: {row.stall}" for row in rows if row.stall]:
+        return "\n".join(["Commits have stopped.", *stalls, f"For help: swarmbook explain {Code.COMMITS_STALLED}"])
     waiting = [f"  {row.node}: {row.waiting}" for row in rows if row.waiting]
     if not waiting or any(row.component is Component.PRIMARY for row in rows):
         return ""

@@ -70,9 +70,8 @@ challenges:
       - Run `df -h` on that node.
       - Find the largest directories with `du -h --max-depth=1 @{data}`. Do not delete anything in `data`.
     debrief: >-
-      Old dumps filled the data disk of @{node}. A running member can survive that for a while, because its files are
-      preallocated. This member had to create its write-set cache at startup, and could not. Delete the dumps, and
-      Swarm's next restart succeeds. Keep dumps on a different disk, and alert on free space.
+      Old dumps filled the data disk of @{node}. The member had to create its write-set cache at startup, and could not.
+      Delete the dumps, and Swarm's next restart succeeds. Keep dumps on a different disk, and alert on free space.
     inject:
       - at: node
         run: |-

@@ -198,7 +198,7 @@ class Params(BaseModel):
         "Consul version to run; empty: an existing cluster keeps its version, and a new cluster gets 2.0.4",
     )
     overlay_network: Name = _p("backend", "06 07 11 20 24 90", "name of the overlay network")
-    overlay_subnet: Network = _p("10.200.0.0/24", "01 03 06 07 24", "subnet of the overlay network")
+    overlay_subnet: Network = _p("10.200.0.0/24", "01 03 06 07 08 24", "subnet of the overlay network")
     overlay_mtu: int = _p(
         0,
         "01 06",
@@ -439,7 +439,8 @@ class Params(BaseModel):
     use_keep: bool = _p(False, "09", "keep the sample application's tables after it exits")
     drill_fault: Literal[
         "switch", "stop", "kill", "kill-reader", "pause", "two", "all", "machine", "power", "staggered", "cut",
-        "deaf", "mute", "flap", "leader", "consul", "consul-leader", "disk", "joiner", "donor", "schema", "big",
+        "deaf", "mute", "flap", "leader", "consul", "consul-leader", "disk", "disk-reader", "hung-disk", "hung-server",
+        "hung-agent", "hung-proxy", "dump", "handover", "read-lock", "definer", "outvoted", "cpu", "joiner", "donor", "schema", "big",
     ] = _p("kill", "30", "fault to inject into the lab while the sample application runs")  # fmt: skip
     drill_seed: int = _p(1, "30", "random seed for the fault's start time, target and duration", ge=0)
     with_watch: bool = _p(

@@ -32,7 +32,7 @@ CREATE SEQUENCE numbers NOCACHE; CREATE VIEW everything AS SELECT * FROM orders;
 @pytest.fixture(scope="module", params=os.environ.get("SWARMBOOK_TEST_SERIES", "11.8 10.11").split())
 def lab(request, make_lab):
     lab = make_lab([NODE], swarm_managers=1, lab_disk_gb=5, mariadb_port=SQL, mariadb_version=request.param)
-    lab.params["backup_repository"] = str(lab.home / "backups")
+    lab.params |= {"backup_repository": str(lab.home / "backups"), "mariadb_binlog_days": 1}
     lab.need()
     root(lab, SHOP)
     lab.book("backup").expect(0)
@@ -76,6 +76,30 @@ def test_a_copy_that_differs_from_the_backup_is_not_reported_as_complete(lab):
     assert root(lab, "SELECT d FROM altered.dates") == "0000-00-00"
 
 
+@pytest.mark.parametrize(
+    "statements",
+    [
+        "SET sql_log_bin = 0; CREATE TABLE unlogged (id INT AUTO_INCREMENT PRIMARY KEY)",
+        "SET sql_log_bin = 0; BEGIN; INSERT INTO unlogged VALUES (); COMMIT",
+        "EXECUTE IMMEDIATE 'SET STATEMENT sql_log_bin = 0 FOR INSERT INTO unlogged VALUES ()'",
+        "EXECUTE IMMEDIATE 'SET STATEMENT sql_log_bin = 0 FOR ALTER TABLE unlogged ADD v INT'",
+        "SET STATEMENT sql_log_bin = 0 FOR CREATE DATABASE unlogged",
+        "EXECUTE IMMEDIATE 'BEGIN NOT ATOMIC SET sql_log_bin = 0; DROP DATABASE unlogged; END'",
+    ],
+)
+def test_a_replicated_change_is_logged_despite_sql_log_bin(lab, statements):
+    before = root(lab, "SELECT WSREP_LAST_SEEN_GTID()")
+    root(lab, f"USE app; {statements}")
+    replicated, logged = root(lab, "SELECT WSREP_LAST_SEEN_GTID(), @@gtid_binlog_pos").split()
+    assert replicated != before and replicated in logged.split(",")
+
+
+def test_verify_names_a_missing_definer(lab):
+    root(lab, "CREATE DEFINER=gone@localhost TRIGGER app.orphan AFTER DELETE ON app.customers FOR EACH ROW DO 1")
+    lab.book("verify").refused(1, "app.orphan", "swarmbook explain unsafe-definer")
+    root(lab, "DROP TRIGGER app.orphan")
+
+
 def test_a_converted_table_keeps_its_counter(lab):
     table = "ids (id INT AUTO_INCREMENT PRIMARY KEY) ENGINE=MyISAM AUTO_INCREMENT=1000"
     ask(lab, NODE, f"EXECUTE IMMEDIATE 'CREATE TABLE {table}'")
@@ -107,3 +131,9 @@ def test_revoking_a_privilege_ends_the_open_sessions(lab):
         with pytest.raises(pymysql.OperationalError):
             connection.query("INSERT INTO customers VALUES (4)")
     assert ask(lab, NODE, "SELECT MAX(id) FROM customers") == [(3,)]
+
+
+def test_an_application_without_any_privilege_gets_none_back(lab):
+    root(lab, "REVOKE ALL PRIVILEGES, GRANT OPTION FROM app")
+    lab.book("run", "--only", "07").expect(0)
+    assert root(lab, "SELECT Db FROM mysql.db WHERE User = 'app'") == ""

@@ -103,7 +103,7 @@ def test_a_member_that_cannot_apply_a_schema_change_resynchronizes(lab: Lab) -> 
         lambda: {row.get("galera") for row in lab.book("status", "--json").json} == {"Synced, Primary"},
         timeout=REJOIN_S,
     )
-    lab.machine("d3").sh(f"rm -rf {FOLDER}/forked-*")
+    lab.machine("d3").sh(f"rm {FOLDER}/evicted")
     lab.book("verify", "--deep").expect(0)
 
 

@@ -19,7 +19,13 @@ FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    return make_lab(["d1", "d2", "d3"], with_endpoint=True, endpoint_writer_port=3307, endpoint_reader_port=3308)
+    return make_lab(
+        ["d1", "d2", "d3"],
+        with_endpoint=True,
+        endpoint_writer_port=3307,
+        endpoint_reader_port=3308,
+        mariadb_binlog_days=1,
+    )
 
 
 def test_a_drill_without_an_endpoint_names_the_notebook_to_run(lab: Lab) -> None:

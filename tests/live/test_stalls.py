@@ -7,6 +7,7 @@ import pymysql
 import pytest
 
 from .conftest import until
+from .test_divergence import failed
 from .test_endpoint import NODES, WRITER, agent_status, container, inside, writer
 from .writer import ask
 
@@ -61,6 +62,10 @@ def rejoining(lab, node):
     writer(lab)
 
 
+def metrics(lab, node):
+    return inside(lab, node, "curl -s 127.0.0.1:9200/metrics")
+
+
 def set_aside(lab):
     return [node for node in NODES if lab.machine(node).try_sh(f"test -f {FOLDER}/forked-*/ibdata1")[0] == 0]
 
@@ -76,12 +81,85 @@ def test_a_blocked_switchover_is_withdrawn(lab):
     lab.book("switch-writer", target).expect(0)
 
 
-def test_a_global_read_lock_on_the_writer_is_ended(lab):
+@pytest.mark.parametrize("lock", ["FLUSH TABLES WITH READ LOCK", "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT"])
+def test_a_global_read_lock_on_the_writer_is_ended(lab, lock):
     node = writer(lab)
-    holder = session(lab, node, "FLUSH TABLES WITH READ LOCK; DO SLEEP(600)")
+    holder = session(lab, node, f"{lock}; DO SLEEP(600)")
     assert root(lab, node, "SHOW STATUS LIKE 'wsrep_local_state_comment'").endswith("Donor/Desynced")
     until(lambda: not is_open(lab, node, holder))
     until(lambda: commits(lab))
+
+
+def test_a_waiting_request_for_the_global_read_lock_is_cancelled(lab):
+    node = writer(lab)
+    app(lab, "CREATE TABLE queued (id INT PRIMARY KEY, v INT) SELECT 1 AS id")
+    update = session(lab, node, "UPDATE queued SET v = SLEEP(600)")
+    session(lab, node, "FLUSH TABLES WITH READ LOCK")
+    request = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'FLUSH%' AND STATE LIKE 'Waiting%'"
+    until(lambda: root(lab, node, request))
+    until(lambda: commits(lab))
+    assert not root(lab, node, request) and is_open(lab, node, update)
+    root(lab, node, f"KILL {update}")
+
+
+def test_status_names_the_session_that_holds_up_commits(lab):
+    node = writer(lab)
+    holder = session(lab, node, "LOCK TABLES beat READ; DO SLEEP(600)")
+    session(lab, node, "INSERT INTO beat VALUES ()")
+    until(lambda: f"session {holder} of root" in metrics(lab, node))
+    lab.book("status").expect(1, f"{node}: session {holder} of root", "swarmbook explain commits-stalled")
+    root(lab, node, f"KILL {holder}")
+    until(lambda: lab.book("status").code == 0)
+
+
+@pytest.mark.parametrize(
+    ("fault", "repair", "named"),
+    [
+        *(
+            (f"iptables -w -I {rule} -j DROP", f"iptables -w -D {rule} -j DROP", [port, "explain ports-closed"])
+            for rule, port in [
+                ("INPUT -p tcp --syn --dport 2377", "2377/tcp"),
+                ("INPUT -p udp --dport 4789", "4789/udp"),
+            ]
+        ),
+        ("ip link set eth0 mtu 1300", "ip link set eth0 mtu {mtu}", ["MTU 1300", "explain packets-too-large"]),
+    ],
+    ids=["swarm port", "overlay port", "MTU"],
+)
+def test_verify_names_a_network_fault(lab, fault, repair, named):
+    machine = lab.machine(reader(lab))
+    mtu = machine.sh("cat /sys/class/net/eth0/mtu")
+    machine.sh(fault)
+    try:
+        lab.book("verify").refused(1, *named)
+    finally:
+        machine.sh(repair.format(mtu=mtu))
+    writer(lab)
+
+
+def test_verify_names_unsafe_definers(lab):
+    node = writer(lab)
+    objects = {
+        "PROCEDURE put": "() INSERT INTO beat VALUES ()",
+        "PROCEDURE safe_read": "() SELECT REPLACE(id, 1, 2) AS last_update FROM beat",
+        "FUNCTION safe_put": "() RETURNS INT SQL SECURITY INVOKER BEGIN INSERT INTO beat VALUES (); RETURN 1; END",
+        "VIEW indirect": " AS SELECT safe_put()",
+        "DEFINER=gone@localhost VIEW orphan": " AS SELECT 1",
+    }
+    root(lab, node, "".join(f'EXECUTE IMMEDIATE "CREATE {name}{body}";' for name, body in objects.items()))
+    done = lab.book("verify").refused(1, "app.put", "app.indirect", "app.orphan", "swarmbook explain unsafe-definer")
+    assert "app.safe_" not in done.said and len(failed(lab)) == 2
+    root(lab, node, "DROP PROCEDURE put; DROP VIEW indirect, orphan")
+
+
+def test_a_member_with_a_hung_supervisor_is_replaced(lab):
+    node = writer(lab)
+    before = container(lab, node)
+    lab.machine(node).sh("pkill -STOP -f '[g]alera-entrypoint'")
+    until(lambda: agent_status(lab, node)["writer"] is False, pause=1)
+    until(lambda: commits(lab))
+    until(lambda: container(lab, node) not in ("", before), timeout=600, pause=1)
+    writer(lab)
 
 
 def test_a_table_lock_on_a_reader_does_not_stop_commits(lab):
@@ -119,6 +197,16 @@ def test_a_schema_change_that_fails_on_one_member_sets_nothing_aside(lab):
     with rejoining(lab, node):
         app(lab, "CREATE TABLE twice (id INT PRIMARY KEY)")
     assert set_aside(lab) == []
+    lab.machine(node).sh(f"rm {FOLDER}/evicted")
+
+
+def test_a_statement_that_evicts_a_member_fails_verify(lab):
+    node = writer(lab)
+    with rejoining(lab, node), pytest.raises(pymysql.OperationalError):
+        app(lab, "EXECUTE IMMEDIATE 'CREATE DEFINER=root@localhost VIEW prepared AS SELECT 1'")
+    assert "swarmbook_member_evicted 1" in metrics(lab, node)
+    lab.book("verify").refused(1, f"{FOLDER}/evicted", "swarmbook explain member-evicted")
+    lab.machine(node).sh(f"rm {FOLDER}/evicted")
 
 
 def test_an_outvoted_commit_is_set_aside(lab):

@@ -4,7 +4,7 @@ Usage: python -m tools.drills [--seeds 3] [--first 1] [--only FAULT...] [--param
 
 Without --params, it builds a temporary lab. Writes drills.json, and with --docs also docs/drills.json and
 docs/failure-behaviour.md. Slow recovery is reported but is not a failure. A missing commit, two simultaneous writers,
-or a cluster that does not recover by itself is a failure.
+a write pause above the fault's limit, a fault without effect, or a cluster that does not recover is a failure.
 """
 
 from __future__ import annotations
@@ -29,10 +29,16 @@ from swarmbook.book.book import Book
 from swarmbook.params import load_params
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.run import Result, run_drill
+from swarmbook.phases.drill.step import result_checks
 from tools.drills.page import page, rows
 from tools.lab import ROOT, Failed, a_lab, columns, interrupt, machine
 
-_ENDPOINT = {"with_endpoint": True, "endpoint_writer_port": 3307, "endpoint_reader_port": 3308}
+_ENDPOINT = {
+    "with_endpoint": True,
+    "endpoint_writer_port": 3307,
+    "endpoint_reader_port": 3308,
+    "mariadb_binlog_days": 1,
+}
 
 
 @contextlib.contextmanager
@@ -66,11 +72,15 @@ def _write(out: Path, results: Sequence[Result], notes: Mapping[str, Any], docs:
         write_atomic(ROOT / "docs" / "failure-behaviour.md", page(results, about, date))
 
 
+def _problems(result: Result) -> list[str]:
+    return [*result.wrong, *(f"{check.name}: {check.seen}" for check in result_checks(result) if not check.ok)]
+
+
 def main(arguments: Sequence[str]) -> int:
     """Run the drills.
 
     Returns:
-        0 if no data was lost and the cluster always recovered by itself, 1 otherwise, and 2 for a usage error.
+        0 if every drill passed, 1 otherwise, and 2 for a usage error.
     """
     parser = argparse.ArgumentParser(prog="python -m tools.drills", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--seeds", type=int, default=3, metavar="N", help="runs per fault (default: 3)")
@@ -113,20 +123,9 @@ def main(arguments: Sequence[str]) -> int:
     except KeyboardInterrupt:
         return 130
     print(columns(rows(results)))
-    for result in results:
-        for problem in filter(None, [*result.wrong, result.not_done, result.unhealed]):
-            print(f"{result.fault}, seed {result.seed}: {problem}", file=sys.stderr)
-    return (
-        0
-        if all(
-            result.kept
-            and result.whole_s is not None
-            and not result.double_s
-            and not (result.wrong or result.not_done or result.unhealed)
-            for result in results
-        )
-        else 1
-    )
+    problems = [f"{result.fault}, seed {result.seed}: {each}\n" for result in results for each in _problems(result)]
+    sys.stderr.writelines(problems)
+    return 1 if problems else 0
 
 
 if __name__ == "__main__":

@@ -19,13 +19,15 @@ Other failure sequences [can lose data](limits.md#data-safety).
 To inject a fault into a lab that has the endpoint, pass its name from the table: `swarmbook drill params/lab.yaml --fault kill`.
 `make drills` runs all faults and regenerates this page.
 
+A drill also fails if it cannot show that its fault took hold.
+
 ## Results
 
 Measured with {machine}
 {seeds}
 
 - **Detected**: the time until an unaffected member saw the membership change.
-- **Write pause**: the longest time without an acknowledged commit.
+- **Write pause**: the longest time without an acknowledged commit. More than 15 s fails the drill, unless the fault takes two members, changes the schema or is a large transaction.
 - **Slowest transaction**: includes any retry. The client waits up to 15 s for each response.
 - **Recovered**: the time until all members served again.
 - **Stale reads**: reads that missed an already acknowledged commit.

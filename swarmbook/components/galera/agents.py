@@ -50,6 +50,7 @@ class AgentStatus:
         replica: The replica's state, if this member runs it.
         full: The server has reached ``max_connections``.
         blocked_by: The session that blocked this member's last handover, if any.
+        stall: The session or the fault with which this member holds up commits, if it does.
     """
 
     container: str
@@ -64,6 +65,7 @@ class AgentStatus:
     replica: Replica | None = None
     full: bool = False
     blocked_by: str = ""
+    stall: str = ""
 
     @property
     def role(self) -> str:
@@ -106,6 +108,7 @@ def parse_agent_status(facts: Facts) -> AgentStatus | None:
         _parse_replica(standby) if standby and "state" in standby else None,
         data.get("full") is True,
         line(str(data.get("blocked_by", ""))),
+        line(str(dict(data.get("progress", {})).get("cause", ""))),
     )
 
 

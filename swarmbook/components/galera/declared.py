@@ -82,12 +82,21 @@ def declared_by(book: Book, catalog: Catalog) -> Declared:
         grants[user][stored(database)] = frozenset({ALL}) if ALL in privileges else privileges
     if params.mariadb_user:
         database = stored(params.mariadb_database)
-        # Without declarations, privileges that an operator narrowed by hand must not be widened again.
-        granted = None if params.mariadb_grants else catalog.grants.get(params.mariadb_user, {}).get(database)
-        narrowed = granted if granted and PRIVILEGES - granted else None
-        grants[params.mariadb_user].setdefault(database, narrowed or frozenset({ALL}))
+        narrowed = None if params.mariadb_grants else _narrowed(params.mariadb_user, database, catalog)
+        grants[params.mariadb_user].setdefault(database, frozenset({ALL}) if narrowed is None else narrowed)
     databases = tuple(dict.fromkeys(map(stored, databases_of(params))))
     return Declared(databases, logins, grants, params.mariadb_user, params.mariadb_admin, standby)
+
+
+def _narrowed(user: str, database: str, catalog: Catalog) -> frozenset[str] | None:
+    """Return the privileges that an operator has left to the application, or None if none were revoked."""
+    grants = catalog.grants.get(user, {})
+    exists = database in catalog.databases and any((each.user, each.host) == (user, "%") for each in catalog.accounts)
+    # All privileges on another database, and none on this one, show that mariadb_database has changed.
+    if database not in grants and (not exists or any(each >= PRIVILEGES for each in grants.values())):
+        return None
+    granted = grants.get(database, frozenset())
+    return None if granted >= PRIVILEGES else granted
 
 
 def plan_declared(declared: Declared, catalog: Catalog, logins: Mapping[str, Login]) -> list[Change]:

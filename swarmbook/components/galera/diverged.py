@@ -1,9 +1,10 @@
-"""Data directories that a member has set aside because they hold transactions that the cluster lacks."""
+"""The traces of a divergence in a member's data folder: data that was set aside, and the record of an eviction."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from swarmbook.agent.paths import EVICTED
 from swarmbook.base.codes import Code
 from swarmbook.model.checks import Check
 from swarmbook.ssh.commands import sh
@@ -11,11 +12,12 @@ from swarmbook.ssh.probe import Facts, Probe, names
 
 
 def diverged_datadirs_probe(folder: str) -> Probe[tuple[str, ...] | None]:
-    """Build a probe that lists the diverged data directories in a data folder. It gives None if that is unreadable."""
+    """Build a probe that lists the traces in a data folder. It gives None if that is unreadable."""
     script = sh(
         """all=$(ls -1 @{folder} 2>/dev/null) || exit 0
-echo "$all" | grep '^forked-[A-Za-z0-9_.:-]*$' | as forked""",
+echo "$all" | grep -x -e 'forked-[A-Za-z0-9_.:-]*' -e @{evicted} | as forked""",
         folder=folder,
+        evicted=EVICTED.name,
     )
 
     def read(facts: Facts) -> tuple[str, ...] | None:
@@ -27,7 +29,11 @@ echo "$all" | grep '^forked-[A-Za-z0-9_.:-]*$' | as forked""",
 def diverged_datadir_checks(folder: str, by_node: Mapping[str, Sequence[str] | None]) -> list[Check]:
     """Check that no member has a diverged data directory, which may hold the only copy of acknowledged commits."""
     rows = []
-    for node, datadirs in by_node.items():
+    for node, traces in by_node.items():
+        datadirs = traces and [each for each in traces if each != EVICTED.name]
+        if traces and EVICTED.name in traces:
+            actual = f"recorded in {folder}/{EVICTED.name}"
+            rows.append(Check(node, "evictions by a schema change", "none", actual, False, Code.MEMBER_EVICTED))
         actual = (
             f"{folder} cannot be read"
             if datadirs is None

@@ -52,6 +52,23 @@ groups:
           next: >-
             {{ if ne $labels.awaited "operator" }}start the node of {{ $labels.awaited }}; if it cannot return: {{ end }}swarmbook recover PARAMS
 
+      # The agents end most stalls within 15 s. The label `cause` may change during a stall, which would reset a `for` clause.
+      - alert: GaleraCommitsStalled
+        expr: swarmbook_member_stalled_seconds > 15
+        labels: {severity: page}
+        annotations:
+          what: "{{ $labels.member }} holds up commits: {{ $labels.cause }}."
+          next: "swarmbook explain commits-stalled"
+
+      # The statement took effect on the other members, possibly with privileges that its client does not have.
+      - alert: GaleraMemberEvicted
+        expr: swarmbook_member_evicted > 0
+        for: "@{for}"
+        labels: {severity: ticket}
+        annotations:
+          what: "A schema change failed only on {{ $labels.member }}, and evicted it."
+          next: "swarmbook explain member-evicted"
+
       # Such a directory may hold the only copy of acknowledged commits.
       - alert: GaleraDivergedData
         expr: swarmbook_member_diverged_datadirs > 0

@@ -9,7 +9,7 @@
 
 /* Exported by the server. Their headers are not usable from C. */
 extern char opt_bin_log;
-char wsrep_on(const MYSQL_THD thd), wsrep_thd_is_local(const MYSQL_THD thd);
+char wsrep_on(const MYSQL_THD thd), wsrep_thd_is_applying(const MYSQL_THD thd);
 void *find_variable(const char *name, size_t length) __asm__("_Z19intern_find_sys_varPKcm");
 void *session_value(void *variable, MYSQL_THD thd, void *base) __asm__("_ZNK7sys_var17session_value_ptrEP3THDPK25st_mysql_const_lex_string");
 
@@ -30,7 +30,7 @@ static void notify(MYSQL_THD thd, unsigned int event_class, const void *event)
 {
   char *enabled;
   if (!opt_bin_log || !thd || *(enabled = session_value(sql_log_bin, thd, NULL))) return;
-  if (wsrep_on(thd) && wsrep_thd_is_local(thd))
+  if (wsrep_on(thd) && !wsrep_thd_is_applying(thd))
   {
     *enabled = 1;
     *(unsigned long long *) session_value(options, thd, NULL) |= OPTION_BIN_LOG;

@@ -161,7 +161,7 @@ static char *remove_definer(const query *q, token keyword)
 
 static void rewrite(query *q, char *start)
 {
-  enum { START, VERB, TABLE, OTHER } state = START;
+  enum { START, SETTINGS, VERB, TABLE, OTHER } state = START;
   int partitions = 0;
   long depth = 0;
   char *semicolon = start;
@@ -169,6 +169,10 @@ static void rewrite(query *q, char *start)
   {
     if (is(t, ";")) state = START, depth = partitions = 0;
     else if (state == START && is(t, "USE")) state = OTHER, q->database = unquoted(next(q, t.end));
+    else if (state == START && is(t, "SET") && is(next(q, t.end), "STATEMENT")) state = SETTINGS;
+    else if (state == SETTINGS && is(t, "FOR")) state = START;
+    /* No event reaches force_binlog.c before some DDL is logged, so the value is assigned to a harmless variable. */
+    else if (state == SETTINGS && is(t, "sql_log_bin") && is(next(q, t.end), "=")) memcpy(t.start, "sql_notes  ", t.end - t.start);
     else if (state == START) state = is(t, "CREATE") || is(t, "ALTER") ? VERB : OTHER;
     else if (state == VERB && is(t, "TABLE")) state = is_exempt(q, t) ? OTHER : TABLE;
     else if (state == VERB && is(t, "DEFINER")) state = OTHER, t.end = remove_definer(q, t);

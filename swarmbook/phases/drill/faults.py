@@ -7,7 +7,11 @@ from dataclasses import dataclass
 from functools import partial
 
 from swarmbook.components.endpoint.switch import switch_writer
+from swarmbook.phases.drill import stalls
 from swarmbook.phases.drill.lab import DrillLab
+
+#: Seconds for which a single member, session or process may stop commits.
+MAX_PAUSE_S = 15.0
 
 
 @dataclass(frozen=True)
@@ -16,12 +20,14 @@ class Fault:
 
     Args:
         what: Its title.
-        act: Injects the fault, reverts whatever does not recover by itself, and returns the affected nodes.
+        act: Injects the fault, reverts whatever does not recover by itself, and returns the nodes whose members must
+            be seen to stop serving. If there are none, it proves itself that the fault took hold.
         seconds: The duration of the workload.
         seen: The symptoms that operators and applications observe.
         book: The automatic recovery.
         you: The manual action that is required.
         wanted_s: The target for the longest time without a commit; None if there is no target.
+        limit_s: A longer time without a commit fails the drill; None if the fault takes the majority or is exempt.
     """
 
     what: str
@@ -31,6 +37,7 @@ class Fault:
     book: str
     you: str = "None."
     wanted_s: float | None = None
+    limit_s: float | None = MAX_PAUSE_S
 
 
 def _switch(lab: DrillLab) -> list[str]:
@@ -114,12 +121,12 @@ def _flap(lab: DrillLab) -> list[str]:
         with lab.cut(lab.writer):
             lab.sleep(lab.rng.uniform(0.3, 3))
         lab.sleep(lab.rng.uniform(0.3, 3))
-    return [lab.writer]
+    return []
 
 
 def _kill_leader_engine(lab: DrillLab) -> list[str]:
     lab.kill_engine(lab.leader)
-    return [lab.leader]
+    return [lab.leader] if lab.leader in lab.nodes else []
 
 
 def _kill_all_consul(lab: DrillLab) -> list[str]:
@@ -131,12 +138,6 @@ def _kill_all_consul(lab: DrillLab) -> list[str]:
 def _kill_consul_leader(lab: DrillLab) -> list[str]:
     lab.kill_consul(lab.consul_leader())
     return []
-
-
-def _fill_disk(lab: DrillLab) -> list[str]:
-    with lab.full_disk(lab.writer):
-        lab.sleep(15)
-    return [lab.writer]
 
 
 def _kill_joiner(lab: DrillLab) -> list[str]:
@@ -170,6 +171,7 @@ def _kill_during_large_transaction(lab: DrillLab) -> list[str]:
     lab.sql(lab.writer, "CREATE TABLE swarmbook_drill (id INT PRIMARY KEY, word CHAR(100))")
     insert = "INSERT INTO swarmbook_drill SELECT seq, repeat('x', 100) FROM seq_1_to_1500000"
     lab.sql_in_background(lab.writer, insert)
+    lab.wait_for_rows(lab.writer, "SELECT 1 FROM information_schema.PROCESSLIST WHERE INFO LIKE 'INSERT%seq_1%'")
     lab.sleep(lab.rng.uniform(1, 6))
     lab.member("kill", lab.writer)
     lab.retry_sql(lab.third, "DROP TABLE swarmbook_drill")
@@ -212,12 +214,14 @@ FAULTS: Mapping[str, Fault] = {
         "The swarm restarts both members. "
         "The third member stops MariaDB, and all three resume from the highest sequence number among them.",
         "None. If the members cannot restart, run `swarmbook recover`.",
+        limit_s=None,
     ),
     "all": Fault(
         "All members are killed", _kill_all, 80,
         "The database is unavailable until all members have restarted.",
         "The swarm restarts the members, which resume together from the highest sequence number among them.",
         "None. If a member cannot restart, run `swarmbook recover`.",
+        limit_s=None,
     ),
     "machine": Fault(
         "The writer's node loses power for 20 s", _power_off_writer, 80,
@@ -232,6 +236,7 @@ FAULTS: Mapping[str, Fault] = {
         "Docker, the swarm and Consul start at boot. "
         "Once all members are back, they resume from the highest sequence number among them.",
         "None. If a node does not come back, run `swarmbook recover`.",
+        limit_s=None,
     ),
     "staggered": Fault(
         "The writer fails while the readers lag, and then the readers fail and return first", _staggered, 160,
@@ -239,6 +244,7 @@ FAULTS: Mapping[str, Fault] = {
         "`swarmbook status` shows that the readers are waiting.",
         "Only the writer has the latest commits on disk, so the cluster resumes when the writer returns.",
         "Bring the writer's node back. If that is impossible, run `swarmbook recover`.",
+        limit_s=None,
     ),
     "cut": Fault(
         "The writer's node is disconnected for 15 s", _cut, 110,
@@ -283,10 +289,56 @@ FAULTS: Mapping[str, Fault] = {
         "The other servers elect a new leader, and the swarm restarts the killed server.",
     ),
     "disk": Fault(
-        "The writer's data disk is full for 15 s", _fill_disk, 60,
-        "Statements that need disk space fail or wait. The writer may leave the cluster.",
-        "If the writer cannot store its data, it stops, and another member becomes the writer.",
-        "Free some disk space. If monitoring is deployed, `swarmbook alerts` warns you before a disk fills up.",
+        "The writer's data disk is full for 25 s", partial(stalls.fill_disk, "writer"), 90,
+        "Writes pause until a new writer is elected.",
+        "The member leaves the cluster, and rejoins when its disk has space.",
+        "Free some disk space.",
+    ),
+    "disk-reader": Fault(
+        "A reader's data disk is full for 25 s", partial(stalls.fill_disk, "reader"), 90,
+        "Writes pause until the member has left.", "It rejoins when its disk has space.", "Free some disk space.",
+    ),
+    "hung-disk": Fault(
+        "The writer's data disk hangs for 25 s", stalls.hang_disk, 90,
+        "Writes pause until a new writer is elected.", "The member leaves, and rejoins when its disk responds.",
+    ),
+    "hung-server": Fault(
+        "The writer's server hangs", stalls.hang_server, 60,
+        "Writes pause until a new writer is elected.", "The agent kills the server, and the swarm restarts the member.",
+    ),
+    "hung-agent": Fault(
+        "The writer's agent hangs", stalls.hang_agent, 60,
+        "New connections wait.", "The supervisor restarts the agent.",
+    ),
+    "hung-proxy": Fault(
+        "HAProxy hangs on every node", stalls.hang_proxies, 60,
+        "Connections hang, and are then closed.", "A watchdog in each container restarts HAProxy.",
+    ),
+    "dump": Fault(
+        "A dump locks a reader's tables for 25 s", stalls.dump_on_reader, 90,
+        "Writes pause until the reader suspends its flow control.", "The dump finishes, and the reader catches up.",
+    ),
+    "handover": Fault(
+        "A long statement blocks a switchover", stalls.block_handover, 60,
+        "Writes pause, and clients must reconnect.", "The switchover is withdrawn, and its error names the session.",
+    ),
+    "read-lock": Fault(
+        "A session takes the writer's global read lock", stalls.lock_writer, 60,
+        "Writes pause.", "The agent kills the session.",
+    ),
+    "definer": Fault(
+        "The application names root as a view's definer", stalls.foreign_definer, 40,
+        "The statement succeeds.", "The view belongs to the application's account.",
+    ),
+    "outvoted": Fault(
+        "Both readers fail to apply a commit", stalls.outvote_writer, 120,
+        "The cluster discards that commit, and elects a new writer.",
+        "The old writer sets its data aside, and rejoins. The drill finds the commit there, and deletes the copy.",
+        "Outside a drill, recover the commit: `swarmbook explain diverged-data`.",
+    ),
+    "cpu": Fault(
+        "All members are short of CPU time for 50 s", stalls.overload_cpu, 90,
+        "Commits are slow.", "No member is evicted.",
     ),
     "joiner": Fault(
         "A joiner is killed during a full state transfer", _kill_joiner, 80,
@@ -297,18 +349,21 @@ FAULTS: Mapping[str, Fault] = {
         "A donor is killed during a full state transfer", _kill_donor, 100,
         "Writes pause until the other members detect the failure. Clients of the donor must reconnect.",
         "The joiner discards the partial copy, and requests a state transfer from another donor.",
+        limit_s=None,
     ),
     "schema": Fault(
         "A table of 200,000 rows is altered under load", _alter_table, 40,
         "Writes pause until the schema change finishes.",
         "Galera runs the change on all members at once (total order isolation).",
         "For large tables, use an online schema change tool such as pt-online-schema-change.",
+        limit_s=None,
     ),
     "big": Fault(
         "The writer is killed during a transaction of 1.5 million rows", _kill_during_large_transaction, 80,
         "Writes pause until a new writer is elected.",
         "The uncommitted transaction is rolled back.",
         "Split large changes into smaller transactions.",
+        limit_s=None,
     ),
 }  # fmt: skip
 

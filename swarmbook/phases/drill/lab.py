@@ -5,12 +5,12 @@ from __future__ import annotations
 import random
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TypeVar
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import CommandFailed, EngineUnavailable, OutOfOrder
+from swarmbook.base.errors import CheckFailed, CommandFailed, EngineUnavailable, OutOfOrder
 from swarmbook.base.sanitize import plain
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -52,6 +52,12 @@ def machines_of(book: Book) -> Machines:
     return machines
 
 
+def require(condition: str, holds: bool) -> None:
+    """Fail the drill with CheckFailed unless a condition holds."""
+    if not holds:
+        raise CheckFailed("the drill could not confirm a condition", seen=condition, next="swarmbook logs PARAMS")
+
+
 class DrillLab:
     """Injects faults into a lab through this computer's engine, so it does not depend on the lab's network or SSH.
 
@@ -69,6 +75,8 @@ class DrillLab:
         self._machines = machines_of(book)
         self.book, self.rng = book, rng
         self.nodes = list(book.params.members())
+        #: The node and path of each copy of a member's data that the drill has caused.
+        self.copies = [(node, f"{data_folder(book.params)}/{_ASIDE}") for node in self.nodes]
         self._revert_earlier_faults()
         if len(self.nodes) < 2:
             raise OutOfOrder(
@@ -149,18 +157,33 @@ class DrillLab:
         try:
             self.run(node, lines(sh("set -e"), _drop_rules("-I", inwards=inwards, outwards=outwards)))
             yield
+            self.run(node, sh("iptables-save -c | grep -q '^.[1-9].*ROUTING -. eth0 -j DROP'"))  # packets were dropped
         finally:
             self.output_of(node, _drop_rules("-D", inwards=inwards, outwards=outwards))
 
+    def data_disk(self, node: str) -> str:
+        """Return the mount point of a member's data disk, or raise CheckFailed if it is a disk of this computer."""
+        script = sh(
+            """[ "$(stat -f -c %i @{folder})" != "$(stat -f -c %i /lab)" ] &&
+[ "$(df -BG --output=size @{folder} | tr -dc 0-9)" -le @{size} ] && stat -c %m @{folder}""",
+            folder=data_folder(self.book.params),
+            size=self.book.params.lab_disk_gb,
+        )
+        mount = self.output_of(node, script)
+        require("the data is on the lab machine's second disk", bool(mount))
+        return mount.strip()
+
     @contextmanager
     def full_disk(self, node: str) -> Iterator[None]:
-        """Fill the disk that holds a member's data, to the last MiB."""
+        """Fill the disk that holds a member's data, to the last byte."""
+        self.data_disk(node)
         script = sh(
             """mkdir -p @{folder} && n=0
 for size in @{sizes}; do
   while n=$((n + 1)); fallocate -l "$size" @{folder}/$n 2>/dev/null; do :; done
   rm -f @{folder}/$n
-done""",
+done
+for pass in 1 2; do sync -f @{folder}; LC_ALL=C cat /dev/urandom 2>&1 >> @{folder}/rest | grep -q 'No space'; done""",
             folder=self._fill_folder,
             sizes=[f"{2**power}M" for power in range(16, -1, -1)],
         )
@@ -177,15 +200,29 @@ done""",
     # -- members -----------------------------------------------------------------------------------------------
 
     def member(self, verb: str, node: str) -> None:
-        """Run ``docker VERB`` on a member's container, if it is running."""
+        """Run ``docker VERB`` on a member's container, or raise CommandFailed if it is not running."""
         running = docker_ps_command(service_name(self.book.params, node))
-        self.run(
-            node, sh('c=$(@!{running} -q); [ -z "$c" ] || docker @{verb} $c >/dev/null', running=running, verb=verb)
-        )
+        self.run(node, sh("docker @{verb} $(@!{running} -q)", running=running, verb=verb))
+
+    def freeze_until_replaced(self, nodes: Sequence[str], program: str, service: str = "") -> None:
+        """Send SIGSTOP to a program in a service's containers, by default the members', and wait until it is killed."""
+        script = """pid=$(docker top $(@!{running} -q) -o pid,comm | awk -v name=@{program} '$2 == name { print $1; exit }')
+kill -STOP $pid && echo $pid"""
+        running = {node: docker_ps_command(service or service_name(self.book.params, node)) for node in nodes}
+        pids = {node: int(self.run(node, sh(script, running=running[node], program=program))) for node in nodes}
+
+        def send(signal: str) -> list[str]:
+            script = "kill @{signal} @{pid} && echo sent"
+            return [node for node in nodes if self.output_of(node, sh(script, signal=signal, pid=pids[node]))]
+
+        try:
+            self.until(f"the frozen {program} has been killed", lambda: (not (alive := send("-0")), alive))
+        finally:
+            send("-CONT")
 
     def kill_consul(self, node: str) -> None:
         """Kill the Consul containers on a machine."""
-        self.run(node, sh('c=$(docker ps -q --filter name=consul); [ -z "$c" ] || docker kill $c >/dev/null'))
+        self.run(node, sh("docker kill $(docker ps -q --filter name=consul)"))
 
     def consul_leader(self) -> str:
         """Return the node that runs the Consul leader."""
@@ -210,8 +247,8 @@ done""",
 
     def forget_aside(self) -> None:
         """Remove the data that was moved aside. Call this only when all members serve again."""
-        for node in self.nodes:
-            self.run(node, sh("rm -rf @{aside}", aside=f"{data_folder(self.book.params)}/{_ASIDE}"))
+        for node, path in self.copies:
+            self.run(node, sh("rm -rf @{path}", path=path))
 
     def sql(self, node: str, sql: str) -> str:
         """Execute SQL as root on a member, in the application's database.
@@ -222,12 +259,12 @@ done""",
         return self.run(node, self._sql(node, sql))
 
     def _sql(self, node: str, sql: str) -> Script:
-        return sh(
-            "docker exec $(@!{running} -q) mariadb -u root -N -B -D @{database} -e @{sql}",
-            running=docker_ps_command(service_name(self.book.params, node)),
-            database=self.book.params.mariadb_database,
-            sql=sql,
-        )
+        return self.in_member(node, "mariadb", "-NB", "-D", self.book.params.mariadb_database, "-e", sql)
+
+    def in_member(self, node: str, *command: str) -> Script:
+        """Build the script that runs a command as root in a member's container."""
+        running = docker_ps_command(service_name(self.book.params, node))
+        return sh("docker exec $(@!{running} -q) @{command}", running=running, command=command)
 
     # -- timing ---
 
@@ -247,6 +284,10 @@ done""",
     def sql_in_background(self, node: str, sql: str) -> None:
         """Execute SQL on a member in the background, ignoring the outcome."""
         threading.Thread(target=self.output_of, args=(node, self._sql(node, sql)), daemon=True).start()
+
+    def wait_for_rows(self, node: str, sql: str) -> str:
+        """Wait until a query on a member returns rows, and return them."""
+        return self.until(f"{sql} returns a row", lambda: (bool(rows := self.sql(node, sql).strip()), rows))
 
     def retry_sql(self, node: str, sql: str) -> None:
         """Execute SQL on a member, retrying until it succeeds.

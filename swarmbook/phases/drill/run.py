@@ -21,7 +21,7 @@ from swarmbook.components.workload.run import WorkloadResult, drop_tables, run_w
 from swarmbook.model.checks import CheckTable
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
-from swarmbook.phases.drill.timeline import Sample, detection_time, overlap, recovery_time
+from swarmbook.phases.drill.timeline import Sample, detection_time, overlap, recovery_time, undisturbed
 from swarmbook.workload.session import Session
 from swarmbook.workload.tally import Counters
 
@@ -253,15 +253,18 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
         observed = samples()
         unhealed = "not checked, because some members are not serving"
         if recovery_time(observed, started[0]) is not None:
-            lab.forget_aside()
+            if not checks.failed:
+                lab.forget_aside()
             unhealed = _wait_for_recovery(book)
     wrong += [f"{item.host}, {item.name}: expected {item.wanted}, actual {item.seen}" for item in checks.failed]
+    not_done = [f"{error.what}: {error.seen}" for error in failed]
+    not_done += [f"the fault had no effect on the member on {node}" for node in undisturbed(observed, hit, started[0])]
     figures = ran.figures
     result = Result(
         name, seed, lab.writer, detection_time(observed, hit, started[0]), figures.gap_s, figures.slowest_s,
         recovery_time(observed, started[0]), figures.acknowledged,
         figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, overlap(ran.seen.commits),
-        not checks.failed, tuple(wrong), "; ".join(f"{error.what}: {error.seen}" for error in failed), unhealed,
+        not checks.failed, tuple(wrong), "; ".join(not_done), unhealed,
     )  # fmt: skip
     return DrillResult(result, ran, checks)
 

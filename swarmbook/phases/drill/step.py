@@ -80,14 +80,15 @@ def drill_chart(outcome: DrillResult) -> str:
 def result_checks(result: Result) -> list[Check]:
     """Convert a drill's results to checks.
 
-    A check fails if the fault was not injected or the cluster did not fully recover.
+    A check fails if the fault was not injected, writes paused for too long, or the cluster did not fully recover.
     """
-    target_s = FAULTS[result.fault].wanted_s
-    gap = f"{target_s:g} s are wanted" if target_s else "-"
+    target_s, limit_s = FAULTS[result.fault].wanted_s, FAULTS[result.fault].limit_s
+    in_time = limit_s is None or result.gap_s <= limit_s
+    gap = f"{target_s:g} s are wanted" if target_s and in_time else f"at most {limit_s:g} s" if limit_s else "-"
     return [
         Check("lab", "the fault was done", "yes", result.not_done or "yes", not result.not_done),
         Check("cluster", "noticed by a member that was not hit", "-", _seconds(result.detect_s, "not at all"), True),
-        Check("application", "longest time without a commit", gap, _seconds(result.gap_s), True),
+        Check("application", "longest time without a commit", gap, _seconds(result.gap_s), in_time),
         Check("application", "slowest transfer", "-", _seconds(result.slowest_s), True),
         Check(
             "application", "reads that missed an acknowledged commit", "-",

@@ -56,6 +56,20 @@ def detection_time(samples: Mapping[str, Sequence[Sample]], hit: Iterable[str], 
     return min((when - at for when in found if when is not None), default=None)
 
 
+def undisturbed(samples: Mapping[str, Sequence[Sample]], hit: Iterable[str], at: float) -> list[str]:
+    """Return the members among ``hit`` for which no sample shows an effect of the fault at time ``at``.
+
+    A frozen member gives no samples, so a smaller component on another member also counts.
+
+    Example:
+        >>> undisturbed({"sw1": [Sample(1.0), Sample(3.0, "Synced", 1)]}, ["sw1"], 2.0)
+        ['sw1']
+    """
+    evicted = detection_time(samples, (), at) is not None
+    whole = (name for name in hit if all(each.is_whole(len(samples)) for each in samples[name] if each.at >= at))
+    return [] if evicted else list(whole)
+
+
 def recovery_time(samples: Mapping[str, Sequence[Sample]], at: float) -> float | None:
     """Return the seconds from the fault at time ``at`` until all members served in one component for good.
 

@@ -16,13 +16,15 @@ from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
 from swarmbook.components.galera.comparison import compare_contents, compare_schemas
 from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.definers import definer_checks, unsafe_definers_probe
 from swarmbook.components.galera.diverged import diverged_datadir_checks, diverged_datadirs_probe
 from swarmbook.components.galera.events import check_events, events_of
-from swarmbook.components.galera.members import service_name
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.galera.replication_source import replication_source_probe
 from swarmbook.components.galera.sql import VERIFY_SCHEMA, address_of, connect
 from swarmbook.components.galera.tables import check_replicated, tables_of
+from swarmbook.components.swarm.connectivity import overlay_checks
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.deployed import Kind, reported_material
 from swarmbook.phases.galera.accounts import drift
@@ -68,6 +70,9 @@ def state(book: Book) -> CheckTable:
     With ``verify_deep``, also compare the members' rows.
     """
     members = book.params.members()
+    network = overlay_checks(book, {name: docker_ps_command(service_name(book.params, name)) for name in members})
+    if not all(row.ok for row in network):  # queries might hang, and their failures would hide the cause
+        return _with_advice(network)
 
     def query_member(host: Host) -> _MemberReport:
         address = address_of(book, host.name)
@@ -128,6 +133,8 @@ def state(book: Book) -> CheckTable:
     tables = book.fleet[members[0]].ask(tables_of(service_name(book.params, members[0])))
     writers = [name for name, report in reports.items() if report.writable]
     rows.append(check_replicated(tables, book.params.mariadb_unreplicated, one_writer=len(writers) <= 1))
+    definers = book.fleet[members[0]].ask(unsafe_definers_probe(service_name(book.params, members[0])), quiet=True)
+    rows += definer_checks(definers, has_read_only_member=len(writers) < min(len(members), 2))
     rows += check_events(
         book.fleet.each(lambda host: host.ask(events_of(service_name(book.params, host.name))), writers)
     )
@@ -141,6 +148,10 @@ def state(book: Book) -> CheckTable:
         topology([_card(name, report) for name, report in reports.items()], "The members"),
         "the members: the table below",
     )
+    return _with_advice(rows + network)
+
+
+def _with_advice(rows: list[Check]) -> CheckTable:
     codes = dict.fromkeys(row.code for row in rows if not row.ok and row.code is not Code.CHECK_FAILED)
     return CheckTable(rows, next="; then: ".join(f"swarmbook explain {code}" for code in codes))
 

@@ -10,6 +10,7 @@ from swarmbook.book.display import show_picture
 from swarmbook.book.shared_probes import ask_cached
 from swarmbook.book.step import look
 from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm.connectivity import port_checks
 from swarmbook.components.swarm.probe import LOCAL, Local
 from swarmbook.components.swarm.state import IN_RAFT, Swarm, is_excluded, read
 from swarmbook.docker.types import SwarmNode
@@ -78,7 +79,7 @@ def engine_checks(local: Mapping[str, Local]) -> list[Check]:
 def nodes_table(book: Book) -> CheckTable:
     """Show every node's role, state, manager status, engine and labels.
 
-    If any engine does not respond, show only the engines' states.
+    If any engine does not respond, show only the engines' states. If a port is blocked, show only the ports.
     """
     require_swarm(book)
     local = book.fleet.each(lambda host: ask_cached(book, host, LOCAL))
@@ -87,8 +88,11 @@ def nodes_table(book: Book) -> CheckTable:
         cards = [Card(c.host, (Part("engine", c.seen, "ok" if c.ok else "bad"),)) for c in engines_up]
         show_picture(topology(cards, "The engines"), "the engines: the table below")
         return CheckTable(engines_up)
+    ports = port_checks(book)
+    if not all(check.ok for check in ports):
+        return CheckTable(ports, next="open these ports between the nodes; then: swarmbook verify PARAMS")
     swarm = read(book, local)
-    rows = swarm_checks(book.params, swarm)
+    rows = swarm_checks(book.params, swarm) + ports
     engines = sorted({node.engine for node in swarm.nodes.values()})
     cards = [_card(name, swarm.node(name)) for name in book.params.nodes]
     show_picture(topology(cards, "The swarm"), "the swarm: the table below")

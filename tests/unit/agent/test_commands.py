@@ -18,6 +18,7 @@ from hypothesis import strategies as st
 
 from swarmbook.agent import peers, publisher
 from swarmbook.agent.history import Condition, Data, Position
+from swarmbook.agent.stalls import Progress
 from swarmbook.agent.startup import Decision, Report, State
 from swarmbook.agent.status import Status
 

@@ -1,0 +1,67 @@
+"""Find views, triggers, routines and events whose definer is missing, or lets an account bypass ``read_only``."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from swarmbook.base.codes import Code
+from swarmbook.components.galera.members import rows_of
+from swarmbook.model.checks import Check
+from swarmbook.ssh.probe import Probe, line
+
+_MAX_LISTED = 10
+#: Bits of ``access`` in mysql.global_priv.
+_EXECUTE, _READ_ONLY_ADMIN = 1 << 18, 1 << 33
+#: Statements that write or that run other statements. INSERT(), REPLACE() and TRUNCATE() are also functions.
+_WRITES = (
+    r"\\b((INSERT|REPLACE|TRUNCATE)\\b(?! *[(])|(UPDATE|DELETE|LOAD|CALL|EXECUTE|CREATE|ALTER|DROP|RENAME|GRANT|REVOKE"
+    r"|NEXTVAL|SETVAL|NEXT\\s+VALUE)\\b)"
+)
+#: A trigger fires only after a permitted write, and events run only on the writer, so neither can bypass read_only.
+_QUERY = f"""SET SESSION sql_mode = '';
+WITH RECURSIVE accounts AS (
+  SELECT User, Host, BINARY CONCAT(User, '@', Host) account, CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) access
+  FROM mysql.global_priv
+), objects (kind, db, name, definer, as_definer, body) AS (
+  SELECT BINARY LOWER(type), BINARY db, BINARY name, BINARY definer, security_type = 'DEFINER', BINARY body_utf8
+    FROM mysql.proc WHERE db NOT IN ('sys', 'mysql')
+  UNION ALL SELECT 'view', TABLE_SCHEMA, TABLE_NAME, DEFINER, SECURITY_TYPE = 'DEFINER', VIEW_DEFINITION
+    FROM information_schema.VIEWS WHERE TABLE_SCHEMA NOT IN ('sys', 'mysql')
+  UNION ALL SELECT 'trigger', TRIGGER_SCHEMA, TRIGGER_NAME, DEFINER, 1, ''
+    FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA <> 'sys'
+  UNION ALL SELECT 'event', db, name, definer, 1, '' FROM mysql.event
+), writers AS (
+  SELECT kind, db, name, definer, as_definer FROM objects WHERE kind <> 'view' AND body RLIKE '(?i){_WRITES}'
+  UNION SELECT o.kind, o.db, o.name, o.definer, o.as_definer FROM writers w JOIN objects o
+    WHERE w.kind <> 'procedure' AND o.body RLIKE CONCAT('(?i)\\\\b\\\\Q', w.name, '\\\\E\\\\b')
+), grants (User, Host, pattern) AS (
+  SELECT User, Host, Db FROM mysql.db WHERE 'Y' IN (Execute_priv, Select_priv)
+  UNION SELECT User, Host, Db FROM mysql.procs_priv UNION SELECT User, Host, Db FROM mysql.tables_priv
+  UNION SELECT User, Host, '%' FROM accounts WHERE access & {_EXECUTE}
+)
+SELECT JSON_ARRAY(problem, CONVERT(CONCAT(kind, ' ', db, '.', name, ' (', definer, ')') USING utf8mb4)) FROM (
+  (SELECT 'missing' problem, kind, db, name, definer FROM objects WHERE as_definer
+    AND NOT EXISTS (SELECT 1 FROM accounts WHERE account IN (definer, CONCAT(definer, '@'))) LIMIT {_MAX_LISTED + 1})
+  UNION ALL (SELECT 'writes', kind, db, name, definer FROM writers JOIN accounts ON account = definer
+    WHERE as_definer AND access & {_READ_ONLY_ADMIN} AND EXISTS (SELECT 1 FROM grants JOIN accounts a USING (User, Host)
+      WHERE db LIKE BINARY pattern AND NOT a.access & {_READ_ONLY_ADMIN}) LIMIT {_MAX_LISTED + 1})
+) found ORDER BY db, name"""  # noqa: S608 - constants
+
+
+def unsafe_definers_probe(service: str) -> Probe[tuple[tuple[str, str], ...] | None]:
+    """Build a probe for pairs of a problem and an object. It gives None if the member does not serve."""
+    return rows_of(service, _QUERY, lambda problem, name: (line(str(problem)), line(str(name))))
+
+
+def definer_checks(found: Sequence[tuple[str, str]] | None, *, has_read_only_member: bool) -> list[Check]:
+    """Check the result of :func:`unsafe_definers_probe`."""
+
+    def check(problem: str, title: str) -> Check:
+        if found is None:
+            return Check("cluster", title, "none", "the member did not answer", False)
+        names = [name for each, name in found if each == problem]
+        actual = ", ".join(names[:_MAX_LISTED]) + " and more" * (len(names) > _MAX_LISTED)
+        return Check("cluster", title, "none", actual or "none", not names, Code.UNSAFE_DEFINER)
+
+    rows = [check("missing", "objects whose definer does not exist")]
+    return [*rows, check("writes", "objects that can write on a read-only member")] if has_read_only_member else rows

@@ -1,0 +1,115 @@
+"""Find blocked ports and a wrong MTU between the nodes of a running cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from ipaddress import IPv4Address
+
+from swarmbook.base.codes import Code
+from swarmbook.base.wait import scaled
+from swarmbook.book.book import Book
+from swarmbook.model.checks import Check
+from swarmbook.ssh.commands import Script, lines, sh
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Facts, Probe, number
+
+#: The TCP ports on which the swarm and Consul connect between nodes.
+_PORTS = (2377, 7946, 8300, 8301)
+_TIMEOUT_S = 10
+#: Size of the IP and ICMP headers, in bytes.
+_HEADERS = 28
+_CONNECT = """timeout @{seconds} bash -c 'until : <> /dev/tcp/$0/$1; do sleep 0.5; done' @{address} @{port}"""
+_PING = "nsenter --net --target @{pid} ping -q -c 1 -i 0.2 -w @{seconds} -M do -s @{size} @{address}"
+_INTERFACE = """command -v nsenter >/dev/null && command -v ping >/dev/null || exit 0
+pid=$(@!{running} -q | head -n 1 | xargs -r docker inspect -f '{{.State.Pid}}')
+inside() { nsenter --net --target "$pid" "$@"; }
+describe() { awk '$2 ~ /:$/ { mtu = $5 } $1 == "inet" { sub("/.*", "", $2); print $2, mtu; exit }'; }
+echo $pid $(inside ip -4 addr show to @{subnet} 2>/dev/null | describe) $(ip -4 addr show to @{address} | describe) | as interface"""
+
+
+@dataclass(frozen=True)
+class _Interface:
+    """A container's interface on the overlay network, and the MTU of its node's link."""
+
+    pid: int
+    address: str
+    mtu: int
+    link_mtu: int
+
+
+def _failures(host: Host, tests: Mapping[tuple[str, int], Script]) -> list[tuple[str, int]]:
+    """Run commands concurrently, and return the keys of those that did not succeed."""
+    started = (
+        sh("(@!{test} >/dev/null 2>&1 && echo @{index}) &", test=test, index=index)
+        for index, test in enumerate(tests.values())
+    )
+    script = sh("{\n@!{tests}\nwait; } | as passed", tests=lines(*started))
+    passed = host.ask(Probe(script, lambda facts: {number(each) for each in facts["passed"] if each}), quiet=True)
+    return [key for index, key in enumerate(tests) if index not in passed]
+
+
+def _parse_listening(facts: Facts) -> list[int]:
+    return [port for port in _PORTS if any(each.endswith(f":{port}") for each in facts["listening"])]
+
+
+def port_checks(book: Book) -> list[Check]:
+    """Check that every node can connect to the ports on which the other nodes' swarm and Consul listen."""
+    addresses = {node.name: node.private_address for node in book.nodes}
+    probe = Probe(sh("ss -Hltn | awk '{ print $4 }' | as listening"), _parse_listening)
+    listening = book.fleet.each(lambda host: host.ask(probe, quiet=True))
+    seconds = int(scaled(_TIMEOUT_S, book.params.wait_timeout))
+
+    def check(host: Host) -> Check:
+        tests = {
+            (name, port): sh(_CONNECT, seconds=seconds, address=addresses[name], port=port)
+            for name, ports in listening.items()
+            for port in ports
+            if name != host.name
+        }
+        blocked = ", ".join(f"{port}/tcp of {name}" for name, port in _failures(host, tests))
+        return Check(host.name, "blocked ports", "none", blocked or "none", not blocked, Code.PORTS_CLOSED)
+
+    return list(book.fleet.each(check).values()) if len(listening) > 1 else []
+
+
+def _parse_interface(facts: Facts) -> _Interface | None:
+    match "".join(facts.get("interface", ())).split():
+        case [pid, address, mtu, _, link_mtu]:
+            return _Interface(number(pid), str(IPv4Address(address)), number(mtu), number(link_mtu))
+    return None
+
+
+def overlay_checks(book: Book, containers: Mapping[str, Script]) -> list[Check]:
+    """Check that small and full-sized packets pass between containers on the overlay network.
+
+    ``containers`` holds a ``docker ps`` command for each node. A node without that container, or without ``ping``, gets
+    no check.
+    """
+    addresses = {node.name: node.private_address for node in book.nodes}
+    seconds = int(scaled(_TIMEOUT_S, book.params.wait_timeout))
+
+    def locate(host: Host) -> _Interface | None:
+        subnet, address = book.params.overlay_subnet, addresses[host.name]
+        script = sh(_INTERFACE, running=containers[host.name], subnet=subnet, address=address)
+        return host.ask(Probe(script, _parse_interface), quiet=True)
+
+    found = {name: each for name, each in book.fleet.each(locate, containers).items() if each}
+
+    def check(host: Host) -> Check:
+        own, title = found[host.name], "packets on the overlay network"
+        tests = {
+            (name, size): sh(_PING, pid=own.pid, seconds=seconds, size=size, address=other.address)
+            for name, other in found.items()
+            for size in (0, own.mtu - _HEADERS)
+            if name != host.name
+        }
+        lost = _failures(host, tests)
+        if blocked := ", ".join(name for name, size in lost if not size):
+            actual = f"none reach {blocked}; check that 4789/udp, 7946/udp and, with encryption, ESP are not blocked"
+            return Check(host.name, title, "delivered", actual, False, Code.PORTS_CLOSED)
+        too_large = ", ".join(f"{name} (MTU {found[name].link_mtu})" for name, _ in lost)
+        actual = f"{own.mtu} bytes are lost between this node (MTU {own.link_mtu}) and {too_large}"
+        return Check(host.name, title, "delivered", actual if lost else "delivered", not lost, Code.PACKETS_TOO_LARGE)
+
+    return list(book.fleet.each(check, found).values()) if len(found) > 1 else []
