@@ -140,11 +140,11 @@ NEEDS_backup := restic
 NEEDS_sizing := sysbench
 # Each of these variables becomes the option of the same name.
 BENCH_OPTIONS = $(foreach each,NODES REPEAT ONLY GB TRANSACTIONS HOSTS FAULTS,$(if $($(each)),$(call option,$(each)) $($(each)))) \
-	$(foreach each,PROFILE FLOOR KEEP,$(if $($(each)),$(call option,$(each))))
+	$(foreach each,PROFILE FLOOR KEEP ALTERNATE,$(if $($(each)),$(call option,$(each))))
 option = --$(shell echo $(1) | tr A-Z a-z)
 
 .PHONY: bench
-bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, backup, sizing, transfers, hosts, ratio or first_hour; see docs/performance.md)
+bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, backup, sizing, transfers, plugins, hosts, ratio or first_hour; see docs/performance.md)
 	@tools/needs.sh $(BENCH_NEEDS)
 	@$(BIN)/python -m benchmarks.$(WHAT) $(AGAINST) $(BENCH_OPTIONS)
 

@@ -1,6 +1,6 @@
 """Compare an idle lab's CPU use, and its failover and recovery times, with those of an earlier commit.
 
-Usage: python -m benchmarks.idle [COMMIT] [--repeat 3] [--faults FAULT...]
+Usage: python -m benchmarks.idle [COMMIT] [--repeat 3] [--faults FAULT...] [--alternate]
 
 Each lab has three nodes and the endpoint. CPU use is measured in both during the same minute. The drills run with one lab
 at a time, because the lab with the higher idle load would slow down the other's recovery.
@@ -42,17 +42,20 @@ def _idle_cores(labs: Sequence[Lab]) -> list[float]:
     ]
 
 
-def _drills(lab: Lab, faults: Sequence[str], repeat: int) -> dict[str, str]:
-    """Inject each fault repeatedly. Return the write pause and the time until all members serve again: median (all)."""
-    figures = {}
+def _drill(lab: Lab, fault: str, seed: int) -> dict[str, float]:
+    lab.command("drill", "--fault", fault, "--seed", str(seed))
+    return dict(json.loads((lab.newest / "drill.json").read_text("utf-8")))
+
+
+def _drills(labs: Sequence[Lab], faults: Sequence[str], repeat: int) -> list[dict[str, str]]:
+    """Inject each fault into the labs in turn. Return each lab's write pauses and recovery times: median (all)."""
+    figures: list[dict[str, str]] = [{} for _ in labs]
     for fault in faults:
-        results = []
-        for seed in range(1, repeat + 1):
-            lab.command("drill", "--fault", fault, "--seed", str(seed))
-            results.append(json.loads((lab.newest / "drill.json").read_text("utf-8")))
-        for title, key in (("write pause", "gap_s"), ("all members serve", "whole_s")):
-            each = [round(result[key], 2) for result in results]
-            figures[f"{fault}: {title}"] = f"{statistics.median(each):.2f} {each}"
+        rounds = [[_drill(lab, fault, seed) for lab in labs] for seed in range(1, repeat + 1)]
+        for own, results in zip(figures, zip(*rounds)):
+            for title, key in (("write pause", "gap_s"), ("all members serve", "whole_s")):
+                each = [round(result[key], 2) for result in results]
+                own[f"{fault}: {title}"] = f"{statistics.median(each):.2f} {each}"
     return figures
 
 
@@ -72,6 +75,7 @@ def main(arguments: Sequence[str]) -> None:
     )
     parser.add_argument("--repeat", type=int, default=3, help="drills per fault and lab (default: 3)")
     parser.add_argument("--faults", nargs="*", default=["kill", "pause", "switch", "power"], metavar="FAULT")
+    parser.add_argument("--alternate", action="store_true", help="keep both labs running, and alternate the drills")
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
     with contextlib.ExitStack() as stack:
@@ -81,11 +85,13 @@ def main(arguments: Sequence[str]) -> None:
         subprocess.run([sys.executable, "-m", "compileall", "-qq", "swarmbook"], cwd=earlier, check=True)
         with contextlib.ExitStack() as first:
             old = _build(first, earlier)
-            times = [_drills(old, options.faults, options.repeat)]
+            times = [] if options.alternate else _drills([old], options.faults, options.repeat)
             new = _build(stack, ROOT)
             before, now = _idle_cores([old, new])
+            if not options.alternate:
+                first.close()
+            times += _drills([old, new] if options.alternate else [new], options.faults, options.repeat)
         print(f"idle CPU: {before:.3f} cores at {options.commit}, {now:.3f} now, ratio {now / before:.2f}", flush=True)
-        times.append(_drills(new, options.faults, options.repeat))
         rows = [[name, *(each[name] for each in times)] for name in times[0]]
         print(columns([["seconds: median [all]", options.commit, "now"], *rows]))
 

@@ -44,6 +44,7 @@ def squeezed(query):
             "DO ';'; CREATE TABLE t (a INT) /*!40000 MIN_ROWS=0 */",
         ),
         ("/*M!999999 ' */ CREATE TABLE t (a INT) ENGINE=Aria", "/*M!999999 ' */ CREATE TABLE t (a INT) MIN_ROWS=0"),
+        ("SET STATEMENT sql_log_bin=0 FOR CREATE DEFINER=root VIEW v", "SET STATEMENT sql_notes =0 FOR CREATE VIEW v"),
         ("CREATE DEFINER=root@localhost VIEW v AS SELECT 1", "CREATE VIEW v AS SELECT 1"),
         ("CREATE OR REPLACE DEFINER = 'o''b' @ 10.0.0.1 EVENT e", "CREATE OR REPLACE EVENT e"),
         ("ALTER ALGORITHM=MERGE DEFINER=`a`@`%`VIEW v", "ALTER ALGORITHM=MERGE VIEW v"),
@@ -102,6 +103,7 @@ comments = st.one_of(
     ),
 )
 TEMPLATES = [
+    "SET STATEMENT sql_log_bin = 0, time_zone = {} FOR UPDATE t SET sql_log_bin = {}",
     "INSERT INTO t VALUES ({}, {})",
     "UPDATE t SET engine = {} WHERE definer = {}",
     "CREATE TABLE t (a TEXT DEFAULT {}) COMMENT {} ENGINE=MyISAM",
