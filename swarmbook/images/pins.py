@@ -65,6 +65,11 @@ def current_tag(folder: Path, name: str) -> str:
     return _read_pins(folder).get(name, "")
 
 
+def pinned_names(folder: Path) -> list[str]:
+    """Return the names of the images that a cluster has pinned."""
+    return list(_read_pins(folder))
+
+
 def keeping_version(folder: Path, recipe: Recipe, engines: Iterable[Engine]) -> Recipe:
     """Return a recipe that keeps the Consul version of the cluster's current image.
 

@@ -42,6 +42,12 @@ def suggest_node_name(text: str) -> str:
 
 _LABEL = "[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?"
 _LOGIN = r"([A-Za-z_][A-Za-z0-9_.-]*@)?(\[[0-9a-fA-F:]+\]|[A-Za-z0-9][A-Za-z0-9._-]*)(:[0-9]{1,5})?"
+_HOST_NAME = "[A-Za-z0-9][A-Za-z0-9._-]*"
+_HOST = rf"({_HOST_NAME}|\[[0-9a-fA-F:]+\])"
+_SERVER = f"{_HOST}(:[0-9]{{1,5}})?"
+_SFTP_USER = "[A-Za-z0-9_][A-Za-z0-9_.-]*@"
+#: Excludes @, which would let an address with a password pass for a path.
+_URL_PATH = "[A-Za-z0-9._~%+=,/-]"
 _LOGIN_SYNTAX = "[USER@]ADDRESS[:PORT]"
 
 Name = Annotated[
@@ -71,7 +77,9 @@ LocalPath = Annotated[
 Repository = Annotated[
     str,
     kind(
-        r"^(sftp:([A-Za-z_][A-Za-z0-9_.-]*@)?[A-Za-z0-9][A-Za-z0-9.-]*:[A-Za-z0-9_./~-]+|rest:https?://[A-Za-z0-9][A-Za-z0-9.-]*(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?|s3:(https?://)?[A-Za-z0-9][A-Za-z0-9.-]*(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]+)|[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,= -]*)?$",
+        rf"^(sftp:({_SFTP_USER})?{_HOST_NAME}:{_URL_PATH}+|sftp://({_SFTP_USER})?{_SERVER}/{_URL_PATH}+"
+        rf"|rest:https?://{_SERVER}(/{_URL_PATH}*)?|s3:(https?://)?{_SERVER}/{_URL_PATH}+"
+        r"|[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,= -]*)?$",
         "a local directory, sftp:[USER@]HOST:PATH, rest:URL or s3:URL/BUCKET without credentials, or empty",
         1024,
     ),
@@ -88,7 +96,7 @@ StoreAddress = Annotated[
 RetentionPolicy = Annotated[
     str,
     kind(
-        "^([1-9][0-9]{0,3} (last|hourly|daily|weekly|monthly|yearly)(, [1-9][0-9]{0,3} (last|hourly|daily|weekly|monthly|yearly)){0,5})?$",
+        "^([1-9][0-9]{0,3} (last|hourly|daily|weekly|monthly|yearly)(, ?[1-9][0-9]{0,3} (last|hourly|daily|weekly|monthly|yearly)){0,5})?$",
         "a retention policy such as 7 daily, 4 weekly, or empty",
         120,
     ),
@@ -164,16 +172,16 @@ GivenSecret = Annotated[str, kind(f"^({_GIVEN})?$", "a reference: env:NAME or fi
 UrlOrSecret = Annotated[
     str,
     kind(
-        rf"^(https?://[A-Za-z0-9.-]+(:[0-9]{{1,5}})?(/[A-Za-z0-9._~/-]*)?|{_GIVEN})?$",
-        "a URL without credentials, env:NAME or file:PATH of a URL, or empty",
+        rf"^(https?://{_SERVER}(/({_URL_PATH}|[@:])*)?|{_GIVEN})?$",
+        "a URL without credentials or a query, env:NAME or file:PATH of any URL, or empty",
         4096,
     ),
 ]
-Email = Annotated[str, kind("^[A-Za-z0-9][A-Za-z0-9._%+-]*@[A-Za-z0-9][A-Za-z0-9.-]*$", "an email address")]
+Email = Annotated[str, kind("^[A-Za-z0-9_][A-Za-z0-9._%+=-]*@[A-Za-z0-9][A-Za-z0-9.-]*$", "an email address")]
 SmtpServer = Annotated[
     str,
     kind(
-        "^(([A-Za-z0-9][A-Za-z0-9._%+@-]*@)?[A-Za-z0-9][A-Za-z0-9.-]*:[0-9]{1,5})?$",
+        f"^(([A-Za-z0-9_][A-Za-z0-9._%+=/@-]*@)?{_HOST}:[0-9]{{1,5}})?$",
         "[USER@]HOST:PORT, such as smtp.example.com:587, or empty",
     ),
 ]

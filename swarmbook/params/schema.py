@@ -331,6 +331,9 @@ class Params(BaseModel):
         "11 12 13 26 27",
         "repository password, required to read any backup: generate, env:NAME or file:PATH",
     )
+    backup_ca_file: LocalPath = _p(
+        "", "11 12 13 26 27", "CA certificate of the repository's HTTPS server; empty: trust the public CAs"
+    )
     backup_keep: RetentionPolicy = _p(
         "3 last, 7 daily, 4 weekly, 6 monthly",
         "26",
@@ -456,6 +459,9 @@ class Params(BaseModel):
     alert_smtp: SmtpServer = _p("", "24", "mail server for alerts, as [USER@]HOST:PORT")
     alert_smtp_password: GivenSecret = _p("", "24", "password of the user in alert_smtp: env:NAME or file:PATH")
     alert_smtp_tls: bool = _p(True, "24", "require TLS from the mail server")
+    alert_ca_file: LocalPath = _p(
+        "", "24", "additional CA certificate to trust for mail, webhook and heartbeat servers"
+    )
     alert_webhook: UrlOrSecret = _p(
         "", "24", "URL that receives alerts in Alertmanager's JSON format; also accepts env:NAME or file:PATH"
     )

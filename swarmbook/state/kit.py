@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import io
 import json
+import os
 import re
 import subprocess
 import tarfile
@@ -27,7 +28,9 @@ _EXPORTED = "kit.sha256"
 #: In a kit's parameters, the placeholder for the folder into which the referenced files are unpacked.
 _FILES = "@KIT@"
 _REFERENCE = re.compile(r"(?:^|(?<=[=: ]))(env|file):(.+)$")
-_PATHS = ("ssh_key_file", "mariadb_init_scripts")
+_PATHS = ("ssh_key_file", "mariadb_init_scripts", "alert_ca_file", "backup_ca_file")
+#: An age public key, or the encoded part of an SSH public key.
+_PUBLIC_KEY = re.compile(r"age1[0-9a-z]{58}|(?<=\s)AAAA[0-9A-Za-z+/]{40,}")
 #: A new cluster keeps the passwords and the CA that applications use. Everything else belongs to the lost machines.
 _SURVIVES = re.compile(r"cluster/(secrets/.*password.*|pki/database/.*|kit/.*)|notebooks/.*")
 #: A new cluster must not touch the old machines, write to the old repository, or send the old cluster's alerts.
@@ -123,15 +126,7 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str], out: 
             entry = tarfile.TarInfo(path)
             entry.size, entry.mode = len(content), 0o600
             tar.addfile(entry, io.BytesIO(content))
-    options = [
-        word
-        for each in recipients
-        for word in ("-r" if each.startswith(("age1", "ssh-")) and not Path(each[:200]).exists() else "-R", each)
-    ]
-    encrypted = _age(
-        options, stream.getvalue(), "encrypted", "give an SSH (ed25519 or RSA) or age public key with --to"
-    )
-    write_private(out, encrypted)
+    write_private(out, _encrypt(stream.getvalue(), recipients))
     write_private(cluster.folder / _EXPORTED, _digest(cluster))
 
 
@@ -177,6 +172,29 @@ def _digest(cluster: Cluster) -> str:
     patterns = ("cluster.json", "secrets/*", "pki/*/ca.pem")
     files = (file for pattern in patterns for file in sorted(cluster.folder.glob(pattern)))
     return hashlib.sha256(b"\0".join(file.read_bytes() for file in files)).hexdigest()
+
+
+def _encrypt(data: bytes, recipients: Sequence[str]) -> bytes:
+    """Encrypt for every key, or raise UsageError. age skips unsupported SSH keys, and a second key on one line."""
+    hint = "give only SSH Ed25519, SSH RSA or age public keys with --to, one per line"
+    options, lines = list[str](), list[str]()
+    for each in recipients:
+        if each.startswith(("age1", "ssh-")) and not Path(each[:200]).exists():
+            lines += (keys := [line for line in each.splitlines() if line and not line.startswith("#")])
+            options += [word for key in keys for word in ("-r", key)]
+        else:
+            lines += Path(each).read_text("utf-8", "replace").splitlines() if os.path.isfile(each) else []
+            options += ["-R", each]
+    encrypted = _age(options, data, "encrypted", hint)
+    given = sum(len(_PUBLIC_KEY.findall(line)) for line in lines if not line.startswith("#"))
+    if (used := encrypted.partition(b"\n--- ")[0].count(b"\n-> ")) < given:
+        raise UsageError(
+            "some recipients could not open the kit; nothing was written",
+            where="--to",
+            seen=f"age used {used} of {given} keys; it does not support ECDSA or hardware-backed SSH keys",
+            next=hint,
+        )
+    return encrypted
 
 
 def _age(options: Sequence[str], data: bytes, action: str, hint: str) -> bytes:

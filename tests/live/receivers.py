@@ -11,6 +11,7 @@ import json
 import secrets
 import socket
 import socketserver
+import ssl
 import subprocess
 import threading
 
@@ -52,9 +53,9 @@ class _Smtp(socketserver.BaseRequestHandler):
     """If the server has an SSL context in ``tls``, it requires STARTTLS and the user and password in ``login``."""
 
     def handle(self):
-        self.request.sendall(b"220 test ESMTP\r\n")
         with contextlib.suppress(OSError):
-            self.converse(self.request, encrypted=False)
+            self.request.sendall(b"220 test ESMTP\r\n")
+            self.converse(self.request, encrypted=isinstance(self.request, ssl.SSLSocket))
 
     def converse(self, connection, encrypted):
         tls, allowed = self.server.tls, not self.server.tls
@@ -95,9 +96,15 @@ class _Webhook(http.server.BaseHTTPRequestHandler):
         pass
 
 
+class _Server(socketserver.ThreadingTCPServer):
+    allow_reuse_address = True
+
+
 @contextlib.contextmanager
-def _serving(address, handler):
-    with socketserver.ThreadingTCPServer((address, 0), handler) as listening:
+def _serving(address, handler, port=0, implicit_tls=None):
+    with _Server((address, port), handler) as listening:
+        if implicit_tls:
+            listening.socket = implicit_tls.wrap_socket(listening.socket, server_side=True)
         listening.daemon_threads, listening.received, listening.status, listening.tls = True, [], 200, None
         listening.at = f"{address}:{listening.server_address[1]}"
         threading.Thread(target=listening.serve_forever, daemon=True).start()
@@ -105,9 +112,9 @@ def _serving(address, handler):
         listening.shutdown()
 
 
-def mail_server(address):
-    return _serving(address, _Smtp)
+def mail_server(address, **options):
+    return _serving(address, _Smtp, **options)
 
 
-def webhook_server(address):
-    return _serving(address, _Webhook)
+def webhook_server(address, **options):
+    return _serving(address, _Webhook, **options)

@@ -6,6 +6,8 @@ import json
 import re
 import subprocess
 
+from swarmbook.components.backup.restic import ca_options
+
 APPEND_ONLY = "append-only"
 _NO_SNAPSHOT = "snapshots/" + "0" * 64
 _VERSIONING = (
@@ -22,13 +24,14 @@ def environment(repository: str, login: str) -> dict[str, str]:
     return {"RESTIC_REST_USERNAME": name, "RESTIC_REST_PASSWORD": secret}
 
 
-def protection(repository: str, login: str, timeout_s: float) -> str:
+def protection(repository: str, login: str, timeout_s: float, ca: str = "") -> str:
     """Return :data:`APPEND_ONLY`, or the reason why the login may be able to destroy backups.
 
     Args:
         repository: A ``rest:`` or ``s3:`` address.
         login: ``USER:PASSWORD`` or ``KEY_ID:SECRET_KEY``.
         timeout_s: The limit for each request.
+        ca: The server's CA certificates, if they are not public.
     """
     kind, _, url = repository.rstrip("/").partition(":")
     url = url if "://" in url else f"https://{url}"
@@ -39,10 +42,11 @@ def protection(repository: str, login: str, timeout_s: float) -> str:
 
     def request(method: str, address: str, *options: str) -> tuple[int, str]:
         command = ["curl", "--silent", "--config", "-", "--max-time", str(timeout_s), "--write-out", "%{http_code}"]
-        result = subprocess.run(
-            [*command, *signing, "--request", method, *options, address],
-            input=f"user = {json.dumps(login, ensure_ascii=False)}\n".encode(), capture_output=True, check=False,
-        )  # fmt: skip
+        with ca_options(ca) as trust:
+            result = subprocess.run(
+                [*command, *trust, *signing, "--request", method, *options, address],
+                input=f"user = {json.dumps(login, ensure_ascii=False)}\n".encode(), capture_output=True, check=False,
+            )  # fmt: skip
         return int(result.stdout[-3:] or 0), result.stdout[:-3].decode(errors="replace")
 
     def forbidden(status: int, body: str) -> bool:

@@ -17,6 +17,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.backup.restic import FILE, LOGS, Contents, Restic
 from swarmbook.model.checks import Table
 from swarmbook.model.snapshots import Snapshot
+from swarmbook.state.ca_files import read_ca_file
 from swarmbook.state.cluster import Cluster
 
 __all__ = [
@@ -52,7 +53,8 @@ def repository_of(book: Book, lock_s: float | None = None) -> Restic:
     """Return the cluster's backup repository. The lock timeout ``lock_s`` defaults to ``backup_timeout``."""
     params = book.params
     password = book.cluster.secret(PASSWORD, params.backup_password)
-    return Restic(repository_address(book), password, params.backup_timeout, lock_s or params.backup_timeout)
+    ca = read_ca_file(params, "backup_ca_file")
+    return Restic(repository_address(book), password, params.backup_timeout, lock_s or params.backup_timeout, ca)
 
 
 def used_by(cluster: Cluster) -> list[str]:

@@ -52,6 +52,8 @@ _FAILURES = (
     (None, r"unable to open config file:.*(\(40[13]\)|40[13] [UF]|signature|Access Denied|[Aa]ccess [Kk]ey)", Code.REPOSITORY_FAILED,
      "the repository's server refused the login",
      "set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"),
+    (None, r"x509: ", Code.REPOSITORY_FAILED, "the certificate of the repository's server is not trusted",
+     "check the certificate's name and expiry; for a private CA, set backup_ca_file: PATH"),
     (None, r"no space left|quota exceeded|[Ii]nsufficient [Ss]torage|Save\(.*\((500|507)\)", Code.REPOSITORY_FAILED,
      "the repository cannot store data; its disk may be full",
      "free or add space on the repository's storage, and repeat the command"),
@@ -98,11 +100,12 @@ class Restic:
     Args:
         timeout_s: Timeout for one restic call, in seconds.
         lock_s: Seconds to wait for another restic process to release the repository.
+        ca: The CA certificates of an HTTPS server, as PEM. They replace the public CAs.
     """
 
-    def __init__(self, repository: str, password: Secret, timeout_s: float, lock_s: float = 0) -> None:
+    def __init__(self, repository: str, password: Secret, timeout_s: float, lock_s: float = 0, ca: str = "") -> None:
         self.repository = repository
-        self._password = password
+        self._password, self._ca = password, ca
         self._timeout_s, self._lock_s = timeout_s, lock_s
 
     # -- reading -------------------------------------------------------------------------------------------------
@@ -261,6 +264,7 @@ class Restic:
         with contextlib.ExitStack() as stack:
             with translate_errors("restic could not be started", where="here"):
                 out, err = (stack.enter_context(tempfile.TemporaryFile()) for _ in range(2))
+                trust = stack.enter_context(ca_options(self._ca))
                 read, write = os.pipe()
                 try:
                     os.write(write, self._password.reveal().encode() + b"\n")
@@ -268,7 +272,7 @@ class Restic:
                     os.close(write)
                 try:
                     process = subprocess.Popen(
-                        ["restic", "--password-file", f"/dev/fd/{read}", *arguments],
+                        ["restic", "--password-file", f"/dev/fd/{read}", *trust, *arguments],
                         stdin=stdin, stdout=stdout or out, stderr=err, pass_fds=[read], env=_environment(self.repository),
                     )  # fmt: skip
                 except FileNotFoundError:
@@ -372,6 +376,17 @@ class BackupStream:
         except (OSError, subprocess.TimeoutExpired):
             raise self._error() from None
         self.committed = True
+
+
+@contextlib.contextmanager
+def ca_options(ca: str) -> Iterator[list[str]]:
+    """Yield the options with which restic and curl trust these certificates, if any are given."""
+    if not ca:
+        yield []
+        return
+    with tempfile.NamedTemporaryFile(buffering=0) as file:
+        file.write(ca.encode())
+        yield ["--cacert", file.name]
 
 
 @contextlib.contextmanager

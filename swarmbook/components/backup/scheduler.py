@@ -74,6 +74,7 @@ class Schedule:
         archive_days: The parameter of that name.
         timeout_s: The parameter ``backup_timeout``.
         wait_s: The parameter ``wait_timeout``.
+        ca: The certificates in ``backup_ca_file``.
     """
 
     cluster: str
@@ -87,6 +88,7 @@ class Schedule:
     archive_days: int
     timeout_s: int
     wait_s: int
+    ca: str = ""
 
     @property
     def member(self) -> str:
@@ -117,9 +119,9 @@ class _Scheduler:
         self._login = Secret("login", Path("/run/secrets/login").read_text("utf-8"))
         os.environ.update(environment(schedule.repository, self._login.reveal()))
         password = Secret("password", Path("/run/secrets/password").read_text("utf-8"))
-        self._restic = Restic(schedule.repository, password, schedule.timeout_s, schedule.wait_s)
+        self._restic = Restic(schedule.repository, password, schedule.timeout_s, schedule.wait_s, schedule.ca)
         # A repository that hangs must show in the report long before a backup would time out.
-        self._listing = Restic(schedule.repository, password, schedule.wait_s / 3)
+        self._listing = Restic(schedule.repository, password, schedule.wait_s / 3, ca=schedule.ca)
         self._backup = threading.Thread()
         self._overdue = 0
         self._status: dict[str, str] = {"protection": "", "error": "", "backup_error": "", "backup": "", "archive": ""}
@@ -152,7 +154,9 @@ class _Scheduler:
                 "the repository was not found", seen=schedule.repository, next="swarmbook run PARAMS --only 11"
             )
         if self._status["protection"] != APPEND_ONLY:
-            self._status["protection"] = protection(schedule.repository, self._login.reveal(), schedule.wait_s)
+            self._status["protection"] = protection(
+                schedule.repository, self._login.reveal(), schedule.wait_s, schedule.ca
+            )
         match state := self.ask(schedule.node, _STATE):
             case [[writable, history], [_, "Synced" | "Donor/Desynced"]] if log := self._position():
                 pass

@@ -15,6 +15,7 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import labelled_placement
 from swarmbook.params import Params
+from swarmbook.state.ca_files import read_ca_file
 
 
 def backup_stack(params: Params) -> str:
@@ -41,7 +42,7 @@ def document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]
         schedule = Schedule(
             params.cluster, params.mariadb_cluster_name, node, node_repository(params), f"{name}_{node}", ranks,
             params.backup_hours * 3600, params.archive_seconds, params.archive_days, params.backup_timeout,
-            params.wait_timeout,
+            params.wait_timeout, read_ca_file(params, "backup_ca_file"),
         )  # fmt: skip
         service = {
             "image": image,

@@ -11,15 +11,12 @@ from swarmbook.components.images.delivery import architecture_to_emulate
 from swarmbook.docker.api import Engine
 from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.images import rebuild_images
-from swarmbook.images.pins import ALWAYS, current_tag, keeping_version, pin, recipe_of
-
-#: The images of phases 20 and 24, which a cluster has only if it ran them.
-_OPTIONAL = ("haproxy", "exporters", "prometheus")
+from swarmbook.images.pins import ALWAYS, keeping_version, pin, pinned_names, recipe_of
 
 
 def images_of(book: Book) -> tuple[str, ...]:
     """Return the names of the images that a cluster's services use."""
-    return (*ALWAYS, *(name for name in _OPTIONAL if current_tag(book.cluster.folder, name)))
+    return (*ALWAYS, *(name for name in pinned_names(book.cluster.folder) if name not in ALWAYS))
 
 
 def refresh_images(book: Book) -> dict[str, str]:

@@ -53,9 +53,11 @@ def alertmanager_yml(book: Book) -> str:
     configs: dict[str, dict[str, Any]] = {}
     if params.alert_email:
         user, _, server = params.alert_smtp.rpartition("@")
+        # On port 465, Alertmanager always uses TLS, and require_tls would demand STARTTLS inside it.
+        starttls = params.alert_smtp_tls and not server.endswith(":465")
         email = {
             "to": ", ".join(params.alert_email), "from": params.alert_email[0], "smarthost": server,
-            "require_tls": params.alert_smtp_tls, "send_resolved": True, "headers": {"Subject": _SUBJECT},
+            "require_tls": starttls, "send_resolved": True, "headers": {"Subject": _SUBJECT},
             "text": _BODY, "html": "",
         }  # fmt: skip
         if user:

@@ -19,6 +19,7 @@ from swarmbook.components.stack_step import DesiredStack
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import labelled_placement
 from swarmbook.params import Params
+from swarmbook.state.ca_files import read_ca_file
 from swarmbook.state.pki import Purpose
 
 #: The database account with which the exporter reads the members' status and variables.
@@ -27,6 +28,8 @@ LOGIN = "swarmbook_watch"
 FOLDER = "/etc/swarmbook/watch"
 #: The folder in which notebook 04 puts Consul's CA, for clients of the node's agent.
 _CONSUL_CA = "/etc/swarmbook/consul/public"
+#: Go programs trust every certificate in this directory.
+_ALERT_CA = "/etc/ssl/certs/swarmbook-alerts.pem"
 #: The containers run as Debian's unprivileged user, nobody.
 _USER = "65534"
 
@@ -87,6 +90,8 @@ def desired_monitoring(book: Book) -> DesiredMonitoring:
         "rules": rules_yaml(params),
         "ca": book.authority(Purpose.DATABASE).bundle.decode(),
     }
+    if alert_ca := read_ca_file(params, "alert_ca_file"):
+        texts["alert-ca"] = alert_ca
     configs = {
         part: f"{monitoring_stack(params)}-{part}-{hashlib.sha256(text.encode()).hexdigest()[:10]}"
         for part, text in texts.items()
@@ -117,10 +122,10 @@ def document(
 
     Args:
         params: The parameters.
-            cluster: The cluster's name.
+        cluster: The cluster's name.
         tags: The images' tags, by name.
         secrets: Full names: reads, registers, my-cnf, alertmanager.
-        configs: Full names: prometheus, rules, ca.
+        configs: Full names: prometheus, rules, ca, and optionally alert-ca.
     """
 
     def service(image: str, deploy: Mapping[str, Any], **more: Any) -> dict[str, Any]:
@@ -147,6 +152,7 @@ def document(
         return {"source": secrets[source], "target": target, "uid": _USER, "mode": 0o400}
 
     consul_ca = {"type": "bind", "source": _CONSUL_CA, "target": "/etc/swarmbook/consul-ca", "read_only": True}
+    alert_ca = [{"source": configs["alert-ca"], "target": _ALERT_CA}] if "alert-ca" in configs else []
     on_managers = {"mode": "replicated", "replicas": 1, "placement": {"constraints": ["node.role == manager"]}}
     services = {
         "prometheus": service(
@@ -161,6 +167,7 @@ def document(
             configs=[
                 {"source": configs["prometheus"], "target": "/etc/swarmbook/prometheus.yml"},
                 {"source": configs["rules"], "target": "/etc/swarmbook/rules.yaml"},
+                *alert_ca,
             ],
             volumes=[
                 consul_ca,

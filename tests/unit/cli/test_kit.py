@@ -120,3 +120,19 @@ def test_a_recovery_needs_a_new_name_and_new_hosts(kit, move_to):
         result = swarmbook("restore-kit", kit, "-i", kit.parent / "alice", "--as", name)
         assert result.exit_code == 2 and part in result.output
     assert not list(Path().iterdir())
+
+
+@pytest.mark.parametrize(("kind", "separator"), [("ecdsa", "\n"), ("ed25519", "")])
+def test_a_kit_that_would_omit_a_recipient_is_refused(kit, monkeypatch, kind, separator):
+    monkeypatch.setenv("KIT_PASSWORD", PASSWORD)
+    subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", "", "-f", "carol"], check=True)
+    Path("team").write_text((kit.parent / "alice.pub").read_text().strip() + separator + Path("carol.pub").read_text())
+    result = swarmbook("export-kit", "prod.yaml", "--to", "team", "--out", "new.kit")
+    assert result.exit_code == 2 and "1 of 2" in result.output and not Path("new.kit").exists()
+
+
+def test_every_key_in_one_argument_opens_the_kit(kit, monkeypatch):
+    monkeypatch.setenv("KIT_PASSWORD", PASSWORD)
+    keys = "".join((kit.parent / f"{name}.pub").read_text() for name in ("alice", "stranger"))
+    assert swarmbook("export-kit", "prod.yaml", "--to", keys, "--out", kit).exit_code == 0
+    assert read_kit(kit, kit.parent / "stranger").parameters["cluster"] == "prod"

@@ -35,7 +35,7 @@ VALID: dict[str, str] = {
     "wipe_disks": "sw1", "datacenter": "dc1", "instance_type": "big", "dns_primary": "9.9.9.9", "dns_secondary": "2620:fe::9",
     "dns_search_domain": "service.consul", "log_max_size": "10m", "swarm_address_pool": "10.201.0.0/16", "consul_gossip_key": "env:GOSSIP", "consul_version": "2.0.4",
     "consul_management_token": "file:~/tokens/my token", "overlay_network": "backend", "overlay_subnet": "10.200.0.0/24", "mariadb_clients": "10.1.0.0/16",
-    "ec2_ssh_from": "203.0.113.7/32",
+    "alert_ca_file": "~/ca.pem", "backup_ca_file": "ca.crt", "ec2_ssh_from": "203.0.113.7/32",
     "mariadb_cluster_name": "galera", "galera_nodes": "sw1", "mariadb_data_path": "/srv/mariadb", "mariadb_init_scripts": "init/scripts",
     "mariadb_buffer_pool": "128M", "mariadb_settings": "max_connections=500", "mariadb_unreplicated": "app.cache", "mariadb_database": "app", "mariadb_user": "app", "mariadb_password": "generate",
     "mariadb_databases": "shop", "mariadb_users": "etl=file:~/etl", "mariadb_grants": "SELECT, SHOW VIEW on shop to etl", "rotate_users": "etl",
@@ -179,3 +179,18 @@ def test_package_names_cannot_be_apt_options(root: Path) -> None:
         assert not accepted("packages", value), value
     for value in ("g++", "libstdc++6", "python3.11", "gcc-12-base", "NetworkManager", "glibc_devel"):
         assert accepted("packages", value), value
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("backup_repository", "sftp://u1@nas.example:23//srv/restic"),
+        ("backup_repository", "sftp:12345@nas_1:restic"),
+        ("backup_repository", "rest:https://[fd00::1]:8000/my%20db/"),
+        ("backup_keep", "7 daily,4 weekly"),
+        ("alert_webhook", "http://chat_bridge:8080/hooks/a@b/c%2Fd:e="),
+        ("alert_smtp", "team/alerts@[fd00::25]:465"),
+    ],
+)
+def test_ordinary_backup_and_alert_settings_are_accepted(name: str, value: str) -> None:
+    assert accepted(name, value)

@@ -1,0 +1,72 @@
+"""The generated configuration, with a real Alertmanager and Prometheus on the loopback. Port 465 requires root."""
+
+import contextlib
+import os
+import subprocess
+
+import pytest
+
+from swarmbook.components.monitoring.alertmanager import alertmanager_yml
+from tests.live.conftest import until
+from tests.live.receivers import mail_server, webhook_server
+from tests.unit.servers import LOOPBACK, listening, private_ca
+
+pytestmark = pytest.mark.long
+LOGIN = ["alerts", "abcd efgh ijkl mnop"]
+#: Debian 12's Alertmanager lacks this option. The image has Debian 13's.
+FEATURE = "--enable-feature=receiver-name-in-metrics"
+
+
+def has_receiver_names():
+    usage = subprocess.run(["prometheus-alertmanager", "--help"], capture_output=True, check=False)
+    return b"--enable-feature" in usage.stdout + usage.stderr
+
+
+@pytest.fixture
+def ca(tmp_path):
+    return private_ca(tmp_path)
+
+
+@pytest.fixture
+def alertmanager(tmp_path, open_book, monkeypatch, ca):
+    """Start Alertmanager for a mail server, with short intervals. Yield its address and the parameters."""
+
+    @contextlib.contextmanager
+    def start(mail, **params):
+        mail.tls, mail.login = ca.context, LOGIN
+        monkeypatch.setenv("SMTP", LOGIN[1])
+        email = {"alert_email": ["a@example.com"], "alert_smtp": f"alerts@{mail.at}", "alert_smtp_password": "env:SMTP"}
+        book = open_book("24", **email, **params)
+        text = alertmanager_yml(book)
+        for interval in ("5s", "10s", "50s", "1m"):
+            text = text.replace(f": {interval}\n", ": 1s\n")
+        (tmp_path / "am.yml").write_text(text)
+        (tmp_path / "certs").mkdir()
+        (tmp_path / "certs/swarmbook-alerts.pem").write_text(ca.file.read_text())
+        command = [
+            "prometheus-alertmanager", f"--config.file={tmp_path}/am.yml", f"--storage.path={tmp_path}/am",
+            "--cluster.listen-address=", *[FEATURE] * has_receiver_names(),
+        ]  # fmt: skip
+        with listening(
+            command, "--web.listen-address", tmp_path, os.environ | {"SSL_CERT_DIR": tmp_path / "certs"}
+        ) as at:
+            yield at, book.params
+
+    return start
+
+
+def fire(at, name, severity="page"):
+    labels = [f"alertname={name}", f"severity={severity}"]
+    subprocess.run(["amtool", f"--alertmanager.url=http://{at}", "alert", "add", *labels], check=True)
+
+
+@pytest.mark.parametrize("port", [0, 465], ids=["STARTTLS", "implicit TLS"])
+def test_alerts_reach_servers_with_a_private_ca(alertmanager, ca, port):
+    with (
+        mail_server(LOOPBACK, port=port, implicit_tls=port and ca.context) as mail,
+        webhook_server(LOOPBACK, implicit_tls=ca.context) as hook,
+        alertmanager(mail, alert_webhook=f"https://{hook.at}/a@b/c%2Fd") as (at, _),
+    ):
+        fire(at, "Example")
+        until(lambda: mail.received and hook.received)
+        assert "Example" in mail.received[0]["Subject"] and hook.received[0][0] == "/a@b/c%2Fd"
