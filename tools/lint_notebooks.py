@@ -256,7 +256,12 @@ def _steps(phase: str, cells: list[Cell]) -> Findings:
 
 def _explore(cells: list[Cell]) -> Findings:
     """Check the cells for the reader. The tag ``bootstrap`` keeps a cell out of the record's steps."""
-    code = [cell for cell in cells if cell.kind == "code"]
+    for cell in cells:
+        if cell.kind == "markdown" and re.search(r"To look at.*\s+```sh", cell.source):
+            yield cell.number, "a “To look at” command belongs in a code cell tagged `bootstrap` and `inspect`"
+        if "inspect" in cell.tags and not re.search(r"explore\.(shell|sql|terminal)\(.*$", cell.source):
+            yield cell.number, "an `inspect` cell must end with explore.shell, explore.sql or explore.terminal"
+    code = [cell for cell in cells if cell.kind == "code" and "inspect" not in cell.tags]
     for cell, following in zip(code, [*code[1:], None]):
         if "explore" not in cell.tags:
             continue

@@ -51,7 +51,7 @@ class Params(BaseModel):
     )
     wait_timeout: int = _p(
         300,
-        "01 02 03 04 05 06 07 08 09 11 12 13 20 21 22 23 24 25 26 27 28 29 30 90 91",
+        _ALL,
         "timeout for each wait, in seconds",
         ge=10,
         le=7200,

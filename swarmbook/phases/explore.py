@@ -6,6 +6,10 @@ These cells are not steps. They report a problem instead of raising it, so they 
 from __future__ import annotations
 
 import contextlib
+import os
+import signal
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -19,7 +23,7 @@ from swarmbook.book.display import display
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.ssh.commands import Script, sh
 
-__all__ = ["shell", "show", "show_file", "show_member", "sql"]
+__all__ = ["shell", "show", "show_file", "show_member", "sql", "terminal"]
 
 #: Seconds that a command may take to show a configuration.
 _SHOW_S = 10
@@ -70,6 +74,43 @@ def sql(book: Book, query: str, member: str = "all") -> None:
         _print(book.sql(query, member=member).to_string(index=False, max_rows=200))
 
 
+def terminal(book: Book, command: str) -> None:
+    """Run the reader's command on this computer, in the project directory. A headless run skips it.
+
+    ``$PARAMS`` is the parameter file, ``$CLUSTER`` is the cluster's name, and ``$NODE`` is its first node.
+    """
+    if not book.interactive:
+        _print(_HEADLESS)
+        return
+    variables = {
+        "PARAMS": str(book.file or f"params/{book.cluster.name}.yaml"),
+        "CLUSTER": book.cluster.name,
+        "NODE": book.params.nodes[0],
+        "PATH": os.pathsep.join([str(Path(sys.executable).parent), *os.get_exec_path()]),
+    }
+    _print("# on this computer")
+    with (
+        _reporting(),
+        subprocess.Popen(
+            ["sh", "-c", command],
+            cwd=book.cluster.root,
+            env=os.environ | variables,
+            start_new_session=True,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            encoding="utf-8",
+            errors="replace",
+        ) as process,
+    ):
+        try:
+            output, _ = process.communicate(timeout=book.params.wait_timeout)
+        finally:
+            if process.returncode is None:  # after a timeout or an interrupt, stop the shell's children too
+                os.killpg(process.pid, signal.SIGKILL)
+        _print(output.rstrip() + (f"\n# exit code {process.returncode}" if process.returncode else ""))
+
+
 def _show(book: Book, node: str, script: Script) -> None:
     with _reporting():
         done = book.fleet[node].run(
@@ -87,7 +128,7 @@ def _print_output(node: str, stdout: str, stderr: str, exit_code: int) -> None:
 def _reporting() -> Iterator[None]:
     try:
         yield
-    except (SwarmbookError, OSError) as error:
+    except (SwarmbookError, OSError, subprocess.TimeoutExpired) as error:
         _print(with_file(f"No result: {error}"))
 
 

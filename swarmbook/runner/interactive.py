@@ -73,6 +73,8 @@ class InteractiveRecord:
         #: The title and code of each step that has not run yet.
         self._skipped = [(title, cell.source.strip()) for cell, title in zip(nb.cells, step_titles(nb)) if title]
         self._titles = {source: title for title, source in self._skipped}
+        #: The code of the reader's inspection cells, which do nothing without a reader.
+        self._ignored = {cell.source.strip() for cell in nb.cells if not by_hand and _is_inspection(cell)}
         values = chapter.parameters
         code = "\n".join(f"{name} = {value!r}" for name, value in values.items())
         self._nb = v4.new_notebook(metadata={"language_info": {"name": "python"}})
@@ -98,6 +100,8 @@ class InteractiveRecord:
 
     def _before_cell(self, info: Any) -> None:
         source = str(info.raw_cell).strip()
+        if source in self._ignored:
+            return
         if source and "open_book(" not in source:  # a cell that opens the book closes this record and starts the next
             self._start(source)
 
@@ -209,6 +213,10 @@ class InteractiveRecord:
             finish(self._result(self._record.status), self._evidence, Console(io.StringIO()))
         self._evidence = None
         self.transcript.record_in(None)  # a sealed ledger must not be extended
+
+
+def _is_inspection(cell: Any) -> bool:
+    return {"bootstrap", "inspect"} <= set(cell.metadata.get("tags", ()))
 
 
 def _now() -> str:

@@ -85,6 +85,8 @@ def output_text(notebook: dict[str, Any]) -> str:
     """Return all text outputs of a notebook."""
     parts = []
     for cell in notebook["cells"]:
+        if "inspect" in cell["metadata"].get("tags", ()):
+            continue  # it shows logs and other programs' output, which test_by_hand.py checks
         for output in cell.get("outputs", []):
             parts += ["".join(output.get("text", ""))] + [
                 "".join(text) for kind, text in output.get("data", {}).items() if kind == "text/plain"

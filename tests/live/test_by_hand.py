@@ -12,7 +12,10 @@ from pathlib import Path
 
 import pytest
 
+from swarmbook.model.phases import PHASES
+
 from .conftest import Done, Lab
+from .kernel import Result, opened
 
 ROOT = Path(__file__).parents[2]
 NODES = ["sw1", "sw2", "sw3"]
@@ -23,11 +26,10 @@ pytestmark = pytest.mark.long
 
 @dataclass(frozen=True)
 class Box:
-    """A shell code block in a notebook. ``instead`` is true if it replaces a step, and false if it only inspects."""
+    """A shell code block in a notebook, which replaces a step or changes the cluster."""
 
     notebook: str
     cell: str
-    instead: bool
     script: str
 
 
@@ -37,15 +39,8 @@ def boxes() -> list[Box]:
         for cell in json.loads(path.read_text())["cells"]:
             if cell["cell_type"] != "markdown":
                 continue
-            before = 0
-            for match in re.finditer(r"```sh\n(.*?)```", cell["source"], re.DOTALL):
-                words = cell["source"][before : match.start()]
-                kinds = re.findall(r"\b([Ii]nstead|[Tt]o look|Break it, and see|To repair)\b", words)
-                assert kinds, (
-                    f"{path.name}, {cell['id']}: the text does not say whether this block inspects or replaces a step:\n{match[1]}"
-                )
-                found.append(Box(path.stem[:2], cell["id"], kinds[-1].lower() != "to look", match[1]))
-                before = match.end()
+            for script in re.findall(r"```sh\n(.*?)```", cell["source"], re.DOTALL):
+                found.append(Box(path.stem[:2], cell["id"], script))
     return found
 
 
@@ -55,8 +50,8 @@ RAN: set[str] = set()
 
 
 def box(cell: str) -> Box:
-    """Return a cell's first code block that changes something. test_disks.py runs the block for real machines."""
-    return next(box for box in BOXES if box.cell == cell and box.instead)
+    """Return a cell's first code block. test_disks.py runs the block for real machines."""
+    return next(box for box in BOXES if box.cell == cell)
 
 
 @pytest.fixture(scope="module")
@@ -74,27 +69,34 @@ def run_script(lab: Lab, script: str) -> Done:
     return lab.call(["bash", "-e", "-o", "pipefail", "-c", script], env=env)
 
 
-@pytest.mark.parametrize(
-    "look",
-    [
-        pytest.param(box, id=box.cell)
-        for box in BOXES
-        # test_standby.py runs the blocks of notebook 28, which need a standby.
-        if not box.instead and box.notebook > "09" and box.notebook != "28"
-    ],
-)
-def test_each_inspection_command_prints_a_result(lab: Lab, look: Box) -> None:
+def run_inspection_cells(lab: Lab, phase: str) -> list[Result]:
+    """Open a notebook and run its inspection cells, but none of its steps."""
+    results = []
+    with opened(lab, PHASES[phase].file) as notebook:
+        for cell in notebook.cells:
+            tags = set(cell["metadata"].get("tags", ()))
+            if tags & {"parameters", "bootstrap"}:
+                result = notebook.run(cell["id"]).passed()
+                results += [result] if "inspect" in tags else []
+    return results
+
+
+# test_standby.py runs the cell of notebook 28, which needs a standby.
+@pytest.mark.parametrize("phase", ["20", "21", "22", "23", "24", "25", "26", "27", "29", "30", "91"])
+def test_each_inspection_cell_prints_a_result(lab: Lab, phase: str) -> None:
     lab.need()
-    for number in {"20": ["20"], "24": ["20", "24"]}.get(look.notebook, []):
+    for number in {"20": ["20"], "24": ["20", "24"]}.get(phase, []):
         # A default run omits these notebooks. No command here undoes them, so each is run once.
         if number not in RAN:
             lab.book("run", "--only", number).expect(0)
             RAN.add(number)
-    if look.notebook in ("26", "27") and not (lab.home / "backups").exists():
+    if phase in ("26", "27") and not (lab.home / "backups").exists():
         lab.book("backup", "--verify").expect(0)
-    done = run_script(lab, look.script)
-    done.expect(0)
-    assert done.out.strip(), f"the command printed nothing:{done}"
+    results = run_inspection_cells(lab, phase)
+    assert results
+    for result in results:
+        assert "No result:" not in result.text and "# exit code" not in result.text, result.text
+        assert re.search(r"^[^#\n]", result.text, re.MULTILINE), f"the cell printed nothing:\n{result.text}"
 
 
 def test_the_break_it_exercise_is_detected_and_repaired(lab: Lab) -> None:

@@ -11,7 +11,7 @@ import pymysql
 import pytest
 
 from .conftest import LABEL, Lab, until
-from .test_by_hand import BOXES, run_script
+from .test_by_hand import run_inspection_cells
 from .test_watch import alerts_named, wait_until_cleared
 from .writer import SQL, ask
 
@@ -161,9 +161,8 @@ def test_standby_is_refused_without_a_usable_source_or_backup(two: Two) -> None:
 
 def test_the_notebooks_command_shows_the_replica_status(two: Two) -> None:
     ensure_replicating(two)
-    (look,) = (box for box in BOXES if box.cell == "standby-how")
-    done = run_script(two.second, look.script.replace("sw1", replica(two)[0]["node"]))
-    done.expect(0, "Slave_IO_Running: Yes", "Seconds_Behind_Master: ")
+    (result,) = run_inspection_cells(two.second, "28")
+    result.passed("Slave_IO_Running: Yes", "Seconds_Behind_Master: ")
 
 
 def test_replication_survives_the_loss_of_the_replica_and_of_its_source_member(two: Two) -> None:

@@ -15,7 +15,7 @@ from .test_by_hand import BOXES, NODES, run_script
 pytestmark = pytest.mark.long
 
 PATH = ["00", "01", "02", "03", "04", "05", "06", "07", "08", "20", "09"]
-#: What the configuration cells and the Try it cells must show.
+#: What the configuration, inspection and Try it cells must show.
 SHOWS = {
     "01-config": ["Host sw1", "StrictHostKeyChecking yes"],
     "01-try": ["eth0"],
@@ -32,6 +32,10 @@ SHOWS = {
     "07-config": ["wsrep_cluster_address = gcomm://", "wsrep_sst_method = mariabackup"],
     "07-service": ["Constraints", "dnsrr", "GALERA_MEMBER"],
     "07-try": ["galera-sw3", "gcomm://"],
+    "04-step1-inspect": ['"Name":"sw3"', ":8300"],
+    "04-step2-inspect": ["403"],
+    "06-step3-inspect": ["1430 bytes from"],
+    "08-break-inspect": [" 2\n", " Primary"],
     "08-config": ["Primary", "Synced"],
     "08-try": ["galera-sw3", "wsrep_last_committed"],
 }
@@ -65,7 +69,7 @@ def test_a_notebook_from_top_to_bottom(lab: Lab, number: str) -> None:
                 watch_a_failover(lab, notebook)
             elif cell["cell_type"] == "code":
                 run(lab, notebook, cell["id"])
-            elif number != "20" and cell["id"] != "09-failover":  # test_by_hand.py types the commands of 20
+            elif number != "20" and cell["id"] != "09-failover":
                 type_commands(lab, cell["id"])
     _finished.append(number)
 
@@ -85,11 +89,7 @@ def run(lab: Lab, notebook: Session, id: str) -> None:
 def type_commands(lab: Lab, id: str) -> None:
     # test_disks.py types the commands for a machine with its own kernel.
     for box in (box for box in BOXES if box.cell == id and "/dev/sdb" not in box.script):
-        done = run_script(lab, box.script).expect(0)
-        if not box.instead and "nft list" not in box.script:
-            assert done.out.strip(), f"the command printed nothing:{done}"
-        if id == "08-break" and not box.instead:
-            done.expect(0, "wsrep_cluster_size\t2", "wsrep_cluster_status\tPrimary")
+        run_script(lab, box.script).expect(0)
 
 
 def writer(lab: Lab) -> str:

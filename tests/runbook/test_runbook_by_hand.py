@@ -15,6 +15,7 @@ import pytest
 from jupyter_client.manager import KernelManager, start_new_kernel
 
 from swarmbook.model import states
+from swarmbook.model.phases import PHASES
 
 ROOT = Path(__file__).parents[2]
 NUMBER, NOTEBOOK = "00", "00_start_here.ipynb"
@@ -45,7 +46,7 @@ def run_cell(root: Path) -> Iterator[Callable[[str], str]]:
 
 def test_interactive_cells_are_recorded_as_a_run(root: Path, run_cell: Callable[[str], str]) -> None:
     cells = [cell.source for cell in nbformat.read(root / "notebooks" / NOTEBOOK, 4).cells if cell.cell_type == "code"]
-    parameters, bootstrap, picture, prerequisites, _ = cells
+    parameters, bootstrap, picture, prerequisites, *_ = cells
     for source in (parameters, bootstrap):
         assert run_cell(source) == "ok"
     assert not (root / "runs").exists(), "opening a notebook creates no record"
@@ -91,3 +92,12 @@ def test_the_record_is_sealed_when_the_kernel_exits(root: Path, run_cell: Callab
         ["timeout", "60", "sh", "-c", f"until [ -e '{run}/manifest.json' ]; do sleep 0.1; done"]
     )
     assert until_sealed.returncode == 0
+
+
+@pytest.mark.long
+def test_plain_papermill_does_not_record_inspection_cells_as_steps(root: Path) -> None:
+    command = [sys.executable, "-m", "papermill", f"notebooks/{NOTEBOOK}", "out.ipynb"]
+    subprocess.run(command, cwd=root, env={**os.environ, "SWARMBOOK_HOME": str(root)}, check=True, capture_output=True)
+    (run,) = (root / "runs" / "lab").glob("2*")
+    (chapter,) = json.loads((run / "summary.json").read_text())["chapters"]
+    assert [step["title"] for step in chapter["steps"]] == [step.title for step in PHASES[NUMBER].steps]

@@ -90,3 +90,46 @@ def test_a_command_runs_on_the_chosen_node_and_its_output_is_masked(shown: list[
     assert shown[0].startswith("# on sw2\nuptime ") and shown[0].endswith("warning\n# exit code 3")
     assert "horse" not in shown[0] and "\x1b" not in shown[0]
     assert "there is no node sw9" in shown[1]
+
+
+@pytest.mark.parametrize("number", PHASES)
+def test_inspection_cells_run_valid_commands_and_only_for_a_reader(
+    root: Path, number: str, shown: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    commands: list[str] = []
+
+    def run(command: str, **_: Any) -> Output:
+        subprocess.run(["sh", "-n", "-c", command], check=True)
+        commands.append(command)
+        raise HostUnreachable("sw1 does not respond")
+
+    book = book_with(run, number)
+    for name in book.params.nodes:
+        monkeypatch.setattr(book.fleet[name], "ask", lambda probe, **_: run(probe.script), raising=False)
+    cells = read_notebook(root / "notebooks" / PHASES[number].file).cells
+    sources = [each.source for each in cells if "inspect" in each.metadata.get("tags", ())]
+    monkeypatch.setattr(
+        explore, "subprocess", SimpleNamespace(**vars(subprocess) | {"Popen": lambda argv, **_: run(argv[-1])})
+    )
+    for book.interactive in (False, True):
+        for source in sources:
+            commands.clear()
+            exec(source, {"book": book, "explore": explore})
+            assert bool(commands) == book.interactive, source
+
+
+def test_a_terminal_command_gets_the_clusters_names_and_its_output_is_masked(shown: list[str]) -> None:
+    register("correct-horse-battery")
+    book = book_with(None, "00", cluster="shop", nodes=["db1", "db2", "db3"])
+    book.interactive, book.file = True, Path("my shop.yaml")
+    explore.terminal(book, 'echo "$PARAMS,$CLUSTER,$NODE"; pwd; echo correct-horse-battery >&2; exit 3')
+    names, folder, secret, status = shown[-1].splitlines()
+    assert (names, Path(folder)) == ("my shop.yaml,shop,db1", book.cluster.root)
+    assert "horse" not in secret and status.endswith("3")
+
+
+def test_a_terminal_command_is_stopped_after_the_timeout(shown: list[str]) -> None:
+    book = Book("00", Params().model_copy(update={"wait_timeout": 0}))
+    book.interactive = True
+    explore.terminal(book, "sleep 600 | cat")
+    assert shown[-1].startswith("No result: ")

@@ -34,6 +34,10 @@ def texts() -> Iterator[tuple[str, str]]:
     prose += [(page.name, page.read_text("utf-8")) for page in [ROOT / "README.md", *ROOT.glob("docs/**/*.md")]]
     for file in [*ROOT.glob("notebooks/*.ipynb"), *ROOT.glob("notebooks/exercises/*.ipynb")]:
         prose += [(file.name, cell.source) for cell in nbformat.read(file, 4).cells if cell.cell_type == "markdown"]
+        for cell in nbformat.read(file, 4).cells:
+            yield from (
+                (file.name, found[2]) for found in re.finditer(r"""terminal\(book, (['"])(.*)\1\)""", cell.source)
+            )
     for source, text in prose:
         for block in re.findall(r"^ *```sh\n(.*?)^ *```", text, re.DOTALL | re.MULTILINE):
             yield from ((source, line) for line in block.replace("\\\n", "").splitlines())
