@@ -65,6 +65,7 @@ class Member:
     fence_fails_at: float | None = None  # set while a blocked handover keeps it out of HAProxy
     long_statement: bool = False  # an administrator's write, which blocks the fence
     read_lock: bool = False  # an administrator holds the global read lock
+    stall: tuple[str, float] | None = None  # a fault that stops its group's commits, and its start
 
     @property
     def accepts_writes(self) -> bool:
@@ -99,6 +100,8 @@ class Galera:
     def commit(self, origin: Member, row: Row | None = None) -> bool:
         """Commit a client's transaction or a change of the election's row. The other members only receive it."""
         if origin.state is not State.PRIMARY or not origin.group or not origin.group.intact() or origin.read_lock:
+            return False
+        if any(each.stall for each in origin.group.members):
             return False
         transaction = self._order(origin.group)
         self.apply(origin)
@@ -142,7 +145,7 @@ class Galera:
         member.state, member.group, member.queue, member.transfer, member.peer_reports = None, None, [], "", []
         member.read_only, member.memory, member.view, member.history = True, Memory(), (), ""
         member.unreadable = member.long_statement = member.read_lock = False
-        member.agent_hung_at = member.fence_fails_at = None
+        member.agent_hung_at = member.fence_fails_at = member.stall = None
 
     def stop(self, member: Member) -> None:
         """Stop a member cleanly. It leaves its group, and no longer counts towards the quorum."""

@@ -6,7 +6,7 @@ import random
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from swarmbook.agent import election, startup
+from swarmbook.agent import election, stalls, startup
 from swarmbook.agent.client import LOCK_TIMEOUT_S
 from swarmbook.agent.election import MemberId, Observation, Row
 from swarmbook.agent.history import Condition, Data, Position
@@ -24,6 +24,8 @@ _STEPS = 70
 _ROUNDS = 100
 #: Seconds for which one stuck session or process may stop the commits of a healthy cluster.
 _MAX_PAUSE_S = 15
+#: Seconds that Galera takes to evict a member that has killed its server.
+_EVICTION_S = 5
 
 
 def current_rules(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
@@ -51,7 +53,7 @@ class Schedule:
         self.galera.begin()
         usual = {self._write: 5, self._apply: 1, self._server: 5, self._supervise: 5, self._boot: 2, self._progress: 12}
         faults = [self._crash, self._stop, self._outage, self._partition, self._heal, self._switch, self._operator]
-        stuck = [self._hang_agent, self._block_handover, self._read_lock]
+        stuck = [self._hang_agent, self._block_handover, self._read_lock, self._stall]
         faults += [self._outvote, self._unreadable, self.rng.choice(stuck)]
         # Each schedule has its own mix, so that rare combinations are common in some of them.
         events = [*usual, *faults]
@@ -63,8 +65,11 @@ class Schedule:
             self._do(event, self.rng.choice(self.members))
         self._unreliable = 0
         self._heal(self.members[0])
+        for member in self.members:
+            member.stall = None
         self._recover()
-        self._bound_pause(self.rng.choice(stuck))
+        if len(self.members) > 2:  # the limit applies only while a majority is healthy
+            self._bound_pause(self.rng.choice(stuck))
 
     def _do(self, event: Callable[[Member], None], member: Member) -> None:
         self.trace.append(f"{event.__name__.lstrip('_')} {member.name}")
@@ -98,11 +103,12 @@ class Schedule:
         for member in self.members:
             member.long_statement = False
         self._do(fault, self.rng.choice(self.members))
-        for _ in range(2 * _MAX_PAUSE_S):
+        deadline = self._now + _MAX_PAUSE_S
+        while self._now < deadline:
             self._now += 0.5
             for member in self.members:
                 self._do(self._progress, member)
-            if self._commit():
+            if self._now <= deadline and self._commit():
                 return
         raise Violation(f"rule 9: no commit for {_MAX_PAUSE_S} s after {fault.__name__.lstrip('_')}")
 
@@ -110,6 +116,7 @@ class Schedule:
         """Give each process of a member one turn."""
         self._boot(member)
         self._supervise(member)
+        self._watch_progress(member)
         for _ in range(self.rng.randint(1, 3)):
             self._server(member)
             self.galera.check()
@@ -128,6 +135,11 @@ class Schedule:
     def _hang_agent(self, member: Member) -> None:
         if member.state is State.PRIMARY and member.agent_hung_at is None:
             member.agent_hung_at = self._now
+
+    def _stall(self, member: Member) -> None:
+        if member.state is State.PRIMARY:
+            faults = stalls.FULL_DISK, stalls.HUNG_DISK, stalls.HUNG_SERVER, stalls.HUNG_COMMIT
+            member.stall = self.rng.choice(faults), self._now
 
     def _block_handover(self, target: Member) -> None:
         """Start an endless statement on the writer, and request a switchover."""
@@ -272,6 +284,32 @@ class Schedule:
         return None
 
     # The agent
+
+    def _progress_of(self, member: Member) -> stalls.Progress:
+        durations = {member.stall[0]: self._now - member.stall[1]} if member.stall else {}
+        serves = member.state is State.PRIMARY
+        size = len(member.group.members) if serves and member.group and member.group.intact() else 0
+        return stalls.Progress(
+            member.name,
+            member.history,
+            size,
+            serves,
+            len(member.log),
+            sum(durations.values()),
+            stalls.lasting_fault(durations),
+        )
+
+    def _watch_progress(self, member: Member) -> None:
+        if not member.stall or not member.group or member.agent_hung_at:
+            return
+        others = [each for each in member.group.members if each is not member]
+        answering = (each for each in others if not each.agent_hung_at and self.rng.random() >= self._unreliable)
+        if stalls.must_leave(self._progress_of(member), [self._progress_of(each) for each in answering]):
+            remaining = sum(each.group is member.group and each.partition == member.partition for each in others)
+            if 2 * remaining <= len(member.group.members):
+                raise Violation(f"{member.name} leaves, and the others lose their quorum")
+            self.galera.crash(member)
+            self._now += _EVICTION_S
 
     def _elect(self, member: Member) -> None:
         if member.state is None or member.agent_hung_at:

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from swarmbook.agent import election
+from swarmbook.agent import election, stalls
 from swarmbook.agent.startup import Action, Decision
 from swarmbook.model import pitr
 from tools.simulator.clocks import restore_with_a_wrong_clock
@@ -101,3 +101,9 @@ def test_simulator_finds_the_commits_that_release_0_2_0_omitted_with_a_fast_cloc
     monkeypatch.setattr(pitr, "clocks_disagree", lambda *_: False)
     with pytest.raises(Violation, match="rule 4"):
         [restore_with_a_wrong_clock(seed, 3) for seed in range(300)]
+
+
+@pytest.mark.parametrize(("leaves", "message"), [(False, "s after stall"), (True, "lose their quorum")])
+def test_simulator_finds_a_stalled_member_that_never_or_always_leaves(monkeypatch, leaves, message):
+    monkeypatch.setattr(stalls, "must_leave", lambda *_: leaves)
+    assert finds_violation(current_rules, message)
