@@ -273,7 +273,7 @@ class Params(BaseModel):
     )
     mariadb_binlog_days: int = _p(
         0,
-        "07 11",
+        "07 11 24",
         "number of days to keep binary logs, which point-in-time restore requires; 0: binary logging is off",
         ge=0,
         le=99,
@@ -468,7 +468,7 @@ class Params(BaseModel):
     alert_heartbeat: UrlOrSecret = _p(
         "",
         "24",
-        "URL that is called every minute while Prometheus and Alertmanager are running; also accepts env:NAME or file:PATH",
+        "URL that is called every minute while alerting works; also accepts env:NAME or file:PATH",
     )
     on_finish: HookTarget = _p(
         "",

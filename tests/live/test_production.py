@@ -118,7 +118,7 @@ def test_losing_the_node_that_sends_alerts_still_pages(lab, outside):
         next(node for node in NODES if lab.machine(node).sh("docker ps -q --filter name=watch_prometheus")),
     )
     lab.book("run").expect(0)
-    until(lambda: lab.book("alerts").code == 0, pause=2)
+    until(lambda: {alert["name"] for alert in lab.book("alerts", "--json").json} <= {"BackupAge"}, pause=2)
 
 
 def test_a_lost_node_pages_and_a_lost_cluster_is_recovered(lab, outside, tmp_path, make_lab):

@@ -70,7 +70,7 @@ def test_monitoring_works_and_nothing_is_left_to_change(released):
     lab.book("run").expect(0)
     lab.book("plan", "--check").expect(0)
     lab.book("alerts", "--test").expect(0)
-    until(lambda: lab.book("alerts").code == 0, pause=2)
+    until(lambda: {alert["name"] for alert in lab.book("alerts", "--json").json} <= {"BackupAge"}, pause=2)
 
 
 @pytest.mark.long

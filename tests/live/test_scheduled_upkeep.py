@@ -92,11 +92,8 @@ def test_mail_is_sent_with_a_login_to_a_trusted_server_only(lab, outside, tmp_pa
     outside.mail.tls, outside.mail.login = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ["alerts", "another password"]
     outside.mail.tls.load_cert_chain(certificate, key)
     lab.book("alerts", "--test").expect(1, "unknown authority")
-    # This stands in for a certificate from a public CA.
-    lab.machine("u2").sh(
-        f"echo '{certificate.read_text()}' | docker config create mail - && docker service update --quiet "
-        "--config-add source=mail,target=/etc/ssl/certs/mail.pem $(docker service ls --format '{{.Name}}' | grep prometheus)"
-    )
+    lab.params["alert_ca_file"] = str(certificate)
+    lab.book("run", "--only", "24").expect(0)
     lab.book("alerts", "--test").expect(1, "535")
     outside.mail.login[1] = password
     lab.book("alerts", "--test").expect(0)

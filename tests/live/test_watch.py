@@ -124,6 +124,8 @@ def test_monitoring_works_end_to_end(lab: Lab) -> None:
     assert sorted(map(tuple, targets)) == sorted(
         (job, node, "up") for job in ("consul", "member", "mysqld", "node") for node in NODES
     )
+    missing = "[each.labels for each in asked.query('swarmbook:nodes_without_metric > 0')]"
+    until(lambda: not query_prometheus(lab, missing), pause=2, why=lambda: str(query_prometheus(lab, missing)))
     # A second run changes nothing.
     lab.book("run", "--only", "24").expect(0)
     assert {chapter["changes"] for chapter in lab.summary()["chapters"]} == {0}

@@ -107,6 +107,7 @@ class Schedule:
         while self._now < deadline:
             self._now += 0.5
             for member in self.members:
+                self.galera.apply(member)
                 self._do(self._progress, member)
             if self._now <= deadline and self._commit():
                 return

@@ -103,7 +103,7 @@ class Prometheus:
         return sorted(alerts, key=lambda a: (a.state != "firing", a.severity != "page", a.name, a.node))
 
     def targets(self) -> list[Target]:
-        """List the scrape targets and their health."""
+        """List the scrape targets on the nodes, and their health."""
         found = self._get("targets", state="active")["activeTargets"]
         with understood(self.node):
             return sorted(
@@ -115,6 +115,7 @@ class Prometheus:
                         line(str(each["lastError"])),
                     )
                     for each in found
+                    if each["labels"]["job"] != "alertmanager"
                 ),
                 key=lambda target: (target.job, target.node),
             )

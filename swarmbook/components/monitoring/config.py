@@ -15,12 +15,14 @@ from swarmbook.params import Params
 #: The scrape jobs: node exporters, the members' agents, the members through the mysqld exporter, and Consul servers.
 JOBS = ("node", "member", "mysqld", "consul")
 _PLACEHOLDER = re.compile(r"@\{(\w+)\}")
-#: Always fires, so that an external service notices when its notifications stop.
-_HEARTBEAT = """
-  - name: heartbeat
-    rules:
-      - {alert: Heartbeat, expr: vector(1), labels: {severity: heartbeat}, annotations: {what: Alerting works.}}
-"""
+#: Fires while alerting works, so that an external service notices when its notifications stop.
+_HEARTBEAT = {
+    "alert": "Heartbeat",
+    "expr": 'vector(1) and on() up{job="alertmanager"} == 1 unless on() swarmbook:alert_delivery_failing',
+    "labels": {"severity": "heartbeat"},
+    "annotations": {"what": "Alerting works."},
+}
+_ALERTMANAGER = "127.0.0.1:9093"
 _TOKEN = "/run/secrets/consul_token"  # noqa: S105 - a path, not a token
 _CA = "/etc/swarmbook/consul-ca/consul-ca.pem"
 
@@ -28,6 +30,27 @@ _CA = "/etc/swarmbook/consul-ca/consul-ca.pem"
 def node_targets(params: Params) -> str:
     """Return the name under which Consul lists the node exporters."""
     return f"{monitoring_stack(params)}-node"
+
+
+def required_metrics(params: Params) -> dict[str, int]:
+    """Return the metrics without which an alert could not fire, each with the number of nodes that must report it."""
+    of_nodes = (
+        "node_filesystem_avail_bytes", "node_filesystem_size_bytes", "node_time_seconds", "swarmbook_consul_leader",
+        'swarmbook_certificate_end_seconds{purpose="engine"}', 'swarmbook_certificate_end_seconds{purpose="consul"}',
+    )  # fmt: skip
+    of_members = (
+        "mysql_up", "mysql_global_status_wsrep_flow_control_paused_ns", "mysql_global_variables_read_only",
+        "swarmbook_member_primary", "swarmbook_member_writer", "swarmbook_member_term",
+        "swarmbook_member_diverged_datadirs", "swarmbook_member_connections_exhausted", "swarmbook_member_evicted",
+        'swarmbook_certificate_end_seconds{job="member"}',
+    )  # fmt: skip
+    required = dict.fromkeys(of_nodes, len(params.nodes)) | dict.fromkeys(of_members, len(params.members()))
+    if params.with_backups:
+        database = f'{{database="{params.mariadb_cluster_name}"}}'
+        required[f"swarmbook_backup_last_scheduled_seconds{database}"] = 1
+        if params.mariadb_binlog_days:
+            required[f"swarmbook_archive_last_seconds{database}"] = 1
+    return required
 
 
 def rules_yaml(params: Params) -> str:
@@ -39,15 +62,21 @@ def rules_yaml(params: Params) -> str:
         "days": alarm_days(params),
         "database": params.mariadb_cluster_name,
         "verified": 8 * 24 if params.with_backups else 26,
+        "verify": "--maintain --verify" if params.with_backups else "--verify",
         "scheduled": 2 * params.backup_hours,
     }
     text = files("swarmbook.components.monitoring").joinpath("rules.yaml").read_text("utf-8")
-    body = text.partition("\ngroups:\n")[2]
-    return (
-        "groups:\n"
-        + _PLACEHOLDER.sub(lambda match: str(values[match[1]]), body)
-        + (_HEARTBEAT if params.alert_heartbeat else "")
-    )
+    rules = yaml.safe_load(_PLACEHOLDER.sub(lambda match: str(values[match[1]]), text.partition("\ngroups:\n")[2]))
+    generated: list[object] = [
+        {
+            "record": "swarmbook:nodes_without_metric",
+            "expr": f"{nodes} - (count(count by (node) ({metric})) or vector(0))",
+            "labels": {"metric": metric},
+        }
+        for metric, nodes in required_metrics(params).items()
+    ]
+    rules.append({"name": "generated", "rules": generated + ([_HEARTBEAT] if params.alert_heartbeat else [])})
+    return yaml.safe_dump({"groups": rules}, sort_keys=False)
 
 
 def prometheus_yml(params: Params) -> str:
@@ -92,8 +121,8 @@ def prometheus_yml(params: Params) -> str:
             "evaluation_interval": interval,
             "external_labels": {"cluster": params.cluster},
         },
-        "alerting": {"alertmanagers": [{"static_configs": [{"targets": ["127.0.0.1:9093"]}]}]},
+        "alerting": {"alertmanagers": [{"static_configs": [{"targets": [_ALERTMANAGER]}]}]},
         "rule_files": ["/etc/swarmbook/rules.yaml"],
-        "scrape_configs": jobs,
+        "scrape_configs": [*jobs, {"job_name": "alertmanager", "static_configs": [{"targets": [_ALERTMANAGER]}]}],
     }
     return yaml.safe_dump(settings, sort_keys=False)

@@ -5,6 +5,7 @@
 #   @{database}  mariadb_cluster_name: the same nodes may carry another one
 #   @{days}      days that a certificate has to have left: a run renews one before that, so something keeps runs from happening
 #   @{verified}  hours between test restores: 26, or 8 days with scheduled backups
+#   @{verify}    the options of `swarmbook backup` for a test restore
 #   @{scheduled} twice backup_hours
 # Labels: severity "page" wakes a person at night, "ticket" waits for the morning. Annotations: what is wrong; next, the command to type.
 groups:
@@ -175,12 +176,40 @@ groups:
 
       # What is not asked is not watched: every other rule is blind there.
       - alert: TargetDown
-        expr: up == 0 or mysql_up == 0
+        expr: up{job!="alertmanager"} == 0 or mysql_up == 0
         for: "@{for}"
         labels: {severity: page}
         annotations:
           what: "{{ $labels.job }} on {{ $labels.node }} does not respond."
           next: "swarmbook status PARAMS"
+
+  - name: monitoring
+    rules:
+      # A notification has failed, or has been pending for two minutes. A mail server that hangs never causes a failure.
+      - record: swarmbook:alert_delivery_failing
+        expr: >-
+          sum by (integration) (increase(alertmanager_notifications_failed_total{receiver_name="team"}[3m])) > 0
+          or min_over_time((sum by (integration) (alertmanager_notifications_total{receiver_name="team"}
+          - alertmanager_notification_requests_total + alertmanager_notification_requests_failed_total)
+          - sum by (integration) (alertmanager_notifications_failed_total{receiver_name="team"}))[2m:]) > 0
+
+      # This alert is also sent to the failing receiver, so it lasts until that receiver works again.
+      - alert: AlertDeliveryFailing
+        expr: swarmbook:alert_delivery_failing or absent(up{job="alertmanager"} == 1)
+        for: "@{for}"
+        labels: {severity: page}
+        annotations:
+          what: "Alerts are not being delivered{{ with $labels.integration }} by {{ . }}{{ end }}."
+          next: "swarmbook alerts PARAMS --test"
+
+      # config.py lists the metrics. While a target is down, TargetDown reports that instead.
+      - alert: MetricMissing
+        expr: swarmbook:nodes_without_metric > 0 unless on() (up == 0 or mysql_up == 0)
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          what: "A node does not report {{ $labels.metric }}, so the alerts that use it cannot fire."
+          next: "swarmbook run PARAMS"
 
   - name: raft
     rules:
@@ -213,13 +242,14 @@ groups:
           (time() - max(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}) > @{verified} * 3600)
           or (max(present_over_time(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}[7d]))
           unless on() max(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}))
-          or (max(swarmbook_backup_last_taken_seconds{database="@{database}"})
+          or (max(swarmbook_backup_last_taken_seconds{database="@{database}"}
+          or swarmbook_backup_last_scheduled_seconds{database="@{database}"})
           unless on() max(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}))
         for: "@{for}"
         labels: {severity: ticket}
         annotations:
           what: "The last verified backup is too old, or no verified backup is recorded."
-          next: "swarmbook backup PARAMS --verify"
+          next: "swarmbook backup PARAMS @{verify}"
 
       - alert: ScheduledBackupAge
         expr: time() - max(swarmbook_backup_last_scheduled_seconds{database="@{database}"}) > @{scheduled} * 3600

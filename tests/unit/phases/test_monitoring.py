@@ -59,7 +59,11 @@ def test_promtool_accepts_the_rules(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("file", sorted(RULES.glob("*.yaml")), ids=lambda file: file.stem)
 def test_alerts_fire_and_resolve_as_specified(file: Path, tmp_path: Path) -> None:
-    (tmp_path / "rules.yaml").write_text(rules_yaml(Params()))
+    # Some cases last for days, so only the groups with their alerts are evaluated.
+    tested = re.findall(r"alertname: (\w+)", file.read_text())
+    first, *others = yaml.safe_load(rules_yaml(Params()))["groups"]
+    groups = [first, *(group for group in others if any(rule.get("alert") in tested for rule in group["rules"]))]
+    (tmp_path / "rules.yaml").write_text(yaml.safe_dump({"groups": groups}))
     shutil.copy(file, tmp_path)
     assert "SUCCESS" in promtool("test", "rules", file.name, folder=tmp_path)
 
@@ -67,16 +71,18 @@ def test_alerts_fire_and_resolve_as_specified(file: Path, tmp_path: Path) -> Non
 def test_each_alert_has_a_test_case_and_a_next_command() -> None:
     cases = "".join(file.read_text() for file in RULES.glob("*.yaml"))
     for rule in alerts(Params()):
+        if rule["alert"] == "MetricMissing":  # see test_absent_metrics.py
+            continue
         assert f"alertname: {rule['alert']}\n        exp_alerts" in cases, f"no case in which {rule['alert']} fires"
         assert re.search(r"\bswarmbook [a-z]+", rule["annotations"]["next"]), rule["alert"]
         assert rule["labels"]["severity"] in ("page", "ticket")
-        assert rule["for"] == "30s"
+        assert rule.get("for", "30s") == "30s"
 
 
 def test_the_rules_follow_the_parameters() -> None:
     text = rules_yaml(SHOP.model_copy(update={"watch_alert_for": 3}))
     assert "@{" not in text
-    assert "vector(2)" in text and "vector(3)" in text and 'for: "3s"' in text
+    assert "vector(2)" in text and "vector(3)" in text and "for: 3s" in text
     assert alarm_days(SHOP) == 14
     assert alarm_days(SHOP.model_copy(update={"certificate_renew_days": 4})) == 2
     assert alarm_days(SHOP.model_copy(update={"certificate_renew_days": 0})) == 0
@@ -85,6 +91,7 @@ def test_the_rules_follow_the_parameters() -> None:
 def test_prometheus_is_configured_with_all_scrape_jobs() -> None:
     found = yaml.safe_load(prometheus_yml(SHOP))
     jobs = {job["job_name"]: job for job in found["scrape_configs"]}
+    assert jobs.pop("alertmanager")["static_configs"] == found["alerting"]["alertmanagers"][0]["static_configs"]
     assert list(jobs) == ["node", "member", "mysqld", "consul"]
     assert all(job["file_sd_configs"][0]["files"] == [f"/run/watch/{name}.json"] for name, job in jobs.items())
     assert jobs["consul"]["scheme"] == "https" and jobs["consul"]["tls_config"] == {
@@ -195,7 +202,7 @@ def test_the_agent_exports_its_status_as_metrics(tmp_path: Path, monkeypatch: py
     assert found == {
         "swarmbook_member_writer": 1, "swarmbook_member_synced": 1, "swarmbook_member_primary": 1, "swarmbook_member_open": 1,
         "swarmbook_member_term": 7, "swarmbook_member_fresh": 1, "swarmbook_member_diverged_datadirs": 0, "swarmbook_certificate_end_seconds": 1800000000,
-        "swarmbook_member_connections_exhausted": 0,
+        "swarmbook_member_connections_exhausted": 0, "swarmbook_member_evicted": 0,
     }  # fmt: skip
     old = read(metrics(word, False, False, False))
     assert old["swarmbook_member_primary"] == old["swarmbook_member_open"] == old["swarmbook_member_fresh"] == 0, (

@@ -6,7 +6,7 @@ tests:
     input_series:
       - {series: 'swarmbook_backup_last_taken_seconds{node="sw1",database="galera"}', values: '0x30'}
       - {series: 'swarmbook_backup_last_verified_seconds{node="sw1",database="other"}', values: '0x30'}
-    alert_rule_test:
+    alert_rule_test: &fires
       - eval_time: 5m
         alertname: BackupAge
         exp_alerts:
@@ -14,3 +14,7 @@ tests:
             exp_annotations:
               what: "The last verified backup is too old, or no verified backup is recorded."
               next: "swarmbook backup PARAMS --verify"
+  - interval: 10s
+    input_series:
+      - {series: 'swarmbook_backup_last_scheduled_seconds{node="sw1",database="galera"}', values: '0x30'}
+    alert_rule_test: *fires

@@ -1,12 +1,17 @@
 """The generated configuration, with a real Alertmanager and Prometheus on the loopback. Port 465 requires root."""
 
 import contextlib
+import json
 import os
+import socket
 import subprocess
+from types import SimpleNamespace
 
 import pytest
+import yaml
 
 from swarmbook.components.monitoring.alertmanager import alertmanager_yml
+from swarmbook.components.monitoring.config import prometheus_yml, rules_yaml
 from tests.live.conftest import until
 from tests.live.receivers import mail_server, webhook_server
 from tests.unit.servers import LOOPBACK, listening, private_ca
@@ -70,3 +75,44 @@ def test_alerts_reach_servers_with_a_private_ca(alertmanager, ca, port):
         fire(at, "Example")
         until(lambda: mail.received and hook.received)
         assert "Example" in mail.received[0]["Subject"] and hook.received[0][0] == "/a@b/c%2Fd"
+
+
+def prometheus(folder, at, params):
+    """Start Prometheus with short time windows, and with only the rules about alerting itself."""
+    rules = rules_yaml(params).replace("[3m]", "[8s]").replace("[2m:]", "[5s:]")
+    rules = rules if has_receiver_names() else rules.replace('receiver_name="team"', 'integration="email"')
+    groups = [each for each in yaml.safe_load(rules)["groups"] if each["name"] in ("monitoring", "generated")]
+    (folder / "rules.yaml").write_text(yaml.safe_dump({"groups": groups}))
+    config = yaml.safe_load(prometheus_yml(params).replace("127.0.0.1:9093", at).replace("/etc/swarmbook", str(folder)))
+    del config["scrape_configs"][:-1]
+    (folder / "p.yml").write_text(yaml.safe_dump(config))
+    command = ["prometheus", f"--config.file={folder}/p.yml", f"--storage.tsdb.path={folder}/p"]
+    return listening(command, "--web.listen-address", folder)
+
+
+def active(at):
+    """Return the alerts that Alertmanager sends notifications for."""
+    listed = subprocess.check_output(["amtool", f"--alertmanager.url=http://{at}", "-o", "json", "alert", "query"])
+    return {each["labels"]["alertname"] for each in json.loads(listed)}
+
+
+@pytest.mark.parametrize("fault", ["wrong password", "no response"])
+def test_the_heartbeat_stops_while_mail_cannot_be_delivered(alertmanager, tmp_path, fault):
+    with contextlib.ExitStack() as stack:
+        mail, hook = (stack.enter_context(each(LOOPBACK)) for each in (mail_server, webhook_server))
+        if fault == "no response":
+            mail = SimpleNamespace(
+                at="{}:{}".format(*stack.enter_context(socket.create_server((LOOPBACK, 0))).getsockname())
+            )
+        settings = {"alert_heartbeat": f"http://{hook.at}/", "watch_interval": 1, "watch_alert_for": 10}
+        at, params = stack.enter_context(alertmanager(mail, **settings))
+        stack.enter_context(prometheus(tmp_path, at, params))
+        until(lambda: hook.received)
+        mail.login = ["alerts", "changed"]
+        fire(at, "Example")
+        until(lambda: active(at) == {"Example", "AlertDeliveryFailing"}, pause=1)
+        if fault == "wrong password":
+            hook.received.clear()
+            mail.login = LOGIN
+            until(lambda: hook.received and active(at) == {"Example", "Heartbeat"}, pause=1)
+            assert any("Example" in each["Subject"] for each in mail.received)
