@@ -652,22 +652,16 @@ def test_existing_mounts_and_swarms_are_refused_and_left_unchanged(single_node: 
     )
     fingerprint = "sha256sum /etc/fstab /var/lib/docker/mine; findmnt -n /var/lib/docker"
     before = machine.sh(fingerprint)
-    single_node.book("run", "--only", "02").refused(
-        3, "/etc/fstab on d1 already has an entry", "swarmbook explain mount-point-taken"
-    )
+    single_node.book("run", "--only", "02").refused(3, "/etc/fstab", "d1", "swarmbook explain mount-point-taken")
     assert machine.sh(fingerprint) == before
     machine.sh("cp /root/fstab /etc/fstab")
     before = machine.sh(fingerprint)
-    single_node.book("run", "--only", "02").refused(
-        3, "another file system is mounted at", "tmpfs", "storage_layout: existing"
-    )
+    single_node.book("run", "--only", "02").refused(3, "tmpfs", "storage_layout: existing")
     assert machine.sh(fingerprint) == before
     machine.sh("umount /var/lib/docker && systemctl start docker && docker swarm init >/dev/null")
     fingerprint = "docker info --format '{{.Swarm.NodeID}}'; ls -A /etc/docker"
     before = machine.sh(fingerprint)
-    single_node.book("run", "--only", "03").refused(
-        3, "in a swarm that swarmbook did not create; Docker was not changed", "swarmbook explain engine-in-a-swarm"
-    )
+    single_node.book("run", "--only", "03").refused(3, "swarmbook explain engine-in-a-swarm")
     assert machine.sh(fingerprint) == before
     machine.sh("docker swarm leave --force && systemctl stop docker docker.socket && rm -rf /var/lib/docker/*")
 

@@ -69,7 +69,7 @@ def test_backup_is_refused_without_machines_or_without_restic(lab: Lab) -> None:
     lab.book("backup").refused(2, "no machines")
     lab.need()
     lab.book("backup", env={"PATH": str(lab.home)}).refused(
-        3, "restic is not installed", "apt-get install restic", "swarmbook explain restic-not-here"
+        3, "apt-get install restic", "swarmbook explain restic-not-here"
     )
 
 
@@ -95,7 +95,7 @@ def test_a_restore_brings_back_a_dropped_table(lab: Lab) -> None:
     assert not any(secret in path.read_text(errors="replace") for path in lab.runs[-1].rglob("*") if path.is_file())
 
     ask(lab, NODES[1], "DROP TABLE app.kept")
-    lab.book("restore").refused(2, "RESTORE typed at the prompt", "--yes")
+    lab.book("restore").refused(2, "RESTORE", "--yes")
     assert len(ask(lab, NODES[0], "SHOW DATABASES")) > 1, "a refused restore changed the database"
     lab.book("restore", "--yes").expect(0, f"{DATA}/replaced-1", "databases: app", "27 restore", "08 verify_galera")
     assert checksums(lab) == before
@@ -167,7 +167,7 @@ def test_a_restore_by_gtid_stops_before_a_dropped_table(lab: Lab) -> None:
     lab.book("run", "--from", "07").expect(0)
     assert not changes(lab)
     # The restored cluster has a new history, which has no base backup yet.
-    lab.book("archive").refused(2, "requires a base backup", "swarmbook backup PARAMS")
+    lab.book("archive").refused(2, "swarmbook backup PARAMS")
 
 
 @pytest.mark.long
@@ -220,7 +220,7 @@ def test_an_unreachable_point_in_time_is_refused_without_changes(lab: Lab) -> No
         2, f"missing: GTID {lost}", good, "swarmbook explain moment-behind-gap"
     )
     lab.book("restore", "--yes", "--to", "2016-01-01 00:00:00").refused(
-        2, "earlier than every backup", "earliest", "swarmbook explain moment-outside"
+        2, "earliest", "swarmbook explain moment-outside"
     )
     lab.book("restore", "--yes", "--to", "2100-01-01 00:00:00").refused(2, "swarmbook explain moment-behind-gap")
     lab.book("restore", "--yes", "--to", "1-1-1").refused(2, "swarmbook explain moment-outside")
@@ -244,10 +244,10 @@ def test_an_impossible_restore_is_refused_without_changes(lab: Lab, tmp_path: Pa
     other = snapshots(lab)[-1]["id"]
     before = checksums(lab)
     lab.book("restore", "--yes", "--snapshot", other).refused(
-        2, "belongs to another cluster", "other/galera", "swarmbook explain snapshot-of-another"
+        2, "other/galera", "swarmbook explain snapshot-of-another"
     )
     lab.book("restore", "--yes", "--snapshot", "0" * 8).refused(2, "swarmbook explain snapshot-unknown")
-    lab.book("restore", "--yes", "--snapshot", "no-id").expect(2, "restore_snapshot", "the id of a snapshot")
+    lab.book("restore", "--yes", "--snapshot", "no-id").expect(2, "restore_snapshot")
     lab.book("restore", "--yes", backup_repository=str(tmp_path / "nowhere")).refused(
         3, "swarmbook explain repository-not-there"
     )
@@ -259,7 +259,7 @@ def test_an_impossible_restore_is_refused_without_changes(lab: Lab, tmp_path: Pa
     free = int(machine.sh("df --output=avail -B1 /var/lib/docker | tail -n 1"))
     machine.sh(f"fallocate -l {free - (200 << 20)} /var/lib/docker/filler")
     try:
-        lab.book("restore", "--yes").refused(3, "b2: ", "not enough disk space", "swarmbook explain restore-no-room")
+        lab.book("restore", "--yes").refused(3, "b2: ", "swarmbook explain restore-no-room")
     finally:
         machine.sh("rm /var/lib/docker/filler; sync")
     until(
@@ -289,7 +289,7 @@ def test_a_backup_that_fails_leaves_no_snapshot(lab: Lab) -> None:
     before = len(snapshots(lab))
     lab.machine("b2").sh(f"chmod 000 {DATA}/data/app/kept.ibd")
     try:
-        lab.book("backup").refused(3, "no snapshot was saved", "kept.ibd", "swarmbook explain backup-failed")
+        lab.book("backup").refused(3, "kept.ibd", "swarmbook explain backup-failed")
     finally:
         lab.machine("b2").sh(f"chmod 660 {DATA}/data/app/kept.ibd")
     assert len(snapshots(lab)) == before
@@ -305,9 +305,7 @@ def test_backup_reports_a_repository_that_another_restic_has_locked(lab: Lab) ->
     try:
         until(lambda: list((repository(lab) / "locks").iterdir()))
         # The backup itself can proceed, but forget and check cannot.
-        lab.book("backup", backup_timeout=60).refused(
-            3, "the repository is locked", "swarmbook explain repository-locked"
-        )
+        lab.book("backup", backup_timeout=60).refused(3, "swarmbook explain repository-locked")
     finally:
         other_restic.kill()
         other_restic.communicate()

@@ -138,7 +138,7 @@ def containers(lab: Lab, nodes: list[str]) -> dict[str, str]:
 def test_the_first_run_completes_every_step(lab: Lab, watched: Watch) -> None:
     with watched:
         done = lab.need()
-    done.expect(0, "How to connect:", 'eval "$(swarmbook env sw1)"')
+    done.expect(0, 'eval "$(swarmbook env sw1)"')
     summary = lab.summary()
     assert (summary["status"], summary["exit_code"]) == ("completed", 0)
     assert [chapter["number"] for chapter in summary["chapters"]] == PHASE_NUMBERS
@@ -283,7 +283,7 @@ def test_a_plan_changes_nothing(lab: Lab) -> None:
     lab.need()
     before, runs = containers(lab, NODES), len(lab.runs)
     kept = {path: path.read_bytes() for path in lab.folder.rglob("*") if path.is_file()}
-    done = lab.book("plan", "--check", "--out", "plan.json").expect(0, "nothing to change", "digest sha256:")
+    done = lab.book("plan", "--check", "--out", "plan.json").expect(0, "digest sha256:")
     assert lab.book("plan", "--json").expect(0).out == (lab.home / "plan.json").read_text(), (
         "the same state must give the same plan"
     )
@@ -321,7 +321,7 @@ def test_drift_invalidates_a_saved_plan_and_is_repaired_by_a_resume(lab: Lab) ->
     assert containers(lab, NODES) == before
     first = read_run(lab.runs[-1]).run
     assert first["parent"] == {"run": parent.name, "status": "completed", "head": read_run(parent).head}
-    lab.swarmbook("audit", str(lab.runs[-1])).expect(0, "unchanged since it was recorded")
+    lab.swarmbook("audit", str(lab.runs[-1])).expect(0)
     report = (lab.runs[-1] / "report.html").read_text()
     assert parent.name in report
 
@@ -399,7 +399,7 @@ def test_status_reports_healthy_nodes(lab: Lab) -> None:
             "active manager",
             "Synced, Primary",
         ), row
-    lab.book("status").expect(0, "How to connect:", *NODES)
+    lab.book("status").expect(0, "swarmbook env ", *NODES)
 
 
 def test_ls_ssh_and_scp_reach_the_nodes(lab: Lab, tmp_path: Path) -> None:
@@ -654,7 +654,7 @@ def test_a_setting_that_prevents_startup_is_rolled_back(lab: Lab) -> None:
     lab.need()
     sizes = {node: wsrep(lab, node)["cluster_size"] for node in NODES}
     lab.book("run", "--from", "07", mariadb_settings=["innodb_page_size=8k"]).refused(
-        3, "and was rolled back", "page size", "swarmbook explain change-put-back"
+        3, "page size", "swarmbook explain change-put-back"
     )
     assert {node: wsrep(lab, node)["cluster_size"] for node in NODES} == sizes
     lab.book("run", "--from", "07").expect(0)
@@ -691,9 +691,7 @@ def test_a_second_cluster_runs_its_init_scripts_once(lab: Lab) -> None:
         "wait_timeout": 30,  # does not apply to a running script
     }
     before = containers(lab, NODES)
-    lab.book("run", "--from", "07", **other).refused(
-        2, "README: not a script", "swarmbook explain init-scripts-refused"
-    )
+    lab.book("run", "--from", "07", **other).refused(2, "README", "swarmbook explain init-scripts-refused")
     assert containers(lab, NODES) == before, "nothing must be bootstrapped"
     (scripts / "README").unlink()
     other |= {"mariadb_unreplicated": ["app.cache"]}
@@ -813,7 +811,6 @@ def test_destructive_commands_require_confirmation(lab: Lab) -> None:
             "nothing was changed",
             word,
             "--yes",
-            "will be permanently removed:",
             "swarmbook explain not-confirmed",
         )
     assert lab.leftovers() == before

@@ -293,7 +293,7 @@ def test_destroy_requires_the_typed_confirmation(lab: Lab, address: str, page: A
     set_parameters(lab, name)
     notebook = Notebook(page, address, lab.home, name)
     refused = output_text(notebook.run_all())
-    assert "ConfirmationMissing" in refused and "would be removed" in refused
+    assert "ConfirmationMissing" in refused
     field = page.locator('input[placeholder="type DESTROY"]').first
     field.scroll_into_view_if_needed()
     button = page.get_by_role("button", name="Destroy", exact=True)

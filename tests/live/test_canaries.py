@@ -131,7 +131,7 @@ def test_secrets_are_masked_everywhere_and_found_without_masking(lab: Lab, watch
         )
         results["logs"] = lab.swarmbook("logs", lab.file(), "--json", env=ENV).expect(0)
         write_init_script(lab, 0)
-        results["fixed"] = lab.book("run", env=ENV).expect(0, "How to connect:")
+        results["fixed"] = lab.book("run", env=ENV).expect(0, "swarmbook env ")
         results["verify"] = lab.book("verify", env=ENV).expect(0)
         results["status"] = lab.book("status", env=ENV).expect(0)
     if os.geteuid() == 0 and watched.seen:

@@ -81,7 +81,7 @@ def test_only_the_solution_passes(lab: Lab, name: str) -> None:
     else:
         check(lab).expect(1, message)
     if name == "full-outage":  # the wrong answer cannot be undone
-        lab.book("challenge", "--reset").expect(0, "forked-", "The lab is healthy")
+        lab.book("challenge", "--reset").expect(0, "forked-")
         lab.book("challenge", "--name", name).expect(0)
 
     lab.book("challenge", "--hint").expect(0, "Hint 1 of 3")
@@ -95,8 +95,8 @@ def test_only_the_solution_passes(lab: Lab, name: str) -> None:
 @pytest.mark.long
 def test_a_reset_removes_an_unsolved_fault(lab: Lab) -> None:
     lab.book("challenge", "--name", "held-lock").expect(0)
-    lab.book("challenge", "--seed", "1").refused(2, "not solved yet")
+    lab.book("challenge", "--seed", "1").refused(2, "--check", "--reset")
     lab.book("challenge", "--debrief").expect(0, "FLUSH TABLES WITH READ LOCK")
-    assert "rebuilt" not in lab.book("challenge", "--reset").expect(0, "The lab is healthy").said
+    assert "rebuilt" not in lab.book("challenge", "--reset").expect(0).said
     lab.book("status").expect(0)
     check(lab).refused(2, "no challenge has been started")

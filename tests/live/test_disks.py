@@ -286,7 +286,7 @@ mkdir -p /mnt/monday; mount /dev/backup/monday /mnt/monday; echo precious > /mnt
 mkfs.xfs -q -K {B}2; sync""")
     before = disk_digest(machine, 1)
     for layout in ("auto", "btrfs", "lvm-xfs"):
-        with pytest.raises(ForeignData, match="contains data that swarmbook did not create"):
+        with pytest.raises(ForeignData):
             lay_out(machine, tmp_path, layout)
     with pytest.raises(ConfirmationMissing):
         lay_out(machine, tmp_path, wipe_disks=["sw1"])

@@ -312,9 +312,7 @@ def test_a_member_that_is_not_synced_does_not_become_the_writer(lab: Lab) -> Non
     inside(lab, other, "mariadb -e 'SET GLOBAL wsrep_desync = 1'")
     try:
         until(lambda: agent_status(lab, other).get("reader") is False, why="the member is still Synced")
-        lab.book("switch-writer", other).refused(
-            3, f"the member on {other} is not Synced", "Donor/Desynced", "swarmbook explain writer-not-synced"
-        )
+        lab.book("switch-writer", other).refused(3, other, "Donor/Desynced", "swarmbook explain writer-not-synced")
     finally:
         inside(lab, other, "mariadb -e 'SET GLOBAL wsrep_desync = 0'")
     assert writer(lab) == first

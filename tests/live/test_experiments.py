@@ -38,7 +38,7 @@ def test_an_experiment_checks_the_prediction(lab: Lab, name: str) -> None:
     with opened(lab, f"exercises/experiment_{name}.ipynb") as notebook:
         notebook.run("parameters").passed()
         notebook.run("open").passed()
-        notebook.run("run").failed("make a prediction first", f'"{right}"')
+        notebook.run("run").failed("prediction", f'"{right}"')
         predict(notebook, wrong)
         assert notebook.run("run").passed(*shown).pictures == plots
         notebook.run("compare").failed(f"expected {wrong}, actual {right}", explanation)
@@ -55,7 +55,7 @@ def test_the_hard_way_refuses_a_built_cluster(lab: Lab) -> None:
     with opened(lab, "exercises/hard_way.ipynb") as notebook:
         notebook.run("parameters").passed()
         notebook.run("open").passed()
-        notebook.run("prepare").failed("requires bare nodes", "swarmbook destroy")
+        notebook.run("prepare").failed("swarmbook destroy")
 
 
 def test_an_experiment_runs_headless_with_a_single_writer(lab: Lab) -> None:

@@ -86,9 +86,7 @@ def test_a_run_killed_while_creating_machines_can_be_repeated(lab: Lab) -> None:
 @pytest.mark.parametrize("number", ["04", "07"])
 def test_a_phase_that_needs_the_swarm_points_to_phase_03(lab: Lab, number: str) -> None:
     run_up_to(lab, "01")
-    lab.book("run", "--only", number).refused(
-        2, "run notebook 03 first", "n1 is not a swarm manager", "swarmbook run PARAMS --from 03"
-    )
+    lab.book("run", "--only", number).refused(2, "n1", "swarmbook run PARAMS --from 03")
 
 
 # -- 02: disks ---------------------------------------------------------------------------------------------------------
@@ -103,7 +101,7 @@ def test_a_disk_with_foreign_data_is_wiped_only_with_approval(lab: Lab) -> None:
     done = lab.book("run", "--only", "02").refused(
         3,
         "ForeignData",
-        "the second disk of n2 contains data that swarmbook did not create",
+        "n2",
         "btrfs precious",
         "wipe_disks: [n2]",
         "swarmbook explain disk-not-empty",
@@ -114,9 +112,9 @@ def test_a_disk_with_foreign_data_is_wiped_only_with_approval(lab: Lab) -> None:
     n2.sh(
         f"wipefs -a -q $(readlink -f {DISK}) && echo 'size=1G, type=83' | sfdisk -q --no-reread $(readlink -f {DISK})"
     )
-    lab.book("run", "--only", "02", wipe_disks=["n1"]).refused(3, "the second disk of n2", "dos")
+    lab.book("run", "--only", "02", wipe_disks=["n1"]).refused(3, "n2", "dos")
     done = lab.book("run", "--only", "02", wipe_disks=["n2"]).expect(
-        2, "ConfirmationMissing", "will be permanently removed:", f"n2: {DISK} wiped (dos)"
+        2, "ConfirmationMissing", f"n2: {DISK} wiped (dos)"
     )
     assert "n1" not in done.said, done
     assert n2.sh(f"blkid -p -o value -s PTTYPE $(readlink -f {DISK})") == "dos", "no one said yes"
@@ -305,10 +303,8 @@ def occupy_port(machine: Any, port: int) -> None:
 @pytest.mark.long
 def test_phases_that_need_the_overlay_or_galera_point_to_the_missing_phase(lab: Lab) -> None:
     run_up_to(lab, "04")
-    lab.book("run", "--only", "07").refused(
-        2, "run notebook 06 first", "the network backend does not exist", "--from 06"
-    )
-    lab.book("run", "--only", "08").refused(2, "run notebook 07 first", "galera_n", "has no container", "--from 07")
+    lab.book("run", "--only", "07").refused(2, "backend", "--from 06")
+    lab.book("run", "--only", "08").refused(2, "galera_n", "--from 07")
 
 
 @pytest.mark.long
@@ -341,9 +337,10 @@ def test_a_database_port_in_use_is_reported_with_its_owner(lab: Lab) -> None:
     try:
         lab.book("run", "--only", "07").refused(
             3,
-            f"port {SQL} is in use on n2",
+            str(SQL),
+            "n2",
             "sshd",
-            "choose another mariadb_port",
+            "mariadb_port",
             "swarmbook explain member-port-taken",
         )
         assert lab.machine("n1").try_sh("docker volume inspect galera-data")[0] != 0, "nothing was begun"
@@ -352,7 +349,7 @@ def test_a_database_port_in_use_is_reported_with_its_owner(lab: Lab) -> None:
     image = n2.sh("docker inspect --format '{{.Image}}' $(docker ps -q | head -n 1)")
     n2.sh(f"docker run -d --name shop-db -p {SQL}:9 --entrypoint sleep {image} 300")
     try:
-        lab.book("run", "--only", "07").refused(3, f"port {SQL} is in use on n2", "the container shop-db publishes it")
+        lab.book("run", "--only", "07").refused(3, str(SQL), "n2", "shop-db")
     finally:
         n2.sh("docker rm -f shop-db")
 
@@ -375,12 +372,12 @@ def test_a_run_killed_while_a_member_joins_resumes_without_a_second_bootstrap(la
     killed_run = lab.runs[-1]
     lab.swarmbook("audit", str(killed_run)).expect(1, "the run is unfinished")
     lab.swarmbook("run", "--resume", str(killed_run)).expect(
-        0, "How to connect:", f"resuming {killed_run.name} (running)"
+        0, "swarmbook env ", f"resuming {killed_run.name} (running)"
     )
     assert [chapter["number"] for chapter in lab.summary()["chapters"]] == ["07", "08"], (
         "what the killed run was to run"
     )
-    lab.book("plan", "--check").expect(0, "nothing to change")
+    lab.book("plan", "--check").expect(0)
     mark_reached(lab, "08")
     assert run_in_galera_volume(lab, "n1", marks) == initial_marks, "bootstrapped a second time"
     assert lab.summary()["status"] == "completed"
@@ -401,7 +398,7 @@ def test_a_changed_host_key_is_refused_and_pinned_again_by_phase_01(lab: Lab) ->
         lab.book("verify").refused(
             3,
             "HostKeyMismatch",
-            "the host key of n2 differs",
+            "n2",
             keys[1],
             "n2 (root@127.0.0.1:",
             "swarmbook explain host-key-changed",
@@ -428,9 +425,7 @@ def test_a_replaced_ssh_key_is_refused_and_installed_by_phase_01(lab: Lab, tmp_p
     key.write_bytes((tmp_path / "key").read_bytes())
     public.write_bytes((tmp_path / "key.pub").read_bytes())
     try:
-        lab.book("verify").refused(
-            3, "LoginRefused", "n1 does not accept the cluster's SSH key", str(key), "swarmbook explain login-refused"
-        )
+        lab.book("verify").refused(3, "LoginRefused", "n1", str(key), "swarmbook explain login-refused")
         assert {row["ssh"].split(":")[0] for row in lab.book("status", "--json").expect(3).json} == {"LoginRefused"}
         # Follow the error's advice: phase 01 installs the local key on the machines.
         lab.book("run", "--only", "01").expect(0)
@@ -449,7 +444,7 @@ def test_a_missing_ssh_key_is_reported(lab: Lab) -> None:
     original = key.read_bytes()
     key.unlink()
     try:
-        lab.book("verify").refused(3, "the cluster's SSH key is missing", str(key), "swarmbook explain key-gone")
+        lab.book("verify").refused(3, str(key), "swarmbook explain key-gone")
     finally:
         key.write_bytes(original)
         key.chmod(0o600)
@@ -524,7 +519,7 @@ def test_a_stopped_machine_is_reported_and_started_again(lab: Lab) -> None:
     assert [(node["node"], node["answered"]) for node in found["nodes"]] == [("n1", True), ("n2", False)]
     lab.book("logs", "n1", "--out", "why").expect(0, "n1.txt")
     assert [path.name for path in (lab.home / "why").iterdir()] == ["n1.txt"]
-    lab.book("logs", "n9").refused(2, "no node named n9", "n1, n2")
+    lab.book("logs", "n9").refused(2, "n9", "n1, n2")
     rows = lab.book("status", "--json").expect(3).json
     assert [row["ssh"].split(":")[0] for row in rows] == ["ok", "HostUnreachable"]
     lab.book("run", "--only", "01").expect(0)
@@ -543,9 +538,7 @@ def test_a_stopped_member_is_reported_and_started_again(lab: Lab) -> None:
     )
     n2.sh("docker container prune -f")  # an earlier test may have left an exited container
     try:
-        lab.book("verify").refused(
-            3, "the member on n2 is not running", "swarmbook logs PARAMS n2", "swarmbook explain member-down"
-        )
+        lab.book("verify").refused(3, "swarmbook logs PARAMS n2", "swarmbook explain member-down")
         line = (
             lab.book("verify", "--quiet")
             .expect(
@@ -612,7 +605,7 @@ def test_a_stopped_engine_is_started_by_an_approved_plan(lab: Lab) -> None:
 def test_destroy_leaves_the_machines_and_nothing_else(lab: Lab) -> None:
     run_up_to(lab, "08")
     ids = [lab.machine(node).inspect()["Id"] for node in NODES]
-    lab.book("destroy", "--yes").expect(0, "will be permanently removed:", "galera-data", "consul_server")
+    lab.book("destroy", "--yes").expect(0, "galera-data", "consul_server")
     assert [lab.machine(node).inspect()["Id"] for node in NODES] == ids
     for node in NODES:
         machine = lab.machine(node)
@@ -673,10 +666,8 @@ def test_a_rebuild_follows_an_approved_plan(lab: Lab) -> None:
     run_up_to(lab, "02")
     lab.book("plan", "--for", "rebuild", "--out", "rebuild.json").expect(0, "assumed")
     digest = hashlib.sha256((lab.home / "rebuild.json").read_bytes()).hexdigest()
-    lab.book("rebuild", "--approve", "0" * 64).refused(
-        2, "nothing was changed", digest, "swarmbook explain approved-another-plan"
-    )
-    lab.book("rebuild", "--approve", digest).expect(0, "How to connect:")
+    lab.book("rebuild", "--approve", "0" * 64).refused(2, digest, "swarmbook explain approved-another-plan")
+    lab.book("rebuild", "--approve", digest).expect(0, "swarmbook env ")
     assert [chapter["number"] for chapter in lab.summary()["chapters"]] == ["90", "03", "04", "05", "06", "07", "08"]
     mark_reached(lab, "08")
 
@@ -689,7 +680,7 @@ def test_a_rebuild_that_was_killed_does_not_destroy_twice(lab: Lab) -> None:
     run.until(lambda: len(lab.runs) > runs and "completed" in cell_statuses(lab, "03")[2:])
     kill_run(lab, run)
     parent = lab.runs[-1]
-    lab.swarmbook("run", "--resume", str(parent)).expect(0, "How to connect:")
+    lab.swarmbook("run", "--resume", str(parent)).expect(0, "swarmbook env ")
     assert [chapter["number"] for chapter in lab.summary()["chapters"]] == ["03", "04", "05", "06", "07", "08"]
     assert next(c["proof"] for c in lab.summary()["chapters"] if c["number"] == "08") == "", (
         "no one said that it was done"

@@ -30,7 +30,7 @@ def built(lab: Lab) -> Done:
 
 
 def test_make_run_builds_a_cluster(lab: Lab) -> None:
-    built(lab).expect(0, "How to connect:", 'eval "$(swarmbook env sw1)"')
+    built(lab).expect(0, 'eval "$(swarmbook env sw1)"')
     summary = lab.summary()
     assert (summary["status"], summary["exit_code"]) == ("completed", 0)
     assert [chapter["number"] for chapter in summary["chapters"]] == ["01", "02", "03", "04", "05", "06", "07", "08"]
@@ -59,7 +59,7 @@ def test_the_cluster_is_healthy_and_reachable(lab: Lab) -> None:
 def test_make_run_again_changes_nothing(lab: Lab) -> None:
     built(lab)
     runs = len(lab.runs)
-    lab.make("run").expect(0, "How to connect:")
+    lab.make("run").expect(0, "swarmbook env ")
     assert len(lab.runs) == runs + 1 and lab.summary()["changes"] == 0
 
 

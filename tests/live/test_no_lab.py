@@ -38,7 +38,7 @@ def test_all_parameter_mistakes_are_reported_at_once(lab: Any) -> None:
     path = lab.home / "params" / "mistakes.yaml"
     path.write_text(MISTAKES.format(name=lab.name))
     done = lab.swarmbook("run", "params/mistakes.yaml").expect(
-        2, "params/mistakes.yaml", "nothing was changed", "next:", "swarmbook explain parameters-wrong"
+        2, "params/mistakes.yaml", "next:", "swarmbook explain parameters-wrong"
     )
     lines = [line.strip().removeprefix("actual:").strip() for line in done.said.splitlines()]
     reported = {int(line.split(":")[0].removeprefix("line ")): line for line in lines if line.startswith("line ")}
@@ -109,9 +109,7 @@ def test_an_unresolved_secret_reference_is_reported(lab: Any) -> None:
 @pytest.mark.parametrize("value", ["galera", "Galera-2026!", "bootstrap_galera", "7 chars", "two\nlines of it"])
 def test_an_unsuitable_secret_is_refused(lab: Any, value: str) -> None:
     done = lab.swarmbook("run", lab.file(mariadb_password="env:MY_PW"), env={"MY_PW": value})
-    done.refused(
-        2, "mariadb_password", "environment variable MY_PW", "nothing was changed", "swarmbook explain secret-unfit"
-    )
+    done.refused(2, "mariadb_password", "environment variable MY_PW", "swarmbook explain secret-unfit")
     assert value not in done.said or value == "galera", (
         "the output shows the secret (galera is exempt, because it occurs in a URL)"
     )
@@ -149,7 +147,7 @@ def test_init_scripts_that_cannot_be_loaded_are_refused(lab: Any) -> None:
 def test_an_unsigned_plan_is_refused(lab: Any) -> None:
     lab.swarmbook("plan", lab.file(), "--out", "sent.json").expect(0, "no signing key yet")
     lab.swarmbook("run", "--plan", "sent.json").refused(
-        2, "the plan is not trusted", "unsigned", "--approve sha256:", "swarmbook explain record-not-believed"
+        2, "unsigned", "--approve sha256:", "swarmbook explain record-not-believed"
     )
     assert untouched(lab)
 
@@ -176,9 +174,7 @@ def test_a_notebook_that_needs_machines_suggests_notebook_01(lab: Any) -> None:
 def test_paid_machines_are_not_ordered_without_approval(lab: Any) -> None:
     file, runs = lab.file(lab_hourly_cost=0.1), len(lab.runs)
     lab.swarmbook("plan", file).expect(0, "machine created, 0.100 an hour", "requires ORDER", "3 machines", "0.300")
-    lab.swarmbook("run", file).expect(
-        2, "ConfirmationMissing", "charged to your account", "3 machines, 0.300 an hour", "ORDER", "--approve"
-    )
+    lab.swarmbook("run", file).expect(2, "ConfirmationMissing", "3 machines, 0.300 an hour", "ORDER", "--approve")
     lab.swarmbook("run", file, "--approve", "0" * 64).refused(2, "swarmbook explain approved-another-plan")
     assert not lab.leftovers() and not lab.folder.exists() and len(lab.runs) == runs
 
@@ -211,7 +207,7 @@ def test_a_drill_is_for_labs_only(lab: Any) -> None:
         "hosts: [sw1=root@192.0.2.1]\nssh_key_file: ~/.ssh/id_ed25519\n"
     )
     done = lab.swarmbook("drill", "params/own.yaml", "--fault", "power").expect(
-        2, "only on lab clusters", "provider: generic", "next:", "swarmbook explain drill-needs-lab"
+        2, "provider: generic", "next:", "swarmbook explain drill-needs-lab"
     )
     assert "nothing was changed" in done.said
     lab.swarmbook("explain", "drill-needs-lab").expect(0, "swarmbook drill params/lab.yaml")

@@ -351,7 +351,7 @@ def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: La
     before, uuid = count_rows(lab), cluster_uuid(lab, "r1")
     stop_and_hold(lab)
     lab.book("run", "--only", "07", wait_timeout=10).refused(
-        3, "no member is serving", "swarmbook recover PARAMS", "swarmbook explain nobody-serves"
+        3, "swarmbook recover PARAMS", "swarmbook explain nobody-serves"
     )
     data = DATA.removesuffix("/data")
     for node in NODES:
@@ -544,7 +544,7 @@ def test_a_swarm_without_a_leader_is_not_treated_as_empty(lab: Lab) -> None:
     lab.machine("r1").sh("systemctl restart docker && docker container prune -f")
     try:
         for phase in ("06", "07", "08"):
-            lab.book("run", "--only", phase).refused(3, "the swarm has no leader", "swarmbook run PARAMS --to 03")
+            lab.book("run", "--only", phase).refused(3, "swarmbook run PARAMS --to 03")
     finally:
         lab.book("run", "--to", "03").expect(0)
     lab.book("recover").expect(0)

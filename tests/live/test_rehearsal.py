@@ -52,7 +52,7 @@ def test_the_committed_parameters_are_those_that_rehearse_writes(lab: Lab) -> No
 def test_the_plan_shows_a_price_and_nothing_is_ordered_without_confirmation(lab: Lab) -> None:
     done = lab.book("plan", "--only", "01").expect(0, "REHEARSAL: instance ordered", "requires ORDER", "an hour")
     assert re.search(r"^new +2 machines", done.out, re.MULTILINE), done
-    lab.book("run").expect(2, "will be ordered", "ORDER")
+    lab.book("run").expect(2, "ORDER")
     assert not lab.leftovers()
 
 

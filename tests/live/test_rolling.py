@@ -57,13 +57,11 @@ def test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it(lab: Lab)
     r1.sh("docker service scale -d galera_r2=0")
     until(lambda: ask(lab, "r1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "2")
     lab.book("roll", "members", wait_timeout=10).refused(
-        3, "the health check before r", "all members Synced", "r2: not running", "swarmbook explain gate-closed"
+        3, "all members Synced", "r2: not running", "swarmbook explain gate-closed"
     )
     now = members(lab)
     assert (now["r1"], now["r3"]) == (before["r1"], before["r3"]), "a member was restarted while another was down"
-    lab.book("roll", "engines").refused(
-        2, "a rolling change of members is still unfinished", "swarmbook explain rolling-under-way"
-    )
+    lab.book("roll", "engines").refused(2, "swarmbook explain rolling-under-way")
     r1.sh("docker service scale -d galera_r2=1")
     lab.book("roll", "members").expect(0)
     now = members(lab)

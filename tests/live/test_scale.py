@@ -51,8 +51,8 @@ def test_a_node_removed_from_the_parameters_is_reported(lab: Lab) -> None:
     for verb in ("verify", "status"):
         lab.book(verb, nodes=THREE).refused(
             3,
-            "sw4, sw5 are still in the cluster, but no longer listed in `nodes`",
-            "to remove sw4, sw5 from the cluster: swarmbook scale PARAMS",
+            "sw4, sw5",
+            "swarmbook scale PARAMS",
             "swarmbook explain node-taken-out",
         )
     assert len(lab.runs) == runs and topology(lab) == expected_topology(FIVE, THREE)
@@ -103,9 +103,7 @@ def test_shrinking_from_five_to_three_survives_writes_and_a_kill(lab: Lab) -> No
 def test_managers_are_demoted_and_promoted(lab: Lab) -> None:
     lab.need()
     lab.book("run", "--yes", nodes=THREE).expect(0)
-    lab.book("run", nodes=THREE, swarm_managers=1).refused(
-        3, "sw2 is a manager", "demote the node: swarmbook scale PARAMS"
-    )
+    lab.book("run", nodes=THREE, swarm_managers=1).refused(3, "sw2", "swarmbook scale PARAMS")
     # While the only remaining Consul server is paused, no other server may leave.
     server = "$(docker ps -q --filter label=com.docker.swarm.service.name=consul_server)"
     lab.machine("sw1").sh(f"docker pause {server}")
@@ -124,9 +122,7 @@ def test_managers_are_demoted_and_promoted(lab: Lab) -> None:
 def test_a_member_is_removed_and_added_again_while_its_node_stays(lab: Lab) -> None:
     lab.need()
     lab.book("run", "--yes", nodes=THREE).expect(0)
-    lab.book("run", nodes=THREE, galera_nodes=["sw2", "sw3"]).refused(
-        3, "sw1 still has a member", "swarmbook scale PARAMS"
-    )
+    lab.book("run", nodes=THREE, galera_nodes=["sw2", "sw3"]).refused(3, "sw1", "swarmbook scale PARAMS")
     with written(lab, ["sw2", "sw3"], ["sw2"]):
         lab.book("scale", "--yes", nodes=THREE, galera_nodes=["sw2", "sw3"]).expect(0)
         assert (

@@ -61,7 +61,7 @@ def test_each_has_an_endpoint_of_its_own(lab: Lab) -> None:
     for params in ({}, SHOP):
         lab.book("verify", "--quiet", **params).expect(0, " 0 failed; ")
         lab.book("use", "--seconds", "3", **params).expect(0)
-        lab.book("plan", "--check", **params).expect(0, "nothing to change")
+        lab.book("plan", "--check", **params).expect(0)
 
 
 def test_each_database_has_its_own_monitoring(lab: Lab) -> None:
@@ -79,9 +79,7 @@ def test_the_second_is_switched_restarted_and_scaled(lab: Lab) -> None:
     shop_sql(lab, "t1", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY); REPLACE INTO kept VALUES (42)")
     progress_file = lab.folder / "rolling.json"  # simulates an interrupted roll
     progress_file.write_text(json.dumps({"what": "members", "done": ["t1"], "drained": "", "database": "shop"}))
-    lab.book("roll", "members").refused(
-        2, "a rolling change of members of the database shop is still unfinished", "with mariadb_cluster_name: shop"
-    )
+    lab.book("roll", "members").refused(2, "swarmbook explain rolling-under-way", "with mariadb_cluster_name: shop")
     progress_file.unlink()
     with first_database_unaffected(lab):
         old = containers(lab, "shop")
@@ -100,9 +98,7 @@ def test_rolling_the_engines_waits_for_the_members_of_both_databases(lab: Lab) -
     t1, nowhere = lab.machine("t1"), "node.labels.name==nowhere"
     t1.sh(f"docker service update -d --constraint-add {nowhere} shop_t2")
     until(lambda: not containers(lab, "shop")["t2"])
-    lab.book("roll", "engines", wait_timeout=10).refused(
-        3, "the health check before t", "0/1 shop_t2", "swarmbook explain gate-closed"
-    )
+    lab.book("roll", "engines", wait_timeout=10).refused(3, "0/1 shop_t2", "swarmbook explain gate-closed")
     (lab.folder / "rolling.json").unlink()
     t1.sh(f"docker service update -d --constraint-rm {nowhere} shop_t2")
     lab.book("run", "--from", "07", **SHOP).expect(0)

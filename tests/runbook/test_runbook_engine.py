@@ -21,11 +21,13 @@ import papermill
 import pytest
 from papermill.exceptions import PapermillExecutionError
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import Interrupted, WorldError
 from swarmbook.runner import execution, watchdog
 from swarmbook.runner.kernels import KernelPool
 from swarmbook.runner.papermill_engine import register
 from swarmbook.runner.stop import StopSignals
+from swarmbook.testing.errors import raises
 
 register()
 
@@ -176,7 +178,7 @@ def test_a_stop_before_the_start_runs_no_cell(book: Any, tmp_path: Path) -> None
 
 
 def test_no_cell_is_completed_if_the_kernel_does_not_start(book: Any, tmp_path: Path) -> None:
-    with pytest.raises(WorldError, match="kernel did not start"):
+    with raises(Code.UNEXPECTED, "none-such", "NoSuchKernel"):
         run(book.notebook("a", "# A", "1"), tmp_path / "out.ipynb", kernel_name="none-such", language="python")
     assert book.statuses(tmp_path / "out.ipynb", "a") == ["not-run", "not-run"]
 
@@ -195,7 +197,7 @@ def test_a_save_that_fails_keeps_the_last_good_version(
 
     monkeypatch.setattr(execution, "write_atomic", full)
     out = tmp_path / "out.ipynb"
-    with pytest.raises(WorldError, match="could not be saved") as caught:
+    with raises(Code.UNEXPECTED, "df -h") as caught:
         run(book.notebook("a", "1", "2"), out)
     assert "No space left" in str(caught.value) and str(out) in str(caught.value)
     assert book.seen("begin", "a") == (set() if failing < 3 else {0})

@@ -12,8 +12,10 @@ from typing import Any
 
 import pytest
 
+from swarmbook.base.codes import Code
 from swarmbook.runner import forks
 from swarmbook.runner.kernels import OWN, KernelPool
+from swarmbook.testing.errors import raises
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="elsewhere kernels are started")
 
@@ -53,12 +55,11 @@ def test_a_failed_fork_is_reported_with_its_reason(book: Any, tmp_path: Path, mo
 
 
 def test_a_hanging_fork_server_times_out(book: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    from swarmbook.base.errors import WorldError
 
     monkeypatch.setattr("swarmbook.runner.forks._START", "import time; time.sleep(600)")
     monkeypatch.setattr("swarmbook.runner.forks._FORK_TIMEOUT_S", 0.5)
     monkeypatch.setattr("swarmbook.runner.forks._EXIT_TIMEOUT_S", 0.5)
-    with KernelPool(env=book.env, notebooks=2) as pool, pytest.raises(WorldError, match="no kernel was forked within"):
+    with KernelPool(env=book.env, notebooks=2) as pool, raises(Code.UNEXPECTED, "python3", "OSError", "0.5 s"):
         pool.run(pool.take(OWN))
 
 

@@ -84,4 +84,4 @@ def test_the_table_shows_first_solutions_and_rejects_edited_records(tmp_path, mo
 
 def test_a_folder_without_records_is_refused(tmp_path):
     done = CliRunner().invoke(main, ["grades", str(tmp_path / "missing")])
-    assert done.exit_code == 2 and "no run records" in done.output
+    assert done.exit_code == 2 and "swarmbook grades FOLDER" in done.output

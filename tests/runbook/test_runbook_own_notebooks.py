@@ -14,9 +14,11 @@ from click.testing import CliRunner
 from jupyter_client.manager import start_new_kernel
 
 import swarmbook
+from swarmbook.base.codes import Code
 from swarmbook.cli import main
 from swarmbook.model.plan import Plan, PlannedStep, read_plan
 from swarmbook.record.reader import read_record
+from swarmbook.testing.errors import raises
 
 ROOT = Path(__file__).parents[2]
 TOKEN = "kQ7vX2mPz9LwR4tYb8NcJ3"
@@ -124,7 +126,7 @@ def test_a_script_plans_runs_and_reads_the_checks(home):
         ["completed", "OPS-7"],
     ]
     (home / "notebooks/marker.py").write_text(MODULE + "# edited\n")
-    with pytest.raises(swarmbook.SwarmbookError, match="changed since the plan"):
+    with raises(Code.USAGE, "40", "swarmbook plan", "--out FILE"):
         swarmbook.run(plan=plan)
 
 
@@ -139,7 +141,7 @@ def test_a_second_person_approves_a_destructive_plan(home):
     assert "requires DESTROY" in cli_in_process(
         "plan params/shop.yaml --only 40 -p level=0 --out plan.json --signing-key olga"
     )
-    assert "no personal key" in cli_in_process("approve plan.json --yes", 2)
+    assert "--signing-key" in cli_in_process("approve plan.json --yes", 2)
     cli_in_process("approve plan.json --signing-key anna", 2)
     cli_in_process("approve plan.json --signing-key anna --yes")
     cli("run --plan plan.json --yes --signing-key olga --reason OPS-8")
@@ -163,7 +165,7 @@ def test_a_second_person_approves_a_destructive_plan(home):
     assert found["next"] == "swarmbook explain approval-missing"
 
     cli_in_process("plan params/shop.yaml --only 40 --out other.json --signing-key olga")
-    assert "approval is for a different plan" in cli_in_process("run --plan other.json", 2)
+    assert "explain approved-another-plan" in cli_in_process("run --plan other.json", 2)
 
 
 def test_a_notebook_is_run_and_resumed_by_its_path(home):
@@ -253,13 +255,13 @@ def test_a_mistake_gets_one_message(home, parameters, cells, message):
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ("--only 40 -p level=high", "the notebook declares level: int"),
-        ("--only 40 -p height=1", "no such parameter"),
-        ("--only 40 -p token=env:NOT_SET", "the secret token was not found"),
-        ("--only 41", "there is no notebook with the number 41"),
-        ("--only missing.ipynb", "a notebook was not found"),
-        ("--only=", "a notebook was not found"),
-        ("--only 90", "cannot run notebook 90"),
+        ("--only 40 -p level=high", "level: int"),
+        ("--only 40 -p height=1", "-p height"),
+        ("--only 40 -p token=env:NOT_SET", "export NOT_SET="),
+        ("--only 41", "swarmbook new NAME"),
+        ("--only missing.ipynb", "/missing.ipynb"),
+        ("--only=", "explain notebook-invalid"),
+        ("--only 90", "swarmbook --help"),
     ],
 )
 def test_a_wrong_option_is_refused_before_anything_runs(home, options, message):

@@ -92,7 +92,7 @@ def test_explain_prints_an_entry_and_suggests_a_close_name() -> None:
     assert done.exit_code == 0 and FAILURES["disk-not-empty"].means in done.output and "wipe_disks" in done.output
     assert FAILURES["somebody-works-on-it"].title in run(main, ["explain", "lock-held"]).output
     done = run(main, ["explain", "disk-not-emtpy"])
-    assert done.exit_code == UsageError.exit_code and "did you mean disk-not-empty?" in done.output
+    assert done.exit_code == UsageError.exit_code and "disk-not-empty" in done.output
 
 
 def test_the_code_of_an_earlier_release_is_still_explained():

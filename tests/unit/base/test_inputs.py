@@ -70,7 +70,7 @@ def test_encodings_and_line_endings(tmp_path: Path, name: str, encoding: str, ne
 @pytest.mark.parametrize("name", SAMPLES)
 def test_utf16_without_a_byte_order_mark_is_refused(tmp_path: Path, name: str) -> None:
     (tmp_path / name).write_text(SAMPLES[name], encoding="utf-16-le")
-    with pytest.raises(UsageError, match="save it as UTF-8"):
+    with pytest.raises(UsageError, match="UTF-8"):
         read(tmp_path / name)
 
 

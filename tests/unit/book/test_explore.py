@@ -65,7 +65,7 @@ def test_exploration_cells_are_not_steps_and_survive_an_unreachable_node(
             exec(each.source, {"book": book_with(run, number), "explore": explore})
     *configurations, tried = shown
     assert configurations and all(text.startswith("No result: ") for text in configurations)
-    assert "only in an interactive session" in tried
+    assert explore._HEADLESS in tried
 
 
 def test_other_settings_of_the_engine_are_not_shown(root: Path, tmp_path: Path, shown: list[str]) -> None:
@@ -89,7 +89,7 @@ def test_a_command_runs_on_the_chosen_node_and_its_output_is_masked(shown: list[
     explore.shell(book, "uptime", "sw9")
     assert shown[0].startswith("# on sw2\nuptime ") and shown[0].endswith("warning\n# exit code 3")
     assert "horse" not in shown[0] and "\x1b" not in shown[0]
-    assert "there is no node sw9" in shown[1]
+    assert "explain node-unknown" in shown[1]
 
 
 @pytest.mark.parametrize("number", PHASES)

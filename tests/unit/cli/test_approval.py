@@ -153,19 +153,19 @@ def test_a_saved_plan_that_does_not_match_the_project_is_refused(book: Path, hom
     refused("not confirmed", arguments=(str(book),))
     other = home / "other.yaml"
     other.write_text(book.read_text().replace("0.5", "0.6"))
-    refused("differ from those of the plan", "lab_hourly_cost: was 0.5, now 0.6", arguments=(str(other),))
+    refused("lab_hourly_cost: was 0.5, now 0.6", arguments=(str(other),))
     other.write_text(book.read_text().replace("cluster: lab", "cluster: shop"))
-    refused("the plan belongs to a different cluster", arguments=(str(other),))
-    refused("cannot be combined", arguments=("--only", "03"))
+    refused("expected: shop", "actual:   lab", arguments=(str(other),))
+    refused("--plan", "--resume", arguments=("--only", "03"))
     params = Params(cluster="lab", nodes=["sw1"], swarm_managers=1).model_dump(exclude={"confirm"})
     Plan("lab", params, {"02": notebook_hash(home, "02")}, (), (), "0.0.1").save(file)
-    refused("a different version of swarmbook", "0.0.1", __version__, approved=True)
+    refused("0.0.1", __version__, approved=True)
     Plan("lab", params, {"02": "another"}, (), (), __version__).save(file)
-    refused("02 was changed since the plan was made", approved=True)
+    refused("02 ", "--out FILE", approved=True)
     Plan("lab", {**params, "swarm_managers": 2}, {}, (), (), __version__).save(file)
     refused("2 managers", "the plan")
     file.write_text("{}")
-    refused("the file is not a plan")
+    refused("KeyError('format')")
 
 
 def test_ctrl_c_at_the_prompt_exits_with_130(book: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -54,7 +54,7 @@ def cli(*arguments: str) -> tuple[int, str]:
 def test_nothing_runs_if_a_parameter_file_is_invalid(home: Path, started: list[dict[str, Any]]) -> None:
     (home / "twin.yaml").write_text("cluster: shop\n")
     code, output = cli("shop.yaml", "free.yaml", "twin.yaml")
-    assert code == 2 and "two files name the cluster shop" in output and "shop.yaml, twin.yaml" in output
+    assert code == 2 and "shop.yaml, twin.yaml" in output
     (home / "odd.yaml").write_text("cluster: odd\nclutser: x\n")
     code, output = cli("shop.yaml", "odd.yaml", "none.yaml")
     assert (
@@ -89,9 +89,7 @@ def test_the_digest_of_one_plan_approves_only_that_cluster(started: list[dict[st
     digest = output.partition("digest ")[2].split()[0]
     code, output = cli("shop.yaml", "blog.yaml", "--approve", digest)
     assert code == 2 and [job["cluster"] for job in started] == ["shop"]
-    assert (
-        "blog" in output and "NOT" not in output.partition("blog")[0] and "an approval of this cluster's plan" in output
-    )
+    assert "blog" in output and "NOT" not in output.partition("blog")[0] and "--approve sha256:" in output
 
 
 def test_overrides_and_yes_apply_to_all_clusters(started: list[dict[str, Any]]) -> None:

@@ -19,7 +19,7 @@ from click.testing import CliRunner
 
 from swarmbook import __version__
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import ForeignData, WorldError
+from swarmbook.base.errors import ForeignData
 from swarmbook.cli import main, shipped
 from swarmbook.cli.shipped import MARK, copy_to, differences, upgrade
 from swarmbook.testing.errors import raises
@@ -119,7 +119,7 @@ def test_a_missing_or_damaged_copy_is_reported(tmp_path: Path) -> None:
     with raises(Code.NO_COPY_OF_THE_BOOK):
         differences(tmp_path)
     (tmp_path / MARK).write_text("{")
-    with pytest.raises(WorldError, match="cannot be read"):
+    with raises(Code.UNEXPECTED, ".swarmbook.json", "swarmbook init"):
         differences(tmp_path)
 
 
@@ -201,8 +201,8 @@ def test_an_interrupted_upgrade_is_completed(old_project: Callable[[str], Path])
     ("old", "new", "options", "exit_code", "message"),
     [
         (__version__, "10.0.0", [], 2, "install swarmbook 10.0.0"),
-        ('"params/lab.yaml"', '"../lab.yaml"', [], 3, "outside the project"),
-        ("", "", ["--diff"], 2, "cannot be combined"),
+        ('"params/lab.yaml"', '"../lab.yaml"', [], 3, "../lab.yaml"),
+        ("", "", ["--diff"], 2, "swarmbook init --diff"),
     ],
 )
 def test_a_refused_upgrade_changes_nothing(

@@ -13,7 +13,7 @@ import pytest
 
 from swarmbook.base import secrets
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import HostUnreachable, UsageError
+from swarmbook.base.errors import HostUnreachable
 from swarmbook.book.book import Book
 from swarmbook.diagnosis import logs
 from swarmbook.diagnosis.symptoms import Section
@@ -41,7 +41,7 @@ def test_since_is_parsed(text: str, moment: str) -> None:
 
 @pytest.mark.parametrize("text", ["", "soon", "2", "2 weeks", "-5m", "$(id)"])
 def test_an_invalid_since_is_refused(text: str) -> None:
-    with pytest.raises(UsageError, match="is not a valid time"):
+    with raises(Code.USAGE, "--since 2h"):
         logs.parse_since(text, NOW)
 
 

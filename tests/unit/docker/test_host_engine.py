@@ -7,10 +7,11 @@ from pathlib import Path
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import EngineUnavailable, WaitTimeout
+from swarmbook.base.errors import WaitTimeout
 
 # Import the real function here, because conftest.py replaces it so that no test installs anything.
 from swarmbook.docker.host_engine import install_packages
+from swarmbook.testing.errors import raises
 
 _LOCKED = "E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process 7 (unattended-upgr)"
 
@@ -48,6 +49,6 @@ def test_a_lock_timeout_names_the_holder(apt: Path) -> None:
 
 def test_other_failures_are_not_waited_for(apt: Path) -> None:
     (apt / "says").write_text("E: Unable to locate package docker.io")
-    with pytest.raises(EngineUnavailable, match=r"docker\.io could not be installed") as caught:
+    with raises(Code.ENGINE_UNAVAILABLE, "docker.io", "apt-get update") as caught:
         install_packages(["docker.io"])
     assert "Unable to locate" in str(caught.value.seen)

@@ -10,7 +10,6 @@ import pytest
 from click.testing import CliRunner
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import EngineUnavailable, WorldError
 from swarmbook.book.book import Book
 from swarmbook.cli import main
 from swarmbook.docker import host_engine
@@ -79,7 +78,7 @@ def test_machines_are_not_assumed_gone_when_the_engine_is_unreachable(
     (home / "clusters" / "lab").mkdir(parents=True)
     (home / "clusters" / "lab" / "engine").write_text("ONE\n")
     for what in (provider.doomed, provider.destroy):
-        with pytest.raises(EngineUnavailable, match="machines cannot be listed"):
+        with raises(Code.ENGINE_NOT_THERE, "no-engine.sock"):
             what()
 
 
@@ -92,14 +91,14 @@ def test_a_lab_is_refused_on_a_different_engine(
     assert provider.doomed() == ["machine sw1"]
     use_engine(monkeypatch, Engine("OTHER"))
     for what in (provider.doomed, provider.machines, provider.destroy):
-        with pytest.raises(WorldError, match="created on a different Docker Engine") as caught:
+        with raises(Code.UNEXPECTED, "ONE", "OTHER") as caught:
             what()
         assert (caught.value.wanted, caught.value.seen) == ("engine ONE", "engine OTHER")
 
 
 def test_a_lab_is_not_created_on_a_cluster_node(provider: LabProvider, monkeypatch: pytest.MonkeyPatch) -> None:
     use_engine(monkeypatch, Engine("ONE", "dc=lab1", "instance_type=lab"))
-    with pytest.raises(WorldError, match="a node of a swarmbook cluster"):
+    with raises(Code.UNEXPECTED, "dc=lab1", "DOCKER_CERT_PATH"):
         provider.machines()
     use_engine(monkeypatch, Engine("ONE", "dc=theirs"))
     assert provider.doomed() == ["machine sw1"]
@@ -119,5 +118,5 @@ def test_destructive_commands_require_an_explicit_cluster_name(tmp_path: Path, c
     file = tmp_path / "some.yaml"
     file.write_text("nodes: [sw1]\nswarm_managers: 1\n")
     result = CliRunner().invoke(main, [command, str(file), "--yes"])
-    assert result.exit_code == 2 and "requires an explicit cluster name" in result.output
+    assert result.exit_code == 2 and "line 1: cluster:" in result.output
     assert load_params(file).cluster == "lab"

@@ -9,9 +9,10 @@ from typing import Any
 
 import pytest
 
-from swarmbook.base.errors import WorldError
+from swarmbook.base.codes import Code
 from swarmbook.docker import tunnel
 from swarmbook.docker.tunnel import socket_path
+from swarmbook.testing.errors import raises
 
 
 def test_the_socket_path_fits_the_length_limit_for_any_names(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -38,13 +39,13 @@ def test_a_stale_socket_is_removed_and_a_live_one_is_refused(path: Path) -> None
     with socket.socket(socket.AF_UNIX) as served:
         served.bind(str(path))
         served.listen()
-        with pytest.raises(WorldError, match="another process is already forwarding"):
+        with raises(Code.UNEXPECTED, "export DOCKER_HOST=unix://"):
             tunnel._prepare(path)
     assert path.exists()
 
 
 def test_a_folder_that_others_may_write_to_is_refused(path: Path) -> None:
     path.parent.chmod(0o777)
-    with pytest.raises(WorldError, match="another user could replace the socket"):
+    with raises(Code.UNEXPECTED, "0777", "XDG_RUNTIME_DIR"):
         tunnel._prepare(path)
     path.parent.chmod(0o700)

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.cli import main
@@ -21,6 +22,7 @@ from swarmbook.exercises.incidents import Attempt, choose, incidents, node_check
 from swarmbook.model.checks import Check
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
 
 NODES = ["sw1", "sw2", "sw3"]
 PARAMS = Params(nodes=NODES)
@@ -129,12 +131,12 @@ def test_hints_and_the_debrief_are_free_after_the_solution(book: Book) -> None:
 
 
 def test_a_missing_unfinished_or_damaged_attempt_names_the_next_command(book: Book) -> None:
-    with pytest.raises(UsageError, match="no challenge has been started"):
+    with pytest.raises(UsageError, match=r"swarmbook challenge \S+$"):
         challenge.hint(book)
     Attempt.new("full-disk", None, NODES, 1500, 1.0).save(book.cluster.folder)
     with pytest.raises(UsageError, match="--reset"):
         challenge.hint(book)
-    with pytest.raises(UsageError, match="not solved yet"):
+    with raises(Code.USAGE, "full-disk", "--check"):
         challenge.start(book, "held-lock")
     (book.cluster.folder / "challenge.json").write_text("[]")
     with pytest.raises(WorldError, match="--reset"):
@@ -181,12 +183,12 @@ def test_a_node_passes_only_with_a_complete_answer() -> None:
 @pytest.mark.parametrize(
     ("params", "options", "message"),
     [
-        (CLOUD, "--seed 1", "only on a lab"),
-        (CLOUD, "--reset --yes", "only on a lab"),
+        (CLOUD, "--seed 1", "explain drill-needs-lab"),
+        (CLOUD, "--reset --yes", "explain drill-needs-lab"),
         ("nodes: [sw1]\nswarm_managers: 1", "", "three members"),
-        ("nodes: [sw1, sw2, sw3]", "--hint --check", "cannot be combined"),
-        ("nodes: [sw1, sw2, sw3]", "--wait", "cannot be combined"),
-        ("nodes: [sw1, sw2, sw3]", "--seed 0", "has no machines"),
+        ("nodes: [sw1, sw2, sw3]", "--hint --check", "swarmbook challenge --help"),
+        ("nodes: [sw1, sw2, sw3]", "--wait", "swarmbook challenge --help"),
+        ("nodes: [sw1, sw2, sw3]", "--seed 0", "swarmbook run"),
     ],
 )
 def test_the_command_refuses_before_it_changes_anything(home: Path, params: str, options: str, message: str) -> None:

@@ -14,11 +14,13 @@ from typing import Any
 import pytest
 
 from swarmbook import Book, SwarmbookError
+from swarmbook.base.codes import Code
 from swarmbook.exercises import experiments, hard_way
 from swarmbook.params import Params
 from swarmbook.params.own import own_notebook
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.hosts import ChangeRefused
+from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet
 
 NOTEBOOKS = Path(__file__).parents[3] / "notebooks" / "exercises"
@@ -78,7 +80,7 @@ def test_a_task_fails_untouched_and_passes_when_solved(task: str) -> None:
     ("task", "mistake", "advice"),
     [
         ("swarm", {"sw2 docker info": '{"LocalNodeState": "active"}'}, "docker node promote sw2"),
-        ("swarm", {"sw3 docker info": manager("two")}, "sw3 has created its own swarm"),
+        ("swarm", {"sw3 docker info": manager("two")}, "docker swarm leave --force"),
         ("consul", {"sw1.*consul members": SERVER}, "-retry-join"),
         ("consul", {"sw1.*list-peers": ""}, "-bootstrap-expect 3"),
         ("consul", {"sw2.*container inspect": "exited"}, "On sw2, read docker logs consul"),
@@ -103,12 +105,12 @@ def test_hints_come_one_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
     for _ in range(4):
         hard_way.hint("join")
     assert [text.count("Hint ") for text in shown] == [1, 2, 3, 3] and "no more hints" in shown[-1]
-    with pytest.raises(SwarmbookError, match="there is no task"):
+    with raises(Code.USAGE, "'galera'", "hard_way.hint"):
         hard_way.hint("galera")
 
 
 def test_the_hard_way_refuses_a_built_cluster() -> None:
-    with pytest.raises(SwarmbookError, match="requires bare nodes"):
+    with raises(Code.OUT_OF_ORDER, "swarmbook destroy"):
         hard_way.prepare(lab({"sw2 test -e": "built"}))
 
 
@@ -124,17 +126,17 @@ def test_the_hard_way_refuses_a_built_cluster() -> None:
 def test_exercises_run_only_on_a_lab_of_three(exercise: Callable[[Book], object]) -> None:
     verifying = lab({})
     verifying.checks_only = True
-    with pytest.raises(ChangeRefused, match="cannot be planned or verified"):
+    with pytest.raises(ChangeRefused):
         exercise(verifying)
     for book in (lab({}, provider="softlayer"), lab({}, nodes=["sw1"], swarm_managers=1)):
-        with pytest.raises(SwarmbookError, match="only on a lab"):
+        with raises(Code.USAGE, "provider: lab"):
             exercise(book)
 
 
 @pytest.mark.parametrize("name", EXPERIMENTS)
 def test_an_experiment_requires_one_of_the_predictions_in_its_notebook(name: str) -> None:
     head = json.loads((NOTEBOOKS / f"experiment_{name}.ipynb").read_text())["cells"][0]["source"]
-    with pytest.raises(SwarmbookError, match="make a prediction first") as error:
+    with raises(Code.USAGE, "prediction") as error:
         getattr(experiments, name)(lab({}), "")
     assert set(str(error.value.wanted).split(" or ")) == set(re.findall(r'^\| `("\w+")`', head, re.MULTILINE))
 

@@ -10,9 +10,10 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from swarmbook.base.errors import UsageError
+from swarmbook.base.codes import Code
 from swarmbook.cli import main
 from swarmbook.inventory import read_hosts
+from swarmbook.testing.errors import raises
 
 LOGINS = ["a1=ops@192.0.2.1:2200", "a2=ops@192.0.2.2:2200"]
 #: The file name, its text, the value of --only, and the expected hosts.
@@ -100,5 +101,5 @@ def test_a_few_hosts_can_be_selected_from_a_large_inventory(tmp_path: Path) -> N
     file = tmp_path / "i.ini"
     file.write_text("[web]\nw[1:9997]\n[db]\na[1:3]\n")
     assert read_hosts(file, only="db")["nodes"] == ["a1", "a2", "a3"]
-    with pytest.raises(UsageError, match="more than 100 hosts are selected"):
+    with raises(Code.USAGE, " 100 ", "--only"):
         read_hosts(file)

@@ -198,9 +198,9 @@ def test_every_action_has_a_sentence() -> None:
 
 def test_an_unapplied_change_is_an_error() -> None:
     changes = [Change("sw1", Action.MOUNT, ("/dev/b", "/data")), Change("sw2", Action.GUARD, ("/dev/b",))]
-    with pytest.raises(AssertionError, match="planned but not applied: guard"), Todo(changes) as todo:
+    with pytest.raises(AssertionError, match=r"guard$"), Todo(changes) as todo:
         assert todo.take(Action.MOUNT) == changes[:1] and todo.take(Action.MOUNT) == []
-    with pytest.raises(AssertionError, match="planned, but the step cannot apply it: guard"):
+    with pytest.raises(AssertionError, match=r"guard$"):
         refuse_unknown(changes, {Action.MOUNT: None})
     with pytest.raises(ZeroDivisionError), Todo(changes):  # the original error is not masked
         _ = 1 / 0

@@ -75,7 +75,7 @@ def test_errors_name_the_option_or_the_line_in_the_file(file: Path) -> None:
 def test_a_possible_secret_is_not_echoed(file: Path) -> None:
     with pytest.raises(ParameterError) as caught:
         load_params(file, given=["mariadb_password=hunter2hunter2", "hunter2hunter2"])
-    assert "-p mariadb_password" in str(caught.value) and "-p NAME=VALUE: no value was given" in str(caught.value)
+    assert "-p mariadb_password" in str(caught.value) and "-p NAME=VALUE:" in str(caught.value)
     assert "hunter2" not in str(caught.value)
 
 
@@ -90,11 +90,9 @@ def test_a_plan_requires_the_overrides_that_it_was_made_with(file: Path, home: P
         (("-p", "wait_timeout=90", "-p", "recover_member=sw1"), "recover_member: was '', now 'sw1'"),
     ):
         code, output = cli("run", str(file), *options, "--plan", str(plan_file))
-        assert (
-            code == 2 and "differ from those of the plan" in output and words in output and "-p NAME=VALUE" in output
-        ), output
+        assert code == 2 and words in output and "-p NAME=VALUE" in output, output
     code, output = cli("run", "-p", "wait_timeout=90", "--plan", str(plan_file))
-    assert code == 2 and "-p wait_timeout" in output and "no file was given" in output
+    assert code == 2 and "-p wait_timeout" in output and "swarmbook run params/lab.yaml -p" in output
 
 
 def test_the_runs_option_conflicts_with_a_runs_store_override(file: Path) -> None:

@@ -41,7 +41,7 @@ def test_a_leading_zero_is_accepted_only_if_it_does_not_change_the_number(tmp_pa
     file = tmp_path / "p.yaml"
     file.write_text("archive_days: 07\n")
     assert load_params(file).archive_days == 7
-    with pytest.raises(ParameterError, match="-p archive_days: YAML reads a number with a leading zero as octal"):
+    with pytest.raises(ParameterError, match=r"-p archive_days: .*octal"):
         load_params(file, given=["archive_days=010"])
 
 
@@ -296,7 +296,7 @@ def test_a_view_exposes_the_declared_parameters() -> None:
 def test_a_view_refuses_undeclared_parameters() -> None:
     view = Params().view("02")
     for name in set(Params.model_fields) - set(phase_params("02")):
-        with pytest.raises(AttributeError, match=f"phase 02 reads the parameter '{name}'"):
+        with pytest.raises(AttributeError, match=f"02.*'{name}'"):
             getattr(view, name)
     with pytest.raises(AttributeError):
         view.nonsense  # noqa: B018

@@ -315,7 +315,7 @@ def test_a_repository_that_disappeared_is_not_created_again(open_book: Callable[
     book = open_book("26", backup_repository=repository.repository)
     assert contents_of(book) is None
     record_repository_use(book)
-    with raises(Code.REPOSITORY_NOT_THERE, "has been backed up to it"):
+    with raises(Code.REPOSITORY_NOT_THERE, "backup_repository"):
         contents_of(book)
 
 

@@ -232,7 +232,7 @@ def test_containers_that_the_engine_is_removing_are_awaited(home: Path) -> None:
 def test_an_action_of_another_step_touches_nothing(home: Path) -> None:
     fleet = Fleet({"sw1": Host("sw1")})
     book: Any = SimpleNamespace(fleet=fleet, params=Params(), cluster=Cluster("lab"))
-    with pytest.raises(AssertionError, match="cannot apply it: wipe-disk"):
+    with pytest.raises(AssertionError, match=r"wipe-disk$"):
         destroy.apply(book, None, {"sw1": INSTALLED}, [Change("sw1", Action.WIPE_DISK, ("/dev/sda",), Word.DESTROY)])
     assert fleet["sw1"].ran == []
 

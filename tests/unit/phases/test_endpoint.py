@@ -130,10 +130,10 @@ def test_a_run_ends_with_phase_20_if_the_endpoint_is_enabled() -> None:
     ("line", "message"),
     [
         ("nodes: [writer, sw2, sw3]", "galera-writer"),
-        ("mariadb_cluster_name: shop-reader", "endpoint or monitoring services of another database"),
+        ("mariadb_cluster_name: shop-reader", "line 1: mariadb_cluster_name: shop-reader"),
         ("mariadb_database: swarmbook", "MariaDB or swarmbook reserves"),
-        ("mariadb_port: 3307\nendpoint_writer_port: 3307", "3307 is already used by mariadb_port"),
-        ("overlay_subnet: 10.200.0.0/28\nwith_endpoint: true", "four for each node"),
+        ("mariadb_port: 3307\nendpoint_writer_port: 3307", "line 2: endpoint_writer_port: 3307"),
+        ("overlay_subnet: 10.200.0.0/28\nwith_endpoint: true", "line 1: overlay_subnet: 10.200.0.0/28"),
     ],
 )
 def test_parameters_that_conflict_with_the_endpoint_are_refused(line: str, message: str, tmp_path: object) -> None:

@@ -166,10 +166,10 @@ def test_with_watch_adds_notebook_24_to_a_run() -> None:
 @pytest.mark.parametrize(
     ("line", "said"),
     [
-        ("nodes: [prometheus, sw2, sw3]", "reserved for a monitoring service"),
-        ("mariadb_cluster_name: shop-watch", "monitoring services of another database"),
+        ("nodes: [prometheus, sw2, sw3]", "line 1: nodes: prometheus"),
+        ("mariadb_cluster_name: shop-watch", "line 1: mariadb_cluster_name: shop-watch"),
         ("watch_interval: 0", "watch_interval"),
-        ("overlay_subnet: 10.200.0.0/28\nwith_watch: true", "three for each node"),
+        ("overlay_subnet: 10.200.0.0/28\nwith_watch: true", "line 1: overlay_subnet: 10.200.0.0/28"),
     ],
 )
 def test_invalid_monitoring_parameters_are_refused(line: str, said: str, tmp_path: Path) -> None:

@@ -53,7 +53,7 @@ def test_scale_and_replace_count_as_destructive_phases() -> None:
 
 def test_the_only_node_is_not_discarded(node: Callable[..., Node]) -> None:
     only = Others((("sw1", "machine sw1"),))
-    with raises(Code.MEMBERS_NOT_SYNCED, "replacing sw1 would leave no Synced member"):
+    with raises(Code.MEMBERS_NOT_SYNCED, "sw1"):
         discard.plan(Params(nodes=["sw1"], swarm_managers=1, replace=["sw1"]), only)
 
 

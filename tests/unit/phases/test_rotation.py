@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from swarmbook.api.selection import with_03
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.components.monitoring.services import password_of
@@ -18,6 +19,7 @@ from swarmbook.params import Params, params_from_namespace
 from swarmbook.params.without import without_nodes
 from swarmbook.phases.rotation import begin, two_stages
 from swarmbook.state.pki import Purpose, Stage
+from swarmbook.testing.errors import raises
 
 
 @pytest.fixture
@@ -132,12 +134,12 @@ def test_observing_again_does_not_rotate_again(open_cluster: Callable[..., Book]
 @pytest.mark.parametrize(
     ("name", "params", "why"),
     [
-        ("password", {"mariadb_user": "", "mariadb_database": ""}, "mariadb_user is not set"),
-        ("password", {"mariadb_password": "env:APP"}, "you supply its value"),
+        ("password", {"mariadb_user": "", "mariadb_database": ""}, "mariadb_user"),
+        ("password", {"mariadb_password": "env:APP"}, "env:APP"),
         ("watch-password", {"with_watch": False}, "with_watch is off"),
         ("unlock-key", {"swarm_autolock": False}, "swarm_autolock is off"),
-        ("gossip-key", {"consul_gossip_key": "file:gossip"}, "you supply its value"),
-        ("gossip-key", {"without": ["sw9"]}, "these nodes are skipped: sw9"),
+        ("gossip-key", {"consul_gossip_key": "file:gossip"}, "file:gossip"),
+        ("gossip-key", {"without": ["sw9"]}, "sw9"),
     ],
 )
 def test_an_unrotatable_credential_is_refused_by_name_and_skipped_by_all(
@@ -183,7 +185,7 @@ def test_a_notebook_accepts_an_even_number_of_remaining_managers() -> None:
 
 @pytest.mark.parametrize(
     ("gone", "why"),
-    [(["sw9"], "sw9 is not in the cluster"), (["sw1", "sw2", "sw3"], "no manager would be left")],
+    [(["sw9"], "sw9"), (["sw1", "sw2", "sw3"], "--without sw3")],
 )
 def test_excluding_an_unknown_node_or_all_managers_is_refused(gone: list[str], why: str) -> None:
     with pytest.raises(UsageError, match=why):
@@ -191,7 +193,7 @@ def test_excluding_an_unknown_node_or_all_managers_is_refused(gone: list[str], w
 
 
 def test_excluding_the_last_member_is_refused() -> None:
-    with pytest.raises(UsageError, match="no member would be left"):
+    with raises(Code.USAGE, "--without sw4"):
         without_nodes(FIVE.model_copy(update={"galera_nodes": ["sw4"]}), ["sw4"])
 
 
@@ -231,7 +233,7 @@ def test_all_includes_the_generated_passwords_of_declared_users(open_cluster: Ca
     assert {name for _, name in planned(book)} - ROTATIONS.keys() == {"password of report"}
 
 
-@pytest.mark.parametrize(("user", "why"), [("etl", "you supply its value"), ("nobody", "not in mariadb_users")])
+@pytest.mark.parametrize(("user", "why"), [("etl", "env:"), ("nobody", "not in mariadb_users")])
 def test_a_supplied_or_unknown_password_is_not_rotated(open_cluster: Callable[..., Book], user: str, why: str) -> None:
     with pytest.raises(UsageError, match=why):
         planned(open_cluster("password", mariadb_users=["etl=env:ETL"], rotate_users=[user]))

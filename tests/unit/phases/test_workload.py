@@ -121,7 +121,7 @@ def test_the_last_completed_run_is_found(home: Path) -> None:
     save_figures(first, {})
     assert last_run_folder("lab").parent == first.parent
     mark_removed("lab")
-    with raises(Code.OUT_OF_ORDER, "already been removed"):
+    with raises(Code.OUT_OF_ORDER, "swarmbook use"):
         last_run_folder("lab")
 
 

@@ -157,7 +157,7 @@ def test_the_diff_command_sets_its_exit_code_and_refuses_invalid_runs(
     done = cli.invoke(main, ["diff", str(a), str(b), "--json"])
     assert done.exit_code == 1 and json.loads(done.output)["counts"]["check"]["gone"] == 2
     done = cli.invoke(main, ["diff", str(a), str(home)])
-    assert done.exit_code == 2 and "this is not a run directory" in done.output
+    assert done.exit_code == 2 and "ledger.jsonl" in done.output
     (b / FILE).write_bytes((b / FILE).read_bytes().replace(b"mounted", b"counted"))
     with pytest.raises(UsageError, match="swarmbook audit"):
         compare(a, b)

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook import __version__
-from swarmbook.base.errors import UsageError
+from swarmbook.base.codes import Code
 from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.results import ChapterRecord
 from swarmbook.record import signing as signing_module
@@ -22,6 +22,7 @@ from swarmbook.record.manifest import SIGNER, files_of, hash_of, seal
 from swarmbook.record.reader import read_record
 from swarmbook.record.signing import BadSignature, Signing, Unsigned, fingerprint, verify
 from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
 
 Recorded = Callable[..., Path]
 
@@ -194,7 +195,7 @@ def test_an_explicit_key_takes_precedence(cluster: Cluster, home: Path, monkeypa
     assert Signing(cluster, str(home / "a")).fingerprint() == fingerprint(a)
     Signing(cluster, str(home / "a")).sign(b"m")
     assert " ".join(a.split()[:2]) in (cluster.folder / "allowed_signers").read_text()
-    with pytest.raises(UsageError, match="the signing key was not found"):
+    with raises(Code.USAGE, "/none", "ssh-keygen -t ed25519"):
         Signing(cluster, str(home / "none"))
 
 

@@ -21,6 +21,7 @@ from swarmbook.model.record import Link, Record
 from swarmbook.model.transcript import Command
 from swarmbook.record.reader import from_chain, read_record, read_unbroken
 from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
 
 Recorded = Callable[..., Path]
 Event = tuple[str, Mapping[str, Any]]
@@ -169,7 +170,7 @@ def test_strict_reading_needs_an_intact_hash_chain(cluster: Cluster, recorded: R
     raw = (folder / "ledger.jsonl").read_bytes()
     (folder / "ledger.jsonl").write_bytes(raw.replace(b"mounted", b"counted", 1))
     assert "was changed" in read_record(folder).broken
-    with pytest.raises(UsageError, match="hash chain is broken"):
+    with raises(Code.USAGE, "line 5", "swarmbook audit"):
         read_unbroken(folder)
 
 

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.cli import main
 from swarmbook.model import ledger as ledgers
@@ -26,6 +27,7 @@ from swarmbook.record.diff import State, compare, compare_folders
 from swarmbook.record.reader import read_record, read_unbroken
 from swarmbook.record.report import report_html
 from swarmbook.record.resume import read_parent
+from swarmbook.testing.errors import raises
 
 KEPT = Path(__file__).parents[1] / "kept"
 RUNS = sorted(path for path in KEPT.iterdir() if path.is_dir())
@@ -182,7 +184,7 @@ def _bump_format(run: Path, name: str) -> None:
 )
 def test_a_newer_format_is_refused_by_every_reader(run: Path, read: Callable[[Path], Any]) -> None:
     _bump_format(run, "ledger.jsonl")
-    with pytest.raises(UsageError, match="written by a newer swarmbook") as caught:
+    with raises(Code.USAGE, f"format {ledgers.FORMAT + 1}") as caught:
         read(run)
     newest = ledgers.FORMAT
     assert (caught.value.wanted, caught.value.seen) == (f"format 1 to {newest}", f"format {newest + 1}")

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.cli import main
 from swarmbook.model.ledger import FILE, Ledger, read_chain
@@ -20,6 +21,7 @@ from swarmbook.params import Params
 from swarmbook.record.evidence import Evidence
 from swarmbook.record.resume import Parent, read_parent
 from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
 
 Recorded = Callable[..., Path]
 PARAMETERS = Params(nodes=["sw1", "sw2"], swarm_managers=1).model_dump(exclude={"confirm"})
@@ -72,7 +74,7 @@ def test_a_completed_teardown_is_not_repeated(killed: Callable[..., Path]) -> No
     assert read_parent(killed(["90", "03", "04"], ["90", "03"], "a")).left() == ["03", "04"]
     assert read_parent(killed(["90", "03", "04"], [], "b")).left() == ["90", "03", "04"]
     for number in ("90", "91"):
-        with pytest.raises(UsageError, match="nothing to resume"):
+        with raises(Code.USAGE, "runs/lab/c9", "swarmbook run"):
             read_parent(killed([number], [number], f"c{number}")).left()
 
 
@@ -87,19 +89,19 @@ def test_an_invalid_run_cannot_be_resumed(killed: Callable[..., Path], home: Pat
         assert all(word in str(caught.value) for word in words), str(caught.value)
         assert caught.value.exit_code == 2
 
-    refused("not a run directory", at=home / "nowhere")
+    refused("nowhere", "ledger.jsonl", at=home / "nowhere")
     path.write_bytes(b"")
-    refused("does not identify its run")
+    refused("killed/ledger.jsonl", "swarmbook audit")
     path.write_bytes(raw.replace(b'"status":"completed"', b'"status":"failed"'))
-    refused("hash chain is broken", "was changed", "swarmbook audit")
+    refused("line 3", "was changed", "swarmbook audit")
     path.write_bytes(raw.split(b"\n", 1)[0].replace(b'"format":2', b'"format":3') + b"\n")
-    refused("written by a newer swarmbook", "format 3")
+    refused("format 3")
     path.unlink()
     Ledger(folder).append("run", format=1, run="killed", cluster="lab")
     refused("does not record what was run")
     # A newer format may contain unknown events.
     path.write_bytes(raw.split(b"\n", 1)[0].replace(b'"format":2', b'"format":3') + b'\n{"event":"dream"}\n')
-    refused("written by a newer swarmbook", "format 3")
+    refused("format 3")
     # A partial last line from a killed run is tolerated.
     path.write_bytes(raw + b'{"event":"comm')
     assert read_parent(folder).completed == {"01"}
@@ -112,7 +114,7 @@ def test_a_ledger_modified_after_sealing_is_refused(cluster: Cluster, recorded: 
     path.write_bytes(b"".join(raw.splitlines(keepends=True)[:-2]))
     for command in (["run", "--resume", str(folder)], ["diff", str(folder), str(folder)]):
         code, output = cli(*command)
-        assert code == 2 and "modified after the run was sealed" in output and "swarmbook audit" in output, output
+        assert code == 2 and "one/ledger.jsonl" in output and "swarmbook audit" in output, output
     path.write_bytes(raw)
     assert cli("diff", str(folder), str(folder))[0] == 0
     (folder / "manifest.json").write_text("{")
@@ -148,7 +150,7 @@ def test_resume_refuses_conflicting_parameters_and_options(killed: Callable[...,
     assert code == 2 and "no parameters" in output
     odd = killed(["01"], [], "odd", {**PARAMETERS, "swarm_managers": 2})
     code, output = cli("run", "--resume", str(odd))
-    assert code == 2 and "swarm_managers: 2 managers" in output and "the ledger of" in output
+    assert code == 2 and "swarm_managers: 2 managers" in output and "runs/lab/odd" in output
 
 
 def test_the_new_run_links_to_the_resumed_one(killed: Callable[..., Path], cluster: Cluster, home: Path) -> None:

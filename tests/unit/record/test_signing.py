@@ -11,11 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError
 from swarmbook.record import signing
 from swarmbook.record.audit import audit
 from swarmbook.record.signing import BadSignature, Signing, Unsigned, allowed_signers, fingerprint, verify
 from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
 
 KEPT = Path(__file__).parents[1] / "kept"
 
@@ -152,7 +154,7 @@ def test_verification_fails_without_ssh_keygen(
     cluster: Cluster, signature: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
-    with pytest.raises(WorldError, match="ssh-keygen is not installed"):
+    with raises(Code.UNEXPECTED, "ssh-keygen", "OpenSSH"):
         verify(b"m", signature, [])
 
 

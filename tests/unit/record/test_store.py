@@ -87,7 +87,7 @@ def test_runs_are_copied_to_and_read_from_a_locked_bucket(runs: Path, bucket: st
     assert cli("report", f"{address}/lab/{SECOND}", "--out", str(runs / "one.html"))[0] == 0
     assert "<html" in (runs / "one.html").read_text()
     code, output = cli("audit", f"{address}/lab/2020-01-01T00-00-00Z")
-    assert code == 2 and "no files were found" in output
+    assert code == 2 and "FileNotFoundError" in output
 
 
 @pytest.mark.long

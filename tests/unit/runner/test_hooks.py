@@ -192,8 +192,8 @@ def test_a_program_may_ignore_its_input(home: Path) -> None:
     [
         ("nowhere/program", "not found"),
         ("plain", "not executable"),
-        ("file:secret", "does not refer to a valid URL"),
-        ("env:SWARMBOOK_TEST_NO_SUCH", "was not found"),
+        ("file:secret", "https://HOST/"),
+        ("env:SWARMBOOK_TEST_NO_SUCH", "export SWARMBOOK_TEST_NO_SUCH="),
     ],
 )
 def test_a_hook_that_cannot_be_called_is_refused_before_anything_runs(home: Path, given: str, words: str) -> None:

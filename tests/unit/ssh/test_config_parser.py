@@ -206,5 +206,5 @@ def test_an_unsupported_match_block_without_effect_is_ignored(config: Path) -> N
 
 
 def test_a_missing_configuration_is_reported(tmp_path: Path) -> None:
-    with raises(Code.SSH_CONFIG_UNCLEAR, "cannot be read", "ssh_config in the parameters"):
+    with raises(Code.SSH_CONFIG_UNCLEAR, "absent", "ssh_config"):
         settings_for(tmp_path / "absent").route("db1")

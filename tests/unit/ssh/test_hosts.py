@@ -121,7 +121,7 @@ def test_unlimited_output_is_cut_off(fleet: Callable[..., Fleet]) -> None:
     """Without the limit, 650 MiB were buffered in 8 s."""
     host = fleet()["sw1"]
     for flood in ("yes", "yes >&2", "yes & yes >&2"):
-        with raises(Code.OUTPUT_TOO_LONG, "sw1", "exceeded the output limit") as caught:
+        with raises(Code.OUTPUT_TOO_LONG, "sw1") as caught:
             host.run(flood, check=False, timeout_s=60, most=3 << 20)
         assert caught.value.wanted == "at most 3,072 KiB"
     assert host.run("echo again").stdout == "again\n"

@@ -12,7 +12,7 @@ import paramiko
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import ForeignData, HostUnreachable
+from swarmbook.base.errors import HostUnreachable
 from swarmbook.book.book import Book
 from swarmbook.model.node import Endpoint
 from swarmbook.params import Params
@@ -54,7 +54,7 @@ def test_unusable_keys_are_refused_without_being_quoted(tmp_path: Path) -> None:
     for path in (locked, public, tmp_path / "noise"):
         with raises(Code.SSH_KEY_UNUSABLE) as caught:
             keys.read_private(path)
-        assert "password perhaps" not in str(caught.value) and "without a passphrase" in str(caught.value)
+        assert "password perhaps" not in str(caught.value) and "ssh-add" in str(caught.value)
     with raises(Code.SSH_KEY_NOT_READ):
         keys.read_private(tmp_path / "absent")
 
@@ -75,7 +75,7 @@ def test_the_key_step_imports_the_configured_key_once(tmp_path: Path, home: Path
     assert step(mine) == [f"SSH key read from {mine}"]
     assert keys.same_key(cluster.key_file.with_suffix(".pub").read_text(), mine.with_suffix(".pub").read_text())
     assert step(mine) == step("") == []
-    with pytest.raises(ForeignData, match="already has a different SSH key") as caught:
+    with raises(Code.FOREIGN_DATA, "id_ed25519", "ssh_key_file") as caught:
         step(other)
     assert keys.fingerprint(keys.public_part(mine)) in str(caught.value) and keys.fingerprint(
         keys.public_part(other)

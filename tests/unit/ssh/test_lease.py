@@ -15,7 +15,7 @@ from typing import cast
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import HostUnreachable, WaitTimeout
+from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import wait_for
 from swarmbook.book import lease as held
 from swarmbook.book.book import Book
@@ -118,7 +118,7 @@ def test_a_refused_session_is_reported(tmp_path: Path, node: MakeNode) -> None:
     cluster.save_nodes([at], "test")
     host = Host(at, cluster, Transcript())
     try:
-        with pytest.raises(HostUnreachable, match="cannot check whether another run holds the lock"):
+        with raises(Code.HOST_UNREACHABLE, "flock --version", "ChannelException"):
             Lease(host, "lab", "me")
     finally:
         host.close()
@@ -127,7 +127,7 @@ def test_a_refused_session_is_reported(tmp_path: Path, node: MakeNode) -> None:
 
 def test_an_unexpected_lease_response_is_reported(take: Callable[..., Lease], tmp_path: Path) -> None:
     (tmp_path / "swarmbook-lab.lease").mkdir()  # makes the lock file unusable
-    with pytest.raises(HostUnreachable, match="cannot check whether another run holds the lock"):
+    with raises(Code.HOST_UNREACHABLE, "flock --version", "EOFError"):
         take("me")
 
 

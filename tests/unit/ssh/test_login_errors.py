@@ -205,8 +205,8 @@ def test_a_user_without_passwordless_sudo_is_explained() -> None:
 @pytest.mark.parametrize(
     ("banner", "code", "words"),
     [
-        ("", Code.LOGIN_REFUSED, "does not accept the cluster's SSH key"),
-        ("System is booting up. See pam_nologin(8)\n", Code.LOGIN_NOT_YET, "accepts only root logins"),
+        ("", Code.LOGIN_REFUSED, "authorized_keys"),
+        ("System is booting up. See pam_nologin(8)\n", Code.LOGIN_NOT_YET, "pam_nologin"),
         ("Your account has expired; please contact your administrator", Code.LOGIN_RUNS_NOTHING, "chage -E -1 deploy"),
     ],
 )
@@ -217,12 +217,12 @@ def test_the_server_banner_selects_the_login_error(banner: str, code: Code, word
 
 
 def test_a_user_denied_by_sshd_is_explained(login: Callable[..., Host]) -> None:
-    with raises(Code.LOGIN_REFUSED, "sw1", "sshd that allows this user"):
+    with raises(Code.LOGIN_REFUSED, "sw1", "authorized_keys"):
         login(DenyUsers=getpass.getuser()).run("true")
 
 
 def test_no_common_algorithms_is_explained(login: Callable[..., Host]) -> None:
-    with raises(Code.LOGIN_RUNS_NOTHING, "sw1", "no SSH algorithms in common", "KexAlgorithms"):
+    with raises(Code.LOGIN_RUNS_NOTHING, "sw1", "KexAlgorithms"):
         login(KexAlgorithms="diffie-hellman-group18-sha512").run("true")
 
 

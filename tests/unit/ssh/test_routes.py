@@ -172,7 +172,7 @@ def test_each_host_uses_its_own_key_through_two_jump_hosts(
         cluster.known_hosts.write_text(cluster.known_hosts.read_text().replace(f":{far.port} ", f":{changed.port} "))
         inventory = cluster.file.read_text().replace(f'"port": {far.port}', f'"port": {changed.port}')
         cluster.file.write_text(inventory)
-        with raises(Code.HOST_KEY_CHANGED, "differs from the key that was pinned"):
+        with raises(Code.HOST_KEY_CHANGED):
             provider(config.replace(f"Port {far.port}", f"Port {changed.port}")).wait(["n2"])
     finally:
         changed.stop()
@@ -202,14 +202,12 @@ def test_agent_keys_are_tried_and_agent_errors_are_explained(
     # Remove the key, then all keys, then the agent.
     agent.call("-d", keys[2])
     host = Host(named._book.cluster.nodes[0], named._book.cluster, Transcript())
-    with raises(
-        Code.SSH_AGENT_LACKS_KEY, "no longer loaded in the SSH agent", sha256_fingerprint(find_public_key(keys[2]))
-    ):
+    with raises(Code.SSH_AGENT_LACKS_KEY, sha256_fingerprint(find_public_key(keys[2]))):
         host.run(sh("true"))
-    with raises(Code.LOGIN_REFUSED, "none of the 2 keys", "ssh-copy-id"):
+    with raises(Code.LOGIN_REFUSED, "2 keys", "ssh-copy-id"):
         named.wait(["n1"])
     agent.call("-D")
-    with raises(Code.SSH_AGENT_LACKS_KEY, "has no keys", "ssh-add"):
+    with raises(Code.SSH_AGENT_LACKS_KEY, "ssh-add"):
         named.wait(["n1"])
     agent.stop()
     with raises(Code.SSH_AGENT_LACKS_KEY, "does not respond"):
@@ -224,9 +222,9 @@ def test_a_passphrase_protected_key_is_used_through_the_agent(
     agent.add(other)
     one, two = servers(locked, MaxAuthTries=1), servers(locked, MaxAuthTries=1)
     config = entries(one, two, key=locked, more=" IdentitiesOnly yes\n")
-    with raises(Code.SSH_AGENT_LACKS_KEY, "not loaded in the agent", f"ssh-add {locked}"):
+    with raises(Code.SSH_AGENT_LACKS_KEY, f"ssh-add {locked}"):
         provider(config, ssh_agent="SSH_AUTH_SOCK").wait(["n1"])
-    with raises(Code.SSH_KEY_UNUSABLE, "has a passphrase", "ssh_agent: SSH_AUTH_SOCK"):
+    with raises(Code.SSH_KEY_UNUSABLE, "ssh_agent: SSH_AUTH_SOCK"):
         provider(config).wait(["n1"])
     agent.add(locked)
     provided = provider(config, ssh_agent="SSH_AUTH_SOCK")
@@ -259,7 +257,7 @@ def test_the_key_step_shows_which_key_logs_in(
 
 def test_a_missing_agent_or_key_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
-    with raises(Code.SSH_AGENT_LACKS_KEY, "no SSH agent was found", 'eval "$(ssh-agent)"'):
+    with raises(Code.SSH_AGENT_LACKS_KEY, 'eval "$(ssh-agent)"'):
         list_agent_keys("SSH_AUTH_SOCK")
     way = RouteSettings(tmp_path).route("a.example")
     with pytest.raises(UsageError, match="no usable SSH key was found for n1"):

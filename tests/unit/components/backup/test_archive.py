@@ -489,7 +489,7 @@ def test_numbers_reused_by_version_0_1_0_are_not_spliced_together() -> None:
     assert isinstance(plan, RestorePlan) and [part.piece for part in plan.parts] == [real]
     logs = parse(tar_of(binlog_000002=log(transaction(33, 400), transaction(34, 401))), after=33)
     _require_continuity(plan, Part(real, 33, 54), logs, logs.preceding_start)
-    with raises(Code.MOMENT_BEHIND_GAP, "7-7-33 identifies two different transactions"):
+    with raises(Code.MOMENT_BEHIND_GAP, "GTID 7-7-33"):
         _require_continuity(plan, Part(real, 33, 54), logs, datetime.fromtimestamp(40, timezone.utc))
 
 

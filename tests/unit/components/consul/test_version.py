@@ -74,9 +74,9 @@ def test_supported_version_changes_are_accepted(deployed: str, version: str, req
         ("2.0.4", "1.22.5", True, ["downgrades", "set consul_version: 2.0.4,"]),
         ("2.0.4", "2.0.3", True, ["downgrades"]),
         ("2.0.4", "1.8.7", False, ["downgrades", "consul_source: hashicorp"]),
-        ("1.22.5", "2.2.0", True, ["at most 2 releases", "first set a 2.1.x version"]),
+        ("1.22.5", "2.2.0", True, ["2.1.x"]),
         ("1.8.7", "2.0.4", True, ["at most 2 releases", "consul_source: debian", "swarmbook rebuild"]),
-        ("1.22.5", "2.0.4", False, ["is not set", "consul_version: 1.22.5", "consul_version: 2.0.4"]),
+        ("1.22.5", "2.0.4", False, ["consul_version: 1.22.5", "consul_version: 2.0.4"]),
     ],
 )
 def test_unsupported_version_changes_are_refused(

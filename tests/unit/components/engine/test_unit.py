@@ -67,7 +67,7 @@ MANAGED: dict[str, Any] = {
         ({"live-restore": True}, (), "live-restore: true"),
         ({"userns-remap": "default"}, (), 'userns-remap: "default"'),
         ({"cluster-store": "consul://x"}, (), "cluster-store"),
-        ({}, ("live-restore",), "dockerd command line"),
+        ({}, ("live-restore",), "systemctl cat docker"),
         ({}, ("storage-driver", "tlsverify"), "--storage-driver --tlsverify"),
     ],
 )

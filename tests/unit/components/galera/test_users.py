@@ -195,6 +195,6 @@ def test_the_root_password_parameter_is_refused_except_in_old_records(tmp_path: 
     file.write_text("mariadb_root_password: generate\n")
     with raises(Code.PARAMETERS_WRONG) as caught:
         load_params(file)
-    assert "line 1: mariadb_root_password: this parameter is no longer supported" in str(caught.value)
+    assert "line 1: mariadb_root_password:" in str(caught.value)
     assert "mariadb_admin" in str(caught.value)
     assert params_from_record({"mariadb_root_password": "generate"}, "a run") == Params()

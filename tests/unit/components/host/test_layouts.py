@@ -87,7 +87,7 @@ def test_apply_runs_only_the_planned_changes_on_the_planned_hosts() -> None:
     assert ["wipefs" in fleet["sw1"].ran[0], "sfdisk" in fleet["sw1"].ran[1], "mkfs.btrfs" in fleet["sw1"].ran[2]] == [
         True
     ] * 3
-    with pytest.raises(AssertionError, match="cannot apply it: remove-data"):
+    with pytest.raises(AssertionError, match=r"remove-data$"):
         lay_out.apply(book, targets, disks, [Change("sw2", Action.REMOVE_DATA, ("/",))])
     assert fleet["sw2"].ran == []
 

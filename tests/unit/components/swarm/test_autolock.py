@@ -94,7 +94,7 @@ def test_a_manager_is_unlocked_by_the_current_or_previous_key(book: Book, swarm:
 
 def test_a_missing_or_wrong_key_names_the_locked_manager(book: Book, swarm: Swarm) -> None:
     swarm.locked = True
-    with raises(Code.SWARM_LOCKED, "sw1", "no such file", autolock.KEY):
+    with raises(Code.SWARM_LOCKED, "sw1", "docker swarm unlock-key", autolock.KEY):
         autolock.unlock_manager(book, "sw1")
     book.cluster.replace_secret(autolock.KEY, lambda: NEW)
     with raises(Code.SWARM_LOCKED, "sw1", "invalid key"):

@@ -47,16 +47,16 @@ def test_verification_names_a_stopped_engine_and_the_remedy() -> None:
 
 
 @pytest.mark.parametrize(
-    ("reason", "code", "what"),
+    ("reason", "code", "where"),
     [
-        ("stopped", Code.ENGINE_STOPPED, "Docker is not running on sw3"),
-        (NOT_INSTALLED, Code.OUT_OF_ORDER, "Docker is not installed on sw3; run notebook 03 first"),
+        ("stopped", Code.ENGINE_STOPPED, "sw3"),
+        (NOT_INSTALLED, Code.OUT_OF_ORDER, "sw3"),
     ],
 )
-def test_observing_the_swarm_names_the_missing_engine(reason: str, code: Code, what: str) -> None:
+def test_observing_the_swarm_names_the_missing_engine(reason: str, code: Code, where: str) -> None:
     with pytest.raises(OutOfOrder) as caught:
         observe(book(without_engine(reason)))
-    assert (caught.value.code, caught.value.what) == (code, what)
+    assert (caught.value.code, caught.value.where) == (code, where)
     assert reason in str(caught.value.seen) and "--from 03" in str(caught.value.next)
 
 

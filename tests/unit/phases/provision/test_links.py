@@ -221,7 +221,7 @@ def test_a_timeout_reports_progress_and_stops_the_listeners(node: MakeNode) -> N
     hosts = {name: Host(name, listener, RoundResults(), frozenset(), None) for name in ("sw1", "sw2")}
     fleet: Any = Fleet(hosts)
     no_ports: dict[str, frozenset[Port]] = {name: frozenset() for name in hosts}
-    with raises(Code.WAIT_TIMEOUT, "sw1", "0 of 4 connection tests succeeded", "wait_timeout"):
+    with raises(Code.WAIT_TIMEOUT, "sw1", "0 of 4", "wait_timeout"):
         nodes = [node(name) for name in hosts]
         check_links(fleet, nodes, [SQL], no_ports, dict.fromkeys(hosts, 1500), dict.fromkeys(hosts, ""), timeout_s=0)
     assert all("rm -rf" in host.asked[-1] for host in hosts.values())
