@@ -112,7 +112,7 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
     params = read_params(_unpack(kit.for_new_cluster(name), given))
     owner = f"{original}/{params.mariadb_cluster_name}"
     with open_book(params) as book:
-        contents = contents_of(book, required=True)
+        contents = contents_of(book, required=True, days=0)
     backups = (
         [snapshot for snapshot in contents.snapshots if snapshot.complete and snapshot.owner == owner]
         if contents

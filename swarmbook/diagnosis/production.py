@@ -81,7 +81,7 @@ class Facts:
     @cached_property
     def backups(self) -> Contents:
         """This database's complete backups and archive segments."""
-        contents, owner = contents_of(self.book) or Contents(), owner_of(self.book)
+        contents, owner = contents_of(self.book, days=0) or Contents(), owner_of(self.book)
         return Contents(
             [each for each in contents.snapshots if each.complete and each.owner == owner],
             [each for each in contents.pieces if each.owner == owner],

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
-from datetime import timezone
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 import filelock
@@ -14,8 +14,10 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
-from swarmbook.components.backup.restic import FILE, LOGS, Contents, Restic
+from swarmbook.components.backup.restic import FILE, LOGS, Contents
+from swarmbook.components.backup.shards import ShardedRepository
 from swarmbook.model.checks import Table
+from swarmbook.model.pitr import Refusal, parse_target, plan_restore
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.state.ca_files import read_ca_file
 from swarmbook.state.cluster import Cluster
@@ -26,6 +28,7 @@ __all__ = [
     "PASSWORD",
     "archive_lock",
     "contents_of",
+    "contents_to_restore",
     "describe_snapshot",
     "owner_of",
     "record_repository_use",
@@ -49,12 +52,14 @@ def repository_address(book: Book) -> str:
     return setting if ":" in setting else str(book.cluster.root / Path(setting).expanduser())
 
 
-def repository_of(book: Book, lock_s: float | None = None) -> Restic:
+def repository_of(book: Book, lock_s: float | None = None) -> ShardedRepository:
     """Return the cluster's backup repository. The lock timeout ``lock_s`` defaults to ``backup_timeout``."""
     params = book.params
     password = book.cluster.secret(PASSWORD, params.backup_password)
     ca = read_ca_file(params, "backup_ca_file")
-    return Restic(repository_address(book), password, params.backup_timeout, lock_s or params.backup_timeout, ca)
+    return ShardedRepository(
+        repository_address(book), password, params.backup_timeout, lock_s or params.backup_timeout, ca
+    )
 
 
 def used_by(cluster: Cluster) -> list[str]:
@@ -70,16 +75,18 @@ def record_repository_use(book: Book) -> None:
         write_atomic(book.cluster.folder / _USED_FILE, "".join(f"{each}\n" for each in (*used, address)))
 
 
-def contents_of(book: Book, *, required: bool = False) -> Contents | None:
+def contents_of(book: Book, *, required: bool = False, days: float | None = None) -> Contents | None:
     """List the repository's backups and segments, without generating a password.
 
-    Return None if the repository has not been created yet, unless it is ``required``.
+    Return None if the repository has not been created yet, unless it is ``required``. With ``days``, the list may
+    omit the segments that are needed only to restore an earlier time than that many days ago.
 
     Raises:
         WorldError: The repository cannot be opened, or has disappeared.
     """
+    since = None if days is None else datetime.now(timezone.utc) - timedelta(days=days)
     with book.cluster.read_only():
-        contents = repository_of(book).contents()
+        contents = repository_of(book).contents(since)
     used = repository_address(book) in used_by(book.cluster)
     if contents is None and (used or required):
         start_over = f"to start an empty repository there, run: rm {shell_quoted(book.cluster.folder / _USED_FILE)}"
@@ -92,6 +99,18 @@ def contents_of(book: Book, *, required: bool = False) -> Contents | None:
             + (start_over if used else "if there is no backup yet, run: swarmbook backup PARAMS"),
             code=Code.REPOSITORY_NOT_THERE,
         )
+    return contents
+
+
+def contents_to_restore(book: Book, restore_to: str, owner: str) -> Contents:
+    """List the backups, and enough of the archive to plan a restore. An archive that was never pruned is slow to list."""
+    target = parse_target(restore_to) if restore_to else None
+    days = (datetime.now(timezone.utc) - target.at).days + 2 if target and target.at else 0
+    contents = contents_of(book, required=True, days=min(max(days, 0), 36500)) or Contents()
+    if target and not target.at:
+        plan = plan_restore(target, contents.snapshots, contents.pieces, owner, lambda _: b"")
+        if isinstance(plan, Refusal):  # the GTID may be older than the latest backup
+            return contents_of(book, required=True) or Contents()
     return contents
 
 

@@ -37,6 +37,7 @@ T = TypeVar("T")
 
 #: The only file of a backup, and of an archive segment.
 FILE, LOGS = "galera.mbstream", "binlogs.tar"
+MARKS = (MARK, OLD_MARK, archive.MARK)
 #: Environment variables that would override the configured repository or password.
 _IGNORED_VARIABLES = (
     "RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE", "RESTIC_REPOSITORY", "RESTIC_REPOSITORY_FILE"
@@ -94,6 +95,11 @@ class Contents:
         )
 
 
+def read_contents(rows: Any) -> Contents:
+    """Parse the output of ``restic snapshots --json``."""
+    return Contents(read_snapshots(rows), read_segments(rows))
+
+
 class Restic:
     """A restic repository.
 
@@ -118,15 +124,18 @@ class Restic:
         Raises:
             WorldError: The repository is unreachable, the password is wrong, or the output cannot be parsed.
         """
-        marks = [argument for mark in (MARK, OLD_MARK, archive.MARK) for argument in ("--tag", mark)]
+        return self.snapshots(MARKS, read_contents)
+
+    def snapshots(self, tags: Sequence[str], parse: Callable[[Any], T]) -> T | None:
+        """Parse the list of the snapshots that have any of these tags. Otherwise like :meth:`contents`."""
+        marks = [argument for mark in tags for argument in ("--tag", mark)]
         code, out, stderr = self._call("snapshots", "--no-lock", "--json", *marks)
         if code == 10 or (code == 1 and _NO_CONFIG.search(stderr)):
             return None
         if code != 0:
             raise self._error("the repository cannot be opened", code, stderr)
         try:
-            rows = json.loads(out)
-            return Contents(read_snapshots(rows), read_segments(rows))
+            return parse(json.loads(out))
         except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
             raise self._error("the repository's snapshot list cannot be parsed", 0, str(error)) from None
 
@@ -149,13 +158,21 @@ class Restic:
         # restic retries each refused deletion for a long time, so delete one snapshot first to test for permission.
         for batch in (ids[:1], *(ids[at : at + _BATCH] for at in range(1, len(ids), _BATCH))):
             self._call_checked("forget", *batch)
+        self.prune()
+
+    def prune(self) -> None:
+        """Remove the data that no snapshot uses."""
         self._call_checked("prune")
 
-    def check(self) -> str:
+    def clean_cache(self) -> None:
+        """Delete this user's caches of all repositories that were not opened for two days."""
+        self._call("cache", "--cleanup", "--max-age", "2")
+
+    def check(self, *, lock: bool = True) -> str:
         """Run restic's check of the repository, and return the errors that it found."""
 
         def attempt_once() -> str:
-            code, _, stderr = self._call("check", "--with-cache")
+            code, _, stderr = self._call("check", "--with-cache", *([] if lock else ["--no-lock"]))
             if any(code == known for known, *_ in _FAILURES) or re.search(f"{_FAILURES[0][1]}|{_LOCKED[1]}", stderr):
                 raise self._error("the repository could not be checked", code, stderr)
             return (stderr[-_MAX_OUTPUT_CHARS:] or f"exit code {code}") if code else ""

@@ -19,7 +19,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import TypeVar
 
@@ -30,7 +30,7 @@ from swarmbook.components.backup.append_only import APPEND_ONLY, environment, pr
 from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
 from swarmbook.components.backup.logs import SCHEDULER_LOGIN, BinlogPosition, Member, followed_by_any, position_probe
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader
-from swarmbook.components.backup.restic import Restic
+from swarmbook.components.backup.shards import ShardedRepository
 from swarmbook.model.archive import Segment
 from swarmbook.model.pitr import coverage_of
 from swarmbook.model.snapshots import Snapshot
@@ -113,42 +113,71 @@ def backup_due(schedule: Schedule, overdue_rounds: int, *, writable: bool) -> bo
     return overdue_rounds > schedule.services.index(schedule.service) + rounds_of_writer
 
 
-class _Scheduler:
-    def __init__(self, schedule: Schedule) -> None:
-        self.schedule = schedule
-        self._login = Secret("login", Path("/run/secrets/login").read_text("utf-8"))
-        os.environ.update(environment(schedule.repository, self._login.reveal()))
-        password = Secret("password", Path("/run/secrets/password").read_text("utf-8"))
-        self._restic = Restic(schedule.repository, password, schedule.timeout_s, schedule.wait_s, schedule.ca)
+def retry_delay_s(schedule: Schedule, failures: int, took_s: float) -> float:
+    """Return the pause after a failed task. Together, the schedulers spend about half of their time on it at most."""
+    return min(schedule.archive_s << failures, 3600) + (2 * len(schedule.services) - 1) * took_s
+
+
+class Scheduler:
+    """One member's scheduler. ``login`` and ``password`` are those of the repository."""
+
+    def __init__(self, schedule: Schedule, login: Secret, password: Secret) -> None:
+        self.schedule, self._login = schedule, login
+        self._restic = ShardedRepository(
+            schedule.repository, password, schedule.timeout_s, schedule.wait_s, schedule.ca
+        )
         # A repository that hangs must show in the report long before a backup would time out.
-        self._listing = Restic(schedule.repository, password, schedule.wait_s / 3, ca=schedule.ca)
+        self._listing = ShardedRepository(schedule.repository, password, schedule.wait_s / 3, ca=schedule.ca)
+        self._cleaned_for = ""
+        #: By task: the number of consecutive failures, and the time of the next attempt.
+        self._failures = dict.fromkeys(("backup", "shard"), (0, 0.0))
         self._backup = threading.Thread()
         self._overdue = 0
         self._status: dict[str, str] = {"protection": "", "error": "", "backup_error": "", "backup": "", "archive": ""}
 
     def run(self) -> None:
+        """Run one round per archiving interval, forever."""
         while True:
             started = time.monotonic()
-            self._attempt("error", self._run_round)
+            self._attempt("error", self.run_round)
             # Until the first backup exists, a deployment is waiting for it.
             hurry = not self._status["backup"] and not self._status["backup_error"]
             time.sleep(max((5 if hurry else self.schedule.archive_s) - (time.monotonic() - started), 1))
 
-    def _attempt(self, key: str, work: Callable[[], None]) -> None:
+    def _attempt(self, key: str, work: Callable[[], None]) -> bool:
+        message = ""
         try:
             work()
-            self._status[key] = ""
         except Exception as error:  # whatever failed, the report must show it and the schedule must continue
             # Printing a SwarmbookError requires the error catalogue, which the image lacks.
-            message = f"{error.what}: {error.seen}" if isinstance(error, SwarmbookError) else str(error)
-            self._status[key] = mask(message)
-            logging.error("%s", plain(self._status[key]))
+            message = mask(
+                f"{error.what}: {error.seen}" if isinstance(error, SwarmbookError) else str(error) or repr(error)
+            )
+            logging.error("%s: %s", key, plain(message))
+        if key in self._status:
+            self._status[key] = message
         _write_report(Path(STATUS), json.dumps(self._status))
+        return not message
 
-    def _run_round(self) -> None:
+    def _run_task(self, task: str, work: Callable[[], None]) -> None:
+        started, failures = time.monotonic(), self._failures[task][0] + 1
+        if self._attempt(f"{task}_error", work):
+            self._failures[task] = 0, 0.0
+        else:
+            now = time.monotonic()
+            self._failures[task] = failures, now + retry_delay_s(self.schedule, failures, now - started)
+
+    def _may_start(self, task: str, *, needed: bool) -> bool:
+        if not needed:  # another scheduler may have succeeded
+            self._failures[task] = 0, 0.0
+        return needed and time.monotonic() >= self._failures[task][1]
+
+    def run_round(self) -> None:
+        """Read the repository, and do the work that is due."""
         schedule, now = self.schedule, datetime.now(timezone.utc)
         busy = self._backup.is_alive()  # a backup that ends during the listing may be missing from it
-        contents = self._listing.contents()
+        since = now - timedelta(days=schedule.archive_days)
+        contents = self._listing.contents(since)
         if contents is None:
             raise WorldError(
                 "the repository was not found", seen=schedule.repository, next="swarmbook run PARAMS --only 11"
@@ -166,28 +195,38 @@ class _Scheduler:
                 )
         owner = f"{schedule.cluster}/{schedule.database}"
         contents = contents.until(now)
-        coverages = coverage_of(contents.snapshots, contents.pieces, owner)
-        reaches = base_backups(coverages, log, schedule.archive_days) if log.on else []
         backups = [
             each for each in contents.snapshots if each.complete and (each.owner, each.history) == (owner, history)
         ]
+        coverages = coverage_of(
+            [each for each in backups if each.time >= since] or backups[-1:], contents.pieces, owner
+        )
+        reaches = base_backups(coverages, log, schedule.archive_days) if log.on else []
         last = backups[-1] if backups and (reaches or not log.on) else None
         segments = reaches[-1].pieces if reaches else ()
         self._publish(last, segments[-1] if segments else None)
         stored = segments[-1] if segments else last
         gap = reaches[-1].gap if reaches else None
         needed = last is None or gap is not None or (now - last.time).total_seconds() >= schedule.backup_s
-        self._overdue = self._overdue + 1 if needed and not busy and not self._anyone_busy() else 0
+        ready = self._may_start("backup", needed=needed) and not busy and not self._anyone_busy()
+        self._overdue = self._overdue + 1 if ready else 0
+        add_shard = self._may_start("shard", needed=self._listing.is_full)
         if backup_due(schedule, self._overdue, writable=writable == "1"):
             self._overdue = 0
-            self._backup = threading.Thread(target=self._attempt, args=("backup_error", self._back_up), daemon=True)
+            self._backup = threading.Thread(target=self._run_task, args=("backup", self._back_up), daemon=True)
             self._backup.start()
         if reaches and (archive_due(schedule, stored or reaches[-1].base, now) or (gap and log.oldest < gap[0])):
             template = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
-            run = ArchiveRun(self, self._restic, template, {schedule.node: Member("", log)}, reaches, log)
+            shard = self._restic.shard(self._listing.open_shard)
+            run = ArchiveRun(self, shard, template, {schedule.node: Member("", log)}, reaches, log)
             run.archive()
             self._publish(last, run.new[-1])
             run.merge(all_members=False)
+            if add_shard:
+                self._run_task("shard", lambda: self._listing.add_shard(schedule.cluster))
+        if self._cleaned_for != self._listing.open_shard:
+            self._cleaned_for = self._listing.open_shard
+            self._listing.clean_cache()
 
     def _position(self) -> BinlogPosition | None:
         return self.ask(self.schedule.node, position_probe("", wait=True))
@@ -233,6 +272,11 @@ class _Scheduler:
                 text += f"swarmbook_{metric}_seconds{{{labels}}} {each.time.timestamp():.0f}\n"
         if text:  # after a restore, the previous times remain until a new backup succeeds
             _write_report(Path(METRICS, "schedule.prom"), text)
+        failures = (
+            f'swarmbook_backup_failures{{database="{self.schedule.database}",task="{task}"}} {count}\n'
+            for task, (count, _) in self._failures.items()
+        )
+        _write_report(Path(METRICS, "failures.prom"), "".join(failures))
 
     def ask(self, node: str, probe: Probe[T]) -> T:
         result = subprocess.run(
@@ -270,8 +314,15 @@ def _write_report(path: Path, text: str) -> None:
         new.replace(path)
 
 
-if __name__ == "__main__":
+def _main() -> None:
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
     shutil.rmtree(os.environ["TMPDIR"], ignore_errors=True)
     os.mkdir(os.environ["TMPDIR"])
-    _Scheduler(Schedule(**json.loads(os.environ["SCHEDULE"]))).run()
+    schedule = Schedule(**json.loads(os.environ["SCHEDULE"]))
+    login, password = (Secret(name, Path("/run/secrets", name).read_text("utf-8")) for name in ("login", "password"))
+    os.environ.update(environment(schedule.repository, login.reveal()))
+    Scheduler(schedule, login, password).run()
+
+
+if __name__ == "__main__":
+    _main()

@@ -48,6 +48,7 @@ def required_metrics(params: Params) -> dict[str, int]:
     if params.with_backups:
         database = f'{{database="{params.mariadb_cluster_name}"}}'
         required[f"swarmbook_backup_last_scheduled_seconds{database}"] = 1
+        required[f"swarmbook_backup_failures{database}"] = 1
         if params.mariadb_binlog_days:
             required[f"swarmbook_archive_last_seconds{database}"] = 1
     return required

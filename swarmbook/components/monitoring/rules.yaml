@@ -251,6 +251,17 @@ groups:
           what: "The last verified backup is too old, or no verified backup is recorded."
           next: "swarmbook backup PARAMS @{verify}"
 
+      # The schedulers take turns, so their failures add up. ScheduledBackupAge pages if they continue.
+      - alert: BackupFailing
+        expr: >-
+          max by (task, node) (swarmbook_backup_failures{database="@{database}"}) > 0
+          and on (task) sum by (task) (swarmbook_backup_failures{database="@{database}"}) >= 3
+        for: "@{for}"
+        labels: {severity: ticket}
+        annotations:
+          what: 'The scheduled task "{{ $labels.task }}" keeps failing.'
+          next: "swarmbook ssh {{ $labels.node }} 'docker logs --tail 20 $(docker ps -qf name=@{database}_backup_)'"
+
       - alert: ScheduledBackupAge
         expr: time() - max(swarmbook_backup_last_scheduled_seconds{database="@{database}"}) > @{scheduled} * 3600
         for: "@{for}"

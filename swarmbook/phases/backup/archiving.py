@@ -60,7 +60,7 @@ def archived(book: Book, patience_s: float) -> list[Check]:
     if not members:
         return []
     with archive_lock(book, patience_s):
-        started, contents = time.monotonic(), contents_of(book) or Contents()
+        started, contents = time.monotonic(), contents_of(book, days=book.params.archive_days) or Contents()
         node, log = first_caught_up(book, members)
         members = {node: replace(members[node], log=log)} | {
             name: member for name, member in members.items() if name != node and member.log.history == log.history

@@ -140,7 +140,7 @@ def prove(book: Book) -> Table | list[Check]:
     params = book.params
     if not params.backup_verify:
         return Table(["test restore"], [["skipped, because backup_verify is false"]])
-    restic, contents = repository_of(book), contents_of(book) or Contents()
+    restic, contents = repository_of(book), contents_of(book, days=0) or Contents()
     snapshot = select_snapshot(contents.snapshots, "latest", owner_of(book))
     if snapshot is None:
         raise OutOfOrder(

@@ -107,7 +107,7 @@ class Backups:
 @look(hosts=0)
 def snapshots(book: Book) -> Table:
     """List the snapshots in the repository."""
-    return snapshots_table((contents_of(book) or Contents()).snapshots)
+    return snapshots_table((contents_of(book, days=0) or Contents()).snapshots)
 
 
 class TakeBackup(Step[Backups, Params]):

@@ -30,7 +30,7 @@ def report(book: Book) -> list[Check]:
         Check("cluster", "accepts writes", "yes", "yes" if writable else "no", writable),
         Check("cluster", "recovery time", "measured", elapsed, bool(params.recovery_began)),
         Check("cluster", "last commit recovered", params.restore_to or "the backup", last, last != "unknown"),
-        *gap_warning(contents_of(book) or Contents(), f"{original}/{params.mariadb_cluster_name}"),
+        *gap_warning(contents_of(book, days=0) or Contents(), f"{original}/{params.mariadb_cluster_name}"),
     ]
 
 

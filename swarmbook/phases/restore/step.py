@@ -16,14 +16,13 @@ from swarmbook.book.step import Step, look
 from swarmbook.components.backup.binlog import Reader
 from swarmbook.components.backup.fetch import fetch, read_segment, require_room, require_series
 from swarmbook.components.backup.repository import (
-    contents_of,
+    contents_to_restore,
     describe_snapshot,
     owner_of,
     repository_address,
     repository_of,
     snapshots_table,
 )
-from swarmbook.components.backup.restic import Contents
 from swarmbook.components.galera.data import create_folder_command, data_folder
 from swarmbook.components.galera.members import running_containers_probe, service_name
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
@@ -99,11 +98,6 @@ def _owner(book: Book) -> str:
     return f"{other}/{book.params.mariadb_cluster_name}" if other else owner_of(book)
 
 
-def _repository_contents(book: Book) -> Contents:
-    """List the repository's contents. The repository must exist."""
-    return contents_of(book, required=True) or Contents()
-
-
 def _index_of(book: Book, segment: Segment) -> bytes:
     with book.cluster.read_only():
         return read_segment(repository_of(book), segment, Reader(segment.source)).index
@@ -112,7 +106,7 @@ def _index_of(book: Book, segment: Segment) -> bytes:
 @look(hosts=0)
 def snapshots(book: Book) -> Table:
     """List the complete snapshots that can be restored."""
-    return snapshots_table([snapshot for snapshot in _repository_contents(book).snapshots if snapshot.complete])
+    return snapshots_table([snapshot for snapshot in contents_to_restore(book, "", "").snapshots if snapshot.complete])
 
 
 class Restore(Step[RestoreState, DesiredRestore]):
@@ -133,7 +127,8 @@ class Restore(Step[RestoreState, DesiredRestore]):
 
     def observe(self, book: Book) -> RestoreState:
         params, manager = book.params, require_swarm(book)
-        contents, owner = _repository_contents(book), _owner(book)
+        owner = _owner(book)
+        contents = contents_to_restore(book, params.restore_to, owner)
         replay_plan = None
         if params.restore_to:
             replay_plan = plan_restore(

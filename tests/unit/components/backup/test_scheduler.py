@@ -12,7 +12,7 @@ import pytest
 from swarmbook.components.backup.archiver import base_backups
 from swarmbook.components.backup.logs import BinlogPosition
 from swarmbook.components.backup.restic import Contents
-from swarmbook.components.backup.scheduler import Schedule, archive_due, backup_due
+from swarmbook.components.backup.scheduler import Schedule, archive_due, backup_due, retry_delay_s
 from swarmbook.images import _context
 from swarmbook.model.archive import Segment
 from swarmbook.model.change import Action
@@ -106,3 +106,8 @@ def test_the_image_has_every_module_that_the_scheduler_imports(tmp_path):
         [sys.executable, "-IS", "-c", code], cwd=tmp_path, capture_output=True, text=True, check=False
     )
     assert result.stdout.startswith(str(tmp_path)), result.stderr
+
+
+def test_the_pause_after_a_failure_grows_with_the_failures_and_their_duration():
+    assert [retry_delay_s(schedule("sw1"), failures, 0) for failures in (1, 2, 5000)] == [120, 240, 3600]
+    assert retry_delay_s(schedule("sw1"), 1, 1000) == 5120

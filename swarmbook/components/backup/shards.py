@@ -1,0 +1,149 @@
+"""Spread the archive over small restic repositories inside the main one.
+
+restic opens every snapshot to list them, and every index file to store one, and an append-only client can remove
+neither. So after :data:`SHARD_SEGMENTS` segments, a scheduler creates a *shard*, and names it in a *pointer* snapshot in
+the main repository. New segments go to the latest shard. Backups always stay in the main repository.
+"""
+
+from __future__ import annotations
+
+import re
+import secrets
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta, timezone
+from itertools import pairwise, zip_longest
+from typing import Any
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import WorldError
+from swarmbook.base.secrets import Secret
+from swarmbook.base.text import shell_quoted
+from swarmbook.components.backup.restic import MARKS, Contents, Restic, read_contents
+from swarmbook.model.archive import Segment
+from swarmbook.model.snapshots import tagged
+
+SHARD_SEGMENTS = 1000
+#: The tag of every pointer.
+MARK = "swarmbook-shard"
+_NAME = re.compile(r"archive-[0-9]{8}-[0-9a-f]{8}")
+#: A scheduler may still store a segment in a shard for this long after the next shard was created.
+_OVERLAP = timedelta(minutes=10)
+
+
+@dataclass(frozen=True, order=True)
+class _Pointer:
+    time: datetime
+    id: str
+    name: str
+
+
+def _read_pointers(rows: Any) -> list[_Pointer]:
+    found = (_Pointer(time, id, tags.get("name", "")) for id, time, tags in tagged(rows, MARK))
+    return sorted(each for each in found if _NAME.fullmatch(each.name))
+
+
+class ShardedRepository(Restic):
+    """A repository together with its shards. The ID of a segment in a shard is ``ID@SHARD``."""
+
+    def __init__(self, repository: str, password: Secret, timeout_s: float, lock_s: float = 0, ca: str = "") -> None:
+        super().__init__(repository, password, timeout_s, lock_s, ca)
+        #: The shard for new segments (empty for the main repository) and whether it is full, as of the last listing.
+        self.open_shard, self.is_full = "", False
+        self._closed: dict[_Pointer, list[Segment]] = {}
+        self._unannounced = ""
+
+    def shard(self, name: str) -> Restic:
+        """Return one shard, or only the main repository if the name is empty."""
+        address = f"{self.repository.rstrip('/')}/{name}" if name else self.repository
+        return Restic(address, self._password, self._timeout_s, self._lock_s, self._ca)
+
+    def contents(self, since: datetime | None = None) -> Contents | None:
+        """List all backups, and at least the segments that are needed to restore any time from ``since`` on.
+
+        Raises:
+            WorldError: The repository or one of the needed shards cannot be read.
+        """
+        listing = self.snapshots([*MARKS, MARK], lambda rows: (read_contents(rows), _read_pointers(rows)))
+        if listing is None:
+            return None
+        (main, pointers), now = listing, datetime.now(timezone.utc)
+        bases = {each.owner: each.time for each in main.snapshots if since and each.complete and each.ended <= since}
+        start = min(bases.values(), default=None)
+        segments, open_shard, size = list(main.pieces), "", len(main.pieces)
+        self._closed = {each: self._closed[each] for each in pointers if each in self._closed}
+        for pointer, successor in zip_longest(pointers, pointers[1:]):
+            closed = successor is not None and successor.time < now - _OVERLAP
+            if closed and start and successor.time + _OVERLAP < start:
+                self._closed.pop(pointer, None)
+                continue
+            own = self._closed[pointer] if pointer in self._closed else self._segments(pointer)
+            segments += own
+            if closed:
+                self._closed[pointer] = own
+            elif pointer.time <= now:
+                open_shard, size = pointer.name, len(own)
+        self.open_shard, self.is_full = open_shard, size >= SHARD_SEGMENTS
+        return Contents(main.snapshots, sorted(segments, key=lambda each: (each.time, each.id)))
+
+    def add_shard(self, cluster: str) -> None:
+        """Create the next shard. Its name is random, because two clients must never initialize the same repository."""
+        if not self._unannounced:
+            name = f"archive-{datetime.now(timezone.utc):%Y%m%d}-{secrets.token_hex(4)}"
+            self.shard(name).make()
+            self._unannounced = name
+        name = self._unannounced
+        self.save(cluster, [MARK, f"name={name}"], "shard.txt", lambda write: write(name.encode()))
+        self._unannounced = ""
+
+    def stream(self, name: str, file: str) -> Iterator[bytes]:
+        id, _, shard = name.partition("@")
+        return self.shard(shard).stream(id, file)
+
+    def forget(self, ids: Sequence[str]) -> None:
+        """Remove snapshots, and the pointers to the oldest shards if those are empty afterwards."""
+        by_shard: dict[str, list[str]] = {}
+        for id, _, shard in (each.partition("@") for each in ids):
+            by_shard.setdefault(shard, []).append(id)
+        main = by_shard.pop("", [])
+        self._closed.clear()
+        for shard, own in by_shard.items():
+            self.shard(shard).forget(own)
+        pointers = self._pointers() if by_shard else []
+        for pointer, successor in pairwise(pointers):
+            if successor.time >= datetime.now(timezone.utc) - _OVERLAP or self._segments(pointer):
+                break
+            if pointer.name not in by_shard:  # an interrupted run may have left its data
+                self.shard(pointer.name).prune()
+            main.append(pointer.id)
+        super().forget(main)
+
+    def check(self, *, lock: bool = True) -> str:
+        """Check the main repository and every shard. Shards are not locked, so that archiving continues."""
+        errors = [super().check(lock=lock)]
+        errors += [
+            f"{each.name}: {found}" for each in self._pointers() if (found := self.shard(each.name).check(lock=False))
+        ]
+        return "\n".join(filter(None, errors))
+
+    def _pointers(self) -> list[_Pointer]:
+        return self.snapshots([MARK], _read_pointers) or []
+
+    def _segments(self, pointer: _Pointer) -> list[Segment]:
+        shard = self.shard(pointer.name)
+        give_up = (
+            f"to continue without its binary logs: restic -r {shell_quoted(self.repository)} forget {pointer.id[:8]}"
+        )
+        try:
+            contents, problem = shard.contents(), "not found"
+        except WorldError as error:
+            contents, problem = None, f"{error.what}: {error.seen}"
+        if contents is None:
+            raise WorldError(
+                "a part of the binary log archive cannot be read",
+                where=shard.repository,
+                seen=problem,
+                next=f"make that directory available, and repeat the command; if it is lost, {give_up}",
+                code=Code.REPOSITORY_FAILED,
+            )
+        return [replace(each, id=f"{each.id}@{pointer.name}") for each in contents.pieces]

@@ -1,0 +1,103 @@
+"""The scheduler's rounds and the sharded archive, with real restic and an append-only server."""
+
+import shutil
+import subprocess
+from datetime import datetime, timedelta, timezone
+
+import pytest
+
+from benchmarks.rounds import PASSWORD, IdleScheduler, fill
+from swarmbook.base.codes import Code
+from swarmbook.base.secrets import Secret
+from swarmbook.components.backup import scheduler, shards
+from swarmbook.components.backup.binlog import Reader
+from swarmbook.components.backup.fetch import read_segment
+from swarmbook.components.backup.repository import contents_to_restore
+from swarmbook.model.pitr import RecoveryTarget, plan_restore
+from swarmbook.testing.errors import raises
+from tests.live.conftest import until
+from tests.unit.servers import listening
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture
+def repository(home, monkeypatch):
+    """The operator's access to the repository."""
+    monkeypatch.setenv("RESTIC_CACHE_DIR", str(home / "cache"))
+    monkeypatch.setattr(shards, "SHARD_SEGMENTS", 4)
+    return shards.ShardedRepository(str(home / "db"), Secret("password", PASSWORD), 600)
+
+
+@pytest.fixture
+def node(home, repository, monkeypatch):
+    monkeypatch.setattr(scheduler, "METRICS", str(home))
+    monkeypatch.setattr(scheduler, "STATUS", str(home / "status.json"))
+    with listening(["rclone", "serve", "restic", "--append-only", home], "--addr", home) as at:
+        yield IdleScheduler(f"rest:http://{at}/db/")
+
+
+def test_a_full_repository_gets_a_shard_from_which_the_operator_restores(home, repository, node):
+    fill(home / "db", 4, 4)
+    node.run_round()
+    node.run_round()
+    (shard,) = home.glob("db/archive-*")
+    contents = repository.contents()
+    assert [each.id.partition("@")[2] for each in contents.pieces] == [""] * 5 + [shard.name]
+    plan = plan_restore(
+        RecoveryTarget(contents.pieces[-1].until), contents.snapshots, contents.pieces, "lab/galera",
+        lambda segment: read_segment(repository, segment, Reader("7-7")).index,
+    )  # fmt: skip
+    assert plan.base == contents.snapshots[-1]
+    next(shard.glob("data/*/*")).unlink()
+    assert repository.check().startswith(shard.name)
+    shutil.rmtree(shard)
+    with raises(Code.REPOSITORY_FAILED, "forget"):
+        repository.contents()
+
+
+def test_archiving_continues_while_maintenance_locks_the_main_repository(home, repository, node, monkeypatch):
+    fill(home / "db", 8, 4)
+    monkeypatch.setenv("RESTIC_PASSWORD", PASSWORD)
+    monkeypatch.setattr(scheduler, "retry_delay_s", lambda *_: 0)
+    # This command holds the exclusive lock while it waits for the new password.
+    command = ["restic", "-r", home / "db", "key", "passwd", "--new-password-file", "/dev/stdin"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE) as holder:
+        until(lambda: list(home.glob("db/locks/*")))
+        node.run_round()
+        assert len(repository.contents().pieces) == 9 and repository.is_full
+        holder.communicate(PASSWORD.encode())
+    node.run_round()
+    assert 'task="shard"} 1' in (home / "failures.prom").read_text()
+    assert len(repository.contents().pieces) == 10 and not repository.is_full
+    assert len(list(home.glob("db/archive-*"))) == 2
+
+
+def test_old_shards_are_skipped_and_expire(home, repository):
+    fill(home / "db", 12, 4, timedelta(hours=12))
+    segments, now = repository.contents().pieces, datetime.now(timezone.utc)
+    assert repository.contents(now).pieces == segments[:4] + segments[8:]
+    assert repository.contents(segments[8].time).pieces == segments, "its backup is older than the last shard"
+    repository.forget([each.id for each in segments[:9]])
+    oldest = min(home.glob("db/archive-*"))
+    assert not list(oldest.glob("data/*/*"))
+    shutil.rmtree(oldest)
+    assert repository.contents().pieces == segments[9:] and not repository.check()
+
+
+def test_a_failed_backup_is_counted_and_not_repeated_at_once(home, repository, node, monkeypatch):
+    repository.make()
+    monkeypatch.setattr(node, "_back_up", lambda: 1 / 0)
+    for _ in range(3):
+        node.run_round()
+        node._backup.join()
+    assert 'task="backup"} 1' in (home / "failures.prom").read_text()
+
+
+def test_a_restore_lists_old_shards_only_if_its_target_needs_them(home, repository, open_book, monkeypatch):
+    fill(home / "db", 12, 4, timedelta(hours=12))
+    monkeypatch.setenv("PASSWORD", PASSWORD)
+    book = open_book("27", backup_repository="db", backup_password="env:PASSWORD")
+    earlier = f"{datetime.now(timezone.utc) - timedelta(days=3):%F %T}"
+    listed = [len(contents_to_restore(book, target, "lab/galera").pieces) for target in ("", "7-7-1", "7-7-0", earlier)]
+    assert listed == [8, 8, 12, 12]
