@@ -15,7 +15,7 @@ from swarmbook.base.hints import with_file
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.exercises.challenge_lab import Lab, require_lab
-from swarmbook.exercises.incidents import Attempt, reset_steps, result_checks
+from swarmbook.exercises.incidents import Attempt, reset_steps, result_checks, solved_challenges
 from swarmbook.model.checks import CheckTable
 from swarmbook.model.health import MachineState
 from swarmbook.model.phases import PhaseId
@@ -47,7 +47,9 @@ def _paragraph(book: Book, attempt: Attempt, text: str) -> str:
 
 
 def _new_lab(book: Book, name: str | None, seed: int | None) -> Lab:
-    lab = Lab(book, Attempt.new(name, seed, book.params.members(), 0, time.time()))
+    lab = Lab(
+        book, Attempt.new(name, seed, book.params.members(), 0, time.time(), solved_challenges(book.cluster.folder))
+    )
     lab.attempt.mtu = max(int(lab.run(node, "cat /sys/class/net/eth0/mtu")) for node in lab.attempt.nodes)
     return lab
 
@@ -85,7 +87,10 @@ def start(book: Book, name: str | None = None, seed: int | None = None) -> str:
 def symptom(book: Book) -> str:
     """Return the user's report of the current challenge."""
     attempt = _current(book)
-    return f"Challenge: {attempt.label}\n\n{_paragraph(book, attempt, attempt.incident.symptom)}"
+    text = f"Challenge: {attempt.label}\n\n{_paragraph(book, attempt, attempt.incident.symptom)}"
+    if not attempt.solved and attempt.name in solved_challenges(book.cluster.folder):
+        text += "\n\nYou have solved this challenge before. Without a name or a seed, unsolved challenges come first."
+    return text
 
 
 def hint(book: Book) -> str:

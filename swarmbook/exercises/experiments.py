@@ -93,15 +93,11 @@ def _verdict(book: Book, check: Check, advice: str) -> None:
 
 
 def compare(book: Book, prediction: str, outcome: Outcome) -> None:
-    """Check a prediction against an experiment's outcome, and explain it.
-
-    Raises:
-        CheckFailed: The prediction was wrong.
-    """
+    """Record a prediction beside an experiment's outcome, and explain it. A wrong prediction is not a failure."""
     choice = _choice(prediction, outcome.choices)
     explanation = outcome.choices[choice]
-    advice = f"{explanation}\nRead the results again, change prediction, and run this cell again."
-    _verdict(book, equal("cluster", "your prediction", choice, outcome.observed), advice)
+    note = "prediction confirmed" if choice == outcome.observed else "prediction not confirmed"
+    look(hosts=1)(lambda _: Table(["expected", "actual", "result"], [[choice, outcome.observed, note]]))(book)
     display({"text/plain": explanation, "text/markdown": explanation}, raw=True)
 
 

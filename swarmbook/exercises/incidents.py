@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import json
 import random
 import re
@@ -25,6 +26,7 @@ from swarmbook.params import Params
 CHALLENGE, SERVICE, TIME, HINTS = "challenge", "service is back", "time taken", "hints used"
 LOST, SPOILED = "acknowledged commits lost", "debrief read first"
 MEMBER = "Galera member"
+_SOLVED_FILE = "challenges-solved"
 _FILE = "challenge.json"
 _MIN_FREE_MB = 256
 
@@ -63,6 +65,18 @@ def choose(seed: int) -> str:
     return names[int.from_bytes(hashlib.sha256(f"challenge {seed}".encode()).digest(), "big") % len(names)]
 
 
+def unsolved_seed(first: int, completed: Collection[str]) -> int:
+    """Return the next seed from ``first`` on that selects an unsolved challenge, or ``first`` if all are solved."""
+    unsolved = incidents().keys() - set(completed)
+    return next(seed for seed in itertools.count(first) if not unsolved or choose(seed) in unsolved)
+
+
+def solved_challenges(folder: Path) -> list[str]:
+    """List the challenges that were solved in a cluster. The list survives a reset."""
+    file = folder / _SOLVED_FILE
+    return file.read_text("utf-8", "replace").split() if file.exists() else []
+
+
 @dataclass
 class Attempt:
     """A learner's current challenge. It is saved in the cluster's directory, outside the lab's machines.
@@ -92,8 +106,18 @@ class Attempt:
     orders: list[str] = field(default_factory=list)
 
     @classmethod
-    def new(cls, name: str | None, seed: int | None, members: Sequence[str], mtu: int, now: float) -> Attempt:
-        """Select a challenge and its nodes. Without a name or a seed, the seed is random.
+    def new(
+        cls,
+        name: str | None,
+        seed: int | None,
+        members: Sequence[str],
+        mtu: int,
+        now: float,
+        completed: Collection[str] = (),
+    ) -> Attempt:
+        """Select a challenge and its nodes.
+
+        Without a name or a seed, it is a random challenge that is not ``completed``.
 
         Raises:
             UsageError: The name is unknown, or a seed is given as well.
@@ -105,7 +129,7 @@ class Attempt:
                 next="swarmbook challenge PARAMS --seed 1",
             )
         if name is None:
-            seed = random.randrange(1_000_000) if seed is None else seed
+            seed = unsolved_seed(random.randrange(1_000_000), completed) if seed is None else seed
             name = choose(seed)
         return cls(name, seed, random.Random(seed).sample(list(members), len(members)), mtu, now)
 
@@ -132,6 +156,8 @@ class Attempt:
 
     def save(self, folder: Path) -> None:
         """Write the attempt to a cluster's directory."""
+        if self.solved:
+            write_atomic(folder / _SOLVED_FILE, "\n".join(sorted({*solved_challenges(folder), self.name})) + "\n")
         write_atomic(folder / _FILE, json.dumps(asdict(self)), 0o600)
 
     @staticmethod

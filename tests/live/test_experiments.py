@@ -41,9 +41,9 @@ def test_an_experiment_checks_the_prediction(lab: Lab, name: str) -> None:
         notebook.run("run").failed("prediction", f'"{right}"')
         predict(notebook, wrong)
         assert notebook.run("run").passed(*shown).pictures == plots
-        notebook.run("compare").failed(f"expected {wrong}, actual {right}", explanation)
+        notebook.run("compare").passed("not confirmed", explanation)
         predict(notebook, right)
-        notebook.run("compare").passed()
+        notebook.run("compare").passed("prediction confirmed")
         if name == "stale_read":
             notebook.run("fix").failed("SET SESSION name = value")
             notebook.run("fix", '""', '"SET SESSION wsrep_sync_wait = 2"').failed("1 covers SELECT")

@@ -18,7 +18,15 @@ from swarmbook.cli import main
 from swarmbook.docker.containers import ExecResult
 from swarmbook.exercises import challenge, challenge_lab
 from swarmbook.exercises.challenge_lab import Lab, problems
-from swarmbook.exercises.incidents import Attempt, choose, incidents, node_checks, reset_steps, result_checks
+from swarmbook.exercises.incidents import (
+    Attempt,
+    choose,
+    incidents,
+    node_checks,
+    reset_steps,
+    result_checks,
+    solved_challenges,
+)
 from swarmbook.model.checks import Check
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
@@ -196,3 +204,13 @@ def test_the_command_refuses_before_it_changes_anything(home: Path, params: str,
     (home / "p.yaml").write_text(f"cluster: lab\n{params}\n")
     done = CliRunner().invoke(main, ["challenge", str(home / "p.yaml"), *options.split()])
     assert done.exit_code == 2 and message in done.output and "next:" in done.output
+
+
+def test_random_challenges_do_not_repeat_until_all_are_solved(tmp_path: Path) -> None:
+    names = []
+    for _ in range(len(incidents()) + 1):
+        attempt = Attempt.new(None, None, ["sw1", "sw2", "sw3"], 1500, 1.0, solved_challenges(tmp_path))
+        attempt.solved = 2.0
+        attempt.save(tmp_path)
+        names.append(attempt.name)
+    assert sorted(names[:-1]) == sorted(incidents())

@@ -141,11 +141,12 @@ def test_an_experiment_requires_one_of_the_predictions_in_its_notebook(name: str
     assert set(str(error.value.wanted).split(" or ")) == set(re.findall(r'^\| `("\w+")`', head, re.MULTILINE))
 
 
-def test_a_wrong_prediction_fails_with_its_explanation() -> None:
-    outcome = experiments.Outcome("b", {"a": "Locks are local.", "b": "B commits first."})
-    experiments.compare(lab({}), " B ", outcome)
-    with pytest.raises(SwarmbookError, match="Locks are local"):
-        experiments.compare(lab({}), "a", outcome)
+def test_a_wrong_prediction_is_explained_and_does_not_fail(monkeypatch: pytest.MonkeyPatch) -> None:
+    outcome, shown = experiments.Outcome("b", {"a": "Locks are local.", "b": "B commits first."}), []
+    monkeypatch.setattr(experiments, "display", lambda data, raw: shown.append(data["text/plain"]))
+    for prediction in ("a", " B "):
+        experiments.compare(lab({}), prediction, outcome)
+    assert shown == list(outcome.choices.values())
 
 
 @pytest.mark.parametrize("setting", ["", "SET GLOBAL wsrep_sync_wait = 1", "DROP DATABASE app"])
