@@ -8,6 +8,7 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 from swarmbook._released import MovedModules
+from swarmbook.base import extensions as _extensions
 
 if TYPE_CHECKING:
     from swarmbook.api.functions import history, plan, run, status, verify
@@ -56,3 +57,7 @@ def __dir__() -> list[str]:
 
 
 sys.meta_path.insert(0, MovedModules())
+_extensions.register(
+    services="swarmbook.components.services:ClusterServices",
+    adapt_examples="swarmbook.params.names:for_cluster",
+)

@@ -26,10 +26,12 @@ from swarmbook.book.book import Book
 from swarmbook.book.display import display
 from swarmbook.model.notebooks import INJECTED, OwnNotebook, reference
 from swarmbook.model.phases import PHASES, phase_of
-from swarmbook.model.rundir import RunFolder, home
-from swarmbook.params import Params, changed_in, load_params, params_from_namespace, params_from_record, phase_params
+from swarmbook.model.rundir import RunFolder, approvers_file, home
+from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
 from swarmbook.params.names import for_cluster
-from swarmbook.params.own import own_notebook
+from swarmbook.params.own import notebook_values, own_notebook, stored_values
+from swarmbook.params.reading import runbook_params
+from swarmbook.params.standalone import is_standalone, record_name
 from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.state.active_params import active_params
 
@@ -67,7 +69,10 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
             raise UsageError("open_book needs the notebook's variables", next=f'open_book("{phase}", globals())')
         params = phase if isinstance(phase, Params) else load_params(os.fspath(phase))
         register_references(params.model_dump())
-        return Book("", params)
+        book = Book("", params)
+        if params.hosts and is_standalone(params, ()):
+            book.use_listed_hosts()
+        return book
     phase, injected = str(phase), namespace.get(INJECTED)
     if isinstance(injected, Book):  # the notebook is being planned
         _add_import_path(injected.notebook)
@@ -94,8 +99,13 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         book = Book(phase if own is None or phase in PHASES else own.reference, params, file=file)
         book.notebook, book.checks_only = own, bool(headless and injected and injected["checks_only"])
         book.interactive = interactive
+        if not headless and approvers_file(home()):  # only `swarmbook run` can apply an approved plan
+            book.checks_only = True
+            display({"text/plain": "This project requires a second approver, so steps only check here."}, raw=True)
+        if own is not None and is_standalone(params, [book.phase]):
+            book.use_listed_hosts()
         _add_import_path(own)
-        if is_interactive_kernel():  # a headless run avoids the imports of the status board
+        if is_interactive_kernel() and not book.standalone:  # a headless run avoids the imports of the status board
             from swarmbook.diagnosis import board
 
             board.watch(params, book.cluster)
@@ -139,15 +149,19 @@ def _own_params(
     """
     values = {name: namespace.get(name, declared.default) for name, declared in own.parameters.items()}
     changed = {name: value for name, value in values.items() if value != own.parameters[name].default}
+    stored: dict[str, Any] = {}
     if injected is not None:
-        values = injected["parameters"] | values
+        stored = injected["parameters"]
     elif saved is not None:
-        values |= saved.model_dump() | changed
+        stored = stored_values(saved, [own])
+        values |= notebook_values(own, stored, saved.cluster) | changed
     elif not interactive:  # papermill -f injects every value of the file
-        values |= {name: namespace[name] for name in Params.model_fields if name in namespace}
-    params = params_from_record(values, f"the parameters of {own.path.name}", [own.reference])
-    namespace.update({name: getattr(params, name) for name in own.parameters})
-    register_references(values, home())
+        stored = {name: namespace[name] for name in Params.model_fields if name in namespace and name not in values}
+    if (stored | values).get("hosts"):  # listed hosts are not the nodes of the default cluster
+        stored.setdefault("cluster", record_name(own))
+    params = runbook_params(own, stored, values)
+    namespace.update(values)
+    register_references(stored | values, home())
     return params, changed
 
 
@@ -228,12 +242,11 @@ def _start_record(path: Path, book: Book, params: Params, interactive: bool) -> 
         _records.pop().close()
     if not path.is_file() or (shell := get_ipython()) is None:
         return
-    values = params.model_dump(exclude={"confirm"}, include=None if book.notebook else set(phase_params(book.phase)))
-    chapter = (
-        Chapter.of(book.notebook, values)
-        if book.notebook
-        else Chapter(path, values, book.phase, PHASES[book.phase].name)
-    )
+    if book.notebook:
+        chapter = Chapter.of(book.notebook, stored_values(params, (), defaults=not book.standalone))
+    else:
+        values = params.model_dump(exclude={"confirm"}, include=set(phase_params(book.phase)))
+        chapter = Chapter(path, values, book.phase, PHASES[book.phase].name)
     _records.append(InteractiveRecord(chapter, book.cluster, book.transcript, by_hand=interactive))
     _records[-1].listen(shell)
 

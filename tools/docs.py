@@ -15,31 +15,31 @@ from typing import Literal, get_args, get_origin
 
 from swarmbook.base.catalog import known
 from swarmbook.params import Params
+from swarmbook.params.groups import by_topic
 
 ROOT = Path(__file__).resolve().parents[1]
 DOCS = ROOT / "docs"
-_GROUPS = {"sl_": "Cloud providers", "ec2_": "Cloud providers", "lab_": "Lab", "backup_": "Backup and restore", "archive_": "Backup and restore", "restore_": "Backup and restore", "with_backups": "Backup and restore", "watch_": "Monitoring", "alert_": "Monitoring", "with_watch": "Monitoring", "mariadb_": "Database", "galera_": "Database", "consul_": "Consul", "overlay_": "Overlay network"}  # fmt: skip
 
 
 def parameters() -> str:
     """Render the page of every parameter, with its default and description."""
     rows: dict[str, list[str]] = {}
-    for name, field in Params.model_fields.items():
-        group = next((title for prefix, title in _GROUPS.items() if name.startswith(prefix)), "General")
+    for group, name in ((topic, name) for topic, names in by_topic().items() for name in names):
+        field = Params.model_fields[name]
         text = (field.description or "").replace("|", "\\|").replace("<", "&lt;")
         choices = get_args(field.annotation) if get_origin(field.annotation) is Literal else ()
         if not all(re.search(rf"(?<![\w-]){re.escape(choice)}(?![\w-])", text) for choice in choices if choice):
             text += f". Values: {', '.join(f'`{choice}`' for choice in choices)}"
         rows.setdefault(group, []).append(f"| `{name}` | `{json.dumps(field.default)}` | {text} |")
-    order = ["General", *[title for title in dict.fromkeys(_GROUPS.values()) if title in rows]]
     tables = "\n".join(
         f"## {title}\n\n| Name | Default | Description |\n|---|---|---|\n" + "\n".join(rows[title]) + "\n"
-        for title in order
+        for title in rows
     )
     return (
         "<!-- Generated from swarmbook/params/schema.py by tools/docs.py. -->\n# Parameters\n\n"
         "A parameter file is a flat YAML mapping. Omitted parameters have their defaults.\n"
-        "`swarmbook params` also shows each parameter's type and the notebooks that use it.\n\n" + tables
+        "`swarmbook params WORD` searches them, and also shows each parameter's type and the notebooks that use it.\n\n"
+        + tables
     )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from dataclasses import fields
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -12,9 +13,13 @@ from swarmbook.api.results import PlanResult, Run
 from swarmbook.api.session import Session, planned, register_secrets
 from swarmbook.base.errors import UsageError
 from swarmbook.base.hints import use_file, use_provider
+from swarmbook.model.notebooks import Notebooks, references
+from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import Plan
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, load_params
+from swarmbook.params.own import own_notebook
+from swarmbook.params.standalone import declared_cluster
 from swarmbook.params.without import without_nodes
 from swarmbook.state.cluster import Cluster
 
@@ -22,28 +27,46 @@ if TYPE_CHECKING:
     import pandas
 
 
-#: Loaded parameters, or the path of a parameter file.
+#: Loaded parameters, the path of a parameter file, or the path of a notebook that needs no parameter file.
 Parameters = Params | str | os.PathLike[str]
 #: A notebook's number or path.
 Notebook = str | int | Path | None
 
 
-def _load(params: Parameters, only: Notebook = None) -> Params:
+def load(params: Parameters | None, only: Notebooks = None, given: Sequence[str] = ()) -> tuple[Params, Notebooks]:
+    """Return the parameters and the selected notebooks. ``given`` overrides the values in a file.
+
+    Without a file, a runbook that declares its cluster uses ``params/CLUSTER.yaml`` if that exists, as in JupyterLab.
+    """
     if not isinstance(params, Params):
-        use_file(os.fspath(params))
-        params = load_params(os.fspath(params), notebook=only)
+        file = None if params is None else os.fspath(params)
+        if file and file.endswith(".ipynb") and references(file)[0] not in PHASES:
+            only, file = [file, *([only] if isinstance(only, (str, int, Path)) else only or ())], None
+        renamed = any(override.startswith("cluster=") for override in given)
+        if file is None:
+            names = references(only)
+            if not names or any(name in PHASES for name in names):
+                raise UsageError(
+                    "no parameters were given",
+                    wanted="a parameter file, your own notebook, --plan FILE or --resume RUN",
+                    next="swarmbook run params/lab.yaml",
+                )
+            usual = home() / "params" / f"{declared_cluster([own_notebook(name) for name in names])}.yaml"
+            file = os.path.relpath(usual) if usual.is_file() and not renamed else None
+        use_file("" if renamed else file or os.fspath(params or ""))
+        params = load_params(file, given=given, notebook=only)
     use_provider(params.provider)
-    return params
+    return params, only
 
 
 def plan(
-    params: Parameters, *, only: Notebook = None, first: Notebook = None, last: Notebook = None, command: str = "run"
+    params: Parameters, *, only: Notebooks = None, first: Notebook = None, last: Notebook = None, command: str = "run"
 ) -> PlanResult:
     """Find out what a run would change, without changing anything.
 
     Args:
         params: The parameters, or their file.
-        only: Plan only this notebook.
+        only: Plan only this notebook, or this list of notebooks.
         first: The first build notebook.
         last: The last build notebook.
         command: The command to plan, such as ``destroy``.
@@ -51,7 +74,7 @@ def plan(
     Returns:
         The plan. ``frame`` lists its changes, ``digest`` identifies it, and ``save`` writes it to a file.
     """
-    params = _load(params, only)
+    params, only = load(params, only)
     if command not in selection.COMMANDS:
         raise UsageError(f"{command} cannot be planned", next=f"choose one of {', '.join(selection.COMMANDS)}")
     if command == "run" and any(option is not None for option in (first, last, only)):
@@ -64,7 +87,7 @@ def plan(
 def run(
     params: Parameters | None = None,
     *,
-    only: Notebook = None,
+    only: Notebooks = None,
     first: Notebook = None,
     last: Notebook = None,
     without: Sequence[str] = (),
@@ -77,7 +100,7 @@ def run(
 
     Args:
         params: The parameters, or their file. A trusted plan or run supplies its own.
-        only: Run only this notebook.
+        only: Run only this notebook, or this list of notebooks.
         first: The first build notebook.
         last: The last build notebook.
         without: Unavailable nodes to skip.
@@ -90,7 +113,7 @@ def run(
     Raises:
         SwarmbookError: The run could not start, for example because it was not approved.
     """
-    given = None if params is None else _load(params, only)
+    given, only = (None, only) if params is None and (plan or resume) else load(params, only)
     has_selection = any(option is not None for option in (first, last, only))
     if (plan or resume) and (has_selection or without or (plan and resume)):
         raise UsageError(
@@ -107,12 +130,7 @@ def run(
             plan if isinstance(plan, Plan) else Path(plan), given, overridden, options.get("approve")
         )
         return Session(stored, trusted_plan.order, "run", plan=trusted_plan, plan_file=file, **options).run()
-    if given is None:
-        raise UsageError(
-            "no parameters were given",
-            wanted="a parameter file, --plan FILE or --resume RUN",
-            next="swarmbook run params/lab.yaml",
-        )
+    assert given is not None
     if without:  # the machines are left unchanged
         given = without_nodes(given, without)
         numbers = selection.with_03(selection.selected(given, first, last, only), given)
@@ -121,7 +139,7 @@ def run(
     return Session(given, numbers, "run", **options).run()
 
 
-def verify(params: Parameters, *, only: Notebook = None, deep: bool = False, **options: Any) -> Run:
+def verify(params: Parameters, *, only: Notebooks = None, deep: bool = False, **options: Any) -> Run:
     """Run the notebooks that check the cluster, and those in ``with_notebooks``. No step applies changes.
 
     Args:
@@ -130,8 +148,8 @@ def verify(params: Parameters, *, only: Notebook = None, deep: bool = False, **o
         deep: Also compare the contents of all tables between the members.
         options: As for :func:`run`.
     """
-    params = _load(params, only)
-    params = params.model_copy(update={"verify_deep": deep or params.verify_deep})
+    params, only = load(params, only)
+    params = params.model_copy(update={"verify_deep": True}) if deep else params
     return Session(params, selection.verification_notebooks(params, only), "verify", checks_only=True, **options).run()
 
 
@@ -140,38 +158,27 @@ def status(params: Parameters) -> pandas.DataFrame:
     from swarmbook.book.book import Book
     from swarmbook.diagnosis import status as diagnosis
 
-    params = _load(params)
+    params, _ = load(params)
     register_secrets(params)
     with Book("", params) as book:
         rows = diagnosis.status(book)
     return diagnosis.status_table(rows).frame.assign(ok=[row.fine for row in rows])
 
 
-def history(params: Parameters) -> pandas.DataFrame:
-    """Return one row per recorded run of a cluster, oldest first."""
+def history(
+    params: Parameters | None = None, *, since: str = "", until: str = "", allowed_signers: str | None = None
+) -> pandas.DataFrame:
+    """Audit the recorded runs, and return one row per run, oldest first. A missing run also has a row.
+
+    Args:
+        params: List only the runs of this cluster or notebook; by default, all runs of the project.
+        since: The first day or month in UTC, such as ``2026-11-15`` or ``2026-11``.
+        until: The last day or month, inclusive.
+        allowed_signers: The file of trusted keys, which also names the signers and approvers.
+    """
     import pandas
 
-    from swarmbook.record.reader import read_record
-    from swarmbook.record.runs import runs_in
+    from swarmbook.record.history import Entry, read_history
 
-    records = (read_record(folder) for folder in runs_in(home() / "runs" / _load(params).cluster))
-    rows = [
-        (
-            pandas.Timestamp(each.began, unit="s", tz="UTC"), each.operator, " ".join(c.number for c in each.reached),
-            each.status, each.seconds, each.changes, len(each.checks), each.failed, each.reason, each.folder,
-        )
-        for each in records
-    ]  # fmt: skip
-    columns = [
-        "started",
-        "operator",
-        "notebooks",
-        "status",
-        "seconds",
-        "changes",
-        "checks",
-        "failed",
-        "reason",
-        "folder",
-    ]
-    return pandas.DataFrame(rows, columns=columns)
+    entries = read_history(home(), load(params)[0].cluster if params else "", since, until, allowed_signers)
+    return pandas.DataFrame(map(vars, entries), columns=[field.name for field in fields(Entry)])

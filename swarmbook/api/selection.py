@@ -7,14 +7,17 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from swarmbook import __version__
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import subject
-from swarmbook.model.notebooks import reference
+from swarmbook.model.notebooks import Notebooks, numbered, reference, references
 from swarmbook.model.phases import PHASES, ROTATIONS, Kind, PhaseId, numbers_of, rotation_phases
 from swarmbook.model.plan import Plan, read_plan
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, differing, params_from_record
 from swarmbook.params.overrides import OPTION
+from swarmbook.params.own import own_notebook
+from swarmbook.params.standalone import describes_cluster
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -99,12 +102,17 @@ def with_services(numbers: Iterable[str], params: Params) -> list[str]:
 
 def whole_run(params: Params) -> list[str]:
     """List the notebooks of a run without ``--from``, ``--to`` or ``--only``."""
+    if not describes_cluster(params) and not (home() / "notebooks" / PHASES[PhaseId.PROVISION].file).exists():
+        if params.with_notebooks:  # a project that has only runbooks
+            return _user_notebooks(params)
+        if numbered():
+            raise UsageError("no notebook was selected", next=f"swarmbook run PARAMS --only {numbered()[0].name[:2]}")
     leaving = Cluster(params.cluster).leaving(params.nodes)
     return [*([PhaseId.SCALE] if leaving else []), *selected(params, None, None, None)]
 
 
 def selected(
-    params: Params, first: str | int | Path | None, last: str | int | Path | None, only: str | int | Path | None
+    params: Params, first: str | int | Path | None, last: str | int | Path | None, only: Notebooks
 ) -> list[str]:
     """List the notebooks that ``--from``, ``--to`` and ``--only`` select.
 
@@ -112,7 +120,7 @@ def selected(
         UsageError: They select none, or a notebook that has its own command.
     """
     if only is not None:
-        return [_single_notebook(only, _STANDALONE)]
+        return _named_notebooks(only, _STANDALONE)
     start = reference(PhaseId.PROVISION if first is None else first)
     end = reference(PhaseId.VERIFY_GALERA if last is None else last)
     numbers = [number for number in BUILD if start <= number <= end]
@@ -123,25 +131,30 @@ def selected(
     return numbers if last is not None else [*with_services(numbers, params), *_user_notebooks(params)]
 
 
-def verification_notebooks(params: Params, only: str | int | Path | None) -> list[str]:
+def verification_notebooks(params: Params, only: Notebooks) -> list[str]:
     """List the notebooks of a verification."""
     numbers = [phase.number for phase in PHASES.values() if phase.verifies]
-    return [*numbers, *_user_notebooks(params)] if only is None else [_single_notebook(only, numbers)]
+    if only is not None:
+        return _named_notebooks(only, numbers)
+    own = _user_notebooks(params)
+    return own if own and not describes_cluster(params) else [*numbers, *own]
 
 
 def _user_notebooks(params: Params) -> list[str]:
     return [str(number) for number in sorted(set(params.with_notebooks))]
 
 
-def _single_notebook(notebook: str | int | Path, allowed: list[str]) -> str:
-    name = reference(notebook)
-    if name in PHASES and name not in allowed:
+def _named_notebooks(notebooks: Notebooks, allowed: list[str]) -> list[str]:
+    names = references(notebooks)
+    if not names:
+        raise UsageError("no notebook was given", next="give a notebook's number or path")
+    for name in (name for name in names if name in PHASES and name not in allowed):
         raise UsageError(
             f"--only cannot run notebook {name} with this command",
             wanted=f"one of {' '.join(allowed)}, or the number or path of your own notebook",
             next="swarmbook --help lists the commands that run the other notebooks",
         )
-    return name
+    return names
 
 
 def run_to_resume(folder: Path, params: Params | None, named: Sequence[str]) -> tuple[Params, Parent]:
@@ -150,22 +163,23 @@ def run_to_resume(folder: Path, params: Params | None, named: Sequence[str]) -> 
     from swarmbook.record.trust import require_trusted_run
 
     parent = read_parent(folder)
-    stored = params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters)
+    stored = params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters, parent.cluster)
     _require_same_parameters(params, stored, named, "the run to resume", folder)
     trusted = require_trusted_run(folder, home(), parent.chapters, params.cluster if params else None)
     parent = read_parent(folder, trusted)
-    return params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters), parent
+    return params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters, parent.cluster), parent
 
 
 def plan_to_apply(
     plan: Plan | Path, params: Params | None, named: Sequence[str], digest: str | None
 ) -> tuple[Params, Plan]:
     """Return the plan to apply and its parameters. A plan that is read from a file must be trusted."""
+    from swarmbook.book.notebook_plan import review_of
     from swarmbook.phases.planner import notebook_hash
     from swarmbook.record.trust import require_trusted_plan
 
     loaded, file = (plan, Path("the plan")) if isinstance(plan, Plan) else (read_plan(plan), plan)
-    stored = params_from_record(loaded.parameters, f"the plan {file}", loaded.notebooks)
+    stored = params_from_record(loaded.parameters, f"the plan {file}", loaded.notebooks, loaded.cluster)
     _require_same_parameters(params, stored, named, "the plan", file)
     if not isinstance(plan, Plan):
         require_trusted_plan(file, loaded, home(), given=params is not None, digest=bool(digest))
@@ -184,6 +198,17 @@ def plan_to_apply(
             where=str(file),
             wanted="the notebooks that were planned",
             next="swarmbook plan PARAMS --out FILE",
+        )
+    cluster = Cluster(stored.cluster)
+    shown = loaded.reviews.items()
+    if loaded.cluster != cluster.name or any(
+        r != review_of(own_notebook(n), loaded.parameters, cluster) for n, r in shown
+    ):
+        raise UsageError(
+            "the code or values that the plan shows differ from those that would run",
+            where=str(file),
+            next="swarmbook plan PARAMS --out FILE",
+            code=Code.APPROVED_ANOTHER_PLAN,
         )
     return stored, loaded
 

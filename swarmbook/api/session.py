@@ -12,25 +12,29 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timezone
+from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from swarmbook.api.approval import approve
 from swarmbook.api.results import Run
 from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError
 from swarmbook.base.hints import current_file
 from swarmbook.base.process import allow_open_files
+from swarmbook.base.secrets import register_references
 from swarmbook.base.terminal import say
-from swarmbook.base.text import many
+from swarmbook.base.text import many, shell_quoted
 from swarmbook.model.change import typed
 from swarmbook.model.checks import CheckTable
-from swarmbook.model.notebooks import notebook_path
+from swarmbook.model.notebooks import OwnNotebook, notebook_path
 from swarmbook.model.phases import PHASES, Kind, PhaseId, phase_of
 from swarmbook.model.plan import Approval, Plan
-from swarmbook.model.rundir import RunFolder, home
+from swarmbook.model.rundir import RunFolder, approvers_file, home
 from swarmbook.params import Params
 from swarmbook.params.accounts import parse_user, password_name
-from swarmbook.params.own import own_notebook
+from swarmbook.params.own import notebook_values, own_notebook, reads, stored_values
+from swarmbook.params.standalone import host_names, is_standalone
 from swarmbook.render.changes import summary
 from swarmbook.state.billing import billing_notice, forget_orders
 from swarmbook.state.cluster import Cluster
@@ -114,7 +118,10 @@ class Session:
 
         cluster = Cluster(self.params.cluster, home())
         chapters = {number: self._chapter(number, cluster) for number in self.numbers}
+        if self._standalone:
+            host_names(self.params)  # fails now if the list is ambiguous
         _preflight(self.params, cluster, list(self.numbers))
+        self._require_second_approver(cluster)
         hooks = hooks_of(self.params, cluster.root)
         signatures = self._signatures(cluster)
         plan, approvals = self.approved(cluster)
@@ -137,6 +144,46 @@ class Session:
                 say(line, err=True)
         return Run(result.folder, result.exit_code)
 
+    @cached_property
+    def _own(self) -> dict[str, OwnNotebook]:
+        return {number: own_notebook(number) for number in self.numbers if number not in PHASES}
+
+    @cached_property
+    def _standalone(self) -> bool:
+        return is_standalone(self.params, self.numbers)
+
+    def _require_second_approver(self, cluster: Cluster) -> None:
+        from swarmbook.record.approvals import missing_approval
+        from swarmbook.record.signing import Signing
+
+        approvers = approvers_file(cluster.root)
+        if approvers is None or (self.checks_only and not any(each.unknown_cells for each in self._own.values())):
+            return
+        reason = missing_approval(self.plan_file, self.plan, Signing(cluster, self.signing_key), approvers)
+        if not reason:
+            return
+        file, first, digest = self.plan_file, "", ""
+        if file is None and self._own:  # planning would execute a runbook's cells
+            file, first = Path("plan.json"), "repeat the command as swarmbook plan, with --out plan.json; "
+        elif file is None:  # most commands have no other way to save their plan
+            plan = planned(self.params, self.numbers, cluster)
+            file, digest = Path(f"plan-{plan.digest[-8:]}.json"), f" --approve {plan.digest}"
+            plan.save(file)
+        raise UsageError(
+            "this project requires a second approver; nothing was run",
+            where=str(approvers),
+            seen=reason,
+            next=f"{first}have another person run: swarmbook approve {shell_quoted(file)}; "
+            f"then: swarmbook run --plan {shell_quoted(file)} --signing-key KEY{digest}",
+            code=Code.APPROVAL_MISSING,
+        )
+
+    def _describe_target(self) -> str:
+        if not self._standalone:
+            return f"cluster {self.params.cluster}, {many(len(self.params.nodes), 'node')}"
+        hosts = [] if all(each.plain for each in self._own.values()) else host_names(self.params)
+        return self.params.cluster + (f", {many(len(hosts), 'host')}" if hosts else "")
+
     @property
     def _only_verifies(self) -> bool:
         return self.checks_only or all(phase_of(number).verifies for number in self.numbers)
@@ -144,14 +191,21 @@ class Session:
     def _chapter(self, number: str, cluster: Cluster) -> Chapter:
         from swarmbook.model.results import Chapter
 
-        values = {**self.params.model_dump(), "confirm": ""}
+        own = list(self._own.values())
+        values = stored_values(self.params, own, defaults=not self._standalone) | {"confirm": ""}
         if number in PHASES:
             chapter = Chapter(notebook_path(number, cluster.root), values, number, PHASES[number].name)
         else:
-            notebook = own_notebook(number)
+            notebook = self._own[number]
             chapter = Chapter.of(notebook, values)
+            if not chapter.name and [each.path.stem for each in own].count(notebook.path.stem) > 1:
+                chapter = replace(chapter, number=f"{chapter.number}-{own.index(notebook) + 1}")
+            given = notebook_values(notebook, values, cluster.name)
+            register_references([each.default for each in notebook.parameters.values()], cluster.root)
+            for name in (name for name in given if not any(reads(each, name) for each in own)):
+                say(f"warning: {notebook.path.name} does not use the parameter {name}", err=True)
             for name, declared in notebook.parameters.items():
-                if declared.secret and (reference := values.get(name, declared.default)) != "generate":
+                if declared.secret and (reference := given.get(name, declared.default)) != "generate":
                     cluster.secret(name, reference)  # fails now if it is missing, and is masked from now on
         before = self.parent is not None and number in self.parent.completed
         return replace(chapter, before=before, file=current_file(), checks_only=self.checks_only)
@@ -192,7 +246,6 @@ class Session:
         approvals: list[Approval],
         signatures: list[tuple[Path, Verdict]],
     ) -> RunResult:
-        from swarmbook.providers import rehearsed
         from swarmbook.record.evidence import Evidence
         from swarmbook.record.runs import new_folder
         from swarmbook.record.signing import Signing
@@ -201,6 +254,11 @@ class Session:
 
         signing = Signing(cluster, self.signing_key)
         console = Console(io.StringIO() if self.quiet else sys.stderr if self.as_json else sys.stdout, quiet=self.quiet)
+        like_papermill = (
+            self._standalone
+            and "cluster" not in self.params.model_fields_set
+            and all(n.plain for n in self._own.values())
+        )
         with cluster.lock(self.what):
             folder = new_folder(cluster.root / "runs" / self.params.cluster)
             env = {
@@ -209,15 +267,10 @@ class Session:
                 **cluster.child_environment(),
             }
             resumes = f", resuming {self.parent.run} ({self.parent.status})" if self.parent else ""
-            note = " ".join(
-                filter(None, [_REHEARSAL if rehearsed(self.params) else "", _excluded_nodes_note(self.params)])
-            )
+            note = "" if self._standalone else _cluster_note(self.params)
             if note:
                 console.line(note)
-            console.line(
-                f"{self.what}: cluster {self.params.cluster}, {many(len(self.params.nodes), 'node')}, "
-                f"run {os.path.relpath(folder)}{resumes}"
-            )
+            console.line(f"{self.what}: {self._describe_target()}, run {os.path.relpath(folder)}{resumes}")
             if plan is not None and not plan.partial:
                 console.line(f"applying the plan {plan.digest}: {summary(plan)}")
             result = run_chapters(
@@ -226,12 +279,12 @@ class Session:
                 env=env,
                 console=console,
                 cell_timeout_s=self.cell_timeout,
-                cwd=cluster.root,
+                cwd=Path.cwd() if like_papermill else cluster.root,
                 cluster=cluster.folder,
                 evidence=Evidence(folder, cluster, signing, self.parent, note, self.reason or "", signatures),
                 plan=plan,
                 approvals=approvals,
-                on_failure=_log_collector(self.params, folder, console),
+                on_failure=None if self._standalone else _log_collector(self.params, folder, console),
                 go_on=self._only_verifies,
             )
             if result.exit_code == 0:
@@ -252,10 +305,12 @@ class Session:
 
 def needs_approval(params: Params, numbers: Sequence[str]) -> bool:
     """Tell whether these notebooks may order paid resources or destroy data, and so need an approval."""
-    from swarmbook.providers import costs_money
-
     phases = [phase_of(number) for number in numbers]
-    costs = any(phase.orders for phase in phases) and costs_money(params)
+    if any(phase.orders for phase in phases):
+        from swarmbook.providers import costs_money
+
+        if costs_money(params):
+            return True
     # Planning executes a user's notebook, so only one that may destroy is planned. A step that this misses still
     # refuses.
     own = any(
@@ -263,7 +318,7 @@ def needs_approval(params: Params, numbers: Sequence[str]) -> bool:
         for number in numbers
         if number not in PHASES
     )
-    return costs or own or any(phase.removes or (phase.wipes and params.wipe_disks) for phase in phases)
+    return own or any(phase.removes or (phase.wipes and params.wipe_disks) for phase in phases)
 
 
 def _differs_from_last_run(result: RunResult) -> bool:
@@ -272,9 +327,13 @@ def _differs_from_last_run(result: RunResult) -> bool:
     return outcome_changed(result.folder)
 
 
-def _excluded_nodes_note(params: Params) -> str:
-    excluded = ", ".join(params.without)
-    return f"WITHOUT {excluded}: services, data and swarm membership there are left unchanged" if excluded else ""
+def _cluster_note(params: Params) -> str:
+    from swarmbook.providers import rehearsed
+
+    notes = [_REHEARSAL] if rehearsed(params) else []
+    if excluded := ", ".join(params.without):
+        notes.append(f"WITHOUT {excluded}: services, data and swarm membership there are left unchanged")
+    return " ".join(notes)
 
 
 def _log_collector(params: Params, folder: Path, console: Console) -> OnFailure:

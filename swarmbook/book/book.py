@@ -6,17 +6,15 @@ import contextlib
 import threading
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import EngineUnavailable, UsageError
+from swarmbook.base.errors import OutOfOrder, UsageError
+from swarmbook.base.extensions import extension
 from swarmbook.base.secrets import Secret, mask
-from swarmbook.base.wait import scaled
 from swarmbook.book.display import display
 from swarmbook.book.result import StepResult
-from swarmbook.docker.api import Engine, connect
 from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.notebooks import OwnNotebook
@@ -24,16 +22,22 @@ from swarmbook.model.phases import phase_of
 from swarmbook.model.rundir import RunFolder
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
+from swarmbook.params.standalone import host_names
 from swarmbook.render.widgets import confirm_box, is_interactive_kernel
 from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, Fleet, fan_out
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, ChangeRefused, Host
+from swarmbook.ssh.listed import ListedHost, with_openssh_defaults
+from swarmbook.ssh.routes import RouteSettings
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, operator
 
 if TYPE_CHECKING:
     import pandas
+
+    from swarmbook.components.services import ClusterServices
+    from swarmbook.docker.api import Engine
+    from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose
 
 __all__ = ["Book"]
 
@@ -66,11 +70,13 @@ class Book:
         #: Whether a person is running the notebook, in JupyterLab or an editor.
         self.interactive = False
         self._asking = self._looking = self._trusted = False
-        self._engines: dict[str, Engine] = {}
+        #: Whether the book works on the hosts in the parameters, and has no cluster.
+        self.standalone = False
+        self._opened_services: ClusterServices | None = None
         self._tunnels: dict[tuple[str, int], Endpoint] = {}
         self._open_tunnels = contextlib.ExitStack()
         self._tunnel_lock = threading.Lock()
-        self._ca_lock = threading.Lock()
+        self._services_lock = threading.Lock()
         self._granted: set[tuple[str, tuple[str, ...]]] = set()
         #: The member states that a step observed while waiting: Unix time, member and state.
         self.samples: list[tuple[float, str, str]] = []
@@ -79,6 +85,11 @@ class Book:
         """Switch to another phase, keeping the connections open."""
         self.phase = phase
         self.params: Params = self._all.view(phase)
+
+    def use_listed_hosts(self) -> None:
+        """Work on the hosts in the parameter ``hosts``, which may be empty, instead of on a cluster's nodes."""
+        self.standalone, self._all = True, self._all.model_copy(update={"nodes": host_names(self._all)})
+        self.turn_to(self.phase)
 
     @property
     def leaving(self) -> list[str]:
@@ -112,6 +123,8 @@ class Book:
 
         In a phase that shrinks the cluster, nodes that do not exist yet are omitted.
         """
+        if self.standalone:
+            return [host.node for host in self.fleet]
         if self._shrinks:
             return [node for node in self.cluster.nodes if node.name in self._all.nodes]
         return self.cluster.require_nodes(self._all.nodes, self.phase, self._all.without)
@@ -128,56 +141,53 @@ class Book:
     def fleet(self) -> Fleet:
         """The SSH connections to all ready nodes."""
         if self._fleet is None:
-            self._fleet = Fleet(
-                self.cluster,
-                self.nodes,
-                self.transcript,
-                lambda: self._read_only and not self._trusted,
-                max(DEFAULT_TIMEOUT_S, self._all.wait_timeout),
-            )
+            options: dict[str, Any] = {
+                "read_only": lambda: self._read_only and not self._trusted,
+                "timeout_s": max(DEFAULT_TIMEOUT_S, self._all.wait_timeout),
+            }
+            fleet = Fleet(self.cluster, [] if self.standalone else self.nodes, self.transcript, **options)
+            if self.standalone:
+                fleet.hosts = self._listed_hosts(options)
+            self._fleet = fleet
         return self._fleet
+
+    def _listed_hosts(self, options: Mapping[str, Any]) -> dict[str, Host]:
+        p = self._all
+        if not p.nodes:
+            raise OutOfOrder(
+                "there are no hosts to run commands on",
+                where=self.cluster.name,
+                wanted="the parameter hosts, or a cluster that has been built",
+                next="add -p 'hosts=[USER@ADDRESS]'; or, to build a cluster: swarmbook run PARAMS",
+                code=Code.CLUSTER_NOT_THERE,
+            )
+        settings = RouteSettings(self.cluster.root, p.ssh_config, p.ssh_key_file, p.ssh_agent, p.ssh_jump)
+        routes = with_openssh_defaults(settings).routes(p.hosts)
+        return {name: ListedHost(name, routes[name], self.cluster, self.transcript, **options) for name in p.nodes}
 
     @property
     def asked(self) -> list[Host]:
         """The hosts of :attr:`fleet` if it has been used, otherwise an empty list."""
         return list(self._fleet) if self._fleet is not None else []
 
-    def authority(self, purpose: Purpose) -> CertificateAuthority:
-        """Return the cluster's CA for a purpose.
+    @property
+    def _services(self) -> ClusterServices:
+        with self._services_lock:  # steps use one thread per node
+            if self._opened_services is None:
+                self._opened_services = extension("services")(self, self._all.wait_timeout)
+            return self._opened_services
 
-        A cluster that was created with a single CA keeps trusting it until all nodes have the new CA. The engines' CA
-        is replaced at once, because the engines can be reconfigured over SSH.
-        """
-        folder = self.cluster.pki_folder
-        before = None if purpose is Purpose.ENGINE else folder
-        with self._ca_lock:  # steps call this from one thread per node
-            return CertificateAuthority(
-                folder / purpose.value, f"swarmbook {self.cluster.name} {purpose.value} CA", before
-            )
+    def authority(self, purpose: Purpose) -> CertificateAuthority:
+        """Return the cluster's CA for a purpose."""
+        return self._services.authority(purpose)
 
     def leaf(self, purpose: Purpose, name: str, names: list[str], use: KeyUsage) -> Leaf:
         """Return a certificate for a purpose, with the lifetime and renewal period from the parameters."""
-        params = self.params
-        life, renew = timedelta(days=params.certificate_days), timedelta(days=params.certificate_renew_days)
-        return self.authority(purpose).leaf(name, names, use, life=life, renew=renew)
+        return self._services.leaf(purpose, name, names, use)
 
     def engine(self, name: str) -> Engine:
         """Return a Docker client for a node's engine, connected over mutual TLS. The client is cached."""
-        if name not in self._engines:
-            if not CertificateAuthority.exists(self.cluster.pki_folder / Purpose.ENGINE.value):
-                raise EngineUnavailable(
-                    f"the Docker API on {name} is not set up yet",
-                    where=name,
-                    wanted="a CA for the Docker API",
-                    seen="none",
-                    next="swarmbook run PARAMS --only 03",
-                )
-            engines = self.authority(Purpose.ENGINE)
-            end = self.reach(name, self.params.docker_api_port)
-            self._engines[name] = connect(
-                name, end, engines.file, operator(engines), scaled(DEFAULT_TIMEOUT_S, self._all.wait_timeout)
-            )
-        return self._engines[name]
+        return self._services.engine(name)
 
     def reach(self, name: str, port: int) -> Endpoint:
         """Return the endpoint at which this computer reaches a port of a node.
@@ -255,14 +265,17 @@ class Book:
         *,
         check: bool = True,
         input: str | bytes | Secret | None = None,
+        root: bool | None = None,
     ) -> pandas.DataFrame:
-        """Run a shell command as root on nodes, in parallel, and record it.
+        """Run a shell command on nodes, in parallel, and record it.
 
         Args:
             command: The command. Use ``sh`` to insert values safely.
             hosts: A node or several nodes; all by default.
             check: Raise ``CommandFailed`` if the command fails on any node.
             input: Its standard input, which is not recorded. Pass secrets this way.
+            root: Run as root, with sudo if necessary. This is the default on a cluster's nodes. On other hosts,
+                commands run as the login user by default.
 
         Returns:
             One row per node: host, exit_code, stdout and stderr.
@@ -282,7 +295,9 @@ class Book:
         data = input.reveal() if isinstance(input, Secret) else input
         flow = Flow(sent=None if data is None else [data.encode() if isinstance(data, str) else data])
         with self._with_flag("_trusted"):  # like a probe, a command in observe is trusted to be read-only
-            outputs = self.fleet.each(lambda host: host.run(cast("Script", command), check=check, flow=flow), names)
+            outputs = self.fleet.each(
+                lambda host: host.run(cast("Script", command), check=check, flow=flow, root=root), names
+            )
         rows = [
             (name, out.exit, mask(out.stdout.rstrip("\n")), mask(out.stderr.rstrip("\n")))
             for name, out in outputs.items()
@@ -302,9 +317,14 @@ class Book:
         Returns:
             The rows, with a first column ``member`` for ``all``. A statement without rows returns ``rows_affected``.
         """
-        from swarmbook.components.galera import query as implementation
-
-        return implementation.query(self, query, args, member, read_only=self._read_only or self.checks_only)
+        if self.standalone:
+            raise OutOfOrder(
+                "book.sql requires a cluster",
+                where=self.cluster.name,
+                next="swarmbook run PARAMS",
+                code=Code.CLUSTER_NOT_THERE,
+            )
+        return self._services.sql(query, args, member, read_only=self._read_only or self.checks_only)
 
     def secret(self, name: str) -> Secret:
         """Return the value of a parameter that the notebook declares as a ``Secret``."""
@@ -329,8 +349,8 @@ class Book:
 
     def close(self) -> None:
         """Close every connection."""
-        for client in self._engines.values():
-            client.close()
+        if self._opened_services is not None:
+            self._opened_services.close()
         self._open_tunnels.close()
         if self._fleet is not None:
             self._fleet.close()

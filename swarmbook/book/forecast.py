@@ -66,7 +66,7 @@ class PlannedBook(Book):
     @property
     def nodes(self) -> list[Node]:
         """The nodes in the parameters: inventory entries, and placeholders for nodes that do not exist yet."""
-        if self._shrinks:
+        if self._shrinks or self.standalone:
             return super().nodes
         existing = {node.name: node for node in self.cluster.nodes}
         self.cluster.refuse_removal([*self._all.nodes, *self._all.without])

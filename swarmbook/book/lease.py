@@ -40,6 +40,9 @@ def leased(book: Book, what: str) -> Iterator[None]:
     Raises:
         LockHeld: Another run holds a node's lock. The error names the run and its start time.
     """
+    if book.standalone:  # a lock would require root, and leave files on the hosts
+        yield
+        return
     since = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
     holder = f"{getpass.getuser()}@{socket.gethostname()}: {what}, since {since}"
     hosts = {host.name: host for host in book.asked}

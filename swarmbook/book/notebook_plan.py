@@ -5,17 +5,41 @@ from __future__ import annotations
 import contextlib
 import io
 import os
+import pprint
 import sys
 import traceback
+from collections.abc import Mapping
 from typing import Any
 
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.base.secrets import mask
+from swarmbook.base.secrets import mask, register_references
 from swarmbook.book.forecast import PlannedBook
 from swarmbook.model.notebooks import INJECTED, Cell, OwnNotebook
-from swarmbook.model.plan import PlannedStep
-from swarmbook.params import Params, with_own_values
+from swarmbook.model.plan import PlannedStep, Review
+from swarmbook.params import Params
+from swarmbook.params.own import notebook_values, stored_values
+from swarmbook.params.reading import runbook_params
+from swarmbook.params.standalone import is_standalone
 from swarmbook.ssh.hosts import ChangeRefused
+from swarmbook.state.cluster import Cluster
+
+
+def review_of(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: Cluster) -> Review:
+    """Collect a notebook's code and the values that it will receive. Secrets are masked."""
+    cluster.register_secrets()
+    register_references([stored, [each.default for each in notebook.parameters.values()]], cluster.root)
+    values = {name: declared.written for name, declared in notebook.parameters.items()}
+    given = notebook_values(notebook, stored, cluster.name)
+    values |= {
+        name: pprint.pformat(value, width=sys.maxsize) for name, value in given.items()
+    }  # sorts keys, as a plan does
+    parts = [(f"cell {c.number}{''.join(f' [{tag}]' for tag in c.tags)}", c.source) for c in notebook.cells]
+    parts += [(str(m.relative_to(notebook.path.parent)), m.read_text("utf-8", "replace")) for m in notebook.modules]
+    # Code is indented, so that it cannot imitate a heading.
+    source = [
+        line for title, code in parts for line in (f"{title}:", *(f"    {each}" for each in mask(code).splitlines()))
+    ]
+    return Review({name: mask(value) for name, value in values.items()}, notebook.unknown_cells, source)
 
 
 def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -> None:
@@ -26,13 +50,17 @@ def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -
         SwarmbookError: The run would stop at this error.
     """
     name, steps = notebook.reference, earlier.ahead.steps
-    if earlier.ahead.unknown or earlier.ahead.absent or not notebook.mentions(r"open_book\("):
-        reason = "it does not call open_book" if not notebook.mentions(r"open_book\(") else "the cluster is not ready"
+    if earlier.ahead.unknown or earlier.ahead.absent or notebook.plain:
+        reason = "the whole notebook will run" if notebook.plain else "the cluster is not ready"
         steps.append(PlannedStep(name, notebook.path.name, unknown=reason))
         return
-    values = params.model_dump()
-    values = {key: values.get(key, declared.default) for key, declared in notebook.parameters.items()}
-    book = PlannedBook(name, with_own_values(params, values), earlier.cluster)
+    stored = stored_values(params, [notebook])
+    values = {key: declared.default for key, declared in notebook.parameters.items()}
+    values |= notebook_values(notebook, stored, params.cluster)
+    params = runbook_params(notebook, stored, values)
+    book = PlannedBook(name, params, earlier.cluster)
+    if is_standalone(params, [name]):
+        book.use_listed_hosts()
     book.notebook, book.checks_only, book.ahead = notebook, True, earlier.ahead
     namespace: dict[str, Any] = {"__name__": "__main__", "display": lambda *_, **__: None, INJECTED: book}
     pending = any(step.changes for step in steps)

@@ -32,6 +32,7 @@ from swarmbook.model.deployed import Material
 from swarmbook.model.phases import Kind, PhaseId, phase_of, plan_title
 from swarmbook.model.plan import Plan
 from swarmbook.model.rundir import RunFolder
+from swarmbook.model.step_output import UNCALLED_MIME, uncalled_warning
 from swarmbook.params import Params
 from swarmbook.render.changes import refuse, sentence
 from swarmbook.render.drawing import timeline, with_here
@@ -179,6 +180,9 @@ class Step(ABC, Generic[Seen, Wanted]):
                     book.transcript.deployed(self.materials(book, wanted, seen))
         return execution.result(done, CheckTable(checks), self.hosts(book))
 
+    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
+        return _uncalled(self.name)
+
     def _lock_nodes(self, book: Book, what: str) -> contextlib.AbstractContextManager[None]:
         """Lock the nodes, unless this phase creates or removes the machines that would hold the locks."""
         phase = phase_of(book.phase)
@@ -244,6 +248,13 @@ class Look:
             found = Table([str(column) for column in found.columns], found.itertuples(index=False))
         table = found if isinstance(found, Table) else CheckTable(_list_of(Check, found, self.work.__name__))
         return execution.result((), table, self.hosts(book), looked=True, traces=self.traces, said=self.sentence)
+
+    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
+        return _uncalled(self.work.__name__)
+
+
+def _uncalled(name: str) -> dict[str, Any]:
+    return {"text/plain": f"warning: {uncalled_warning(name)}", UNCALLED_MIME: {"name": name}}
 
 
 def look(

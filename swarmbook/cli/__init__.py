@@ -6,6 +6,7 @@ Exit codes: 0 success, 1 a check failed, 2 the command or a parameter is wrong, 
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Iterator, MutableMapping
 from importlib import import_module
@@ -14,10 +15,12 @@ from typing import Any
 import click
 
 from swarmbook import __version__
+from swarmbook.base.gitignore import ignore_keys
 from swarmbook.base.hints import use_file, use_provider
 from swarmbook.base.process import handled
 from swarmbook.base.terminal import say
 from swarmbook.base.translate import to_swarmbook_error
+from swarmbook.model.rundir import home
 from swarmbook.runner.forks import start_ahead
 
 __all__ = ["main"]
@@ -36,7 +39,7 @@ _MODULES = {
     "docker": ("env", "tunnel"),
     "standby": ("standby",),
     "images": ("images", "prune"),
-    "records": ("audit", "diff", "report"),
+    "records": ("audit", "diff", "history", "report"),
     "schedule": ("schedule",),
     "inventory": ("export", "hosts"),
     "monitoring": ("alerts", "dashboard", "metrics", "prometheus"),
@@ -46,6 +49,23 @@ _MODULES = {
     "init": ("completion", "init"),
 }
 
+#: The sections of --help.
+_TASKS = {
+    "Start": "init new params hosts completion",
+    "Plan, approve and run": "plan approve run verify batch schedule",
+    "Review past runs": "history audit diff report",
+    "Inspect a cluster": "status logs explain ls ssh scp env tunnel endpoint export images",
+    "Monitor a cluster": "alerts metrics dashboard prometheus",
+    "Change or repair a cluster": "scale roll replace rotate switch-writer recover prune",
+    "Back up and restore": "backup archive restore find-statement standby export-kit import-kit restore-kit",
+    "Learn and practise": "use drill challenge grades lab-hosts rehearse",
+    "Remove a cluster": "destroy cancel rebuild",
+}
+#: The commands to suggest for the words that other tools use.
+_SYNONYMS = {
+    **dict.fromkeys(("delete", "remove", "rm", "down"), "'destroy' (keeps the machines) or 'cancel' (deletes them)"),
+    **dict.fromkeys(("apply", "build", "create", "deploy", "up"), "'run'"),
+}
 
 #: The commands that always run notebooks. Their kernel parent process is started early, so that its imports overlap
 #: with theirs.
@@ -88,8 +108,20 @@ class _Group(click.Group):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Find the command. If it will need notebook kernels, start their parent process first."""
         if args[0] in _NOTEBOOK_COMMANDS and not ctx.resilient_parsing and not {"-h", "--help"} & set(args):
-            start_ahead()
+            start_ahead(preload=not any(word.endswith(".ipynb") for word in args))
+        if args[0] in _SYNONYMS and not ctx.resilient_parsing:
+            ctx.fail(f"No such command {args[0]!r}. Did you mean {_SYNONYMS[args[0]]}?")
         return super().resolve_command(ctx, args)
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the commands by task."""
+        width = max(map(len, self.commands))
+        other = sorted(self.commands.keys() - " ".join(_TASKS.values()).split())
+        for task, names in (_TASKS | ({"Other": " ".join(other)} if other else {})).items():
+            with formatter.section(task):
+                formatter.write_dl(
+                    [(name.ljust(width), self.commands[name].get_short_help_str(200)) for name in names.split()]
+                )
 
     def invoke(self, ctx: click.Context) -> Any:
         try:
@@ -109,6 +141,8 @@ class _Group(click.Group):
             say(f"{type(error).__name__}: {error}", err=True)
             ctx.exit(error.exit_code)
         finally:
+            with contextlib.suppress(OSError):  # the working directory may have been deleted
+                ignore_keys(home())
             use_file("")
             use_provider("")
 
@@ -117,10 +151,10 @@ class _Group(click.Group):
 @click.version_option(__version__, prog_name="swarmbook")
 @click.option("--debug", is_flag=True, help="Show the Python traceback when an error occurs.")
 def main(debug: bool) -> None:
-    """Build and operate a MariaDB Galera cluster on Docker Swarm.
+    """Run notebooks as approved, signed runbooks, and operate MariaDB Galera on Docker Swarm.
 
-    Most commands take a YAML parameter file (PARAMS) and run numbered Jupyter notebooks. To get started, run `swarmbook
-    init mybook`. For help on a command, run `swarmbook COMMAND --help`.
+    Most commands take a YAML parameter file (PARAMS). To get started, run `swarmbook init mybook`; add --runbooks if you
+    need no cluster. For help on a command, run `swarmbook COMMAND --help`.
 
     Exit codes: 0 success, 1 a check failed, 2 invalid command or parameter, 3 a problem with a host or the environment,
     130 interrupted.

@@ -68,7 +68,7 @@ def batch(
     given: tuple[str, ...],
     what: str,
     jobs: int,
-    only: str | None,
+    only: tuple[str, ...] | None,
     reason: str | None,
     each: bool,
     yes: bool,
@@ -100,7 +100,7 @@ def batch(
         started = [
             Job(
                 name,
-                (what, path, *options, "--json", *plan_options.get(name, () if only is None else ("--only", only))),
+                (what, path, *options, "--json", *plan_options.get(name, [f"--only={each}" for each in only or ()])),
             )
             for name, (path, _) in clusters.items()
             if name not in refused
@@ -115,7 +115,9 @@ def batch(
     )
 
 
-def _load_files(files: Sequence[str], given: Sequence[str], only: str | None) -> dict[str, tuple[str, Params]]:
+def _load_files(
+    files: Sequence[str], given: Sequence[str], only: tuple[str, ...] | None
+) -> dict[str, tuple[str, Params]]:
     """Load all files before anything runs, and return each cluster's file and parameters by its name."""
     clusters: dict[str, tuple[str, Params]] = {}
     errors = []
@@ -143,7 +145,7 @@ def _load_files(files: Sequence[str], given: Sequence[str], only: str | None) ->
     return clusters
 
 
-def _to_approve(params: Params, only: str | None) -> dict[str, Plan]:
+def _to_approve(params: Params, only: tuple[str, ...] | None) -> dict[str, Plan]:
     """Return a cluster's plan by its name if the plan needs approval; otherwise an empty mapping."""
     numbers = selected(params, None, None, only) if only is not None else whole_run(params)
     if not needs_approval(params, numbers):
@@ -269,9 +271,11 @@ def _result(outcome: Outcome) -> dict[str, Any]:
 
 
 def _changes(result: Mapping[str, Any]) -> str:
+    count, unknown = result.get("changes", ""), result.get("unknown_effects")
     if "steps" in result:  # a plan
-        return str(sum(len(step["changes"]) for step in result["steps"]))
-    return str(result.get("changes", ""))
+        count = sum(len(step["changes"]) for step in result["steps"])
+        unknown = any(review["unknown_cells"] for review in result.get("reviews", {}).values())
+    return f"{count} + unknown".removeprefix("0 + ") if unknown else str(count)
 
 
 def _location(outcome: Outcome, result: Mapping[str, Any]) -> str:

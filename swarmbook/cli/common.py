@@ -56,10 +56,7 @@ def read_params(file: str, *, names_cluster: bool = False, given: Sequence[str] 
     cluster.
     """
     use_file("" if any(override.startswith("cluster=") for override in given) else file)
-    context = click.get_current_context(silent=True)
-    params = load_params(
-        file, names_cluster=names_cluster, given=given, notebook=context.params.get("only") if context else None
-    )
+    params = load_params(file, names_cluster=names_cluster, given=given)
     use_provider(params.provider)
     return params
 
@@ -94,7 +91,7 @@ given_option = click.option(
     "given",
     multiple=True,
     metavar="NAME=VALUE",
-    help="Override a value in PARAMS. Repeatable.",
+    help="Set a parameter, overriding its value in PARAMS. Repeatable.",
 )
 
 

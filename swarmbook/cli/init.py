@@ -12,6 +12,7 @@ from click.shell_completion import get_completion_class
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
+from swarmbook.base.gitignore import ignore_keys
 from swarmbook.base.text import many, shell_quoted
 from swarmbook.cli.common import example, say, with_json
 from swarmbook.model.rundir import home
@@ -39,8 +40,9 @@ _VARIABLE = "_SWARMBOOK_COMPLETE"
     metavar="swarm.conf",
     help="Convert a swarm.conf or swarm.local file from the 2016 docker-swarm-mariadb walkthrough into a parameter file in DIR/params.",
 )
+@click.option("--runbooks", is_flag=True, help="Create a small project for your own notebooks, without a cluster.")
 @with_json
-def init(folder: Path | None, diff: bool, upgrade: bool, conf: Path | None, as_json: bool) -> None:
+def init(folder: Path | None, runbooks: bool, diff: bool, upgrade: bool, conf: Path | None, as_json: bool) -> None:
     """Create a project directory with notebooks and parameters.
 
     Copies the notebooks, sample parameter files and documentation into DIR. Existing files are not overwritten.
@@ -49,11 +51,11 @@ def init(folder: Path | None, diff: bool, upgrade: bool, conf: Path | None, as_j
 
     With --diff, exits with code 1 if the project differs from the installed version.
     """
-    from swarmbook.cli.shipped import copy_to
+    from swarmbook.cli.shipped import copy_to, has_only_runbooks
 
-    if diff + upgrade + (conf is not None) > 1:
+    if runbooks + diff + upgrade + (conf is not None) > 1:
         raise UsageError(
-            "--diff, --upgrade and --from cannot be combined",
+            "--runbooks, --diff, --upgrade and --from cannot be combined",
             next="use one option at a time; to preview an upgrade, run: swarmbook init --diff",
         )
     if diff:
@@ -64,7 +66,8 @@ def init(folder: Path | None, diff: bool, upgrade: bool, conf: Path | None, as_j
     if folder is None:
         raise UsageError("no directory was given", wanted="a directory for the project", next="swarmbook init mybook")
     converted = _convert_walkthrough(folder, conf) if conf is not None else None
-    written = copy_to(folder)
+    written = copy_to(folder, runbooks=runbooks)
+    ignore_keys(folder)
     if converted is not None:
         file, text = converted
         write_atomic(folder / file, text)
@@ -79,7 +82,13 @@ def init(folder: Path | None, diff: bool, upgrade: bool, conf: Path | None, as_j
         )
         say(
             f"next: cd {shell_quoted(folder)} && "
-            + (f"swarmbook plan {shell_quoted(converted[0])}" if converted else "swarmbook run params/lab.yaml")
+            + (
+                f"swarmbook plan {shell_quoted(converted[0])}"
+                if converted
+                else "swarmbook new check_load"
+                if has_only_runbooks(folder)
+                else "swarmbook run params/lab.yaml"
+            )
         )
 
 
@@ -106,6 +115,7 @@ def _upgrade(folder: Path, as_json: bool) -> None:
     from swarmbook.cli.shipped import differences, upgrade
 
     written, removed, backup = upgrade(folder)
+    ignore_keys(folder)
     kept = differences(folder)
     if as_json:
         summary = {"folder": str(folder), "written": written, "removed": removed, "backup": backup and str(backup)}

@@ -49,7 +49,7 @@ from swarmbook.state.cluster import Cluster
 def hosts(source: Path, format: str | None, only: str, out: Path | None, as_json: bool) -> None:
     """Import hosts from an existing inventory.
 
-    Prints the parameters that build a cluster on these hosts (`provider: generic`).
+    Prints the parameters that run your notebooks or build a cluster on these hosts (`provider: generic`).
     """
     values = read_hosts(source, format=format or "", only=only, note=lambda text: say(f"note: {text}", err=True))
     if out is not None:

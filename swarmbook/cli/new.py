@@ -12,10 +12,11 @@ import click
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, say, with_json
+from swarmbook.cli.shipped import has_only_runbooks
 from swarmbook.model.notebooks import OWN_NUMBER, numbered, reference
 from swarmbook.model.rundir import home
 
-_PARAMETERS = """cluster: str = "lab"
+_PARAMETERS = """cluster: str = "{}"
 max_load: float = 100.0  # highest acceptable load average"""
 _OPEN = """from swarmbook import Check, look, open_book
 
@@ -43,12 +44,13 @@ def new(name: str, as_json: bool) -> None:
     """
     from nbformat import v4, writes
 
+    cluster = "servers" if has_only_runbooks(home()) else "lab"
     path = Path(name) if name.endswith(".ipynb") else _numbered_path(name)
     notebook = v4.new_notebook(
         metadata={"kernelspec": {"name": "python3", "display_name": "Python 3", "language": "python"}},
         cells=[
             v4.new_markdown_cell(f"# {path.stem.replace('_', ' ')}\n\nDescribe what this notebook does."),
-            v4.new_code_cell(_PARAMETERS, metadata={"tags": ["parameters"]}),
+            v4.new_code_cell(_PARAMETERS.format(cluster), metadata={"tags": ["parameters"]}),
             v4.new_code_cell(_OPEN.format(reference(path))),
             v4.new_markdown_cell("## Check the load\n\nEach heading of this level names a step in the run record."),
             v4.new_code_cell(_STEP),
@@ -59,7 +61,7 @@ def new(name: str, as_json: bool) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(writes(notebook) + "\n", "utf-8")
     only = reference(path) if reference(path).isdigit() else shell_quoted(path)
-    text = f"created {os.path.relpath(path)}\nnext: swarmbook run params/lab.yaml --only {only}"
+    text = f"created {os.path.relpath(path)}\nnext: swarmbook run params/{cluster}.yaml --only {only}"
     say(json.dumps({"notebook": os.path.relpath(path)}) if as_json else text)
 
 

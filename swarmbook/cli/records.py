@@ -1,4 +1,4 @@
-"""The commands `audit`, `diff` and `report`."""
+"""The commands `audit`, `diff`, `history` and `report`."""
 
 from __future__ import annotations
 
@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
-from swarmbook.cli.common import example, say, with_json
+from swarmbook.cli.common import example, say, screen, with_json
 from swarmbook.model.rundir import home
 
 if TYPE_CHECKING:
@@ -117,7 +118,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
     "second",
     is_flag=True,
     help="Fail unless an allowed signer other than the operator approved the run's plan. Runs of `swarmbook verify` "
-    "are exempt.",
+    "are exempt, unless they ran cells with unknown effects.",
 )
 @with_json
 def audit(
@@ -180,3 +181,42 @@ def diff(before: Path, after: Path, as_json: bool) -> None:
     comparison = compare_folders(before, after)
     say(json.dumps(comparison.to_json(), indent=2) if as_json else comparison.to_text())
     sys.exit(comparison.exit_code)
+
+
+@click.command(epilog=example("swarmbook history --since 2026-11 --until 2026-11 --out november.html"))
+@click.option("--since", default="", metavar="DATE", help="First day or month in UTC, such as 2026-11-15 or 2026-11.")
+@click.option("--until", default="", metavar="DATE", help="Last day or month, inclusive.")
+@click.option("--allowed-signers", metavar="FILE", help="File that lists the trusted keys and names their owners.")
+@click.option(
+    "--out",
+    type=click.Path(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="Also write the complete table to a .csv or .html file.",
+)
+@with_json
+def history(since: str, until: str, allowed_signers: str | None, out: Path | None, as_json: bool) -> None:
+    """Show what changed, who approved it and why.
+
+    Lists the runs of all clusters and notebooks in the project, and audits each record. Exits with code 1 unless every
+    listed record is verified.
+    """
+    from swarmbook.record.history import VERIFIED, history_csv, history_html, history_table, read_history
+
+    if out is not None and out.suffix.lower() not in (".csv", ".html"):
+        raise UsageError("the output format is unknown", where=str(out), next="use a name that ends in .csv or .html")
+    entries = read_history(home(), since=since, until=until, signers=allowed_signers)
+    period = " ".join(filter(None, [since and f"from {since}", until and f"until {until}"]))
+    if out is not None:
+        write_atomic(out, history_csv(entries) if out.suffix.lower() == ".csv" else history_html(entries, period))
+    if as_json:
+        say(json.dumps([vars(entry) for entry in entries], indent=2, default=str))
+    else:
+        say(
+            history_table(entries, brief=True).to_text(screen())
+            if entries
+            else f"no runs in {home() / 'runs'} {period}".strip()
+        )
+    unverified = [entry for entry in entries if entry.integrity != VERIFIED]
+    for entry in unverified:
+        say(f"{os.path.relpath(entry.folder)}: {entry.finding}", err=True)
+    sys.exit(1 if unverified else 0)

@@ -7,8 +7,9 @@ import json
 import sys
 from collections.abc import Callable
 from dataclasses import asdict
+from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -26,24 +27,20 @@ from swarmbook.cli.common import (
     finish,
     given_option,
     open_book,
-    read_params,
     require_machines,
     say,
     screen,
     with_json,
     with_named_cluster,
-    with_parameters,
     without_option,
 )
+from swarmbook.model.notebooks import Notebooks
 from swarmbook.model.plan import read_plan
+from swarmbook.model.rundir import home
 from swarmbook.params import Params
 from swarmbook.params.overrides import OPTION
 from swarmbook.render.changes import plan_text
 from swarmbook.state.cluster import Cluster
-
-if TYPE_CHECKING:
-    pass
-
 
 _phase = click.Choice(BUILD)
 _first = click.option("--from", "first", type=_phase, help="First notebook to run.  [default: 01]")
@@ -54,7 +51,11 @@ _last = click.option(
     help="Last notebook to run.  [default: 08, followed by any notebooks that parameters such as with_endpoint enable]",
 )
 only_option = click.option(
-    "--only", metavar="NOTEBOOK", help="Run only this notebook. Give its number, or the path of your own notebook."
+    "--only",
+    metavar="NOTEBOOK",
+    multiple=True,
+    callback=lambda context, option, value: value or None,
+    help="Run only this notebook. Give its number, or the path of your own notebook. Repeatable.",
 )
 signing_key_option = click.option(
     "--signing-key",
@@ -67,6 +68,18 @@ signing_key_option = click.option(
 
 
 reason_option = click.option("--reason", metavar="TEXT", help="Ticket number or comment to store in the run record.")
+
+
+def _with_target(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the argument that names a parameter file or a notebook, and load the parameters."""
+
+    @click.argument("params", type=click.Path(dir_okay=False), metavar="PARAMS|NOTEBOOK")
+    @wraps(command)
+    def wrapped(params: str, given: tuple[str, ...], only: tuple[str, ...] | None, **options: Any) -> Any:
+        loaded, notebooks = api.load(params, only, given)
+        return command(params=loaded, only=notebooks, **options)
+
+    return wrapped
 
 
 def record_options(command: Callable[..., Any]) -> Callable[..., Any]:
@@ -85,7 +98,7 @@ def approvals(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 @click.command(epilog=example("swarmbook run params/lab.yaml --from 07"))
-@click.argument("path", type=click.Path(dir_okay=False), metavar="[PARAMS]", required=False)
+@click.argument("path", type=click.Path(dir_okay=False), metavar="[PARAMS|NOTEBOOK]", required=False)
 @given_option
 @_first
 @_last
@@ -120,32 +133,45 @@ def run(
     runs: str | None,
     **options: Any,
 ) -> None:
-    """Build the cluster, or update it to match PARAMS.
+    """Run a notebook, or build or update the cluster in PARAMS.
 
-    Runs the notebooks in order and verifies the result. Steps that are already complete make no changes. With --resume
+    NOTEBOOK is the path of any .ipynb file, and needs no parameter file. Every run leaves a signed record.
+
+    With PARAMS, runs the cluster's notebooks in order. Steps that are already complete make no changes. With --resume
     or --plan, you can omit PARAMS to use the parameters stored in the run record or plan file. swarmbook accepts those
     stored parameters only from a trusted file, such as a file signed with a trusted key. For the full rules, run
     `swarmbook explain record-not-believed`.
     """
     if runs:
         given = (*given, f"runs_store={runs}")
-    if given and not path:
+    if given and not path and not options["only"]:
         raise UsageError(
             f"{OPTION} overrides a value in a parameter file, but no file was given",
             where=f"{OPTION} {given[0].partition('=')[0]}",
             wanted="a parameter file",
             next="swarmbook run params/lab.yaml -p NAME=VALUE",
         )
-    params = read_params(path, given=given) if path else None
+    params = None
+    if not plan_file and not options["resume"]:
+        params, options["only"] = api.load(path, options["only"], given)
+    elif path:
+        params, _ = api.load(path, _stored_notebooks(plan_file, options["resume"]), given)
     named = [assignment.partition("=")[0] for assignment in given]
     finish(api.run(params, plan=plan_file, overridden=named, **options))
+
+
+def _stored_notebooks(plan_file: Path | None, resume: Path) -> list[str]:
+    from swarmbook.record.resume import read_parent
+
+    names = read_plan(plan_file).order if plan_file else read_parent(resume).chapters
+    return [name if name.isdigit() else str(home() / name) for name in names]
 
 
 @click.command(
     epilog=example("swarmbook plan params/lab.yaml --out plan.json && swarmbook run params/lab.yaml --plan plan.json")
 )
 @given_option
-@with_parameters
+@_with_target
 @can_leave_out
 @_first
 @_last
@@ -172,7 +198,7 @@ def plan(
     params: Params,
     first: str | None,
     last: str | None,
-    only: str | None,
+    only: Notebooks,
     command: str,
     out: Path | None,
     check: bool,
@@ -184,10 +210,14 @@ def plan(
     Lists the changes by notebook and host, and prints the plan's SHA-256 checksum (digest). To apply exactly this plan
     without a prompt, pass the checksum to `swarmbook run PARAMS --approve DIGEST`.
     """
+    from swarmbook.record.review import inputs_text
+
     made = api.plan(params, only=only, first=first, last=last, command=command)
     if out is not None:
         made.save(out)
         _sign(out, Cluster(params.cluster), signing_key)
+    if made.reviews and not as_json:
+        say(inputs_text(made) + "\n")
     say(made.canonical().decode() if as_json else plan_text(made, screen()), nl=not as_json)
     sys.exit(1 if check and (made.changes or any(step.unknown for step in made.steps)) else 0)
 
@@ -214,8 +244,9 @@ def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
     help="Your SSH key. Pass a .pub file to sign with the SSH agent.  [default: Git's signing key]",
 )
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@click.option("--source", is_flag=True, help="Show all code, instead of the changes since the last approved run.")
 @with_json
-def approve(file: Path, signing_key: str | None, yes: bool, as_json: bool) -> None:
+def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_json: bool) -> None:
     """Review a plan, and sign it with your own key.
 
     PLAN is a file that `swarmbook plan` has saved. This command writes the signature beside that file, and needs
@@ -223,11 +254,16 @@ def approve(file: Path, signing_key: str | None, yes: bool, as_json: bool) -> No
     audit` checks it.
     """
     from swarmbook.record.approvals import sign_approval
-    from swarmbook.record.signing import Signing
+    from swarmbook.record.review import inputs_text, source_texts
+    from swarmbook.record.signing import Signing, Unsigned
 
     made = read_plan(file)
     signing = Signing(Cluster(made.cluster), signing_key)
-    say(plan_text(made, screen()), err=as_json)
+    key = ""
+    with contextlib.suppress(Unsigned):  # sign_approval reports an unusable key
+        key = signing.fingerprint() if signing.personal else ""
+    code = source_texts(made, home(), key, whole=source)
+    say("\n\n".join([*code, inputs_text(made), plan_text(made, screen())]), err=as_json)
     if not yes and not (sys.stdin.isatty() and click.confirm("Approve this plan?", err=as_json)):
         raise ConfirmationMissing("the plan was not approved", next="repeat the command in a terminal, or add --yes")
     signature = sign_approval(file, made, signing)
@@ -236,7 +272,7 @@ def approve(file: Path, signing_key: str | None, yes: bool, as_json: bool) -> No
 
 @click.command(epilog=example("swarmbook verify params/lab.yaml --quiet"))
 @given_option
-@with_parameters
+@_with_target
 @can_leave_out
 @click.option("--deep", is_flag=True, help="Also compare the contents of all tables between the members.")
 @click.option("--production", is_flag=True, help="Also list the unmet requirements for production, with their fixes.")

@@ -26,6 +26,7 @@ _BACKUPS = ".swarmbook-backup"
 _FILES = (
     "examples/*.ipynb",
     "examples/*.py",
+    "examples/*.yaml",
     "notebooks/*.ipynb",
     "notebooks/exercises/*.ipynb",
     "params/*.yaml",
@@ -36,6 +37,13 @@ _FILES = (
     "docs/decisions/*.md",
 )
 _SHARE = "share/swarmbook/"
+#: The files of a project without a cluster, each with the shipped file that it copies.
+_RUNBOOK_FILES = {
+    "notebooks/certificate_expiry.ipynb": "examples/certificate_expiry.ipynb",
+    "notebooks/rolling_update.ipynb": "examples/rolling_update.ipynb",
+    "params/servers.yaml": "examples/servers.yaml",
+    **{f"docs/{page}.md": f"docs/{page}.md" for page in ("runbooks", "own-notebooks", "plans", "records", "api")},
+}
 
 
 def shipped() -> dict[str, Path]:
@@ -65,6 +73,18 @@ def shipped() -> dict[str, Path]:
             next="in the directory with the wheel: pip install --force-reinstall --no-deps swarmbook-*.whl",
         )
     return dict(sorted(installed.items()))
+
+
+def has_only_runbooks(folder: Path) -> bool:
+    """Tell whether ``init --runbooks`` created a project."""
+    return (folder / MARK).exists() and "params/servers.yaml" in _read_mark(folder)[1]
+
+
+def _files_for(folder: Path, runbooks: bool = False) -> dict[str, Path]:
+    files = shipped()
+    if has_only_runbooks(folder) or (runbooks and not (folder / MARK).exists()):
+        return {path: files[source] for path, source in _RUNBOOK_FILES.items()}
+    return files
 
 
 def _hash(path: str, data: bytes) -> str:
@@ -101,15 +121,16 @@ def _save_mark(folder: Path, version: str, files: Mapping[str, str]) -> None:
     write_atomic(folder / MARK, json.dumps({"version": version, "files": files}, indent=2) + "\n")
 
 
-def copy_to(folder: Path) -> list[str]:
+def copy_to(folder: Path, *, runbooks: bool = False) -> list[str]:
     """Copy the shipped files into a folder, and return the paths written.
 
-    Existing files are kept, so repeating the call completes an interrupted copy.
+    Existing files are kept, so repeating the call completes an interrupted copy. With ``runbooks``, a new project gets
+    none of the cluster's files.
 
     Raises:
         ForeignData: The folder has files of the same names that swarmbook did not put there.
     """
-    files = shipped()
+    files = _files_for(folder, runbooks)
     existing = [path for path in files if (folder / path).exists()]
     version, original = _read_mark(folder) if (folder / MARK).exists() else (__version__, {})
     current = {path: _hash(path, source.read_bytes()) for path, source in files.items()}
@@ -156,7 +177,7 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
             seen=version,
             next=f"install swarmbook {version} or later",
         )
-    files = shipped()
+    files = _files_for(folder)
     current = {path: _hash(path, source.read_bytes()) for path, source in files.items()}
     marks = {**current, **original}
     written, removed, backup = [], [], None
@@ -219,7 +240,7 @@ def differences(folder: Path) -> list[Difference]:
         OutOfOrder: The folder is not a project.
     """
     version, original = _read_mark(folder)
-    files = shipped()
+    files = _files_for(folder)
     changed = []
     for path in sorted({*files, *original}):
         mine = (folder / path).read_bytes() if (folder / path).is_file() else None

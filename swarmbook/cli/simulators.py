@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from swarmbook.base.errors import ForeignData, UsageError
+from swarmbook.base.gitignore import ignore
 from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, say, with_parameters
 from swarmbook.model.rundir import home
@@ -159,5 +160,11 @@ def lab_hosts(params: Params, down: bool) -> None:
     """
     from swarmbook.providers.lab.hosts import create_hosts, remove_hosts
 
-    lines = remove_hosts(params, home()) if down else create_hosts(params, home())
+    key = home() / Path(params.ssh_key_file).expanduser()
+    is_new = not key.exists()
+    try:
+        lines = remove_hosts(params, home()) if down else create_hosts(params, home())
+    finally:
+        if is_new and key.exists():
+            ignore(key.parent, f"/{key.name}")
     say("\n".join(lines) or ("nothing to remove" if down else "the machines already exist"))

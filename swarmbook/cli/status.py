@@ -6,7 +6,9 @@ import difflib
 import json
 import os
 import shlex
+import shutil
 import sys
+import textwrap
 from itertools import islice
 from pathlib import Path
 
@@ -113,6 +115,12 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
 
 def select_cluster(name: str | None, node: str = "") -> Cluster:
     """Return the named cluster, or else the only cluster, or else the only cluster with this node."""
+    if node.endswith((".yaml", ".yml")):
+        raise UsageError(
+            "this command takes a node's name, not a parameter file",
+            where=node,
+            next="omit the file; to select a cluster, add --cluster NAME",
+        )
     folder = home() / "clusters"
     names = sorted(p.parent.name for p in folder.glob("*/cluster.json"))
     if name is None and len(names) > 1 and node:
@@ -261,28 +269,43 @@ def _exec(command: list[str]) -> None:
         raise UsageError(f"{command[0]} is not installed", next="install the OpenSSH client") from None
 
 
-@click.command("params", epilog=example("swarmbook params --json"))
+@click.command("params", epilog=example("swarmbook params backup"))
+@click.argument("word", default="")
 @with_json
-def show_params(as_json: bool) -> None:
-    """List all parameters and their defaults.
+def show_params(word: str, as_json: bool) -> None:
+    """List or search the parameters and their defaults.
 
-    Also shows each parameter's type, its description and the notebooks that use it.
+    With WORD, lists the parameters whose name, description or topic contains it, and the notebooks that use them.
     """
-    from swarmbook.model.checks import Table
     from swarmbook.params import phase_params
+    from swarmbook.params.groups import by_topic
 
-    rows = [
-        [
-            name,
-            type(field.default).__name__,
-            json.dumps(field.default),
-            " ".join(n for n in PHASES if name in phase_params(n)),
-            field.description,
-        ]
+    topics = {name: topic for topic, names in by_topic().items() for name in names}
+    readers = {number: phase_params(number) for number in PHASES}
+    rows = {
+        name: {
+            "name": name,
+            "type": type(field.default).__name__,
+            "default": json.dumps(field.default),
+            "notebooks": " ".join(number for number in PHASES if name in readers[number]),
+            "meaning": field.description or "",
+        }
         for name, field in Params.model_fields.items()
-    ]
-    table = Table(["name", "type", "default", "notebooks", "meaning"], rows)
-    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+        if word.lower() in f"{name} {field.description} {topics[name]}".lower()
+    }
+    if not rows:
+        close = difflib.get_close_matches(word, topics, n=1)
+        raise UsageError(f"no parameter matches {word}", next=" ".join(["swarmbook params", *close]))
+    if as_json:
+        say(json.dumps(list(rows.values()), indent=2))
+        return
+    width, sections = min(max(shutil.get_terminal_size().columns, 20), 120), dict[str, list[str]]()
+    for row in (rows[name] for name in topics if name in rows):
+        used = f" (notebooks {row['notebooks']})" if word and row["notebooks"] else ""
+        for indent, text in ((2, "{name}: {type} = {default}".format(**row)), (6, row["meaning"] + used)):
+            lines = textwrap.wrap(text, width, initial_indent=" " * indent, subsequent_indent=" " * 6)
+            sections.setdefault(topics[row["name"]], []).extend(lines)
+    say("\n\n".join("\n".join([topic, *lines]) for topic, lines in sections.items()))
 
 
 @click.command(epilog=example("swarmbook explain disk-not-empty"))

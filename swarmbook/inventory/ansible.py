@@ -136,6 +136,10 @@ def _resolve_host(name: str, host: _Host, effective: Variables) -> InventoryHost
     def literal(*keys: str) -> str:
         key = next((key for key in keys if key in effective), "")
         value, line = effective.get(key, ("", 0))
+        if value and key not in _ARGUMENTS and re.search(r"\s[#;]", value):
+            what = f"Ansible reads the comment as a part of the value of {key}"
+            problems.append(Problem(line, what, "move the comment to a line of its own"))
+            return ""
         if value is not None and not re.search(r"\{[{%]", value):
             return value
         what = f"the template {value} cannot be evaluated" if value else f"{key} is encrypted, or is not a single value"

@@ -73,6 +73,8 @@ def read_hosts(
         )
     if ignored := list(dict.fromkeys(name for host in selected for name in host.ignored)):
         note(f"ignored: {listed(ignored, ', ')}")
+    if renamed := [f"{host.name} as {suggest_node_name(host.name)}" for host in selected if not host.name.isascii()]:
+        note(f"node names must be ASCII; imported {listed(renamed, ', ')}")
     for folder in ("group_vars", "host_vars"):
         if format.startswith("ansible") and (path.parent / folder).is_dir():
             note(

@@ -34,6 +34,8 @@ def read_table(text: str, only: str) -> Reading:
         cells: dict[str, Any] = {name: row[at].strip() for name, at in columns.items() if at < len(row)}
         if not any(cells.values()) or row[0].startswith("#") or [cell.strip() for cell in row] == titles:
             continue
+        # pandas writes a column of numbers as floats if one of its cells is empty.
+        cells["port"] = re.sub(r"(?<=\d)[.,]00?$", "", cells.get("port", ""))
         extra = Problem(line, "the row has more cells than the header", f"quote the cells that contain {delimiter!r}")
         problems = [extra] if "".join(row[len(titles) :]).strip() else []
         hosts.append(InventoryHost(line=line, problems=problems, ignored=ignored, **{"name": "", **cells}))

@@ -6,27 +6,36 @@ A notebook is named by a reference: its number if it is a phase, or else its pat
 from __future__ import annotations
 
 import ast
+import contextlib
+import difflib
 import hashlib
 import json
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Literal
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_settled
+from swarmbook.model import effects
 from swarmbook.model.phases import PHASES
 from swarmbook.model.rundir import home
 
+#: The number or path of a notebook, or several of them.
+Notebooks = str | int | Path | Sequence[str | int | Path] | None
 OWN_NUMBER = re.compile(r"[4-8]\d")
 #: The variable through which a run or a plan tells ``open_book`` about a user's notebook.
 INJECTED = "swarmbook_run"
 _TYPES: Mapping[str, Any] = {
     "str": str, "int": int, "float": float, "bool": bool, "list[str]": list[str], "list[int]": list[int], "Secret": str,
 }  # fmt: skip
+#: Saved outputs make notebooks large. The limit also applies to plans, which contain the code of notebooks.
+MAX_BYTES = 256 << 20
+_CHANGE_DIRECTORY = "change to the project directory, or: export SWARMBOOK_HOME=DIRECTORY"
 _GUIDE = "see docs/own-notebooks.md, or start from a template: swarmbook new NAME"
 
 
@@ -48,6 +57,12 @@ def reference(notebook: str | int | Path) -> str:
     return str(path.relative_to(home().resolve()) if path.is_relative_to(home().resolve()) else path)
 
 
+def references(notebooks: Notebooks) -> list[str]:
+    """Convert one notebook or several to references, in order and without repetitions."""
+    several = [notebooks] if isinstance(notebooks, (str, int, Path)) else notebooks or ()
+    return list(dict.fromkeys(map(reference, several)))
+
+
 def notebook_path(name: str, root: Path | None = None) -> Path:
     """Return the file that a reference names.
 
@@ -64,7 +79,11 @@ def notebook_path(name: str, root: Path | None = None) -> Path:
             where=str(root / "notebooks"),
             wanted="a built-in notebook, or one file named NUMBER_NAME.ipynb with a number from 40 to 89",
             seen=", ".join(path.name for path in found),
-            next="give each notebook its own number" if found else "to create a notebook: swarmbook new NAME",
+            next="give each notebook its own number"
+            if found
+            else "to create a notebook: swarmbook new NAME"
+            if (root / "notebooks").is_dir()
+            else _CHANGE_DIRECTORY,
             code=Code.NOTEBOOK_INVALID,
         )
     path = root / "notebooks" / PHASES[name].file if name in PHASES else root / name
@@ -72,12 +91,17 @@ def notebook_path(name: str, root: Path | None = None) -> Path:
         raise UsageError(
             "a notebook was not found",
             where=str(path),
-            next="change to the project directory, or: export SWARMBOOK_HOME=DIRECTORY"
-            if name in PHASES
-            else "give the notebook's number, or the path of its .ipynb file",
+            next=_CHANGE_DIRECTORY if name in PHASES else _suggest_notebook(path.stem, root),
             code=Code.BOOK_NOT_HERE if name in PHASES else Code.NOTEBOOK_INVALID,
         )
     return path
+
+
+def _suggest_notebook(stem: str, root: Path) -> str:
+    names = [path.stem for path in (root / "notebooks").glob("[0-9][0-9]_*.ipynb")]
+    if close := difflib.get_close_matches(stem, names, n=1):
+        return f"did you mean {close[0]}? Use --only {close[0][:2]}"
+    return "give the notebook's number, or the path of its .ipynb file"
 
 
 @dataclass(frozen=True)
@@ -104,12 +128,14 @@ class Declared:
     Args:
         type: The type of its values.
         type_name: The type as it is written.
-        default: The value in the cell.
+        default: The value in the cell; None if a plain notebook computes it.
+        written: The default as it is written.
     """
 
     type: Any
     type_name: str
     default: Any
+    written: str
 
     @property
     def secret(self) -> bool:
@@ -118,7 +144,7 @@ class Declared:
 
 
 class OwnNotebook:
-    """A user's notebook.
+    """A user's notebook: a *runbook*, which calls ``open_book``, or a *plain* papermill notebook, which does not.
 
     Args:
         name: Its reference.
@@ -129,13 +155,16 @@ class OwnNotebook:
 
     def __init__(self, name: str) -> None:
         self.reference, self.path = name, notebook_path(name)
-        self.cells = list(self._cells())
-        self.parameters = dict(self._parameters())
+        sources, kernel = self._read()
+        self.plain = not any("open_book(" in source for _, source, _ in sources)
+        self.kernel, self.language = str(kernel.get("name", "")), str(kernel.get("language", "python"))
+        self.cells = [self._cell(*each) for each in sources]
+        self.parameters = dict(self._plain_parameters() if self.plain else self._parameters())
         #: The Python files beside the notebook that it imports, directly or through each other.
         self.modules: list[Path] = []
-        opened = not any("open_book(" in cell.source for cell in self.cells)
+        opened = self.plain
         for cell in self.cells:
-            for statement in cell.tree.body if cell.tree else ():
+            for statement in self._statements(cell):
                 if (imported := self._follow_imports(statement)) and not opened:
                     raise self.mistake(
                         f"{imported} is imported before open_book, which adds the notebook's folder to the import path",
@@ -166,21 +195,67 @@ class OwnNotebook:
             digest.update(hashlib.sha256(path.read_bytes()).digest())
         return digest.hexdigest()
 
-    def _cells(self) -> Iterator[Cell]:
+    @cached_property
+    def unknown_cells(self) -> list[int]:
+        """The numbers of the cells whose effects no step reports."""
+        modules = [ast.parse(path.read_bytes()) for path in self.modules]
+        defined = effects.definitions([*modules, *(cell.tree for cell in self.cells if cell.tree)])
+        active_modules = not all(effects.is_declared(module, defined) for module in modules)
+
+        def is_known(cell: Cell) -> bool:
+            if cell.tree is None or "no-plan" in cell.tags or (self.plain and "parameters" not in cell.tags):
+                return False
+            return effects.is_declared(cell.tree, defined) and not (active_modules and self._follow_imports(cell.tree))
+
+        executed = (cell for cell in self.cells if cell.source.strip() and "skip-execution" not in cell.tags)
+        return [cell.number for cell in executed if not is_known(cell)]
+
+    def uncalled_steps(self) -> dict[int, list[str]]:
+        """Return the names of the steps that the notebook defines and never calls, by cell number."""
+        return effects.uncalled_steps(
+            {cell.number: cell.tree or cell.source for cell in self.cells if "skip-execution" not in cell.tags}
+        )
+
+    def _read(self) -> tuple[list[tuple[int, str, tuple[str, ...]]], dict[str, Any]]:
+        """Return the number, source and tags of each code cell, and the kernel specification."""
+        if self.path.stat().st_size > MAX_BYTES:
+            what = f"the file is larger than {MAX_BYTES >> 20} MiB"
+            raise self.mistake(what, next="check the path, or clear the notebook's outputs")
         try:
-            cells = [
+            data = json.loads(read_settled(self.path))
+            return [
                 (number, "".join(cell["source"]), tuple(cell["metadata"].get("tags", ())))
-                for number, cell in enumerate(json.loads(read_settled(self.path))["cells"], 1)
+                for number, cell in enumerate(data["cells"], 1)
                 if cell["cell_type"] == "code"
-            ]
+            ], dict(data.get("metadata", {}).get("kernelspec", {}))
         except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
-            raise self.mistake(f"the file cannot be read as a notebook: {error!r:.200}") from None
-        for number, source, tags in cells:
-            try:
-                yield Cell(number, source, tags, _parse(source))
-            except SyntaxError as error:
-                cell = Cell(number, source, tags, None)
-                raise self.mistake(f"syntax error: {error.msg}", cell, error.lineno, "correct the cell") from None
+            raise self.mistake(f"the file cannot be read as a notebook: {error!s:.200}") from None
+
+    def _cell(self, number: int, source: str, tags: tuple[str, ...]) -> Cell:
+        unparsed = Cell(number, source, tags, None)
+        try:
+            return Cell(number, source, tags, _parse(source))
+        except SyntaxError as error:
+            if self.plain:  # its kernel may accept the cell, as IPython accepts `pip list`
+                return unparsed
+            raise self.mistake(f"syntax error: {error.msg}", unparsed, error.lineno, "correct the cell") from None
+
+    @staticmethod
+    def _statements(cell: Cell) -> list[ast.stmt]:
+        try:
+            return (cell.tree or _parse_ipython(cell.source)).body
+        except SyntaxError:
+            return []
+
+    def _plain_parameters(self) -> Iterator[tuple[str, Declared]]:
+        """Yield the names that the parameters cell assigns. As under papermill, the cell may contain any code."""
+        for statement in (each for cell in self.cells if "parameters" in cell.tags for each in self._statements(cell)):
+            match statement:
+                case ast.AnnAssign(ast.Name(name), _, ast.expr() as value) | ast.Assign([ast.Name(name)], value):
+                    default = None
+                    with contextlib.suppress(ValueError, TypeError):
+                        default = ast.literal_eval(value)
+                    yield name, Declared(Any, "Any", default, ast.unparse(value))
 
     def _parameters(self) -> Iterator[tuple[str, Declared]]:
         for cell in (cell for cell in self.cells if "parameters" in cell.tags):
@@ -218,10 +293,14 @@ def _parse(source: str) -> ast.Module | None:
     try:
         return ast.parse(source)
     except SyntaxError:
-        from IPython.core.inputtransformer2 import TransformerManager
-
-        ast.parse(TransformerManager().transform_cell(source))
+        _parse_ipython(source)
         return None
+
+
+def _parse_ipython(source: str) -> ast.Module:
+    from IPython.core.inputtransformer2 import TransformerManager
+
+    return ast.parse(TransformerManager().transform_cell(source))
 
 
 def _declaration(statement: ast.stmt) -> tuple[str, Declared]:
@@ -243,7 +322,9 @@ def _declaration(statement: ast.stmt) -> tuple[str, Declared]:
         raise ValueError(f"the default of {name} must be a constant") from None
     written = written or ("list[str]" if isinstance(default, list) else type(default).__name__)
     if written.startswith("Literal["):
-        return name, Declared(Literal[tuple(ast.literal_eval(written.removeprefix("Literal")))], written, default)
+        return name, Declared(
+            Literal[tuple(ast.literal_eval(written.removeprefix("Literal")))], written, default, repr(default)
+        )
     if written not in _TYPES:
         raise ValueError(f"{name} has the type {written}; the supported types are {', '.join(_TYPES)} and Literal[...]")
-    return name, Declared(_TYPES[written], written, default)
+    return name, Declared(_TYPES[written], written, default, repr(default))

@@ -7,11 +7,12 @@ be planned until a service runs again is *unknown*, and is allowed no changes.
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import json
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.model.change import WAITS, Action, Change, Word
 from swarmbook.model.formats import Format
+from swarmbook.model.notebooks import MAX_BYTES
 from swarmbook.model.phases import PhaseId
 
 #: The name of the plan file in a run's folder.
@@ -122,6 +124,21 @@ class Approval:
 
 
 @dataclass(frozen=True)
+class Review:
+    """The details of a user's notebook that an approver reads.
+
+    Args:
+        values: The value of each parameter, as Python code.
+        unknown_cells: The numbers of the cells whose effects the plan cannot list.
+        source: The lines of its code cells and its modules.
+    """
+
+    values: dict[str, str]
+    unknown_cells: list[int]
+    source: list[str]
+
+
+@dataclass(frozen=True)
 class Plan:
     """The changes that a run would make.
 
@@ -133,6 +150,8 @@ class Plan:
         costs: The machines' prices; empty if no planned notebook provisions machines.
         swarmbook: The version that created the plan.
         partial: Whether the plan limits only the steps that it lists.
+        reviews: The details of the user's notebooks, by number or path.
+        sequence: The notebooks in execution order, if that is not the usual order.
     """
 
     cluster: str
@@ -142,6 +161,8 @@ class Plan:
     costs: tuple[Cost, ...] = ()
     swarmbook: str = ""
     partial: bool = False
+    reviews: Mapping[str, Review] = field(default_factory=dict)
+    sequence: tuple[str, ...] = ()
 
     @property
     def changes(self) -> list[tuple[PlannedStep, Change]]:
@@ -155,7 +176,7 @@ class Plan:
         The file sorts them by number, but ``rebuild`` starts with 90.
         """
         first = (PhaseId.SCALE, PhaseId.REPLACE_NODE, PhaseId.RESTORE, PhaseId.ROTATE, PhaseId.DESTROY)
-        return sorted(self.notebooks, key=lambda number: (number not in first, number))
+        return list(self.sequence) or sorted(self.notebooks, key=lambda number: (number not in first, number))
 
     def words(self) -> dict[Word, list[Change]]:
         """Return the changes that need approval, by confirmation word."""
@@ -183,6 +204,11 @@ class Plan:
             "format": FORMAT, "cluster": self.cluster, "swarmbook": self.swarmbook, "parameters": dict(self.parameters),
             "notebooks": dict(self.notebooks), "steps": steps, "costs": costs, "partial": self.partial,
         }  # fmt: skip
+        # These keys are optional, so that the plans of earlier releases keep their digests.
+        if self.reviews:
+            data["reviews"] = {name: asdict(review) for name, review in self.reviews.items()}
+        if self.sequence:
+            data["sequence"] = self.sequence
         return (json.dumps(data, sort_keys=True, indent=1, default=str) + "\n").encode()
 
     @property
@@ -252,6 +278,8 @@ def read_plan(path: Path) -> Plan:
             UsageError: The file is not a plan, was edited, or has another format version.
     """
     try:
+        if path.stat().st_size > MAX_BYTES:
+            raise OSError(errno.EFBIG, f"the file is larger than {MAX_BYTES >> 20} MiB")
         raw = path.read_bytes()
     except OSError as error:
         raise UsageError(
@@ -278,10 +306,17 @@ def read_plan(path: Path) -> Plan:
             tuple(Cost(**c) for c in data["costs"]),
             data["swarmbook"],
             data["partial"],
+            {
+                name: Review(dict(r["values"]), list(map(int, r["unknown_cells"])), list(map(str, r["source"])))
+                for name, r in data.get("reviews", {}).items()
+            },
+            tuple(data.get("sequence", ())),
         )
+        if sorted(plan.order) != sorted(plan.notebooks):
+            raise ValueError("its sequence does not match its notebooks")
     except UsageError:
         raise
-    except (ValueError, KeyError, TypeError, AttributeError) as error:
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise UsageError(
             "the file is not a plan", where=str(path), seen=repr(error)[:200], next="swarmbook plan PARAMS --out FILE"
         ) from None

@@ -175,6 +175,11 @@ class Record:
         return sum(step.changes for step in self.steps)
 
     @property
+    def unknown_effects(self) -> bool:
+        """Whether a cell ran code outside a step, so that :attr:`changes` may be incomplete."""
+        return any(step.unknown_effects for step in self.steps)
+
+    @property
     def failed(self) -> int:
         """The number of failed checks, including those of a step that was interrupted before counting them."""
         return sum(max(step.failed, sum(not check.ok for check in step.checked)) for step in self.steps)

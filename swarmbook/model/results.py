@@ -65,20 +65,18 @@ class Chapter:
 
     @classmethod
     def of(cls, notebook: OwnNotebook, parameters: Mapping[str, Any]) -> Chapter:
-        """Return the chapter for a user's notebook.
-
-        Raises:
-            UsageError: Its name would collide with a phase or a file of the record.
-        """
+        """Return the chapter for a user's notebook."""
         stem = notebook.path.stem
         number, _, name = stem.partition("_") if notebook.reference.isdigit() else (stem, "", "")
-        if not name and (stem.isdigit() or stem == "report" or stem.startswith(".")):
-            raise notebook.mistake(f"a notebook cannot be named {notebook.path.name}", next="rename the file")
+        if not name and (stem.isdigit() or stem.startswith(".")):  # it would pass for a phase or a temporary file
+            number = f"notebook-{stem}"
         return cls(notebook.path, parameters, number, name, own=notebook)
 
     @property
     def notebook(self) -> str:
         """File name of the executed notebook in the run's folder."""
+        if self.number.lower() == "report":  # its page must not replace the run's report.html
+            return f"notebook-{self.number}.ipynb"
         return f"{self.number}_{self.name}.ipynb" if self.name else f"{self.number}.ipynb"
 
 
@@ -141,6 +139,8 @@ class StepRecord:
         planned: The changes that it set out to make.
         checked: Its checks.
         commands: The commands that it ran.
+        unknown_effects: It ran code outside a ``Step``, so it may have changed more than ``changes`` counts.
+        warning: Why it may not have done its work, although it completed.
     """
 
     number: str
@@ -157,6 +157,8 @@ class StepRecord:
     planned: tuple[RecordedChange, ...] = ()
     checked: tuple[Check, ...] = ()
     commands: tuple[Command, ...] = ()
+    unknown_effects: bool = False
+    warning: str = ""
 
     @property
     def heading(self) -> str:
@@ -166,7 +168,16 @@ class StepRecord:
     def to_json(self) -> dict[str, Any]:
         """Return the counts for ``summary.json``. The details are in the ledger and the notebook."""
         names = ("number", "chapter", "title", "status", "hosts", "changes", "checks", "failed", "seconds")
-        return {name: getattr(self, name) for name in names}
+        return {name: getattr(self, name) for name in names} | self.caveats
+
+    @property
+    def caveats(self) -> dict[str, Any]:
+        """The stored form of ``unknown_effects`` and ``warning``, which are omitted unless they are set."""
+        return {name: value for name in ("unknown_effects", "warning") if (value := getattr(self, name))}
+
+    def with_caveats(self, data: Mapping[str, Any]) -> StepRecord:
+        """Return a copy with the stored :attr:`caveats` in ``data``."""
+        return replace(self, unknown_effects=bool(data.get("unknown_effects")), warning=str(data.get("warning") or ""))
 
     def counted(self, counts: Counts) -> StepRecord:
         """Return a copy with these counts."""
@@ -177,7 +188,22 @@ class StepRecord:
         """Read a step of a ``summary.json``."""
         number, chapter, title, status = (str(data.get(key)) for key in ("number", "chapter", "title", "status"))
         step = cls(number, chapter, title, status, seconds=float(data.get("seconds") or 0))
-        return step.counted(Counts.from_json(data))
+        return step.counted(Counts.from_json(data)).with_caveats(data)
+
+
+def count_changes(steps: Iterable[StepRecord], noun: bool = True) -> str:
+    """Describe the number of changes for display. Unknown effects are never shown as zero."""
+    steps = list(steps)
+    count = sum(step.changes for step in steps)
+    known = many(count, "change") if noun else f"{count:,}"
+    if not any(step.unknown_effects for step in steps):
+        return known
+    return (f"{known} + " if count else "") + ("unknown effects" if noun else "unknown")
+
+
+def effects_flag(steps: Iterable[StepRecord]) -> dict[str, bool]:
+    """Return the JSON key that marks a number of changes as incomplete, if it is."""
+    return {"unknown_effects": True} if any(step.unknown_effects for step in steps) else {}
 
 
 @dataclass(frozen=True)
@@ -222,6 +248,7 @@ class ChapterRecord:
             "proof": self.proof,
             "lines": list(self.lines),
             "changes": self.changes,
+            **effects_flag(self.steps),
         }
 
     @classmethod
@@ -269,6 +296,9 @@ class RunResult:
         """Summarize the run in one line."""
         steps = list(self.steps)
         text = f"{many(sum(step.checks for step in steps), 'check')}, {sum(step.failed for step in steps)} failed"
+        if effects_flag(steps):
+            text += "; cells with unknown effects ran"
+        text += "".join(f"; warning: {step.warning}" for step in steps if step.warning)
         for ended in (c for c in self.chapters if c.reached and c.status != states.COMPLETED):
             error = ended.error or {}
             first = error.get("evalue", "").partition("\n")[0]
@@ -283,6 +313,7 @@ class RunResult:
             "exit_code": None if self.status == states.RUNNING else self.exit_code,
             "seconds": self.seconds,
             "changes": self.changes,
+            **effects_flag(self.steps),
             "folder": str(self.folder),
             "chapters": [chapter.to_json() for chapter in self.chapters],
         }

@@ -52,3 +52,9 @@ def home() -> Path:
         if (folder / "notebooks").is_dir() and (folder / "params").is_dir():
             return folder
     return here
+
+
+def approvers_file(root: Path) -> Path | None:
+    """Return the project's list of operators and approvers. If it exists, runs require a second approver."""
+    file = root / "required_approvers"
+    return file if os.path.lexists(file) else None

@@ -18,6 +18,8 @@ from swarmbook.model.results import Counts, RecordedChange, read_check
 from swarmbook.model.transcript import Command
 
 STEP_MIME = "application/vnd.swarmbook.step+json"
+#: The output of a cell that ends with a step but does not call it. The value has the key ``name``.
+UNCALLED_MIME = "application/vnd.swarmbook.uncalled+json"
 FORMAT = Format("the step", 2)
 _MAX_COMMAND_LENGTH = 600  # maximum length of one command
 
@@ -111,6 +113,23 @@ def read_outputs(outputs: Iterable[Mapping[str, Any]]) -> StepOutput:
         looked=bool(found) and all(step.looked for step in found),
         stopped=any(step.stopped for step in found),
     )
+
+
+def uncalled_warning(name: str) -> str:
+    """Return the warning for a step that did not run."""
+    return f"{name} was never called; to run a step, call it with (book)"
+
+
+def output_warning(outputs: Iterable[Mapping[str, Any]]) -> str:
+    """Return a warning if a cell's outputs show an uncalled step, or a step without changes, checks or rows."""
+    for data in (output.get("data") or {} for output in outputs):
+        if isinstance(uncalled := data.get(UNCALLED_MIME), Mapping):
+            return uncalled_warning(str(uncalled.get("name")))
+        if isinstance(result := data.get(STEP_MIME), Mapping):
+            step = StepOutput.from_json(result)
+            if not (step.changes or step.checks or step.rows):
+                return "a step returned no rows, so it checked nothing"
+    return ""
 
 
 def _grouped(commands: Iterable[Command]) -> list[dict[str, Any]]:

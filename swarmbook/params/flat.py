@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from typing import Any
 
@@ -25,19 +26,28 @@ def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]
         return {}, {}, [Mistake(error.problem.line, error.key or "(file)", error.problem.what, error.problem.fix)]
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
+        if invisible := _invisible_character(text, mark.line + 1 if mark else 0):
+            return {}, {}, invisible
         # Remove the text that the error quotes. It may be a literal secret, which YAML reads as an alias if it begins
         # with `*`.
         problem = re.sub(r" '..+'", "", getattr(error, "problem", None) or "syntax error")
         return {}, {}, [Mistake((mark.line + 1) if mark else 1, "(file)", f"not YAML: {problem}", _FORM)]
-    if root is None:
+    if root is None or root.tag.endswith(":null"):
         return {}, {}, []
     if not isinstance(root, yaml.MappingNode):
-        return {}, {}, [Mistake(1, "(file)", "not a mapping", _FORM)]
+        return (
+            {},
+            {},
+            _invisible_character(text, root.start_mark.line + 1) or [Mistake(1, "(file)", "not a mapping", _FORM)],
+        )
     values: dict[str, Any] = {}
     lines: dict[str, int] = {}
     mistakes: list[Mistake] = []
     for key_node, value_node in root.value:
         key, line = str(key_node.value), key_node.start_mark.line + 1
+        if "\xa0" in key:
+            mistakes += _invisible_character(text, line)
+            continue
         if key in lines:
             mistakes.append(Mistake(line, key, f"given twice (first on line {lines[key]})", "keep one of the two"))
             continue
@@ -49,10 +59,21 @@ def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]
     return values, lines, mistakes
 
 
+def _invisible_character(text: str, last: int) -> list[Mistake]:
+    """Find the tab or no-break space that explains a syntax error. PyYAML may report the error on a later line."""
+    for number, line in reversed(list(enumerate(text.split("\n")[:last], 1))):
+        if found := re.search("[\t\xa0]", re.sub(r"""#.*|"[^"]*"|'[^']*'""", "", line)):
+            what = f"YAML does not accept a {'no-break space' if found[0] == chr(0xA0) else 'tab'} here"
+            return [Mistake(number, "(file)", what, "replace it with ordinary spaces")]
+    return []
+
+
 class _Loader(yaml.SafeLoader):
     """Refuses the numbers that YAML 1.1 does not read as decimal, such as 0600 (384) and +10:00 (600)."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        if node.tag.endswith(":timestamp"):  # dates are text, as in papermill
+            return self.construct_scalar(node)  # type: ignore[arg-type]
         if node.tag.endswith((":int", ":float")):
             line, written = node.start_mark.line + 1, node.value.replace("_", "")
             if ":" in written:
@@ -73,7 +94,8 @@ def value_of(node: yaml.Node | None) -> Any:
         return None
     try:
         value = _Loader("").construct_object(node, deep=True)
-        repr(value)  # fails for an integer with thousands of digits, which no message could show
+        # Plans and records store JSON. This also fails for an integer with thousands of digits.
+        value = json.loads(json.dumps(value))
     except BadInput:
         raise
     except Exception:  # PyYAML raises ValueError, KeyError and others

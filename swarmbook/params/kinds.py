@@ -8,6 +8,7 @@ which ``$`` matches only at the end of the text, and not before a final newline 
 from __future__ import annotations
 
 import re
+import unicodedata
 from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, StringConstraints
@@ -34,6 +35,7 @@ def kind(pattern: str, description: str, max_length: int = 255) -> Any:
 def suggest_node_name(text: str) -> str:
     """Derive a valid node name from a host name: DB_1.example.com becomes db-1."""
     short = text if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else text.partition(".")[0]  # keep all of an IP address
+    short = "".join(each for each in unicodedata.normalize("NFKD", short) if not unicodedata.combining(each))
     label = re.sub("[^a-z0-9-]+", "-", short.lower()).strip("-")
     if not label[:1].isalpha():
         label = f"n{label}"

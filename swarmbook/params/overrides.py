@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, get_origin
 
 import yaml
@@ -16,11 +16,13 @@ from swarmbook.params.schema import Params
 OPTION = "-p"
 
 
-def parse_overrides(given: Iterable[str]) -> tuple[dict[str, Any], list[Mistake]]:
+def parse_overrides(
+    given: Iterable[str], literal: Callable[[str], bool] = lambda _: False
+) -> tuple[dict[str, Any], list[Mistake]]:
     """Parse ``NAME=VALUE`` overrides.
 
     A string parameter takes the value literally, so ``mariadb_version=10.11`` needs no quotes. Other values are parsed
-    as YAML.
+    as YAML, except for the names that ``literal`` selects.
 
     Returns:
         The values by name, and the mistakes. A mistake never includes the value, which may be a secret.
@@ -36,7 +38,7 @@ def parse_overrides(given: Iterable[str]) -> tuple[dict[str, Any], list[Mistake]
             mistakes.append(_mistake(name, "given twice", "keep one of the two"))
         else:
             values[name] = text
-            if _is_text(name):
+            if _is_text(name) or literal(name):
                 continue
             try:
                 values[name] = value_of(compose_yaml(text))

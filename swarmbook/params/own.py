@@ -1,20 +1,33 @@
-"""Validate the parameters that the user's own notebooks declare."""
+"""The parameters of the user's own notebooks.
+
+A notebook receives only the values that the user gave, never a built-in default. Plans and records store its values
+among the built-in parameters. Where that would be ambiguous, the value is stored as ``notebook.NAME``.
+"""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection, Iterable, Iterator, Mapping
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import yaml
 from pydantic import ConfigDict, TypeAdapter, ValidationError
 
 from swarmbook.base.errors import UsageError
+from swarmbook.base.inputs import compose_yaml
 from swarmbook.model.notebooks import Declared, OwnNotebook, numbered
 from swarmbook.model.phases import PHASES
 from swarmbook.params.checks import Mistake
+from swarmbook.params.flat import value_of
 from swarmbook.params.kinds import SecretReference
 from swarmbook.params.schema import Params
+
+PREFIX = "notebook."
+#: The built-in parameters that apply to a run of plain notebooks.
+RUN_SETTINGS = ("cluster", "wait_timeout", "on_finish", "on_failure", "runs_store")
+#: A runbook always gets the run's value of these parameters.
+_SET_BY_THE_RUN = ("cluster", "confirm")
 
 
 class ExtendedParams(Params):
@@ -30,15 +43,86 @@ def own_notebook(reference: str) -> OwnNotebook:
         UsageError: The notebook is missing or contains a mistake.
     """
     notebook = OwnNotebook(reference)
-    for name, declared in notebook.parameters.items():
+    for name, declared in () if notebook.plain else notebook.parameters.items():
         field = Params.model_fields.get(name)
         if field is not None and not isinstance(declared.default, type(field.default)):
             raise notebook.mistake(f"{name} is a built-in parameter of a different type", next="rename the parameter")
-        if field is None and (name.startswith(("_", "model_")) or hasattr(Params, name)):
+        if field is None and key_of(name) != name:
             raise notebook.mistake(f"{name} is reserved, and cannot name a parameter", next="rename the parameter")
         if field is None and (problem := _problem(declared, declared.default)):
             raise notebook.mistake(f"the default of {name} is invalid: {problem}", next="correct the parameters cell")
     return notebook
+
+
+def key_of(name: str) -> str:
+    """Return the key that stores a notebook's parameter without touching a built-in name."""
+    is_taken = name in Params.model_fields or name.startswith(("_", "model_")) or hasattr(Params, name)
+    return PREFIX + name if is_taken else name
+
+
+def is_default(name: str, value: object) -> bool:
+    """Tell whether a value is the default of a built-in parameter."""
+    return name in Params.model_fields and value == Params.model_fields[name].default
+
+
+def is_valid_built_in(name: str, value: object) -> bool:
+    """Tell whether a built-in parameter of this name accepts a value."""
+    try:
+        Params.model_validate({name: value})
+    except ValidationError:
+        return False
+    return True
+
+
+def stored_values(params: Params, notebooks: Sequence[OwnNotebook], *, defaults: bool = True) -> dict[str, Any]:
+    """Return the parameters as a plan or a record stores them, with or without the built-in defaults."""
+    values = params.model_dump(exclude={"confirm"})
+    given = values.keys() & params.model_fields_set
+    for notebook in notebooks:
+        for name in sorted(given & notebook.parameters.keys()):
+            if is_default(name, values[name]) and (notebook.plain or name not in _SET_BY_THE_RUN):
+                values.setdefault(PREFIX + name, values[name])
+    if defaults:
+        return values
+    return {k: v for k, v in values.items() if (k in given if k == "cluster" else not is_default(k, v))}
+
+
+def notebook_values(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: str) -> dict[str, Any]:
+    """Return the values that replace a notebook's defaults, from the result of :func:`stored_values`."""
+    values = {k: v for k, v in stored.items() if k in notebook.parameters and not is_default(k, v)}
+    values |= {k.removeprefix(PREFIX): v for k, v in stored.items() if k not in Params.model_fields}
+    if notebook.plain:  # papermill also injects values that the notebook does not declare
+        return values
+    return {
+        k: v
+        for k, v in (values | {"cluster": cluster, "confirm": stored.get("confirm", "")}).items()
+        if k in notebook.parameters
+    }
+
+
+def reads(notebook: OwnNotebook, name: str) -> bool:
+    """Tell whether a plain notebook takes a parameter, which it need not declare."""
+    return name in notebook.parameters or (name not in RUN_SETTINGS and notebook.mentions(rf"\b{re.escape(name)}\b"))
+
+
+def plain_value(text: str, default: object) -> Any:
+    """Convert the text of an override as ``papermill -p`` does, unless the default shows that it needs ``-r`` or ``-y``.
+
+    Example:
+        >>> plain_value("007", None), plain_value("007", "1"), plain_value("[a, b]", [])
+        (7, '007', ['a', 'b'])
+    """
+    if text == "None":
+        return None
+    if isinstance(default, str):
+        return text
+    if isinstance(default, (bool, list, tuple, dict)):
+        with contextlib.suppress(ValueError, yaml.YAMLError):
+            return value_of(compose_yaml(text))
+    for number in (int, float):
+        with contextlib.suppress(ValueError):
+            return number(text)
+    return {"True": True, "False": False}.get(text, text)
 
 
 def declarations(references: Iterable[str], needed: Collection[str]) -> dict[str, Declared]:
@@ -73,7 +157,9 @@ def own_mistakes(values: dict[str, Any], declared: Mapping[str, Declared], texts
     """
     for name in values:
         declaration = declared[name]
-        if name in texts and not isinstance(declaration.default, str):
+        if name in texts and declaration.type is Any:
+            values[name] = plain_value(values[name], declaration.default)
+        elif name in texts and not isinstance(declaration.default, str):
             with contextlib.suppress(Exception):  # a text that cannot be parsed is reported below
                 values[name] = yaml.safe_load(values[name])
         if problem := _problem(declaration, values[name]):

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Collection, Iterable, Mapping
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, get_args
 
 from pydantic import ValidationError
 
@@ -14,8 +15,8 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import ParameterError
 from swarmbook.base.inputs import BadInput, listed, read_input
 from swarmbook.base.secrets import REFERENCE
-from swarmbook.base.text import many, truncate
-from swarmbook.model.notebooks import reference
+from swarmbook.base.text import many, shell_quoted, truncate
+from swarmbook.model.notebooks import Notebooks, OwnNotebook, reference, references
 from swarmbook.model.phases import PHASES
 from swarmbook.params.checks import Mistake, cross_checks
 from swarmbook.params.flat import RETIRED, read_flat
@@ -24,19 +25,31 @@ from swarmbook.params.kinds import (
     suggest_node_name,
 )  # fmt: skip
 from swarmbook.params.overrides import OPTION, parse_overrides
-from swarmbook.params.own import ExtendedParams, declarations, own_mistakes
+from swarmbook.params.own import (
+    PREFIX,
+    ExtendedParams,
+    declarations,
+    is_default,
+    is_valid_built_in,
+    key_of,
+    own_mistakes,
+    own_notebook,
+    plain_value,
+    reads,
+)
 from swarmbook.params.schema import Params, phase_params
 from swarmbook.params.server_settings import as_entries
+from swarmbook.params.standalone import declared_cluster, is_built, record_name, with_host_names
 
 _PER_RUN = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
 
 
 def load_params(
-    path: str | Path,
+    path: str | Path | None,
     *,
     names_cluster: bool = False,
     given: Iterable[str] = (),
-    notebook: str | int | Path | None = None,
+    notebook: Notebooks = None,
 ) -> Params:
     """Read a parameter file.
 
@@ -45,10 +58,10 @@ def load_params(
         ['sw1', 'sw2', 'sw3']
 
     Args:
-        path: A flat YAML file.
+        path: A flat YAML file; None to run your own notebooks without a file.
         names_cluster: Require the file to name its cluster, as destructive commands do.
         given: Overrides for the file's values, each as ``NAME=VALUE``.
-        notebook: A notebook without a number whose parameters are accepted too.
+        notebook: The notebooks that will run. Their parameters are accepted too.
 
     Returns:
         The parameters, with defaults filled in.
@@ -56,9 +69,46 @@ def load_params(
     Raises:
         ParameterError: The file or the overrides are invalid. One message lists all mistakes.
     """
-    path = Path(path)
+    text = "" if path is None else _read(Path(path))
+    names = references(notebook)
+    own = [own_notebook(name) for name in names if name not in PHASES]
+    only_own = bool(own) and len(own) == len(names)
+    only_plain = only_own and all(each.plain for each in own)
+    values, lines, mistakes = read_flat(text)
+    overrides, override_mistakes = parse_overrides(given, lambda name: only_plain and any(reads(n, name) for n in own))
+    mistakes += override_mistakes
+    # An empty file may have been truncated. A document marker shows that it is empty on purpose.
+    if not (values or overrides or mistakes or path is None or only_plain or re.search("^---", text, re.MULTILINE)):
+        fix = "set at least the cluster name, such as cluster: lab"
+        mistakes.append(Mistake(1, "cluster", "the file contains no parameters", fix))
+    elif names_cluster and "cluster" not in values | overrides:
+        what = "a destructive command requires an explicit cluster name"
+        mistakes.append(Mistake(1, "cluster", what, "set the cluster name, such as cluster: lab"))
+    values = _for_plain_notebooks(own, values, overrides) if only_plain else values | overrides
+    values = {name: _as_intended(name, value) for name, value in values.items()}
+    if only_own:
+        params, more = _validate_own_run(values, own, () if only_plain else overrides, has_file=path is not None)
+    else:
+        params, more = _validate_all(values, names, overrides)
+    mistakes += [
+        replace(m, key=f"{OPTION} {m.key}") if m.key in overrides else replace(m, line=lines.get(m.key, 1))
+        for m in more
+    ]
+    _raise(mistakes, str(path or "the command line"))
+    assert params is not None
+    return params
+
+
+def _read(path: Path) -> str:
+    if path.suffix == ".ipynb":
+        raise ParameterError(
+            "a notebook was given in place of the parameter file",
+            where=str(path),
+            next=f"swarmbook run params/lab.yaml --only {shell_quoted(reference(path))}",
+            code=Code.PARAMETERS_NOT_READ,
+        )
     try:
-        text = read_input(path, errors="strict")
+        return read_input(path, errors="strict")
     except OSError as error:
         raise ParameterError(
             f"the parameter file cannot be read: {error.strerror}",
@@ -73,35 +123,53 @@ def load_params(
             next=error.problem.fix,
             code=Code.PARAMETERS_NOT_READ,
         ) from None
-    values, lines, mistakes = read_flat(text)
-    overrides, override_mistakes = parse_overrides(given)
-    values |= overrides
-    mistakes += override_mistakes
-    if "mariadb_settings" in values:
-        values["mariadb_settings"] = as_entries(values["mariadb_settings"])
-    if not values and not mistakes:
-        mistakes.append(
-            Mistake(
-                1, "cluster", "the file contains no parameters", "set at least the cluster name, such as cluster: lab"
-            )
-        )
-    elif names_cluster and "cluster" not in values:
-        mistakes.append(
-            Mistake(
-                1,
-                "cluster",
-                "a destructive command requires an explicit cluster name",
-                "set the cluster name, such as cluster: lab",
-            )
-        )
-    params, more = _validate_all(values, [reference(notebook)] if notebook else [], overrides)
-    mistakes += [
-        replace(m, key=f"{OPTION} {m.key}") if m.key in overrides else replace(m, line=lines.get(m.key, 1))
-        for m in more
-    ]
-    _raise(mistakes, str(path))
-    assert params is not None
-    return params
+
+
+def _as_intended(name: str, value: Any) -> Any:
+    """Undo YAML's reading of an empty value as null, and of the word ``no`` as false."""
+    if (field := Params.model_fields.get(name)) is None:
+        return value
+    if value is None and isinstance(field.default, (str, list)):
+        return type(field.default)()
+    if value is False and "no" in get_args(field.annotation):
+        return "no"
+    return as_entries(value) if name == "mariadb_settings" else value
+
+
+def _for_plain_notebooks(
+    notebooks: Sequence[OwnNotebook], file: Mapping[str, Any], overrides: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Separate the values for plain notebooks from the built-in parameters. A value from the file can be both."""
+    defaults = {name: each.default for notebook in notebooks for name, each in notebook.parameters.items()}
+    values = {}
+    for source in (file, overrides):
+        for name, value in source.items():
+            is_own = name not in Params.model_fields or any(reads(notebook, name) for notebook in notebooks)
+            if is_own:
+                values[key_of(name)] = value if source is file else plain_value(value, defaults.get(name))
+            if not is_own or (source is file and is_valid_built_in(name, value)):
+                values[name] = value
+    return values
+
+
+def _validate_own_run(
+    values: dict[str, Any], notebooks: Sequence[OwnNotebook], texts: Collection[str], *, has_file: bool
+) -> tuple[Params | None, list[Mistake]]:
+    """Validate the parameters of a run without built-in notebooks, which needs neither ``cluster`` nor ``nodes``."""
+    if declared := declared_cluster(notebooks):
+        values.setdefault("cluster", declared)
+    hosts = with_host_names(values.get("hosts"))
+    lists_hosts = bool(hosts) and not values.keys() & {"nodes", "provider"}
+    default = Params.model_fields["cluster"].default
+    fallback = default if has_file and is_built(default) and not lists_hosts else record_name(notebooks[0])
+    built = is_built(cluster := values.get("cluster", fallback))
+    if built and lists_hosts and not all(each.plain for each in notebooks):
+        fix = f"give these hosts a name of their own, such as {OPTION} cluster=web"
+        return None, [Mistake(0, "hosts", f"the cluster {cluster} has its own nodes", fix)]
+    if hosts and not built and is_valid_built_in("hosts", hosts):
+        values["hosts"] = hosts
+        values.setdefault("nodes", list(dict.fromkeys(entry.partition("=")[0] for entry in hosts)))
+    return _validate_all(values, [each.reference for each in notebooks], texts, cluster)
 
 
 def changed_in(phase: str, namespace: Mapping[str, Any]) -> dict[str, Any]:
@@ -145,21 +213,42 @@ def mistakes_in(values: Mapping[str, Any]) -> list[Mistake]:
     return _validate_all(values, ())[1]
 
 
-def params_from_record(values: Mapping[str, Any], source: str, notebooks: Iterable[str] = ()) -> Params:
+def params_from_record(
+    values: Mapping[str, Any], source: str, notebooks: Iterable[str] = (), cluster: str = ""
+) -> Params:
     """Read the parameters that a run record or a plan has stored.
 
     Args:
         values: The stored values, by name.
         source: Where they were stored, for the error message.
         notebooks: The notebooks that they are for.
+        cluster: The name under which the run is recorded, if the values name no cluster.
 
     Raises:
         ParameterError: This version of swarmbook does not accept the values.
     """
-    params, mistakes = _validate_all({name: value for name, value in values.items() if name not in RETIRED}, notebooks)
+    given = {k: v for k, v in values.items() if k not in RETIRED and (k == "cluster" or not is_default(k, v))}
+    params, mistakes = _validate_all(given, notebooks, cluster=cluster)
     _raise(mistakes, source)
     assert params is not None
     return params
+
+
+def runbook_params(notebook: OwnNotebook, stored: Mapping[str, Any], variables: Mapping[str, Any]) -> Params:
+    """Return ``book.params`` for a runbook: the run's values, overridden by the variables of its parameters cell.
+
+    A default that the built-in parameter of the same name rejects, such as ``provider = "stripe"``, is only a variable.
+    """
+    known = Params.model_fields.keys() | declarations([notebook.reference], ()).keys()
+    values = {name: value for name, value in stored.items() if name in known}
+    for name, value in variables.items():
+        if (
+            name not in Params.model_fields
+            or value != notebook.parameters[name].default
+            or is_valid_built_in(name, value)
+        ):
+            values[name] = value
+    return params_from_record(values, f"the parameters of {notebook.path.name}", [notebook.reference])
 
 
 def differing(kept: Params, given: Params, named: Iterable[str] = ()) -> str:
@@ -172,26 +261,41 @@ def differing(kept: Params, given: Params, named: Iterable[str] = ()) -> str:
     return "\n".join(
         f"{name}: was {old.get(name, 'the default')!r}, now {new.get(name, 'the default')!r}"
         for name in old | new
-        if old.get(name) != new.get(name)
+        if old.get(name, old.get(name.removeprefix(PREFIX))) != new.get(name, new.get(name.removeprefix(PREFIX)))
     )
 
 
 def with_own_values(params: Params, values: Mapping[str, Any]) -> Params:
     """Return the parameters with those of ``values`` that are not built in. The values must be valid already."""
-    own = {name: value for name, value in values.items() if name not in Params.model_fields}
-    return ExtendedParams.model_construct(**(dict(params) | own)) if own else params
+    own = {key_of(name): value for name, value in values.items() if name not in Params.model_fields}
+    return ExtendedParams.model_construct(set(params.model_fields_set), **(dict(params) | own)) if own else params
 
 
 def _validate_all(
-    values: Mapping[str, Any], notebooks: Iterable[str], texts: Collection[str] = ()
+    values: Mapping[str, Any], notebooks: Iterable[str], texts: Collection[str] = (), cluster: str = ""
 ) -> tuple[Params | None, list[Mistake]]:
-    """Validate built-in parameters and those of the user's notebooks, which are read only if a name is unknown."""
+    """Validate built-in parameters and those of the user's notebooks. ``cluster`` replaces the default name."""
+    names = list(notebooks)
+    only_own = bool(names) and not any(name in PHASES for name in names)
+    only_plain = only_own and all(own_notebook(name).plain for name in names)
     unknown = values.keys() - Params.model_fields.keys() - RETIRED.keys()
-    declared = declarations(notebooks, unknown) if unknown else {}
+    unchecked = {
+        k: v for k, v in values.items() if k in unknown and (k.startswith(PREFIX) or (only_plain and k.isidentifier()))
+    }
+    unknown -= unchecked.keys()
+    declared = declarations(names, unknown) if unknown else {}
     own = {name: value for name, value in values.items() if name in unknown and name in declared}
-    params, mistakes = _validate({name: value for name, value in values.items() if name not in own})
+    built_in = {name: value for name, value in values.items() if name not in own and name not in unchecked}
+    if "hosts" in built_in and not built_in.keys() & {"nodes", "provider"}:
+        built_in["hosts"] = with_host_names(built_in["hosts"])
+    # The defaults describe a cluster, so they need not agree with the values for a user's notebook.
+    checked = () if only_plain else built_in if only_own else Params.model_fields
+    params, mistakes = _validate(({"cluster": cluster} if cluster else {}) | built_in, checked)
     mistakes += own_mistakes(own, declared, texts)
-    return (with_own_values(params, own) if params is not None and not mistakes else None), mistakes
+    if params is None or mistakes:
+        return None, mistakes
+    params.model_fields_set.intersection_update(built_in)
+    return with_own_values(params, own | unchecked), mistakes
 
 
 def _raise(mistakes: list[Mistake], source: str) -> None:

@@ -5,19 +5,21 @@ from __future__ import annotations
 import hashlib
 import importlib
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from swarmbook import __version__
 from swarmbook.book.forecast import PlannedBook, plan_step
-from swarmbook.book.notebook_plan import plan_notebook
+from swarmbook.book.notebook_plan import plan_notebook, review_of
 from swarmbook.book.step import Look, Step
 from swarmbook.model.change import NEW_NODE
 from swarmbook.model.notebooks import notebook_path
 from swarmbook.model.phases import PHASES, phase_of
 from swarmbook.model.plan import Cost, Plan
 from swarmbook.params import Params
-from swarmbook.params.own import own_notebook
+from swarmbook.params.own import own_notebook, stored_values
+from swarmbook.params.standalone import is_standalone
 from swarmbook.providers import provider_for
 from swarmbook.state.cluster import Cluster
 
@@ -68,5 +70,8 @@ def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
                 )
     finally:
         book.close()
-    parameters = params.model_dump(exclude={"confirm"})
-    return Plan(cluster.name, parameters, hashes, tuple(book.ahead.steps), costs, __version__)
+    own = [own_notebook(number) for number in numbers if number not in PHASES]
+    parameters = stored_values(params, own, defaults=not is_standalone(params, numbers))
+    reviews = {notebook.reference: review_of(notebook, parameters, cluster) for notebook in own}
+    plan = Plan(cluster.name, parameters, hashes, tuple(book.ahead.steps), costs, __version__, reviews=reviews)
+    return plan if plan.order == list(hashes) else replace(plan, sequence=tuple(hashes))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import tempfile
 from collections.abc import Sequence
 from datetime import datetime, timezone
 from pathlib import Path
@@ -63,6 +64,32 @@ def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple
     return approvals
 
 
+def missing_approval(file: Path | None, plan: Plan | None, signing: Signing, approvers: Path) -> str:
+    """Return why a run lacks the second approver that ``approvers`` requires; empty if it has one."""
+    if file is None or plan is None or plan.partial:
+        return "the run has no approved plan"
+    if not signing.personal:
+        return "the operator has no personal signing key"
+    with tempfile.TemporaryDirectory(prefix="swarmbook-") as folder:
+        # Only a signature proves that the operator holds the key.
+        proof, message = Path(folder, "proof"), b"operator"
+        try:
+            proof.write_bytes(signing.sign(message, trust=False))
+        except Unsigned as reason:
+            return f"the operator's key cannot sign: {reason}"
+        operator = verify(message, proof, [approvers])
+    if not operator.who:
+        return f"the operator's key, {operator.key}, is not listed"
+    if not any(_is_second_person(verdict, operator) for _, verdict in signatures_of(file, plan, [approvers])):
+        return f"no listed person other than the operator, {operator.who}, approved the plan"
+    return ""
+
+
+def _is_second_person(approver: Verdict, operator: Verdict) -> bool:
+    is_person = bool(approver.who) and not approver.who.startswith(CLUSTER_KEY)
+    return is_person and approver.key != operator.key and approver.who != operator.who
+
+
 def audit_approvals(record: Record, operator: Verdict, policy: Policy) -> tuple[str, ...]:
     """Verify the signed approvals in a run's folder, and describe each.
 
@@ -91,9 +118,8 @@ def audit_approvals(record: Record, operator: Verdict, policy: Policy) -> tuple[
                 next=f"if you trust the key, list it there, without a namespace or with {NAMESPACE}",
             )
         lines.append(f"by {verdict.who}, {verdict.key}" if verdict.who else f"by {verdict.key}, not checked")
-        is_person = bool(verdict.who) and not verdict.who.startswith(CLUSTER_KEY)
-        independent |= is_person and verdict.key != operator.key and verdict.who != operator.who
-    if policy.second_approver and not record.checks_only:
+        independent |= _is_second_person(verdict, operator)
+    if policy.second_approver and (record.unknown_effects or not record.checks_only):
         anonymous = not operator.who or operator.who.startswith(CLUSTER_KEY)
         if not files or anonymous or not independent:
             reason = (

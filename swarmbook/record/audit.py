@@ -136,7 +136,8 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
         raise AuditMismatch("there is no such folder", UNREADABLE)
     path = folder / ledger.FILE
     if not path.is_file():
-        raise AuditMismatch(f"this is not a run folder: no {ledger.FILE} in it", UNREADABLE)
+        advice = "to check the runs of all clusters: swarmbook history" if folder.name == "runs" else ""
+        raise AuditMismatch(f"this is not a run folder: no {ledger.FILE} in it", UNREADABLE, next=advice)
     data = path.read_bytes()
     if not data:
         raise AuditMismatch(f"{ledger.FILE} is empty: truncated", UNREADABLE)

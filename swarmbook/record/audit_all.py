@@ -83,7 +83,7 @@ def audit_all(
             code=Code.RECORD_NOT_READ,
         )
     reports = [audit(run, root, named, cluster=cluster, second_approver=second_approver) for run in runs]
-    chains = {run.name: _read_chain(run) for run in runs}
+    chains = {run.name: intact_chain(run) for run in runs}
     for at, report in enumerate(reports):
         successors = [r for r in reports[at + 1 :] if r.exit_code == 0 and _previous_run(chains, r) == runs[at].name]
         if report.code == Code.RECORD_UNFINISHED and successors and _was_extended(chains, runs[at].name, successors[0]):
@@ -103,7 +103,8 @@ def audit_all(
     return HistoryAudit(str(folder), tuple(reports), tuple(findings))
 
 
-def _read_chain(run: Path) -> Chain | None:
+def intact_chain(run: Path) -> Chain | None:
+    """Return a run's ledger; None if it is unreadable or its hash chain is broken."""
     try:
         return read_chain((run / ledger.FILE).read_bytes())
     except (OSError, BrokenChain):

@@ -25,6 +25,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.model.ledger import FORMAT, Ledger
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.plan import Approval, Plan
+from swarmbook.model.results import effects_flag
 from swarmbook.record import environment
 from swarmbook.record.chain import link_to_previous
 from swarmbook.record.journal import Journal
@@ -234,8 +235,8 @@ class Evidence:
     def chapter_began(self, chapter: Chapter) -> None:
         self._append("chapter", number=chapter.number, name=chapter.name, status="running")
 
-    def step_began(self, chapter: Chapter, title: str) -> None:
-        self._append("step", number=chapter.number, chapter=chapter.name, title=title, status="running")
+    def step_began(self, chapter: Chapter, title: str, **caveats: Any) -> None:
+        self._append("step", number=chapter.number, chapter=chapter.name, title=title, status="running", **caveats)
 
     def step_ended(self, step: StepRecord) -> None:
         counts = {"hosts": step.hosts, "changes": step.changes, "checks": step.checks, "failed": step.failed}
@@ -247,6 +248,7 @@ class Evidence:
             status=step.status,
             seconds=step.seconds,
             **counts,
+            **step.caveats,
         )
 
     def chapter_ended(self, record: ChapterRecord) -> None:
@@ -271,6 +273,7 @@ class Evidence:
             status=record.status,
             seconds=record.seconds,
             changes=record.changes,
+            **effects_flag(record.steps),
             **proof,
             **new,
         )
@@ -282,7 +285,12 @@ class Evidence:
     def ended(self, result: RunResult) -> str:
         """Write the last event, the manifest and the signature, and return one line about the record's status."""
         self._append(
-            "end", status=result.status, exit_code=result.exit_code, seconds=result.seconds, changes=result.changes
+            "end",
+            status=result.status,
+            exit_code=result.exit_code,
+            seconds=result.seconds,
+            changes=result.changes,
+            **effects_flag(result.steps),
         )
         self._save_head()
         if self.trouble is None:

@@ -10,7 +10,7 @@ from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import many
 from swarmbook.model import states
-from swarmbook.model.results import ChapterRecord
+from swarmbook.model.results import ChapterRecord, count_changes, effects_flag
 from swarmbook.record.page import framed, mark, note, table, verdict
 from swarmbook.record.reader import SUMMARY
 from swarmbook.record.runs import runs_in
@@ -57,14 +57,15 @@ def _row(folder: Path, prefix: str = "") -> tuple[str, list[object]]:
         status, seconds, changes = str(summary["status"]), float(summary["seconds"]), int(summary["changes"])
     except (OSError, ValueError, LookupError, TypeError, AttributeError):
         chapters, status, seconds, changes = [], states.RUNNING, 0.0, 0
-    failed = sum(step.failed for chapter in chapters for step in chapter.steps)
+    steps = [step for chapter in chapters for step in chapter.steps]
+    failed = sum(step.failed for step in steps)
     page = f"{folder.name}/report.html" if (folder / "report.html").exists() else f"{folder.name}/"
     cells: list[object] = [
         tag("a", folder.name, href=prefix + page),
         " ".join(chapter.number for chapter in chapters) or "nothing recorded",
-        mark(status),
+        mark(status, steps),
         f"{seconds:,.1f}",
-        f"{changes:,}",
+        count_changes(steps, noun=False) if effects_flag(steps) else f"{changes:,}",
         note(False, str(failed)) if failed else "0",
     ]
     return ("bad" if verdict(status)[0] == "bad" else ""), cells

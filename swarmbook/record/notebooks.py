@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import date, datetime
 from pathlib import Path
 from typing import Any
@@ -15,11 +15,14 @@ import nbformat
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_settled
 from swarmbook.model import states
+from swarmbook.model.notebooks import OwnNotebook
 from swarmbook.model.phases import step_id
 from swarmbook.model.results import StepRecord
-from swarmbook.model.step_output import read_outputs
+from swarmbook.model.step_output import output_warning, read_outputs, uncalled_warning
 
 PARAMETER_TAGS = ("parameters", "injected-parameters")
+#: The key in the metadata of a user's cell for the caveats that its source shows.
+_CAVEATS = "swarmbook"
 
 
 def read_notebook(path: Path) -> Any:
@@ -63,7 +66,24 @@ def recorded_step(cell: Any, number: str, chapter: str, title: str) -> StepRecor
         checked=shown.checks,
         commands=shown.commands,
     )
+    if isinstance(caveats := cell.metadata.get(_CAVEATS), Mapping) and step.status not in states.UNREACHED:
+        step = step.with_caveats({"warning": output_warning(cell.get("outputs", [])), **caveats})
     return step.counted(shown.counts)
+
+
+def mark_caveats(cells: Iterable[Any], notebook: OwnNotebook) -> None:
+    """Mark the cells that have unknown effects or an uncalled step. The cells are about to be executed."""
+    unknown = {cell.source.strip() for cell in notebook.cells if cell.number in notebook.unknown_cells}
+    numbers = {cell.source.strip(): cell.number for cell in notebook.cells}
+    uncalled = notebook.uncalled_steps()
+    for cell in (cell for cell in cells if cell.cell_type == "code"):
+        source, caveats = cell.source.strip(), dict[str, Any]()
+        is_edited = source not in numbers and "injected-parameters" not in cell.metadata.get("tags", [])
+        if source in unknown or is_edited:
+            caveats["unknown_effects"] = True
+        if names := uncalled.get(numbers.get(source, 0)):
+            caveats["warning"] = uncalled_warning(names[0])
+        cell.metadata[_CAVEATS] = caveats
 
 
 def recorded_steps(nb: Any, number: str, chapter: str) -> tuple[StepRecord, ...]:
@@ -76,7 +96,7 @@ def step_titles(nb: Any) -> list[str | None]:
     """Return each cell's step ID, or None if the cell is not a step's code.
 
     Headings above the ``parameters`` cell are front matter, and the cell that opens the book is not a step. After that
-    cell, code without a heading is named by its position.
+    cell, code without a heading is named by its position. A cell with a caveat is always a step.
     """
     tags = [cell.metadata.get("tags", []) for cell in nb.cells]
     start = max((i for i, cell_tags in enumerate(tags) if set(cell_tags) & set(PARAMETER_TAGS)), default=-1)
@@ -90,8 +110,9 @@ def step_titles(nb: Any) -> list[str | None]:
         if cell.cell_type == "code" and not opened and "open_book(" in cell.source:
             # A user's cell may also do work after opening the book, which the record must include.
             opened, is_step = True, re.search(r"\bbook\b", cell.source.partition("open_book(")[2])
-        untitled = f"Code cell {1 + sum(map(bool, titles))}" if opened else None
-        titles.append((title or untitled) if is_step and index > start else None)
+        is_step = is_step and index > start and (title or opened)
+        untitled = f"Code cell {1 + sum(map(bool, titles))}"
+        titles.append((title or untitled) if is_step or cell.metadata.get(_CAVEATS) else None)
     return titles
 
 
@@ -136,10 +157,12 @@ def plain(value: Any) -> Any:
     return value
 
 
-def count_steps(path: Path) -> int:
+def count_steps(path: Path, own: OwnNotebook | None = None) -> int:
     """Count a notebook's steps; 0 if it cannot be read, which is reported when it is run."""
     try:
         nb = nbformat.reads(read_settled(path), as_version=4)
     except Exception:
         return 0
+    if own is not None:
+        mark_caveats(nb.cells, own)
     return sum(1 for title in step_titles(nb) if title)

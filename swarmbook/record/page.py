@@ -11,6 +11,7 @@ from typing import Any
 
 from swarmbook.base.markup import Markup, escape, joined, tag
 from swarmbook.model import states
+from swarmbook.model.results import StepRecord
 
 #: The number of characters that fit into the narrowest column.
 _LONG_WORD = 20
@@ -27,14 +28,16 @@ _VERDICTS: Mapping[str, tuple[str, str, str]] = {
 }
 
 
-def verdict(status: str) -> tuple[str, str, str]:
+def verdict(status: str, steps: Iterable[StepRecord] = ()) -> tuple[str, str, str]:
     """Return the CSS class, symbol and label of a status."""
+    if status == states.COMPLETED and any(step.warning for step in steps):
+        return "warn", "!", "Completed with a warning"
     return _VERDICTS.get(status, ("warn", "?", status))
 
 
-def mark(status: str) -> Markup:
+def mark(status: str, steps: Iterable[StepRecord] = ()) -> Markup:
     """Render a status as a coloured label."""
-    kind, sign, text = verdict(status)
+    kind, sign, text = verdict(status, steps)
     return tag("span", f"{sign} {text if kind != 'good' else 'ok'}", class_=f"mark {kind}")
 
 

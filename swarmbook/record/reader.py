@@ -265,12 +265,14 @@ class _RecordBuilder:
         when, seconds = _time(event.get("time")), float(event.get("seconds") or 0)
         current = self._steps[self._open] if self._open is not None else None
         if current is None or (current.number, current.title) != (number, title) or status == states.RUNNING:
-            self._steps.append(StepRecord(number, chapter, title, states.RUNNING, began=when - seconds))
+            self._steps.append(
+                StepRecord(number, chapter, title, states.RUNNING, began=when - seconds).with_caveats(event)
+            )
             self._open = len(self._steps) - 1
         if status != states.RUNNING:
             assert self._open is not None
             step = replace(self._steps[self._open], status=status, seconds=seconds)
-            self._steps[self._open] = step.counted(Counts.from_json(event))
+            self._steps[self._open] = step.counted(Counts.from_json(event)).with_caveats(event)
             self._open = None
 
     def _see_check(self, event: Event) -> None:

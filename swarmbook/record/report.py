@@ -27,11 +27,12 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
     """
     cluster = str(record.parameters.get("cluster") or record.folder.parent.name)
     signature = signature or "unsigned"
+    has_cluster = record.host_keys or len(record.paths) < len(record.chapters) or not record.chapters
     parts: dict[str, tuple[str, Markup]] = {
         "difference": ("Changes since the last run", sections.difference(record, before)),
         "approval": ("Plan and approval", sections.approval(record)),
         "timeline": ("Timeline", lanes(record)),
-        "topology": ("Topology", topology(record)),
+        "topology": ("Topology", topology(record) if has_cluster else Markup("")),
         "checks": ("Checks", sections.checks(record)),
         "steps": ("Steps and commands", sections.steps(record)),
         "parameters": ("Parameters", sections.parameters(record)),

@@ -25,10 +25,10 @@ def runs_in(parent: Path) -> list[Path]:
         for path in parent.iterdir()
         if STAMP.fullmatch(path.name) and any((path / name).exists() for name in (SUMMARY, ledger.FILE))
     )
-    return sorted(folders, key=lambda path: _order(path.name))
+    return sorted(folders, key=lambda path: run_order(path.name))
 
 
-def _order(name: str) -> tuple[str, int]:
+def run_order(name: str) -> tuple[str, int]:
     """Return a sort key that orders runs from the same second numerically."""
     stamp, _, suffix = name.partition("Z")
     return stamp, int(suffix.lstrip("-") or 1)

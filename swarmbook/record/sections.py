@@ -12,7 +12,7 @@ from swarmbook.base.text import many, named
 from swarmbook.model import states
 from swarmbook.model.checks import Check, alike
 from swarmbook.model.record import Record
-from swarmbook.model.results import StepRecord
+from swarmbook.model.results import StepRecord, count_changes
 from swarmbook.model.transcript import Command
 from swarmbook.record.diff import Difference, State, compare
 from swarmbook.record.page import code, folded, mark, muted, note, span, table, utc, value_table, verdict
@@ -32,7 +32,7 @@ _SIGNS = {State.FIXED: "✔ ", State.BROKE: "✘ "}
 
 def head(record: Record, signature: str) -> Markup:
     """Render the verdict, the failures and the key figures. ``signature`` describes the signature's status."""
-    kind, sign, words = verdict(record.status)
+    kind, sign, words = verdict(record.status, record.steps)
     ended = next((c for c in record.reached if c.status != states.COMPLETED), None)
     where = f" in {ended.number} {ended.name}" if ended and record.status != states.COMPLETED else ""
     parts: list[object] = [tag("b", f"{sign} {words}{where}")]
@@ -43,6 +43,7 @@ def head(record: Record, signature: str) -> Markup:
         step.heading for step in record.steps if step.status == states.NOT_RUN and record.status == states.PARTIAL
     ]:
         parts.append(tag("p", f"Skipped: {'; '.join(skipped)}."))
+    parts += [tag("p", f"{step.heading}: {step.warning}.") for step in record.steps if step.warning]
     parts += [tag("pre", with_file(failure.text())) for failure in record.failures]
     if record.broken:
         broken = tag("b", f"■ The ledger failed verification: {record.broken}.")
@@ -74,9 +75,7 @@ def _describe_counts(record: Record) -> str:
     words = f"{many(total, 'check')}, {record.failed} failed"
     if record.status == states.COMPLETED and not record.failed:
         words = f"All {many(total, 'check')} passed" if total else "No checks"
-    return (
-        f"{words}; {many(record.changes, 'change')}" + (f"; {many(missed, 'notebook')} not run" if missed else "") + "."
-    )
+    return f"{words}; {count_changes(record.steps)}" + (f"; {many(missed, 'notebook')} not run" if missed else "") + "."
 
 
 def _tiles(record: Record, signature: str) -> Markup:
@@ -115,8 +114,8 @@ def difference(record: Record, before: Record | None) -> Markup:
     changed_parameters = [d for d in comparison.differences if d.kind == "parameter" and d.state is State.CHANGED]
     name = before.folder.name
     link = tag("a", name, href=f"../{name}/report.html") if (before.folder / "report.html").exists() else name
-    earlier = f" ({before.status}, {span(before.seconds)}, {many(before.changes, 'change')}): "
-    now = f"this run took {span(record.seconds)} and made {many(record.changes, 'change')}."
+    earlier = f" ({before.status}, {span(before.seconds)}, {count_changes(before.steps)}): "
+    now = f"this run took {span(record.seconds)} and {'had' if record.unknown_effects else 'made'} {count_changes(record.steps)}."
     ran = ", ".join(sorted(both)) or "none"
     return joined((
         tag("p", "Compared with ", link, earlier, now),
@@ -262,7 +261,7 @@ def steps(record: Record) -> Markup:
         proof, name = _PROOFS.get(chapter.proof, ""), f"{chapter.number} {chapter.name}"
         took = tag("small", span(chapter.seconds), class_="num")
         parts.append(
-            tag("h3", joined((name, mark(chapter.status), tag("small", proof) if proof else "", took), " "))
+            tag("h3", joined((name, mark(chapter.status, chapter.steps), tag("small", proof) if proof else "", took), " "))
         )  # fmt: skip
         file = chapter.notebook or f"{chapter.number}_{chapter.name}.ipynb"
         pages = [name for name in (file.replace(".ipynb", ".html"), file) if (record.folder / name).exists()]
@@ -282,14 +281,14 @@ class _Budget:
 def _step(step: StepRecord, budget: _Budget) -> Markup:
     counts = [
         many(step.hosts, "host") if step.hosts else "",
-        many(step.changes, "change"),
+        count_changes([step]),
         many(step.checks, "check") if step.checks else "",
         span(step.seconds),
     ]
     tail = joined(tag("span", text) for text in counts if text)
     summary = tag("p", step.summary[:_MAX_TEXT_LENGTH]) if step.summary else ""
     return folded(
-        joined((step.heading, mark(step.status)), " "), tail, joined((summary, _commands(step.commands, budget))),
+        joined((step.heading, mark(step.status, [step])), " "), tail, joined((summary, _commands(step.commands, budget))),
         printed=True
     )  # fmt: skip
 

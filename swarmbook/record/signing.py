@@ -29,6 +29,7 @@ from cryptography.hazmat.primitives.serialization import (
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.files import write_atomic, write_private
 from swarmbook.base.secrets import watch
+from swarmbook.model.rundir import approvers_file
 from swarmbook.record.journal import Journal
 from swarmbook.state.cluster import Cluster
 
@@ -209,8 +210,8 @@ class Signing:
         """Return the fingerprint of :meth:`public`."""
         return fingerprint(self.public())
 
-    def sign(self, message: bytes, namespace: str = NAMESPACE) -> bytes:
-        """Sign a message. A key that signs a record or a plan is added to the cluster's allowed signers.
+    def sign(self, message: bytes, namespace: str = NAMESPACE, *, trust: bool = True) -> bytes:
+        """Sign a message. With ``trust``, a key that signs a record or a plan joins the cluster's allowed signers.
 
         Raises:
             Unsigned: The key or the agent failed to sign.
@@ -225,7 +226,7 @@ class Signing:
                 signature = _ssh_keygen("-Y", "sign", "-q", "-n", namespace, "-f", str(key), stdin=message)
             except WorldError as error:
                 raise Unsigned(f"{self.source}: {_describe_error(error)}") from None
-        if namespace == NAMESPACE:
+        if trust and namespace == NAMESPACE:
             self._remember()
         return signature
 
@@ -297,7 +298,7 @@ def allowed_signers(root: Path, cluster: str, named: str | None = None) -> list[
     Args:
         root: The project directory.
         cluster: The cluster whose files apply; empty for none.
-        named: The only file to use. By default git's, the cluster's and the journal's files are used.
+        named: The only file to use. By default the project's, git's, the cluster's and the journal's files are used.
 
     Raises:
         UsageError: The named file is missing.
@@ -307,6 +308,7 @@ def allowed_signers(root: Path, cluster: str, named: str | None = None) -> list[
             raise UsageError("the allowed_signers file was not found", where=named)
         return [Path(named).expanduser()]
     files = [Path(text).expanduser() for text in [git_config(root, "gpg.ssh.allowedSignersFile")] if text]
+    files = [*filter(None, [approvers_file(root)]), *files]
     with contextlib.suppress(ValueError):  # not a valid cluster name
         files += [root / "clusters" / cluster / "allowed_signers", Journal(root, cluster).signers]
     return [file for file in files if file.is_file()]

@@ -322,6 +322,9 @@ def summary(plan: Plan) -> str:
     unknown = sum(bool(step.unknown) for step in plan.steps)
     where = f" on {many(len(hosts), 'host')}" if hosts else ""  # cluster-wide changes have no host
     words = f"{many(count, 'change')}{where}" if count else "nothing to change"
+    if cells := sum(len(review.unknown_cells) for review in plan.reviews.values()):
+        words = (f"{words}, " if count else "") + f"{many(cells, 'cell')} with unknown effects"
+        unknown = sum(bool(step.unknown) for step in plan.steps if step.phase not in plan.reviews)
     return words + (f", {many(unknown, 'step')} not known yet" if unknown else "")
 
 

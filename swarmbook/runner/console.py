@@ -8,7 +8,7 @@ import os
 import shutil
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
@@ -18,6 +18,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.text import many, truncate
 from swarmbook.model import states
 from swarmbook.model.phases import step_title
+from swarmbook.model.results import count_changes
 
 if TYPE_CHECKING:
     from swarmbook.model.results import ChapterRecord, RunResult, StepRecord
@@ -86,20 +87,22 @@ class Console:
             )
 
     def step_finished(self, step: StepRecord) -> None:
-        seconds, mark = f"{step.seconds:.1f} s".rjust(8), self._mark(step.status)
+        seconds, mark = f"{step.seconds:.1f} s".rjust(8), self._mark(step.status, [step])
         title = truncate(step.heading, _TITLE_WIDTH, self.dots)
-        acted = step.hosts or step.changes or step.checks
+        acted = step.hosts or step.changes or step.checks or step.unknown_effects
         columns = [
             f"{step.number} {step.chapter}".ljust(self._label_width),
             title.ljust(_TITLE_WIDTH),
             (many(step.hosts, "host") if step.hosts else "").rjust(8),
-            (many(step.changes, "change") if acted else "").rjust(11),
+            (count_changes([step]) if acted else "").rjust(11),
             seconds,
             f" {mark}",
         ]
         if self.tty and shutil.get_terminal_size().columns < sum(map(len, columns)) + 2 * len(columns):
             columns = [seconds, f"{step.number} {title}", mark]
         self.line("  ".join(columns))
+        if step.warning:
+            self.line(f"  warning: {step.warning}")
         if self._bar is not None:
             self._bar.update(1)
 
@@ -123,16 +126,23 @@ class Console:
         for chapter in result.chapters:
             ran = chapter.status != states.NOT_RUN
             seconds = f"{chapter.seconds:.1f}" if ran else ""
-            changes = str(chapter.changes) if ran else ""
+            changes = count_changes(chapter.steps, noun=False) if ran else ""
             rows.append(
                 (
                     f"{chapter.number} {chapter.name}",
                     seconds,
                     changes,
-                    f"{self._mark(chapter.status)} {chapter.proof}".rstrip(),
+                    f"{self._mark(chapter.status, chapter.steps)} {chapter.proof}".rstrip(),
                 )
             )
-        rows.append(("total", f"{result.seconds:.1f}", str(result.changes), self._mark(result.status)))
+        rows.append(
+            (
+                "total",
+                f"{result.seconds:.1f}",
+                count_changes(result.steps, noun=False),
+                self._mark(result.status, result.steps),
+            )
+        )
         widths = [max(len(row[i]) for row in rows) for i in range(4)]
         lines = [f"{a:<{widths[0]}}  {b:>{widths[1]}}  {c:>{widths[2]}}  {d}".rstrip() for a, b, c, d in rows]
         ruler = self.rule * (sum(widths) + 6)
@@ -168,9 +178,9 @@ class Console:
                 os.close(devnull)
             self.stream = io.StringIO()
 
-    def _mark(self, status: str) -> str:
+    def _mark(self, status: str, steps: Iterable[StepRecord]) -> str:
         if status == states.COMPLETED:
-            return self.good
+            return "warning" if any(step.warning for step in steps) else self.good
         if status == states.NOT_RUN:
             return "not run"
         return self.bad if status == states.FAILED else f"{self.bad} {status}"

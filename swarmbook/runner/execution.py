@@ -140,6 +140,7 @@ class Execution:
         self.limit, self.grace = limit, grace
         self.copies: dict[str, Any] = {}
         self.log_output = False
+        self.allow_exit = self.exited = False
         self.unsaved = False
         self.stuck = False
         self.begun = asyncio.Event()
@@ -279,7 +280,7 @@ class Execution:
                 self.save()
             finally:
                 self.notify("cell_finished", cell, index, total, status, cell.metadata.papermill["duration"])
-            if status != COMPLETED:
+            if status != COMPLETED or self.exited:
                 return status
         return COMPLETED
 
@@ -350,7 +351,10 @@ class Execution:
             return COMPLETED
         except CellExecutionError as error:
             first = next((o for o in cell.outputs if o.output_type == "error"), None)
-            if first is None or (first.ename == "SystemExit" and first.evalue in ("", "0")):
+            self.exited = first is not None and first.ename == "SystemExit" and first.evalue in ("", "0")
+            if self.exited and self.allow_exit:
+                return COMPLETED
+            if first is None or self.exited:
                 # papermill treats exit(0) as success, although the later cells did not run.
                 cell.outputs.insert(0, _error(error.ename, f"the cell exited the notebook: {error.evalue}"))
             return FAILED

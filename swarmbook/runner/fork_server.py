@@ -27,10 +27,11 @@ _POLL_S = 1.0
 _FAST_POLL_S = 0.01
 
 
-def serve() -> None:
+def serve(preload: bool = True) -> None:
     """Fork a kernel for each request. This returns only in a kernel, when that kernel has finished."""
     gc.disable()  # imported objects are never freed; each kernel enables the collector again
-    _warm(PhaseId.PROVISION)  # takes about as long as the runner's own startup; importing all phases would delay it
+    if preload:
+        _warm(PhaseId.PROVISION)  # takes about as long as the runner's own startup; importing all phases would delay it
     # A headless notebook needs no debugger, and importing it takes a tenth of a second.
     with blocked_imports("debugpy"):
         from ipykernel.kernelapp import launch_new_instance
@@ -38,7 +39,7 @@ def serve() -> None:
         with contextlib.suppress(ImportError):  # otherwise each kernel would retry this import
             importlib.import_module("ipykernel.debugger")
 
-    request = _next_kernel()
+    request = _next_kernel(preload)
     gc.freeze()  # pages that the collector does not touch stay shared
     gc.enable()
     sys.argv = ["ipykernel", *request["argv"]]
@@ -66,9 +67,8 @@ def _exit_code(pid: int) -> int | None:
     return found.si_status if found.si_code == os.CLD_EXITED else -found.si_status
 
 
-def _next_kernel() -> dict[str, Any]:
+def _next_kernel(preload: bool) -> dict[str, Any]:
     """Serve requests. In each forked child, return the request that created it."""
-    warm = False
     kernels: dict[int, int] = {}  # the read end of each kernel's pipe, by PID; -1 once the kernel has closed it
     partial_line = b""
     while True:
@@ -102,8 +102,8 @@ def _next_kernel() -> dict[str, Any]:
             os.close(write_end)
             kernels[pid] = read_end
             _report(order=request["number"], pid=pid)
-        if not warm:  # the first notebook has started by now
-            warm = True
+        if preload:  # the first notebook has started by now
+            preload = False
             _warm()
 
 

@@ -17,7 +17,7 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-_START = "import sys; sys.path = [p for p in sys.path if p]; from swarmbook.runner.fork_server import serve; serve()"
+_START = "import sys; sys.path = [p for p in sys.path if p]; from swarmbook.runner.fork_server import serve; serve({})"
 _POLL_S = 0.01
 #: Timeout for the server to import everything and fork, even on a busy computer.
 _FORK_TIMEOUT_S = 120.0
@@ -29,10 +29,11 @@ class ForkServer:
     """The client side of the fork server. A request starts the server if it is not running.
 
     ``env`` is the server's environment. Values that modules read from it at import time apply to every kernel.
+    With ``preload``, the server also imports the modules of the built-in notebooks.
     """
 
-    def __init__(self, env: Mapping[str, str]) -> None:
-        self._env = dict(env)
+    def __init__(self, env: Mapping[str, str], *, preload: bool = True) -> None:
+        self._env, self._preload = dict(env), preload
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 - the server's stderr; closed by close()
         self._process: subprocess.Popen[bytes] | None = None
         self._orders = 0
@@ -65,7 +66,7 @@ class ForkServer:
         """Start the server, which imports its modules in the background."""
         self._end()
         self._process = subprocess.Popen(
-            [sys.executable, "-c", _START],
+            [sys.executable, "-c", _START.format(self._preload)],
             env=self._env,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -185,11 +186,11 @@ class Fork:
 _ahead: ForkServer | None = None
 
 
-def start_ahead() -> None:
+def start_ahead(*, preload: bool = True) -> None:
     """Start the fork server early, so that it and this process run their imports in parallel."""
     global _ahead
     if _ahead is None and sys.platform == "linux":
-        _ahead = ForkServer(os.environ)
+        _ahead = ForkServer(os.environ, preload=preload)
         _ahead.start()
         atexit.register(_ahead.close)
 

@@ -21,7 +21,7 @@ from swarmbook.model.phases import CUSTOM_CELL, step_title
 from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
 from swarmbook.record.evidence import BY_HAND, Evidence
-from swarmbook.record.notebooks import read_notebook, recorded_step, step_titles
+from swarmbook.record.notebooks import mark_caveats, read_notebook, recorded_step, step_titles
 from swarmbook.record.runs import new_folder
 from swarmbook.record.signing import Signing
 from swarmbook.runner.console import Console
@@ -116,6 +116,8 @@ class InteractiveRecord:
             assert self._evidence is not None
             self._evidence.step_began(self._chapter, self._title)
         self._cell = v4.new_code_cell(source, metadata={"papermill": {"start_time": _now(), "status": states.RUNNING}})
+        if self._chapter.own is not None:
+            mark_caveats([self._cell], self._chapter.own)
         self._nb.cells += [v4.new_markdown_cell(f"## {step_title(self._title)}"), self._cell]
         sys.stdout, sys.stderr = _RecordingStream(sys.stdout, self._cell), _RecordingStream(sys.stderr, self._cell)
 

@@ -19,7 +19,7 @@ from pathlib import Path
 from queue import Empty
 from typing import Any, TypeVar
 
-from jupyter_client.kernelspec import KernelSpec
+from jupyter_client.kernelspec import KernelSpec, find_kernel_specs
 from jupyter_client.manager import AsyncKernelManager
 
 from swarmbook.base import probe_cache
@@ -79,6 +79,11 @@ def _own_kernel() -> KernelSpec:
     return KernelSpec(argv=argv, display_name="Python 3", language="python", metadata=metadata)
 
 
+def kernel_for(name: str, language: str) -> str:
+    """Return the kernel for a plain notebook. This interpreter replaces a Python kernel that is not installed."""
+    return name if language != "python" or (name != OWN and name in find_kernel_specs()) else OWN
+
+
 class Kernel:
     """One new kernel process and its client. It is bound to the event loop that started it."""
 
@@ -108,6 +113,10 @@ class Kernel:
         spec = self.km.kernel_spec
         return str(spec.argv[0]) if spec is not None else self.km.kernel_name
 
+    @property
+    def _is_python(self) -> bool:
+        return self.km.kernel_spec is not None and self.km.kernel_spec.language == "python"
+
     async def spawn(self, env: Mapping[str, str], cwd: str | None) -> None:
         """Start the process, which then boots in the background."""
         with self.log_path.open("wb") as sink:  # keep the kernel's own output off the terminal
@@ -115,7 +124,9 @@ class Kernel:
                 extra_arguments=[
                     "--HistoryManager.hist_file=:memory:",
                     f"--IPKernelApp.exec_lines={_EXIT_WITH_RUNNER}",
-                ],
+                ]
+                if self._is_python
+                else [],
                 env={**os.environ, "PYDEVD_DISABLE_FILE_VALIDATION": "1", **env},
                 cwd=cwd,
                 stdin=subprocess.DEVNULL,
@@ -207,8 +218,8 @@ class Kernel:
         ended = False
         try:
             if self.km.has_kernel and await self.km.is_alive():
-                if now:
-                    await self.km.shutdown_kernel(now=True)
+                if now or not self._is_python:
+                    await self.km.shutdown_kernel(now=now)
                 else:
                     await self._request_exit()
             ended = True
@@ -308,7 +319,7 @@ class KernelPool:
         try:
             await kernel.spawn({**self._env, probe_cache.FOLDER: str(shared)}, self._cwd)
             await kernel.ready(timeout)
-            if warm_up:
+            if warm_up and name == OWN:
                 request_id = kernel.kc.execute(warm_up, silent=True, store_history=False)
                 with contextlib.suppress(Empty):
                     await kernel._get(kernel.kc.iopub_channel, request_id, timeout, state="idle")

@@ -66,6 +66,7 @@ class SwarmbookEngine:
         pool: KernelPool | None = None,
         stop: StopSignals | None = None,
         log_output: bool = False,
+        allow_exit: bool = False,
         reword: Callable[[str], str] | None = None,
         stdout_file: Any = None,
         stderr_file: Any = None,
@@ -89,6 +90,7 @@ class SwarmbookEngine:
             pool: The pool that provides the kernel.
             stop: The caller's signal handler, if it already has one.
             log_output: Also log the cells' output, as papermill does.
+            allow_exit: ``sys.exit(0)`` ends the notebook successfully, as under papermill. By default it is a failure.
             reword: Transforms the text of each Markdown cell in the executed copy.
             stdout_file: A file that receives a copy of the cells' standard output.
             stderr_file: A file that receives a copy of the cells' standard error.
@@ -114,6 +116,7 @@ class SwarmbookEngine:
                 kernels = pool or stack.enter_context(KernelPool(env=env, cwd=kernel_cwd))
                 run = Execution(nb, target, kernels, signals, listener, timeout or execution_timeout, grace)
                 run.copies, run.log_output = {"stdout": stdout_file, "stderr": stderr_file}, log_output
+                run.allow_exit = allow_exit
                 return kernels.run(run.main(kernel_name, start_timeout))
 
         try:

@@ -10,6 +10,7 @@ import os
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,7 @@ import nbformat
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ERROR_MIME, Interrupted, exit_code_for
+from swarmbook.base.extensions import extension
 from swarmbook.base.files import write_atomic
 from swarmbook.base.secrets import mask, mask_data, register_references, watch
 from swarmbook.base.shadows import shadows
@@ -25,15 +27,15 @@ from swarmbook.model import states
 from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.notebooks import INJECTED
 from swarmbook.model.plan import Approval, Plan
-from swarmbook.model.results import Chapter, ChapterRecord, RunResult
+from swarmbook.model.results import Chapter, ChapterRecord, RunResult, effects_flag
 from swarmbook.model.rundir import RunFolder
-from swarmbook.params import Params
-from swarmbook.params.names import for_cluster
+from swarmbook.params.own import is_default, notebook_values
 from swarmbook.params.schema import phase_params
 from swarmbook.record.evidence import Evidence
 from swarmbook.record.notebooks import (
     PARAMETER_TAGS,
     count_steps,
+    mark_caveats,
     parameter_names,
     plain,
     read_notebook,
@@ -43,7 +45,7 @@ from swarmbook.record.notebooks import (
 )
 from swarmbook.runner.console import Console
 from swarmbook.runner.failure import OnFailure, collect_failure_logs
-from swarmbook.runner.kernels import OWN, KernelPool, log
+from swarmbook.runner.kernels import OWN, WARM_UP, KernelPool, kernel_for, log
 from swarmbook.runner.papermill_engine import register
 from swarmbook.runner.stop import StopSignals
 
@@ -63,12 +65,15 @@ class _StepListener:
     # The engine's Listener interface:
 
     def notebook_started(self, nb: Any) -> None:
+        if self.chapter.own is not None:
+            mark_caveats(nb.cells, self.chapter.own)
         self.titles = step_titles(nb)
 
     def cell_started(self, cell: Any, index: int, total: int) -> None:
         self.title = self.titles[index] or ""
         if self.title:  # before the cell runs, so that the kernel's events are attributed to this step
-            self.evidence.step_began(self.chapter, self.title)
+            step = recorded_step(cell, self.chapter.number, self.chapter.name, self.title)
+            self.evidence.step_began(self.chapter, self.title, **step.caveats)
         self.console.step_started(self.chapter.number, self.chapter.name, self.title)
 
     def cell_output(self, cell: Any, index: int, output: Any) -> None:
@@ -150,8 +155,9 @@ def run_chapters(
     def result(current_status: str) -> RunResult:
         return RunResult(folder, current_status, exit_code, round(time.monotonic() - began, 3), tuple(records))
 
+    warm_up = None if all(c.own and c.own.plain for c in chapters) else WARM_UP
     with StopSignals() as stop:
-        with KernelPool(env=env, cwd=cwd, notebooks=len(chapters)) as pool:
+        with KernelPool(env=env, cwd=cwd, notebooks=len(chapters), warm_up=warm_up) as pool:
             if chapters:
                 pool.warm()  # boots while the notebooks are read
             evidence.began(
@@ -159,7 +165,9 @@ def run_chapters(
                 {key: plain(value) for c in chapters for key, value in c.parameters.items() if key != "confirm"},
             )
             evidence.planned(plan, approvals)
-            console.run_started([(c.number, c.name) for c in chapters], sum(count_steps(c.path) for c in chapters))
+            console.run_started(
+                [(c.number, c.name) for c in chapters], sum(count_steps(c.path, c.own) for c in chapters)
+            )
             for index, chapter in enumerate(chapters):
                 if stop.requested:
                     status, exit_code = states.INTERRUPTED, Interrupted.exit_code
@@ -232,6 +240,20 @@ def summarize(result: RunResult, console: Console) -> None:
         console.note(f"summary.json could not be written: {error}")
 
 
+def _injected(chapter: Chapter, cluster: str) -> dict[str, Any]:
+    """Return the variables that papermill sets after the notebook's parameters cell."""
+    stored, own = chapter.parameters, chapter.own
+    if own is None:
+        # A notebook from an earlier release does not declare the parameters that its phase has gained since.
+        known = {*parameter_names(read_notebook(chapter.path), chapter.path), *phase_params(chapter.number)}
+        return {key: plain(value) for key, value in stored.items() if key in known}
+    values = notebook_values(own, stored, cluster)
+    if not own.plain:
+        given = {key: value for key, value in stored.items() if not is_default(key, value)} | {"cluster": cluster}
+        values[INJECTED] = {"notebook": own.reference, "checks_only": chapter.checks_only, "parameters": given}
+    return dict(plain(values))
+
+
 def _execute(
     chapter: Chapter,
     folder: Path,
@@ -252,32 +274,29 @@ def _execute(
     status, exit_code = states.COMPLETED, 0
     since = time.time()
     try:
-        nb = read_notebook(chapter.path)
-        # A notebook from an earlier release does not declare the parameters that its phase has gained since.
-        known = {*parameter_names(nb, chapter.path), *(() if chapter.own else phase_params(chapter.number))}
-        parameters = {key: plain(value) for key, value in chapter.parameters.items() if key in known}
-        if chapter.own is not None:
-            fields = Params.model_fields
-            changed = {k: v for k, v in chapter.parameters.items() if k not in fields or v != fields[k].default}
-            parameters[INJECTED] = {
-                "notebook": chapter.own.reference,
-                "checks_only": chapter.checks_only,
-                "parameters": plain(changed),
-            }
+        parameters = _injected(chapter, evidence.cluster.name if evidence.cluster else "")
+        has_cluster = chapter.own is None or (evidence.cluster is not None and evidence.cluster.exists())
+        reword = (
+            partial(extension("adapt_examples"), parameters=chapter.parameters, file=chapter.file)
+            if has_cluster
+            else None
+        )
+        plain_notebook = chapter.own if chapter.own and chapter.own.plain else None
         execute_notebook(
             str(chapter.path).replace("{", "{{").replace("}", "}}"),  # papermill formats paths
             None,
             parameters=parameters,
             engine_name="swarmbook",
-            kernel_name=OWN,
-            language="python",
+            kernel_name=kernel_for(plain_notebook.kernel, plain_notebook.language) if plain_notebook else OWN,
+            language=plain_notebook.language if plain_notebook else "python",
+            allow_exit=plain_notebook is not None,
             progress_bar=False,
             save_path=target,
             pool=pool,
             stop=stop,
             listener=steps,
             timeout=cell_timeout_s,
-            reword=lambda text: for_cluster(text, chapter.parameters, chapter.file),
+            reword=reword,
         )
     except PapermillExecutionError as failure:
         error = {"ename": str(failure.ename), "evalue": str(failure.evalue), **steps.code}
@@ -299,7 +318,7 @@ def _execute(
     record = ChapterRecord(chapter.number, chapter.name, status, notebook=chapter.notebook, error=error)
     record = _from_notebook(record, target, since)
     record = replace(record, seconds=round(time.monotonic() - began, 3))
-    if chapter.before and record.status == states.COMPLETED:
+    if chapter.before and record.status == states.COMPLETED and not effects_flag(record.steps):
         record = replace(record, proof="drifted" if record.changes else "verified")
     if error is not None:
         console.chapter_failed(record, target)

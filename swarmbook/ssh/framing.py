@@ -39,12 +39,12 @@ class Frame:
 
     mark: str = field(default_factory=lambda: f"swarmbook-{secrets.token_hex(8)}")
 
-    def command(self, user: str, *words: str) -> str:
-        """Return the login shell's command line that runs ``words`` as root, with sudo if necessary.
+    def command(self, user: str, *words: str, root: bool = True) -> str:
+        """Return the login shell's command line that runs ``words``. With ``root``, it uses sudo if necessary.
 
         The words may contain only characters that every shell treats literally inside quotes.
         """
-        sudo = () if user == "root" else ("sudo", "-n")
+        sudo = () if user == "root" or not root else ("sudo", "-n")
         arguments = (
             "sh",
             "-c",

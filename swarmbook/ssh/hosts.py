@@ -78,6 +78,8 @@ class Host:
 
     #: The default command timeout, in seconds.
     timeout_s: float = DEFAULT_TIMEOUT_S
+    #: Whether commands run as root by default. Otherwise they run as the login user.
+    as_root = True
 
     def __init__(
         self,
@@ -239,8 +241,9 @@ class Host:
         quiet: bool = False,
         most: int = MAX_OUTPUT_BYTES,
         flow: Flow | None = None,
+        root: bool | None = None,
     ) -> Output:
-        """Run a shell command as root.
+        """Run a shell command.
 
         Args:
             command: The command, as typed at a root shell. Several lines form an ``sh`` script.
@@ -249,6 +252,7 @@ class Host:
             quiet: Omit the command from the transcript, as for polling.
             most: The output limit in bytes.
             flow: Streamed input and output.
+            root: Overrides :attr:`as_root`.
 
         Raises:
             CommandFailed: The command failed or timed out. Even without ``check``, this is raised if the command was
@@ -259,7 +263,13 @@ class Host:
         """
         self._refuse_changes()
         limit_s = timeout_s or self.timeout_s
-        return self._run(command, check=check, timeout_s=limit_s, quiet=quiet, most=most, flow=flow or Flow())
+        return self._run(
+            command, check=check, timeout_s=limit_s, quiet=quiet, most=most, flow=flow or Flow(), root=root
+        )
+
+    @property
+    def _login_command(self) -> str:
+        return f"swarmbook ssh {self.name}"
 
     def _refuse_changes(self) -> None:
         if self._read_only():
@@ -274,6 +284,7 @@ class Host:
         quiet: bool,
         most: int = MAX_OUTPUT_BYTES,
         flow: Flow = Flow(),  # noqa: B008 - frozen
+        root: bool | None = None,
     ) -> Output:
         started = time.monotonic()
         frame = Frame()
@@ -284,7 +295,7 @@ class Host:
         try:
             with progress, calling(Kind.SSH, self.name):
                 channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.timeout_s))
-                line = frame.command(self.node.user, *bounded)
+                line = frame.command(self.node.user, *bounded, root=self.as_root if root is None else root)
                 output = execute(
                     channel, line, timeout_s + GRACE_S, most, frame.stdin_chunks(command, flow.sent), output_filter
                 )
@@ -297,7 +308,7 @@ class Host:
                 where=f"{self.name}: {mask(command)[:500]}",
                 wanted=f"at most {most >> 10:,} KiB",
                 seen=f"the limit was exceeded after {time.monotonic() - started:.1f} s",
-                next=f"log in and find the source of the output: swarmbook ssh {self.name}",
+                next=f"log in and find the source of the output: {self._login_command}",
                 code=Code.OUTPUT_TOO_LONG,
             ) from None
         except TimeoutError:
@@ -336,7 +347,7 @@ class Host:
                 where=f"{self.name}: {mask(command)[:500]}",
                 wanted="exit 0",
                 seen=f"exit {output.exit}\n{mask(output.stderr.strip() or output.stdout.strip())[-1500:]}",
-                next=f"log in to investigate: swarmbook ssh {self.name}"
+                next=f"log in to investigate: {self._login_command}"
                 + ("; if the node is only slow, increase wait_timeout" if output.exit == 124 else ""),
                 code=Code.COMMAND_TIMED_OUT if output.exit == 124 else None,
             )
@@ -360,7 +371,7 @@ class Host:
         )
 
     def put(self, path: str, content: str | bytes | Path, mode: int = 0o644) -> None:
-        """Write a file on the node atomically, as root.
+        """Write a file on the node atomically.
 
         Args:
             path: The absolute path on the node.
@@ -416,12 +427,12 @@ class Host:
 
     @contextlib.contextmanager
     def stream(self, *words: str) -> Iterator[Any]:
-        """Start a command as root, and yield a socket-like object for its standard input and output."""
+        """Start a command, and yield a socket-like object for its standard input and output."""
         frame = Frame()
         channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.timeout_s))
         with contextlib.closing(channel):
             channel.settimeout(self.timeout_s)
-            channel.exec_command(frame.command(self.node.user, *words))
+            channel.exec_command(frame.command(self.node.user, *words, root=self.as_root))
             banner = b""
             while not banner.endswith(frame.start_marker):
                 byte = channel.recv(1)

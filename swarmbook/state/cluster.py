@@ -38,6 +38,7 @@ from swarmbook.base import secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import LockHeld, OutOfOrder, WorldError
 from swarmbook.base.files import write_atomic, write_private
+from swarmbook.base.gitignore import ignore
 from swarmbook.base.text import subject
 from swarmbook.model.formats import Format
 from swarmbook.model.node import Identity, Jump, Node, known_name
@@ -217,7 +218,10 @@ class Cluster:
         self, name: str, reference: str = "generate", make: Callable[[], str] = secrets.password
     ) -> secrets.Secret:
         """Return a secret of this cluster; see :func:`swarmbook.base.secrets.resolve`."""
-        return secrets.resolve(name, reference, self.secrets_folder, make)
+        secret = secrets.resolve(name, reference, self.secrets_folder, make)
+        if reference == "generate" and self._staging is None:
+            ignore(self.folder.parent)
+        return secret
 
     def replace_secret(self, name: str, make: Callable[[], str], *, keep: bool = False) -> None:
         """Replace a secret with a new value from ``make``.
@@ -351,6 +355,7 @@ class Cluster:
             return
         self.folder.mkdir(parents=True, exist_ok=True)
         self.folder.chmod(0o700)  # even if the folder already existed
+        ignore(self.folder.parent)
         lock = filelock.FileLock(self.folder / "lock", mode=0o600)
         try:
             lock.acquire(timeout=0)

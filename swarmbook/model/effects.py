@@ -1,0 +1,96 @@
+"""Find the code in a runbook that works outside its steps, and the steps that it never calls.
+
+This analysis catches oversights. It is not a sandbox: a step or a look is trusted to do what it declares.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterable, Iterator, Mapping
+
+#: Calls that change nothing, or that only declare a step.
+_HARMLESS = frozenset((
+    "open_book", "globals", "look", "sh", "Check", "book.secret", "print", "display", "dataclass", "Path", "re.compile",
+    "len", "range", "sorted", "min", "max", "sum", "str", "int", "float", "bool", "list", "dict", "set", "tuple",
+))  # fmt: skip
+_READ_ONLY_SQL = re.compile(r"\s*(SELECT|SHOW)\b(?!.*\bINTO\b)", re.IGNORECASE | re.DOTALL)
+
+
+def _name(node: ast.AST) -> str:
+    return ast.unparse(node).removeprefix("swarmbook.")
+
+
+def _defines_step(node: ast.AST) -> bool:
+    if isinstance(node, ast.ClassDef):
+        return any(_name(base).partition("[")[0] == "Step" for base in node.bases)
+    return isinstance(node, ast.FunctionDef) and any(_name(each).startswith("look(") for each in node.decorator_list)
+
+
+def definitions(trees: Iterable[ast.Module]) -> dict[str, bool]:
+    """Tell for each top-level function and step class, by name, whether it is a step."""
+    statements = (node for tree in trees for node in tree.body)
+    return {
+        node.name: _defines_step(node)
+        for node in statements
+        if isinstance(node, ast.FunctionDef) or (isinstance(node, ast.ClassDef) and _defines_step(node))
+    }
+
+
+def is_declared(node: ast.AST, defined: Mapping[str, bool]) -> bool:
+    """Tell whether code only defines names and calls steps. ``defined`` comes from :func:`definitions`.
+
+    Example:
+        >>> [is_declared(ast.parse(code), {}) for code in ("Publish(3)(book)", "book.run('reboot')")]
+        [True, False]
+    """
+    children: Iterable[ast.AST] = ast.iter_child_nodes(node)
+    match node:
+        case ast.FunctionDef() | ast.AsyncFunctionDef():  # the body runs only when the function is called
+            children = [*node.decorator_list, node.args]
+        case ast.Call(ast.Call() as inner, [ast.Lambda()]) if _name(inner.func) == "look":
+            children = [inner]
+        case ast.Call(step, [ast.Name("book")], []):
+            constructor = step.func if isinstance(step, ast.Call) else step
+            if not defined.get(_name(constructor).rpartition(".")[2], True):
+                return False
+            children = [step] if isinstance(constructor, ast.Call) else ast.iter_child_nodes(step)
+        case ast.Call(function, [ast.Constant(str(query)), *_]) if _name(function) == "book.sql":
+            if not _READ_ONLY_SQL.match(query):
+                return False
+        case ast.Call(function) if not defined.get(_name(function), _name(function) in _HARMLESS):
+            return False
+    return all(is_declared(child, defined) for child in children)
+
+
+def uncalled_steps(cells: Mapping[int, ast.Module | str]) -> dict[int, list[str]]:
+    """Return the steps that no cell uses, by the cell that defines them. A cell that cannot be parsed is text.
+
+    Example:
+        >>> uncalled_steps({3: ast.parse("class Publish(Step): ..."), 4: ast.parse("step = Publish()")})
+        {3: ['Publish']}
+    """
+    statements = [(number, node) for number, cell in cells.items() if not isinstance(cell, str) for node in cell.body]
+    used = {word for cell in cells.values() if isinstance(cell, str) for word in re.findall(r"\w+", cell)}
+    classes = {node.name for _, node in statements if isinstance(node, ast.ClassDef)}
+    instances = []
+    for _, node in statements:
+        match node:
+            case ast.Expr(ast.Name()):
+                pass
+            case ast.Expr(ast.Call(ast.Name(name))) if name in classes:
+                pass
+            case ast.Assign([ast.Name(variable)], ast.Call(ast.Name(name)) as call) if name in classes:
+                instances.append((variable, call))
+            case _:
+                used.update(_names_read(node))
+    used |= {name for variable, call in instances if variable in used for name in _names_read(call)}
+    uncalled: dict[int, list[str]] = {}
+    for number, node in statements:
+        if isinstance(node, (ast.ClassDef, ast.FunctionDef)) and _defines_step(node) and node.name not in used:
+            uncalled.setdefault(number, []).append(node.name)
+    return uncalled
+
+
+def _names_read(tree: ast.AST) -> Iterator[str]:
+    return (node.id for node in ast.walk(tree) if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load))

@@ -1,0 +1,81 @@
+"""Complete the parameters of a run that has no cluster."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from swarmbook.base.errors import ParameterError
+from swarmbook.model.notebooks import OwnNotebook
+from swarmbook.model.phases import PHASES
+from swarmbook.model.rundir import home
+from swarmbook.params.kinds import suggest_node_name
+from swarmbook.params.own import RUN_SETTINGS, declarations, is_default, own_notebook
+from swarmbook.params.schema import Params
+
+
+def is_built(cluster: object) -> bool:
+    """Tell whether the project has a cluster of this name with provisioned nodes."""
+    return any(file.parent.name == cluster for file in (home() / "clusters").glob("*/cluster.json"))
+
+
+def is_standalone(params: Params, references: Iterable[str]) -> bool:
+    """Tell whether these notebooks run without a cluster: it does not exist, and they use no built-in steps."""
+    return not is_built(params.cluster) and not any(
+        name in PHASES or own_notebook(name).mentions(r"swarmbook\.(phases|exercises)") for name in references
+    )
+
+
+def describes_cluster(params: Params) -> bool:
+    """Tell whether the cluster exists, or the user has set a parameter that only a cluster needs."""
+    general = {*RUN_SETTINGS, "with_notebooks", "hosts", "ssh_key_file", "ssh_config", "ssh_agent", "ssh_jump"}
+    given = (params.model_fields_set & Params.model_fields.keys()) - general
+    return is_built(params.cluster) or bool(given and given - declarations((), ()).keys())
+
+
+def host_names(params: Params) -> list[str]:
+    """Return the hosts of a run without a cluster: those that ``nodes`` selects, or else all of them.
+
+    Raises:
+        ParameterError: Two hosts have the same name, or ``nodes`` names a host that is not listed.
+    """
+    names = [entry.partition("=")[0] for entry in params.hosts]
+    is_unset = is_default("nodes", params.nodes) and not set(params.nodes) <= set(names)
+    selected = names if is_unset or not names else params.nodes
+    if wrong := sorted({name for name in selected if names.count(name) != 1}):
+        raise ParameterError(
+            f"hosts must have exactly one entry for {', '.join(wrong)}; nothing was changed",
+            seen=", ".join(params.hosts),
+            next="give each host its own name, as NAME=USER@ADDRESS, and use only these names in nodes",
+        )
+    return selected
+
+
+def declared_cluster(notebooks: Sequence[OwnNotebook]) -> str:
+    """Return the first default for ``cluster`` among the runbooks; empty if there is none."""
+    return next((n.parameters["cluster"].default for n in notebooks if not n.plain and "cluster" in n.parameters), "")
+
+
+def record_name(notebook: OwnNotebook) -> str:
+    """Return the directory in ``runs/`` for a notebook whose parameters name no cluster."""
+    name = suggest_node_name(re.sub(r"^\d\d_", "", notebook.path.stem))
+    return f"{name[:23]}-notebook" if is_built(name) else name
+
+
+def with_host_names(hosts: Any) -> Any:
+    """Name each host that is listed only by its address. Invalid values are returned unchanged.
+
+    Example:
+        >>> with_host_names(["deploy@web1.example.com", "db=192.0.2.1", "192.0.2.2:2222"])
+        ['web1=deploy@web1.example.com', 'db=192.0.2.1', 'n192-0-2-2-2222=192.0.2.2:2222']
+    """
+
+    def named(entry: Any) -> Any:
+        found = re.fullmatch(r"(?:[^=@]+@)?([^=]+?)(?::(\d+))?", entry) if isinstance(entry, str) else None
+        if found is None:
+            return entry
+        name = suggest_node_name(found[1])
+        return f"{name[:26]}-{found[2]}={entry}" if found[2] else f"{name}={entry}"
+
+    return [named(entry) for entry in hosts] if isinstance(hosts, list) else hosts

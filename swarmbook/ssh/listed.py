@@ -1,0 +1,93 @@
+"""Connect to the hosts that a runbook's parameters list. Nothing is installed or stored on these hosts."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import threading
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import HostKeyMismatch, HostUnreachable, LoginRefused
+from swarmbook.base.files import write_private
+from swarmbook.base.text import shell_quoted
+from swarmbook.base.wait import scaled
+from swarmbook.model.node import Jump, Node, known_name
+from swarmbook.model.transcript import Transcript
+from swarmbook.ssh.config_parser import Setting
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.keys import scan_host_key
+from swarmbook.ssh.routes import Route, RouteSettings, identities_of
+from swarmbook.state.cluster import Cluster
+from swarmbook.state.ssh_config import ENVIRONMENT
+
+_DEFAULT_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")
+_SCAN_S = 10
+_pinning = threading.Lock()
+
+
+def with_openssh_defaults(settings: RouteSettings) -> RouteSettings:
+    """Use the user's SSH configuration and agent, unless the parameters specify how to log in."""
+    if settings.config or settings.key or settings.agent:
+        return settings
+    config = Path.home() / ".ssh" / "config"
+    return replace(
+        settings,
+        config=str(config) if config.is_file() else "",
+        agent=ENVIRONMENT if os.environ.get(ENVIRONMENT) else "",
+    )
+
+
+class ListedHost(Host):
+    """A host outside any cluster. Its host key is pinned at the first connection."""
+
+    as_root = False
+
+    def __init__(self, name: str, route: Route, cluster: Cluster, transcript: Transcript, **options: Any) -> None:
+        end = route.login.end
+        node = Node(name, "", "", end.host, end, "", route.login.user, tunnel=True)
+        super().__init__(node, cluster, transcript, **options)
+        defaults = [str(Path.home() / ".ssh" / key) for key in _DEFAULT_KEYS]
+        # Unlike a cluster, a runbook uses ssh_key_file in place, and keeps no copy.
+        files = tuple(Setting(path, "key file") for path in [each.value for each in route.files] or defaults)
+        self._route = replace(route, files=files)
+
+    @property
+    def _login_command(self) -> str:
+        jump = f"-J {self._route.jump.login} " if self._route.jump else ""
+        return f"ssh {jump}-p {self.node.ssh.port} {self.node.user}@{self.node.ssh.host}"
+
+    def _open(self) -> Any:
+        self._identities = identities_of(self._route, self.name)
+        with contextlib.ExitStack() as stack:
+            jump, transport = self.node.jump, None
+            if self._route.jump is not None and jump is None:
+                name = f"{self.name}'s jump host"
+                via = ListedHost(name, self._route.jump, self._cluster, self._transcript, timeout_s=self.timeout_s)
+                transport = stack.enter_context(contextlib.closing(via)).connection().transport
+                jump = Jump(via.node.ssh, via.node.host_key, via.node.user, via.identity, via.node.jump)
+            try:
+                self.node = replace(self.node, jump=jump, host_key=self._pin_host_key(transport))
+                return super()._open()
+            except HostKeyMismatch as error:
+                forget = f"ssh-keygen -f {shell_quoted(self._known_hosts)} -R '{known_name(self.node.ssh)}'"
+                error.next = f"verify which machine is at {self.node.ssh}; if you reinstalled the machine: {forget}"
+                raise
+            except HostUnreachable as error:
+                if not isinstance(error, LoginRefused) or error.code is Code.LOGIN_REFUSED:
+                    error.where = f"{self.name} ({self._route})"
+                    error.next = f"check hosts and ssh_key_file, and test the login: {self._login_command}"
+                raise
+
+    def _pin_host_key(self, transport: Any) -> str:
+        name = known_name(self.node.ssh)
+        for line in self._cluster.pinned().splitlines():
+            if line.startswith(f"{name} "):
+                return line.removeprefix(f"{name} ")
+        key = scan_host_key(self.node.ssh, scaled(_SCAN_S, self.timeout_s), by=transport)
+        with _pinning:
+            lines = dict.fromkeys([*self._cluster.pinned().splitlines(), f"{name} {key}"])
+            write_private(self._known_hosts, "\n".join(lines) + "\n")
+        return key

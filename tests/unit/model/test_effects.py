@@ -1,0 +1,42 @@
+"""The analysis that finds cells with unknown effects, and steps that are never called."""
+
+import ast
+
+import pytest
+
+from swarmbook.model.effects import definitions, is_declared, uncalled_steps
+
+DEFINITIONS = ast.parse("class Publish(Step): ...\n@look()\ndef prices(book): ...\ndef helper(book): ...")
+
+
+@pytest.mark.parametrize(
+    ("code", "declared"),
+    [
+        ("import os\ndef clean(): os.remove('x')", True),
+        ("step = Publish(1)\nprint(step(book).frame)", True),
+        ("book.sql('SELECT 1')", True),
+        ("book.sql('SELECT 1 INTO OUTFILE %s', ['x'])", False),
+        ("book.sql(query)", False),
+        ("helper(book)", False),
+        ("Publish(os.remove('x'))(book)", False),
+        ("def clean(x=os.remove('x')): ...", False),
+        ("class Clean: os.remove('x')", False),
+        ("Path('x').unlink()", False),
+        ("sorted(files, key=lambda file: file.unlink())", False),
+    ],
+)
+def test_only_definitions_and_steps_are_declared(code, declared):
+    assert is_declared(ast.parse(code), definitions([DEFINITIONS])) is declared
+
+
+@pytest.mark.parametrize(
+    ("code", "uncalled"),
+    [
+        ("prices\nPublish()", ["Publish", "prices"]),
+        ("step = Publish()\nprices(book)", ["Publish"]),
+        ("step = Publish()\nstep(book)", ["prices"]),
+        ("for step in (Publish(), prices): step(book)", []),
+    ],
+)
+def test_a_step_may_be_called_in_a_later_cell(code, uncalled):
+    assert uncalled_steps({1: DEFINITIONS, 2: ast.parse(code)}).get(1, []) == uncalled
