@@ -26,6 +26,7 @@ from dataclasses import replace
 
 from swarmbook.agent import commit_index, datadir
 from swarmbook.agent.client import Client, NoServer, ServerError
+from swarmbook.agent.clock import ClockCheck
 from swarmbook.agent.election import Action, Decision, MemberId, Memory, Row, decide
 from swarmbook.agent.election_sql import ElectionClient, Poll
 from swarmbook.agent.eviction import Eviction, signal_server
@@ -261,7 +262,7 @@ def main() -> None:
     agent = Agent(os.environ["GALERA_CLUSTER"], os.environ["GALERA_MEMBER"])
     signal.signal(signal.SIGTERM, lambda *_: agent.stop.set())
     listener = socket.create_server(("", PORT), backlog=64)
-    commit_index.start()
+    commit_index.start(ClockCheck(lambda: agent.writer_tasks.peers).is_trusted)
     threading.excepthook = _exit_on_thread_error
     for task in (agent.writer_tasks, agent.watchdog, agent.watchdog.disk):
         threading.Thread(target=task.run, daemon=True).start()

@@ -2,7 +2,8 @@
 
 The binary log holds only each statement's start time. So every member runs a causal read shortly before each second
 begins. The read waits until the member has applied everything that the cluster had committed, which makes the sample
-valid on a lagging reader too. Outside the primary component the read fails, and no sample is recorded.
+valid on a lagging reader too. Outside the primary component the read fails, and no sample is recorded. Neither is a
+sample recorded while the member's clock differs from the others, because a scheduler archives only its member's index.
 
 A sample that begins at ``t0``, ends at ``t1`` and returns number ``N`` covers the seconds from ``ceil(t1)`` to
 ``floor(t0) + 1``: nothing up to ``N`` was committed after such a second began, and everything committed more than one
@@ -21,6 +22,7 @@ import os
 import re
 import threading
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from swarmbook.agent.client import Client, ServerError
@@ -75,7 +77,7 @@ class Index:
             os.close(descriptor)
 
 
-def sample(server: Client, index: Index) -> bool:
+def sample(server: Client, index: Index, clock_is_trusted: Callable[[], bool] = lambda: True) -> bool:
     """Take one sample, and return False if the server writes no binary log."""
     began = time.time()
     rows = server.query(*_SAMPLE, timeout_s=_TIMEOUT_S)
@@ -87,22 +89,22 @@ def sample(server: Client, index: Index) -> bool:
                 (index.folder / UNLOGGED).touch()
                 return False
             for gtid in gtids.split(","):
-                if gtid.startswith(f"{domain}-"):
+                if gtid.startswith(f"{domain}-") and clock_is_trusted():
                     index.add(history, int(gtid.rpartition("-")[2]), began, ended, int(keep_s))
     return True
 
 
-def _record(folder: Path) -> None:
-    server, index = Client(), Index(folder)
+def _record(clock_is_trusted: Callable[[], bool]) -> None:
+    server, index = Client(), Index(FOLDER)
     while True:
         time.sleep((_SAMPLE_OFFSET_S - time.time()) % 1)
         # If the server is unresponsive or the disk is full, rely on the other members' samples for this second.
         with contextlib.suppress(ServerError, OSError):
-            if not sample(server, index):
+            if not sample(server, index, clock_is_trusted):
                 server.close()
                 time.sleep(_UNLOGGED_INTERVAL_S)
 
 
-def start(folder: Path = FOLDER) -> None:
+def start(clock_is_trusted: Callable[[], bool]) -> None:
     """Start recording in a background thread."""
-    threading.Thread(target=_record, args=(folder,), name="commit-index", daemon=True).start()
+    threading.Thread(target=_record, args=(clock_is_trusted,), name="commit-index", daemon=True).start()

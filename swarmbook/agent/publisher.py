@@ -86,7 +86,7 @@ class Publisher:
                 "state": status.state, "primary": status.primary, "members": status.members, "term": status.term, "writer_is": status.writer_name, "asked": status.asked, "fresh": fresh, "why": status.why,
                 "reads": reads == 200, "full": status.full, "changing": status.changing, "standby": status.standby() if status.follows else None,
                 "blocked_by": status.blocked_by, "component": status.component, "history": status.history, "forks": report.pop("forks", []), "startup": report,
-                "progress": vars(self._progress()),
+                "progress": vars(self._progress()), "clock": time.time(),
                 "view": None,  # members of release 0.1.0 ignore the forks in an answer without this key
             }  # fmt: skip
             return 200, json.dumps(body)

@@ -1,0 +1,44 @@
+"""Compare this member's clock with the clocks of the other members."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import time
+from collections.abc import Callable, Iterable, Sequence
+
+from swarmbook.agent import peers
+
+#: Seconds by which two clocks may differ, and seconds between two comparisons.
+_MAX_SKEW_S, _INTERVAL_S = 2.0, 30.0
+
+
+def agrees_with_majority(began: float, ended: float, others: Sequence[float]) -> bool:
+    """Tell whether most clocks, including this one, agree with it. The others were read between two local times.
+
+    Example:
+        >>> [agrees_with_majority(100, 101, others) for others in ([], [102, 220], [220], [220, 220])]
+        [True, True, False, False]
+    """
+    agreeing = 1 + sum(began - _MAX_SKEW_S <= other <= ended + _MAX_SKEW_S for other in others)
+    return 2 * agreeing > len(others) + 1
+
+
+class ClockCheck:
+    """Compares the clocks periodically, and at once when the membership changes or this clock is set."""
+
+    def __init__(self, addresses: Callable[[], Iterable[str]]) -> None:
+        self._addresses, self._compared_with = addresses, set[str]()
+        self._due, self._offset, self._trusted = 0.0, 0.0, False
+
+    def is_trusted(self) -> bool:
+        """Tell whether this clock agrees with the majority of the members that respond."""
+        began, now, addresses = time.time(), time.monotonic(), set(filter(None, self._addresses()))
+        if now >= self._due or abs(began - now - self._offset) > 0.5 or addresses != self._compared_with:
+            others = []
+            for answer in peers.fetch(addresses).values():
+                with contextlib.suppress(ValueError, KeyError, TypeError, RecursionError):
+                    others.append(float(json.loads(answer.partition(b"\r\n\r\n")[2])["clock"]))
+            self._trusted = agrees_with_majority(began, time.time(), others)
+            self._due, self._offset, self._compared_with = now + _INTERVAL_S, began - now, addresses
+        return self._trusted
