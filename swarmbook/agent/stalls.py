@@ -48,6 +48,8 @@ class Session:
 
     @property
     def waits_for_lock(self) -> bool:
+        if self.is_applier and self.state == "Waiting to execute in isolation":  # also reported under LOCK TABLES
+            return True
         return self.state.startswith("Waiting for") and self.state.endswith((" lock", " flush"))
 
     @property

@@ -355,7 +355,7 @@ FAULTS: Mapping[str, Fault] = {
         "A table of 200,000 rows is altered under load", _alter_table, 40,
         "Writes pause until the schema change finishes.",
         "Galera runs the change on all members at once (total order isolation).",
-        "For large tables, use an online schema change tool such as pt-online-schema-change.",
+        "For large tables, use `swarmbook alter`.",
         limit_s=None,
     ),
     "big": Fault(

@@ -165,7 +165,7 @@ class DrillLab:
         """Return the mount point of a member's data disk, or raise CheckFailed if it is a disk of this computer."""
         script = sh(
             """[ "$(stat -f -c %i @{folder})" != "$(stat -f -c %i /lab)" ] &&
-[ "$(df -BG --output=size @{folder} | tr -dc 0-9)" -le @{size} ] && stat -c %m @{folder}""",
+[ "$(df -BG --output=size @{folder} | tail -n 1 | tr -dc 0-9)" -le @{size} ] && stat -c %m @{folder}""",
             folder=data_folder(self.book.params),
             size=self.book.params.lab_disk_gb,
         )

@@ -48,7 +48,7 @@ def dump_on_reader(lab: DrillLab) -> list[str]:
     with _unchanged_membership(lab), _table(lab, 20_000), ThreadPoolExecutor() as pool:
         lab.sql(lab.other, "SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM swarmbook_drill")
         dump = pool.submit(lab.run, lab.other, lab.in_member(lab.other, "sh", "-c", script))
-        lab.wait_for_rows(lab.other, f"{_SESSIONS} USER = 'system user' AND STATE LIKE 'Waiting for table%'")
+        lab.wait_for_rows(lab.other, f"{_SESSIONS} USER = 'system user' AND STATE LIKE 'Waiting%' AND TIME > 2")
         require("the dump is complete", "Dump completed" in dump.result())
     return []
 
