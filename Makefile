@@ -168,7 +168,7 @@ prune: $(READY) ## remove the images that swarmbook built
 
 .PHONY: clean
 clean: ## remove the virtual environments, site/ and caches; keeps clusters/ and runs/
-	@rm -rf .venv .venv-book .venv-docs .venv-crate .venv-pythons .venv-s3 site test-results build dist *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import-linter.log
+	@rm -rf .venv .venv-book .venv-docs .venv-crate .venv-pythons .venv-s3 .venv-mysql site test-results build dist *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import-linter.log
 	@find swarmbook tests tools benchmarks -name __pycache__ -type d -prune -exec rm -rf {} +
 
 .PHONY: release

@@ -16,6 +16,13 @@ import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
+from swarmbook.agent import external_source
+
+CREATE_TABLE = (
+    "CREATE TABLE IF NOT EXISTS swarmbook.following (id TINYINT NOT NULL PRIMARY KEY, "
+    "source VARCHAR(200) NOT NULL, hosts VARCHAR(1000) NOT NULL, login VARCHAR(80) NOT NULL, start VARCHAR(1000) NOT NULL, "
+    "wanted TINYINT NOT NULL, since DATETIME(3) NOT NULL) ENGINE=InnoDB"
+)
 #: Runs on every poll. A server without this table is not a standby.
 QUERY = "SELECT 'following', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1;"
 #: The column for the source's cluster UUID, which tables from version 0.1.0 lack.
@@ -28,7 +35,7 @@ RETRY_S = 8.0
 #: Seconds of silence after which the connection counts as lost. The source sends a heartbeat every 2 s.
 _NET_TIMEOUT_S = 6
 _TLS = ("/run/galera/tls", "/dev/shm/galera-tls")  # noqa: S108  # the entrypoint keeps keys in memory, never on disk
-_ADDRESS = re.compile(r"([0-9A-Fa-f.:]{2,45}|\[[0-9A-Fa-f:]{2,45}\]):([0-9]{1,5})")
+_ADDRESS = re.compile(r"([0-9A-Za-z.:_-]{2,253}|\[[0-9A-Fa-f:]{2,45}\]):([0-9]{1,5})")
 _GTID = re.compile(r"([0-9]{1,10})-([0-9]{1,10})-([0-9]{1,19})")
 
 
@@ -47,6 +54,11 @@ class ReplicationSource:
     hosts: tuple[tuple[str, int], ...]
     login: str
     start: str
+
+    @property
+    def is_external(self) -> bool:
+        """Whether the source is a server that is being migrated, instead of another swarmbook cluster."""
+        return self.source.startswith(external_source.PREFIX)
 
 
 @dataclass(frozen=True)
@@ -179,7 +191,7 @@ class ReplicaControl:
         self.replica = (
             replace(replica or Replica(), error=self._error, diverged=self._diverged) if self._error else replica
         )
-        if self._pending is not None:
+        if self._pending is not None or (following.is_external and self._is_held()):
             return
         if (
             observed_recently
@@ -188,14 +200,20 @@ class ReplicaControl:
             and replica.applies
             and replica.host in following.hosts
         ):
-            self._last_attempt, self._connected = now, True
+            self._last_attempt, self._connected, self._running = now, True, True
         elif now - self._last_attempt >= RETRY_S or (self._connected and replica is not None):
             # The server would reconnect without checking the source's history. It still applies what it has received.
             self._query("STOP SLAVE IO_THREAD;", timeout_s=20.0)
             address = following.hosts[self._attempts % len(following.hosts)]
-            self._pending = address, self._query_source(*address, following.login)
             self._running, self._connected, self._last_attempt = True, False, now
             self._attempts += 1
+            if following.is_external:  # it need not have a cluster UUID
+                self._start(following, address)
+            else:
+                self._pending = address, self._query_source(*address, following.login)
+
+    def _is_held(self) -> bool:
+        return ["0"] in self._query(f"SELECT IS_FREE_LOCK('{external_source.HOLD_LOCK}');")
 
     def _check_source(self, following: ReplicationSource, address: tuple[str, int], output: str) -> bool:
         """Tell whether a source member is ready and has the recorded cluster UUID. If not, log the reason."""
@@ -228,6 +246,12 @@ class ReplicaControl:
 
     def _start(self, following: ReplicationSource, address: tuple[str, int]) -> None:
         host, port = address
+        try:
+            prepare, login = external_source.login_options() if following.is_external else ("", _login(following))
+        except OSError:
+            self._log("cannot replicate: this member has no login for the source; repeat swarmbook migrate")
+            return
+        self._query("STOP SLAVE;", timeout_s=20.0)  # otherwise it could apply a transaction after the position is read
         rows = self._query(
             "SELECT 'pos', @@gtid_binlog_pos, @@gtid_slave_pos;",
             "SELECT 'kept', GROUP_CONCAT(CONCAT(domain_id, '-', server_id, '-', seq_no)) FROM "
@@ -244,18 +268,16 @@ class ReplicaControl:
         start_gtids = ",".join(
             each for each in highest_gtids(following.start, *applied).split(",") if not each.endswith("-0")
         )
-        tls = _tls()
         error = self.replica.error if self.replica is not None else ""
         self._log(
             f"replicating from {following.source} at {host}:{port} after GTID {start_gtids}"
             + (f" (previous error: {error})" if error else "")
         )
         rows = self._query(
-            "STOP SLAVE;",
+            prepare,
             f"SET GLOBAL slave_net_timeout = {_NET_TIMEOUT_S}, slave_exec_mode = 'STRICT', gtid_slave_pos = '{start_gtids}';",
-            f"CHANGE MASTER TO MASTER_HOST = '{host}', MASTER_PORT = {port}, MASTER_USER = '{following.login}', MASTER_SSL = 1, "
-            f"MASTER_SSL_CA = '{tls}/source_ca.pem', MASTER_SSL_CERT = '{tls}/source_cert.pem', MASTER_SSL_KEY = '{tls}/source_key.pem', "
-            "MASTER_SSL_VERIFY_SERVER_CERT = 1, MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 2;",
+            f"CHANGE MASTER TO MASTER_HOST = '{host}', MASTER_PORT = {port}, {login}, "
+            "MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 2;",
             "START SLAVE;",
             timeout_s=20.0,
         )
@@ -272,6 +294,14 @@ class ReplicaControl:
         self._running, self.replica, self._pending = False, None, None
         self._error, self._diverged = "", False
         self._last_poll = self._last_attempt = float("-inf")
+
+
+def _login(following: ReplicationSource) -> str:
+    tls = _tls()
+    return (
+        f"MASTER_USER = '{following.login}', MASTER_SSL = 1, MASTER_SSL_CA = '{tls}/source_ca.pem', "
+        f"MASTER_SSL_CERT = '{tls}/source_cert.pem', MASTER_SSL_KEY = '{tls}/source_key.pem', MASTER_SSL_VERIFY_SERVER_CERT = 1"
+    )
 
 
 def _tls() -> str:

@@ -57,6 +57,8 @@ skip_external_locking = ON
 performance_schema = OFF
 # Fenced until the agent knows that no other member is the writer
 read_only = ON
+# Only the agent starts a replica, and only on the writer
+skip_slave_start = ON
 innodb_buffer_pool_size = 128M
 # The default reserves 8 TiB of address space, which some hosts refuse. The server raises this to the pool's size if that is larger.
 loose_innodb_buffer_pool_size_max = {memory_mb}M

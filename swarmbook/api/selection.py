@@ -30,6 +30,8 @@ _STANDALONE = [*BUILD, PhaseId.WORKLOAD, PhaseId.SCHEDULED_BACKUPS, PhaseId.ENDP
 #: The notebooks that each command runs. Those of `run` depend on its options.
 COMMANDS = {
     "run": [],
+    "migrate": [PhaseId.MIGRATE],
+    "alter": [PhaseId.ALTER],
     "destroy": [PhaseId.DESTROY],
     "cancel": [PhaseId.CANCEL],
     "rebuild": [
@@ -50,7 +52,7 @@ def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
     """
     if command == "run":
         return params, whole_run(params)
-    if command in ("destroy", "cancel"):
+    if command in ("destroy", "cancel", "migrate", "alter"):
         return params, COMMANDS[command]
     if command == "restore" and params.restore_only:
         return params, [PhaseId.RESTORE_COPY]

@@ -643,6 +643,38 @@ writer-not-synced:
     Wait until `swarmbook status PARAMS` shows the member as Synced, or choose a different member.
   test: tests/live/test_endpoint.py::test_a_member_that_is_not_synced_does_not_become_the_writer
 
+dump-invalid:
+  title: A dump is truncated or unreadable
+  codes: [dump-invalid]
+  means: swarmbook reads the whole dump before it loads any of it. The file is incomplete, or has a statement that dump programs do not write.
+  fix: |
+    Create the dump again, and check the exit code of the dump program.
+  test: tests/live/test_migrate.py::test_an_import_is_complete_only_after_its_last_statement
+
+copy-differs:
+  title: Migrated rows differ from the source
+  codes: [copy-differs]
+  means: A table was written to during an offline copy, or a change bypassed the source's binary log.
+  fix: |
+    Stop those writes, and copy the data again, as the error describes.
+  test: tests/live/test_migrate.py::test_a_cutover_from_11_8_is_refused_until_it_is_safe
+
+source-writable:
+  title: The source of a migration cannot be made read-only
+  codes: [source-writable]
+  means: Administrators and replication ignore `read_only`. Their writes after the cutover would not reach the cluster.
+  fix: |
+    Run `SET sql_log_bin = 0` on the source. In that session, lock the named accounts, or revoke `READ_ONLY ADMIN` from them.
+  test: tests/live/test_migrate.py::test_a_cutover_from_11_8_is_refused_until_it_is_safe
+
+alter-refused:
+  title: A schema change was refused
+  codes: [alter-refused]
+  means: A statement is invalid, has failed its trial, or is neither short nor safe to copy. No statement has run.
+  fix: |
+    Correct the statement, or accept its write pause with `--max-pause`. See `docs/alter.md`.
+  test: tests/live/test_alter.py::test_a_plan_classifies_each_statement_and_changes_nothing
+
 member-evicted:
   title: A schema change evicted a member
   codes: [member-evicted]

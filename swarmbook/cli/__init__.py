@@ -32,6 +32,7 @@ _MODULES = {
     "maintenance": ("drill", "recover", "replace", "roll", "scale"),
     "backup": ("archive", "backup", "find-statement", "restore"),
     "kit": ("export-kit", "import-kit", "restore-kit"),
+    "schema": ("alter", "migrate"),
     "rotate": ("rotate",),
     "endpoint": ("endpoint", "switch-writer"),
     "workload": ("use",),

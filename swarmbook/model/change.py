@@ -45,6 +45,15 @@ class Action(str, Enum):
 
     # A user's own step
     CUSTOM = "custom", "*details"  # the description
+    # 14 and 15: migrations and schema changes
+    OVERWRITE = "overwrite", "*names"
+    IMPORT_DUMP = "import-dump", "name label *databases"  # the label is the dump's SHA-256
+    COPY_DATABASES = "copy-databases", "source *details"
+    REPLICATE = "replicate", "source"
+    CUT_OVER = "cut-over", "source *details"
+    ABANDON_MIGRATION = "abandon-migration", "source"
+    REMOVE_COPY = "remove-copy", "table"
+    ALTER = "alter", "label name method seconds *details"  # the statement's ID and text, and the longest write pause
     # 01: the key, the machines, the inventory
     TAKE_KEY = "take-key", "path"
     GENERATE_KEY = "generate-key"

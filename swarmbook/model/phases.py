@@ -27,6 +27,8 @@ class PhaseId:
     SCHEDULED_BACKUPS = "11"
     RESTORE_COPY = "12"
     RECOVERY_REPORT = "13"
+    MIGRATE = "14"
+    ALTER = "15"
     ENDPOINT = "20"
     SCALE = "21"
     ROLLING = "22"
@@ -211,6 +213,15 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         Phase(PhaseId.RECOVERY_REPORT, "recovery_report", Kind.CARE, (
             StepEntry("restore.report", "Measure the recovery"),
         ), _GALERA_LOGS, measures=True),
+        Phase(PhaseId.MIGRATE, "migrate", Kind.CARE, (
+            StepEntry("migrate.assess", "Assess the source"),
+            StepEntry("migrate.import_dump", "Import a dump"),
+            StepEntry("migrate.move", "Copy, replicate or cut over"),
+        ), _GALERA_LOGS, measures=True, replaces=True, promotes=True),
+        Phase(PhaseId.ALTER, "alter", Kind.CARE, (
+            StepEntry("alter.try_on_backup", "Try the change on a backup"),
+            StepEntry("alter.change", "Change the schema"),
+        ), _GALERA_LOGS, measures=True, replaces=True),
         Phase(PhaseId.ENDPOINT, "endpoint", Kind.CARE, (
             StepEntry("endpoint.elect", "Elect a writer", in_plan=("election", "writer election")),
             StepEntry("endpoint.deploy", "Deploy HAProxy", id="Put HAProxy in front"),

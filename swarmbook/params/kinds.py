@@ -267,3 +267,8 @@ RotationItem = Literal[
 Confirmation = Annotated[
     str, kind("^([A-Za-z]+( [A-Za-z0-9]+)?)?$", "a confirmation such as DESTROY or LOSE 3, or empty", 40)
 ]
+DatabaseLogin = Annotated[
+    str, kind("^[A-Za-z0-9_][A-Za-z0-9_.-]*@[A-Za-z0-9][A-Za-z0-9._-]*(:[0-9]{1,5})?$", "USER@HOST or USER@HOST:PORT")
+]
+#: The only kind that admits quotes. It is sent to a server as SQL, and is quoted everywhere else.
+Sql = Annotated[str, kind(r"^[\P{C}\n\t]*$", "SQL without control characters", 10_000)]

@@ -20,7 +20,7 @@ from swarmbook.params.kinds import (
     RestoreTarget, Name, NameOrNone, Network, Package, Port, CloudDomain, Repository, RotationItem, SecretReference, SecurityGroup, Series, ServiceUrl, Setting, Size, SnapshotId,
     StoreAddress, Subnet, SubnetId, SystemCode, SystemUser, Table, User, UserName, Confirmation,
 )  # fmt: skip
-from swarmbook.params.kinds import DatabaseOrTable, Email, GivenSecret, SmtpServer, UrlOrSecret
+from swarmbook.params.kinds import DatabaseLogin, Sql, DatabaseOrTable, Email, GivenSecret, SmtpServer, UrlOrSecret
 # isort: on
 
 
@@ -41,7 +41,7 @@ class Params(BaseModel):
     nodes: list[Name] = _p(["sw1", "sw2", "sw3"], _ALL, "names of the nodes, in order", min_length=1, max_length=100)
     without: list[Name] = _p(
         [],
-        "02 03 04 05 06 07 08 09 11 12 13 20 21 22 23 24 25 26 27 28 29 30 90",
+        "02 03 04 05 06 07 08 09 11 12 13 14 15 20 21 22 23 24 25 26 27 28 29 30 90",
         "nodes to skip because they are unavailable; set by --without",
     )
     provider: Literal["lab", "generic", "softlayer", "ec2"] = _p(
@@ -56,7 +56,9 @@ class Params(BaseModel):
         ge=10,
         le=7200,
     )
-    lab_disk_gb: int = _p(10, "00 01 22", "size of a lab machine's second disk, in GiB (a sparse file)", ge=1, le=2000)
+    lab_disk_gb: int = _p(
+        10, "00 01 14 15 22", "size of a lab machine's second disk, in GiB (a sparse file)", ge=1, le=2000
+    )
     lab_hourly_cost: float = _p(
         0.0,
         "00 01",
@@ -66,7 +68,7 @@ class Params(BaseModel):
     )
     lab_base_image: Image = _p(
         "debian:trixie-slim",
-        "01 03 04 05 06 07 11 12 20 21 22 23 24 25 26 27 91",
+        "01 03 04 05 06 07 11 12 15 20 21 22 23 24 25 26 27 91",
         "base image for the Docker images that swarmbook builds; created with mmdebstrap if it cannot be pulled",
     )
     ssh_key_file: LocalPath = _p(
@@ -161,11 +163,13 @@ class Params(BaseModel):
     log_max_size: Size = _p("10m", "03", "size at which a container's log file is rotated")
     log_max_files: int = _p(3, "03", "maximum number of log files per container", ge=1, le=100)
     docker_api_port: Port = _p(
-        2376, "01 03 04 05 06 07 08 11 12 13 20 21 22 23 24 25 26 27 28 29 30 90", "port of the Docker API (mutual TLS)"
+        2376,
+        "01 03 04 05 06 07 08 11 12 13 15 20 21 22 23 24 25 26 27 28 29 30 90",
+        "port of the Docker API (mutual TLS)",
     )
     swarm_managers: int = _p(
         3,
-        "00 03 04 05 06 07 08 11 12 13 20 21 22 23 24 25 27 29 30",
+        "00 03 04 05 06 07 08 11 12 13 15 20 21 22 23 24 25 27 29 30",
         "number of swarm managers: 1, 3, 5 or 7; the other nodes are workers",
     )
     swarm_autolock: bool = _p(
@@ -213,15 +217,17 @@ class Params(BaseModel):
     )
     mariadb_cluster_name: Name = _p(
         "galera",
-        "07 08 09 11 12 13 20 21 22 23 24 25 26 27 28 29 30 90",
+        "07 08 09 11 12 13 14 15 20 21 22 23 24 25 26 27 28 29 30 90",
         "name of the Galera cluster; also used for its services and secrets",
     )
     galera_nodes: list[Name] = _p(
-        [], "00 03 07 08 09 11 12 13 20 21 22 23 24 25 26 27 28 30", "nodes that run a Galera member; empty: all nodes"
+        [],
+        "00 03 07 08 09 11 12 13 14 15 20 21 22 23 24 25 26 27 28 30",
+        "nodes that run a Galera member; empty: all nodes",
     )
     mariadb_version: Series = _p(
         "11.8",
-        "01 03 07 11 12 25 26 27 28",
+        "01 03 07 11 12 14 15 25 26 27 28",
         "MariaDB release series; raising it starts a rolling upgrade; downgrades are refused",
     )
     mariadb_port: int = _p(
@@ -237,7 +243,9 @@ class Params(BaseModel):
         "client networks that may reach mariadb_port and the endpoint ports through the firewall",
     )
     mariadb_data_path: HostFolder = _p(
-        "", "03 07 08 11 12 13 21 22 23 25 26 27 28 30 90", "data directory on each node; empty: a named Docker volume"
+        "",
+        "03 07 08 11 12 13 14 15 21 22 23 25 26 27 28 30 90",
+        "data directory on each node; empty: a named Docker volume",
     )
     mariadb_init_scripts: LocalPath = _p(
         "",
@@ -268,18 +276,18 @@ class Params(BaseModel):
     mariadb_buffer_pool: Size = _p("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _p(
         [],
-        "07 12 25 26 27 28",
+        "07 12 15 25 26 27 28",
         "additional server settings, each as NAME=VALUE or file:my.cnf; settings that would break the cluster are refused",
     )
     mariadb_binlog_days: int = _p(
         0,
-        "07 11 24",
+        "07 11 14 15 24",
         "number of days to keep binary logs, which point-in-time restore requires; 0: binary logging is off",
         ge=0,
         le=99,
     )
-    mariadb_database: Database = _p("app", "07 08 09 30", "database of the application; created if it is missing")
-    mariadb_user: User = _p("app", "07 08 09 29 30", "user with access to mariadb_database")
+    mariadb_database: Database = _p("app", "07 08 09 14 15 30", "database of the application; created if it is missing")
+    mariadb_user: User = _p("app", "07 08 09 14 15 29 30", "user with access to mariadb_database")
     mariadb_password: SecretReference = _p(
         "generate", "07 08 09 29 30", "password of mariadb_user: generate, env:NAME or file:PATH"
     )
@@ -323,12 +331,12 @@ class Params(BaseModel):
     )
     backup_repository: Repository = _p(
         "",
-        "11 12 13 26 27",
+        "11 12 13 15 26 27",
         "restic repository: a local directory, or an sftp:, rest: or s3: address; empty: backups/CLUSTER in the project directory",
     )
     backup_password: SecretReference = _p(
         "generate",
-        "11 12 13 26 27",
+        "11 12 13 15 26 27",
         "repository password, required to read any backup: generate, env:NAME or file:PATH",
     )
     backup_ca_file: LocalPath = _p(
@@ -341,7 +349,9 @@ class Params(BaseModel):
     )
     backup_verify: bool = _p(False, "26", "run a test restore after the backup and read every table")
     archive_days: int = _p(7, "11 26", "how far back a point-in-time restore can go, in days", ge=1, le=99)
-    backup_timeout: int = _p(14400, "11 12 13 26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800)
+    backup_timeout: int = _p(
+        14400, "11 12 13 14 15 26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800
+    )
     backup_maintain: bool = _p(
         False,
         "26",
@@ -387,6 +397,23 @@ class Params(BaseModel):
         "12 13 27",
         "another cluster whose backups may be restored into this cluster",
     )
+    migrate_dump: LocalPath = _p("", "14", "dump file to import, plain or compressed")
+    migrate_from: list[DatabaseLogin] = _p(
+        [], "14", "server to migrate, as USER@HOST:PORT; for a Galera source, all of its members"
+    )
+    migrate_password: GivenSecret = _p("", "14", "password for migrate_from: env:NAME or file:PATH")
+    migrate_ca: LocalPath = _p("", "14", "CA file for verifying the source; empty: unverified TLS, if it is offered")
+    migrate_databases: list[DatabaseName] = _p([], "14", "databases to migrate; empty: all")
+    migrate_stage: Literal["assess", "copy", "replicate", "cutover", "abandon"] = _p(
+        "assess", "14", "what to do with migrate_from: assess, copy, replicate, cutover or abandon"
+    )
+    alter_sql: Sql = _p("", "15", "statements of a schema change")
+    alter_file: LocalPath = _p("", "15", "file with the statements of a schema change")
+    alter_database: Database = _p("", "15", "default database for the statements; empty: mariadb_database")
+    alter_max_pause: int = _p(1, "15", "longest acceptable write pause for one statement, in seconds", ge=0)
+    alter_trial: Literal["optional", "required", "run"] = _p(
+        "optional", "15", "whether a trial on a backup is optional or required; run: only run the trial"
+    )
     standby_of: LocalPath = _p(
         "", "07 08 28", "parameter file of the source cluster that this standby replicates from; empty: not a standby"
     )
@@ -419,7 +446,7 @@ class Params(BaseModel):
     )
     endpoint_writer_port: int = _p(
         0,
-        "01 03 05 07 09 20 30",
+        "01 03 05 07 09 14 20 30",
         "port for write connections, which every node forwards to the one member that accepts writes; 0: reachable only on the overlay network",
         ge=0,
         le=65535,
@@ -489,7 +516,7 @@ class Params(BaseModel):
     )
     confirm: Confirmation = _p(
         "",
-        "01 02 21 23 25 27 28 90 91",
+        "01 02 14 15 21 23 25 27 28 90 91",
         "word that confirms a costly or destructive step: ORDER (notebook 01), DESTROY (02, 90), CANCEL (21, 23, 91), LOSE followed by the number of lost transactions (25), RESTORE (27), PROMOTE (28)",
     )
 

@@ -13,9 +13,9 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, line
 
-_SOCKET = "/tmp/trial.sock"  # noqa: S108  # private to the container
+SOCKET = "/tmp/trial.sock"  # noqa: S108  # private to the container
 #: The client options for logging in to the temporary server.
-LOGIN = ("--user=mysql", f"--socket={_SOCKET}")
+LOGIN = ("--user=mysql", f"--socket={SOCKET}")
 
 
 def readiness_probe(name: str) -> Probe[tuple[bool, str]]:
@@ -38,7 +38,7 @@ def start_server(book: Book, host: Host, name: str, image: str, folder: str, opt
         next: The suggested next action if the server does not start.
     """
     common = [
-        f"--datadir={MOUNT_POINT}", f"--socket={_SOCKET}", "--pid-file=/tmp/trial.pid", "--skip-networking", "--wsrep-on=OFF",
+        f"--datadir={MOUNT_POINT}", f"--socket={SOCKET}", "--pid-file=/tmp/trial.pid", "--skip-networking", "--wsrep-on=OFF",
         "--innodb-buffer-pool-size=128M", "--event-scheduler=OFF", "--max-statement-time=0", SMALL_ADDRESS_SPACE,
     ]  # fmt: skip
     run = container_command(

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from swarmbook.agent.replica import ADD_HISTORY, highest_gtids
+from swarmbook.agent.replica import ADD_HISTORY, CREATE_TABLE, highest_gtids
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WorldError
 from swarmbook.base.text import shell_quoted
@@ -21,11 +21,7 @@ from swarmbook.params import Params
 from swarmbook.phases.standby.probe import Member, Row, standby_member_probe
 from swarmbook.ssh.hosts import Host
 
-_TABLE = (
-    "CREATE DATABASE IF NOT EXISTS swarmbook; CREATE TABLE IF NOT EXISTS swarmbook.following (id TINYINT NOT NULL PRIMARY KEY, "
-    "source VARCHAR(200) NOT NULL, hosts VARCHAR(1000) NOT NULL, login VARCHAR(80) NOT NULL, start VARCHAR(1000) NOT NULL, "
-    "wanted TINYINT NOT NULL, since DATETIME(3) NOT NULL) ENGINE=InnoDB; "
-)
+_TABLE = f"CREATE DATABASE IF NOT EXISTS swarmbook; {CREATE_TABLE}; "
 _WRITE_ROW = "REPLACE INTO swarmbook.following VALUES (1, '{source}', '{hosts}', '{login}', '{start}', {wanted}, UTC_TIMESTAMP(3), '{history}')"
 
 T = TypeVar("T")

@@ -89,7 +89,7 @@ def test_the_source_row_is_parsed_and_sanitized() -> None:
     )
     assert read_following([*ROW[:-1], "0"]) is None, "the standby has taken over"
     assert read_following(ROW[:-1]) is None
-    bad = read_following(["following", "a'b", "x'; DROP:1 10.0.0.2:3306", "u'", "7-7-1'", "1"])
+    bad = read_following(["following", "a'b", "x'; DROP(:1 10.0.0.2:3306", "u'", "7-7-1'", "1"])
     assert bad == ReplicationSource("ab", (("10.0.0.2", 3306),), "u", "")
 
 

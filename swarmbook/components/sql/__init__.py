@@ -1,0 +1,1 @@
+"""SQL scripts, sessions and schema definitions, for migrations and schema changes."""

@@ -1,0 +1,115 @@
+"""The cluster as the target of a migration or a schema change: its writer, its free space and its journal."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from swarmbook.agent.paths import SOCKET
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.book.book import Book
+from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.sql.server import Server, piped_server
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Probe, number
+
+_JOURNAL = """CREATE TABLE swarmbook.journal (id VARCHAR(80) CHARACTER SET ascii PRIMARY KEY, entry JSON NOT NULL,
+  changed TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP) ENGINE=InnoDB"""
+_HAS_JOURNAL = "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'swarmbook' AND TABLE_NAME = 'journal'"
+_OWNERS = """SELECT User FROM mysql.db WHERE Host = '%%' AND %s LIKE Db
+  AND 'N' NOT IN (Select_priv, Insert_priv, Trigger_priv, Execute_priv) ORDER BY User"""
+
+
+@dataclass(frozen=True)
+class Target:
+    """A root session on the writer, which is on ``node``, and the status of all members."""
+
+    book: Book
+    node: str
+    agents: Mapping[str, AgentStatus]
+    server: Server
+
+    @property
+    def agent(self) -> AgentStatus:
+        return self.agents[self.node]
+
+    def journal(self) -> dict[str, Any]:
+        """Return the progress of all imports, migrations and schema changes, by ID. It is restored with the data."""
+        rows = self.server.rows("SELECT id, entry FROM swarmbook.journal") if self.server.value(_HAS_JOURNAL) else []
+        return {id: json.loads(entry) for id, entry in rows}
+
+    def note(self, id: str, **entry: object) -> None:
+        """Replace an entry of the journal."""
+        if not self.server.value(_HAS_JOURNAL):
+            self.server.rows("CREATE DATABASE IF NOT EXISTS swarmbook")
+            self.server.rows(_JOURNAL)
+        self.server.rows("REPLACE INTO swarmbook.journal (id, entry) VALUES (%s, %s)", id, json.dumps(entry))
+
+    def definer(self, database: str, old: str = "") -> str:
+        """Choose the definer for an object: the account with the old name, the application's, or another owner."""
+        owners = [str(user) for (user,) in self.server.rows(_OWNERS, database)]
+        for user in (old, self.book.params.mariadb_user, *owners):
+            if user in owners:
+                return user
+        raise UsageError(
+            f"no account can own the views, triggers, routines and events of {database}; nothing was changed",
+            where="mariadb_grants",
+            next=f"add {database} to mariadb_databases and 'ALL ON {database} TO USER' to mariadb_grants; "
+            "then: swarmbook run PARAMS --only 07",
+            code=Code.MIGRATION_REFUSED,
+        )
+
+    def require_writable(self) -> None:
+        """Refuse to change a cluster that replicates from another server."""
+        if self.agent.follows:
+            raise UsageError(
+                f"the cluster is read-only, because it replicates from {self.agent.follows}; nothing was changed",
+                where=self.node,
+                next="make the change on the source, or finish the migration or takeover first",
+                code=Code.NO_WRITER,
+            )
+
+    def require_capacity(self, size: int) -> None:
+        """Require that all members are Synced, and have room for ``size`` bytes of tables and their binary logs."""
+        params = self.book.params
+        if absent := [node for node in params.members() if node not in self.agents or not self.agents[node].reader]:
+            raise WorldError(
+                "a member is not Synced; nothing was changed", where=", ".join(absent),
+                next="swarmbook status PARAMS", code=Code.MEMBERS_NOT_SYNCED,
+            )  # fmt: skip
+        script = sh("df --output=avail -B1 @{folder} | tail -n 1 | as free", folder=data_folder(params))
+        probe = Probe(script, lambda facts: number("".join(facts["free"]).strip()))
+        free = self.book.fleet.each(lambda host: host.ask(probe, quiet=True), params.members())
+        required = required_space(size, params.mariadb_binlog_days)
+        if short := [node for node in free if free[node] < required]:
+            raise WorldError(
+                "there is not enough disk space; nothing was changed",
+                where=", ".join(short),
+                wanted=f"{required / 1e6:,.0f} MB free on each member",
+                seen="; ".join(f"{node}: {free[node] / 1e6:,.0f} MB" for node in short),
+                next=f"free some space, or enlarge the disk: swarmbook ssh {short[0]} df -h",
+                code=Code.DISK_FULL,
+            )
+
+
+def required_space(size: int, binlog_days: int) -> int:
+    """Estimate the bytes that a member needs for new tables of this size, with a margin."""
+    return int(size * (2.3 if binlog_days else 1.3)) + (100 << 20)
+
+
+@contextlib.contextmanager
+def open_target(book: Book) -> Iterator[Target]:
+    """Connect to the writer, or to the first Synced member if no writer is elected."""
+    agents = ask_agents(book, require_all=False)
+    synced = (name for name, agent in agents.items() if agent.reader and not agent.term)
+    if not (node := writer_among(book.params, agents) or next(synced, "")):
+        raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
+    command = ["docker", "exec", "-i", agents[node].container, "socat", "-", f"UNIX-CONNECT:{SOCKET}"]
+    with piped_server(book.fleet[node], command, f"the member on {node}", book.params.backup_timeout) as server:
+        server.rows("SET SESSION wsrep_sync_wait = 1, wait_timeout = 31536000")
+        yield Target(book, node, agents, server)

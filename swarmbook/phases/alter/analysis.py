@@ -1,0 +1,163 @@
+"""Run a schema change on empty tables in a temporary server, to learn what each statement does."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from swarmbook.components.backup.fetch import SMALL_ADDRESS_SPACE
+from swarmbook.components.galera.option_files import temporary_server_script
+from swarmbook.components.images.delivery import deployed_image
+from swarmbook.components.sql.schema import Definition, Object, columns_of, in_creation_order, user_databases
+from swarmbook.components.sql.server import Server, SqlFailed, piped_server
+from swarmbook.components.sql.statements import TABLE, qualified, quote, unquoted_code
+from swarmbook.components.sql.target import Target
+from swarmbook.phases.alter.safety import Shape, losses, obstacle_to_copy
+from swarmbook.phases.alter.script import Item, children_of, fingerprint, named_definitions, refusal, triggers_of
+from swarmbook.ssh.commands import sh
+
+#: The container has no network and no disk. It exits when the session closes, so nothing has to be cleaned up.
+_SCRATCH = """mariadb-install-db --no-defaults --datadir=/tmp/data --skip-test-db --force @{options} >&2 < /dev/null
+rm -f /tmp/data/ib* /tmp/data/undo*
+(@!{server}) > /dev/null 2>&1 &
+exec socat - UNIX-CONNECT:/tmp/socket,retry=@{tries},interval=0.1"""
+_SMALL = (
+    "--innodb-log-file-size=8M",
+    "--innodb-buffer-pool-size=32M",
+    SMALL_ADDRESS_SPACE,
+    "--innodb-use-native-aio=0",
+)
+_UNIQUE_KEYS = """SELECT INDEX_NAME, LOWER(COLUMN_NAME), SUB_PART FROM information_schema.STATISTICS
+WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s AND NOT NON_UNIQUE ORDER BY SEQ_IN_INDEX"""
+#: The statistics can be far too low after a load, so the file's size counts too.
+_SIZE = """SELECT GREATEST(DATA_LENGTH + INDEX_LENGTH, IFNULL((SELECT SUM(FILE_SIZE) FROM information_schema.INNODB_SYS_TABLESPACES
+  WHERE BINARY SUBSTRING_INDEX(NAME, '#', 1) = BINARY CONCAT(TABLE_SCHEMA, '/', TABLE_NAME)), 0))
+FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s"""
+_DELETES = (
+    r"^(DROP\s+(TABLE|SEQUENCE)|TRUNCATE|DELETE|ALTER\s+(\w+\s+)?IGNORE|ALTER\s+TABLE\s+IF|CREATE\s+OR\s+REPLACE\s+TABLE)"
+    r"|^ALTER\b.*\b((DROP|TRUNCATE)\s+(PARTITION|SYSTEM)|DISCARD\s+TABLESPACE|BLACKHOLE)\b"
+)
+_READS_ROWS = r"^(UPDATE|DELETE|OPTIMIZE|ALTER\s+(\w+\s+)*TABLE)\b|^(INSERT|REPLACE|CREATE\s+(OR\s+REPLACE\s+)?TABLE)\b.*\bSELECT\b|^CREATE\b[^(]*\bINDEX\b"
+
+
+@dataclass(frozen=True)
+class Analysis:
+    """What one statement does.
+
+    Args:
+        algorithm: The algorithm with which it changes only metadata; empty if there is none.
+        size: The size in bytes of the tables that it involves.
+        reads_rows: Whether its duration depends on that size.
+        losses: The data that it deletes, in words.
+        obstacle: Why the table cannot be changed through a copy; empty if it can.
+        before: The fingerprint of the objects that it names.
+        after: Their fingerprint after the statement.
+    """
+
+    item: Item
+    algorithm: str
+    size: int
+    reads_rows: bool
+    losses: tuple[str, ...]
+    obstacle: str
+    before: str
+    after: str
+
+
+@contextlib.contextmanager
+def _scratch_server(target: Target, definitions: Mapping[Object, Definition]) -> Iterator[Server]:
+    book = target.book
+    options = [
+        "--datadir=/tmp/data", "--socket=/tmp/socket", "--pid-file=/tmp/pid", "--skip-networking", "--event-scheduler=OFF",
+        "--default-time-zone=SYSTEM", "--innodb-stats-persistent=OFF", *_SMALL,
+    ]  # fmt: skip
+    script = sh(
+        _SCRATCH,
+        options=_SMALL,
+        server=temporary_server_script(book.params, options),
+        tries=10 * book.params.wait_timeout,
+    )
+    run = "docker run --rm -i --no-healthcheck --log-driver=none --network=none --user=mysql --cap-drop=ALL --read-only --tmpfs=/tmp --entrypoint=sh"
+    command = [*run.split(), deployed_image(book, "galera"), "-c", script]
+    with piped_server(
+        book.fleet[target.node], command, "a temporary server", book.params.wait_timeout, "mysql"
+    ) as server:
+        for database in user_databases(target.server):
+            server.rows(target.server.rows(f"SHOW CREATE DATABASE {quote(database)}")[0][1])
+        for item in in_creation_order(definitions):
+            server.rows(f"USE {quote(item.database)}")
+            server.rows("SET foreign_key_checks = 0, sql_mode = %s", definitions[item].sql_mode)
+            try:
+                server.rows(definitions[item].sql)
+            except SqlFailed:
+                if item.kind != "VIEW":
+                    raise
+                server.rows(f"CREATE VIEW {item.quoted} AS SELECT 1")  # the change may repair or drop an invalid view
+        server.rows("SET foreign_key_checks = DEFAULT, sql_mode = DEFAULT")
+        yield server
+
+
+def _shape(server: Server, table: Object) -> Shape:
+    keys: dict[str, tuple[tuple[str, int | None], ...]] = {}
+    for key, column, length in server.rows(_UNIQUE_KEYS, table.database, table.name):
+        keys[key] = (*keys.get(key, ()), (column, length))
+    return Shape(columns_of(server, table), keys)
+
+
+def _run_fastest(server: Server, item: Item) -> str:
+    """Run a change to a table, and return the algorithm with which it changes only metadata, if any."""
+    only_drops_indexes = re.fullmatch(r"(DROP\s+(INDEX|KEY)\b[^,]*,?\s*)+", unquoted_code(item.clauses), re.I)
+    algorithm = "NOCOPY" if only_drops_indexes else "INSTANT"
+    with contextlib.suppress(SqlFailed):
+        item.run(server, algorithm)
+        return algorithm
+    item.run(server)
+    return ""
+
+
+def _analyze(server: Server, item: Item, sizes: dict[Object, int]) -> Analysis:
+    before, code = (
+        named_definitions(server, [item]),
+        unquoted_code(item.statement.text if item.changes_rows else item.statement.code),
+    )
+    size = sizes.get(item.table, 0) if item.table else sum(sizes.get(each, 0) for each in before)
+    lost = ["deletes a table or its rows"] if before and re.search(_DELETES, code, re.I | re.S) else []
+    algorithm, obstacle = "", "only ALTER TABLE can run on a copy"
+    if table := item.table:
+        old, triggers, referenced = _shape(server, table), triggers_of(server, table), table in children_of(server)
+        algorithm = _run_fastest(server, item)
+        renamed = re.search(rf"\bRENAME\s+(?:TO\s+|AS\s+)?(?!(?:COLUMN|INDEX|KEY)\b)({TABLE})", item.clauses, re.I)
+        new = _shape(server, Object(*qualified(renamed[1], server.value("SELECT DATABASE()"))) if renamed else table)
+        lost += losses(old, new, item.clauses)
+        obstacles = {
+            "the table has triggers": bool(triggers),
+            "a foreign key refers to the table": referenced,
+            "the table has system versioning": "SYSTEM VERSIONING" in before.get(table, Definition("")).sql,
+        }
+        obstacle = next((each for each in obstacles if obstacles[each]), obstacle_to_copy(old, new, item.clauses))
+    elif item.changes_rows:
+        for setting in item.session:
+            server.rows(setting)
+        server.rows("PREPARE checked FROM %s", item.statement.text)
+    else:
+        item.run(server)
+    after = named_definitions(server, [item])
+    reads_rows = not algorithm and bool(re.search(_READS_ROWS, code, re.I | re.S))
+    if re.search(r"\b(RENAME|SELECT)\b", code, re.I):  # rows may have moved to any of the named tables
+        sizes.update(dict.fromkeys(after, max((sizes.get(each, 0) for each in before), default=0)))
+    return Analysis(item, algorithm, size, reads_rows, tuple(lost), obstacle, fingerprint(before), fingerprint(after))
+
+
+def analyze(target: Target, items: Sequence[Item], definitions: Mapping[Object, Definition]) -> list[Analysis]:
+    """Analyze statements in order, or raise UsageError for the first invalid one. The cluster is only read."""
+    sizes = {each: int(target.server.value(_SIZE, each.database, each.name) or 0) for each in definitions}
+    found = []
+    with _scratch_server(target, definitions) as server:
+        for item in items:
+            try:
+                found.append(_analyze(server, item, sizes))
+            except SqlFailed as error:
+                raise refusal(f"statement {item.number}", error.seen or "") from None
+    return found

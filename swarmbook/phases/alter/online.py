@@ -1,0 +1,84 @@
+"""Change a table through a copy, with pt-online-schema-change."""
+
+from __future__ import annotations
+
+import collections
+import time
+
+from swarmbook.agent.paths import SOCKET
+from swarmbook.base.activity import doing
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import WorldError
+from swarmbook.base.secrets import Secret, password
+from swarmbook.components.galera.users import NATIVE, password_hash
+from swarmbook.components.images.delivery import ensure_images, image_of
+from swarmbook.components.sql.schema import Object, columns_of
+from swarmbook.components.sql.server import Server, without_values
+from swarmbook.components.sql.statements import quote
+from swarmbook.components.sql.target import Target
+from swarmbook.phases.alter.script import triggers_of
+from swarmbook.ssh.commands import sh
+
+#: Not root, so that a change of writer stops the copy. Otherwise it could copy rows that the new writer has deleted.
+_USER = "swarmbook_alter"
+_OPTIONS = (
+    "--execute", "--no-version-check", "--recursion-method=none", "--charset=utf8mb4", "--progress=time,5",
+    "--chunk-time=0.1", "--max-flow-ctl=10", "--no-check-alter", "--no-check-unique-key-change",
+    # After a failure, remove_leftovers drops the triggers before the table that they write to.
+    "--no-drop-new-table",
+)  # fmt: skip
+
+
+def leftovers_of(server: Server, table: Object) -> list[Object]:
+    """List the triggers and tables that an unfinished copy of a table has left, in the order in which to drop them."""
+    tables = [Object(table.database, f"_{table.name}_{suffix}") for suffix in ("new", "old")]
+    triggers = [
+        each for owner in (table, *tables) for each in triggers_of(server, owner) if each.name.startswith("pt_osc_")
+    ]
+    return [*triggers, *(each for each in tables if columns_of(server, each))]
+
+
+def remove_leftovers(server: Server, table: Object) -> None:
+    """Stop an unfinished copy, and remove what it has left."""
+    server.rows(f"ALTER USER IF EXISTS {_USER}@localhost ACCOUNT LOCK")
+    server.rows(f"KILL USER {_USER}")
+    for each in leftovers_of(server, table):
+        server.rows(f"DROP {each.kind} IF EXISTS {each.quoted}")
+    server.rows(f"DROP USER IF EXISTS {_USER}@localhost")
+
+
+def change_through_copy(target: Target, table: Object, clauses: str) -> None:
+    """Copy the table with the change, and swap the two tables. The caller removes the leftovers."""
+    book, secret = target.book, Secret("copy", password())
+    ensure_images(book, {target.node: ["toolkit"]})
+    account = f"{_USER}@localhost"
+    target.server.rows(f"CREATE OR REPLACE USER {account} IDENTIFIED BY PASSWORD '{password_hash(NATIVE, secret)}'")
+    target.server.rows(f"GRANT ALL ON {quote(table.database)}.* TO {account}")
+    target.server.rows(f"GRANT PROCESS, REPLICATION SLAVE, SLAVE MONITOR ON *.* TO {account}")
+    # In the member's process namespace, the tool reaches the server's socket through /proc, and exits with the member.
+    command = [
+        "docker", "run", "--rm", "-i", "--network=none", "--read-only", "--log-driver=none", "--cap-drop=ALL",
+        "--cap-add=SYS_PTRACE", f"--pid=container:{target.agent.container}", image_of(book, "toolkit"), *_OPTIONS,
+        f"--alter={clauses}", f"S=/proc/1/root{SOCKET},u={_USER},D={table.database},t={table.name}",
+    ]  # fmt: skip
+    started, code, lines = time.monotonic(), -1, collections.deque[str](maxlen=6)
+    with book.fleet[target.node].stream(*command) as channel, doing(target.node, f"copying {table}") as show:
+        try:
+            channel.set_combine_stderr(True)
+            channel.sendall(f"{secret.reveal()}\n".encode())
+            output, progressed = channel.makefile("rb"), started
+            while text := output.readline(2000).decode(errors="replace"):
+                lines.append(without_values(text.partition(" [for Statement")[0].strip()))
+                show(lines[-1])
+                if not text.startswith("Pausing"):
+                    progressed = time.monotonic()
+                elif time.monotonic() - progressed > book.params.wait_timeout:
+                    raise TimeoutError
+            code = channel.recv_exit_status()
+        except (OSError, EOFError):
+            lines.append("no progress within wait_timeout, or the connection was lost")
+    book.transcript.record(target.node, sh("@{command}", command=command), code, time.monotonic() - started)
+    if code:
+        raise WorldError(
+            "pt-online-schema-change failed", seen="\n".join(lines), next="repeat the command", code=Code.SQL_FAILED
+        )

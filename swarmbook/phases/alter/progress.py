@@ -1,0 +1,52 @@
+"""Find out from the journal which statements remain, and what an interrupted run has left."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from swarmbook.components.sql.schema import Definition, Object
+from swarmbook.components.sql.target import Target
+from swarmbook.phases.alter.online import leftovers_of
+from swarmbook.phases.alter.script import Item, fingerprint, involved_definitions, named_definitions, read_items
+
+
+@dataclass(frozen=True)
+class Remaining:
+    """The state of a schema change.
+
+    Args:
+        applied: The statements that have been applied.
+        items: The statements that have not.
+        definitions: The objects that ``items`` involve, without leftovers.
+        unfinished_copies: The tables whose copy was interrupted, by the ID in the journal.
+    """
+
+    applied: list[Item]
+    items: list[Item]
+    definitions: Mapping[Object, Definition]
+    unfinished_copies: Mapping[str, Object]
+
+
+def _is_applied(target: Target, item: Item, entry: Mapping[str, Any], *, last: bool) -> bool:
+    # A file runs only once. A statement on the command line runs again if its table has changed since.
+    if not entry or (entry["done"] and (target.book.params.alter_file or item.changes_rows or not last)):
+        return bool(entry)
+    now = fingerprint(named_definitions(target.server, [item]))
+    return bool(now == entry["after"] and (entry["done"] or now != entry["before"]))
+
+
+def remaining(target: Target) -> Remaining:
+    """Read the statements, and compare them with the journal."""
+    items, journal = read_items(target), target.journal()
+    started = [item for item in items if item.id in journal]
+    # Statements run in order, so only the last one that was started can be unfinished.
+    count = items.index(started[-1]) if started else 0
+    if started and _is_applied(target, started[-1], journal[started[-1].id], last=len(items) == 1):
+        count += 1
+    copies = {id: Object(*entry["copying"]) for id, entry in journal.items() if entry.get("copying")}
+    leftovers = {each for table in copies.values() for each in leftovers_of(target.server, table)}
+    definitions = involved_definitions(target.server, items[count:]) if items[count:] else {}
+    kept = {each: definition for each, definition in definitions.items() if each not in leftovers}
+    return Remaining(items[:count], items[count:], kept, copies)

@@ -1,0 +1,122 @@
+"""Try a schema change on the latest backup, in the isolated server of a test restore."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import json
+import time
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass
+from datetime import datetime, timezone
+from pathlib import Path
+
+from swarmbook.base.activity import doing
+from swarmbook.base.files import write_atomic
+from swarmbook.book.book import Book
+from swarmbook.book.step import look
+from swarmbook.components.backup.fetch import cleanup_command, fetch, require_series
+from swarmbook.components.backup.repository import contents_of, owner_of, repository_of
+from swarmbook.components.backup.restic import Contents
+from swarmbook.components.backup.source import choose_backup_source
+from swarmbook.components.backup.temporary_server import SOCKET, start_server
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.images.delivery import deployed_image
+from swarmbook.components.sql.server import Server, SqlFailed, piped_server
+from swarmbook.components.sql.target import open_target
+from swarmbook.model.checks import Check, CheckTable
+from swarmbook.model.snapshots import Snapshot, select_snapshot
+from swarmbook.phases.alter.progress import Remaining, remaining
+from swarmbook.phases.alter.script import fingerprint, named_definitions, refusal
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Probe, line
+
+_VALID_S = 7 * 86_400
+#: The same names as in a test restore, so that each removes what a killed run of the other has left.
+_CONTAINER, _FOLDER = "swarmbook-trial", "trial"
+_HARDWARE = Probe(
+    sh(
+        """awk -v cores=$(nproc) '/^MemTotal/ { printf "%d cores, %.0f GiB\\n", cores, $2 / 1048576 }' /proc/meminfo | as hardware"""
+    ),
+    lambda facts: line("".join(facts["hardware"])),
+)
+
+
+@dataclass(frozen=True)
+class Trial:
+    """A trial's Unix time, its backup and hardware, each statement's duration by ID, and the first failure, if any."""
+
+    at: float
+    setting: str
+    seconds: dict[str, float]
+    error: str = ""
+
+
+def _file(book: Book, state: Remaining) -> Path:
+    """Return the file for a trial's result. Another statement, schema or image has another file."""
+    key = f"{state.items[0].id} {state.items[-1].id} {fingerprint(state.definitions)} {deployed_image(book, 'galera')}"
+    return book.cluster.folder / "trials" / f"{hashlib.sha256(key.encode()).hexdigest()}.json"
+
+
+def trial_of(book: Book, state: Remaining) -> Trial | None:
+    """Return the trial of exactly these statements, unless it has expired."""
+    with contextlib.suppress(OSError, ValueError, TypeError):
+        trial = Trial(**json.loads(_file(book, state).read_text("utf-8")))
+        return trial if time.time() - trial.at < _VALID_S else None
+    return None
+
+
+@contextlib.contextmanager
+def _restored(book: Book, node: str, snapshot: Snapshot) -> Iterator[Server]:
+    host, image, folder = book.fleet[node], deployed_image(book, "galera"), f"{data_folder(book.params)}/{_FOLDER}"
+    try:
+        fetch(book, repository_of(book), node, snapshot, image, _CONTAINER, folder)
+        # Sorting an index can take more space than /tmp, which is in memory.
+        start_server(book, host, _CONTAINER, image, folder, ["--tmpdir=/restore"], "swarmbook backup PARAMS --verify")
+        command = ["docker", "exec", "-i", _CONTAINER, "socat", "-", f"UNIX-CONNECT:{SOCKET}"]
+        with piped_server(host, command, "the restored backup", book.params.backup_timeout, "mysql") as server:
+            yield server
+    finally:
+        host.run(cleanup_command(_CONTAINER, folder), check=False)
+
+
+def _measure(server: Server, state: Remaining, setting: str) -> Trial:
+    seconds: dict[str, float] = {}
+    for item in state.items:
+        started = time.monotonic()
+        try:
+            with doing(server.name, f"statement {item.number}"):
+                item.run(server)
+        except SqlFailed as error:
+            return Trial(time.time(), setting, seconds, f"statement {item.number}: {error.seen}")
+        seconds[item.id] = time.monotonic() - started
+    return Trial(time.time(), setting, seconds)
+
+
+@look(hosts=1, traces="a temporary container and the restored data directory")
+def try_on_backup(book: Book) -> CheckTable:
+    """With ``alter_trial: run``, time each statement on the latest backup, and keep the result for the plan."""
+    if book.params.alter_trial != "run":
+        return CheckTable([])
+    with open_target(book) as target:
+        if not (state := remaining(target)).items:
+            return CheckTable([Check("cluster", "statements to try", "-", "none; all are applied", True)])
+        current = fingerprint(named_definitions(target.server, state.items))
+        if (snapshot := select_snapshot((contents_of(book) or Contents()).snapshots, "latest", owner_of(book))) is None:
+            raise refusal("backup_repository", "there is no backup", "swarmbook backup PARAMS")
+        require_series(book.params.mariadb_version, snapshot, repository_of(book).repository)
+        target.require_capacity(snapshot.size)
+    node = choose_backup_source(target.agents, len(book.params.members()), target.node)
+    hours = (datetime.now(timezone.utc) - snapshot.time).total_seconds() / 3600
+    setting = f"snapshot {snapshot.short}, {hours:.0f} h old, on {node} with {book.fleet[node].ask(_HARDWARE)}"
+    with book.cluster.lock(f"{book.phase}: trial"), _restored(book, node, snapshot) as server:
+        if fingerprint(named_definitions(server, state.items)) != current:
+            raise refusal(
+                f"snapshot {snapshot.short}", "the schema has changed since this backup", "swarmbook backup PARAMS"
+            )
+        trial = _measure(server, state, setting)
+    write_atomic(_file(book, state), json.dumps(asdict(trial)))
+    timed = (item for item in state.items if item.id in trial.seconds)
+    rows = [Check(node, f"statement {item.number}", "-", f"{trial.seconds[item.id]:.2f} s", True) for item in timed]
+    result = Check(node, "trial", "succeeds", trial.error or f"succeeds with {setting}", not trial.error)
+    return CheckTable([*rows, result], next="correct the SQL or the data; if the data has changed, take a new backup")

@@ -1,0 +1,130 @@
+"""Copy a source's objects and rows, and compare the rows.
+
+mariadb-dump is not used, because it rounds FLOAT values to six digits. Instead, the source formats each row as SQL.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterable, Iterator, Mapping
+
+import pymysql
+
+from swarmbook.base.activity import doing
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import WorldError
+from swarmbook.components.sql.schema import Definition, Object, columns_of, definition_of, in_creation_order, objects_of
+from swarmbook.components.sql.server import Server
+from swarmbook.components.sql.statements import Statement, quote
+from swarmbook.components.sql.target import Target
+from swarmbook.phases.migrate.load import drop_statements, load
+from swarmbook.phases.migrate.source import SESSION, Source, snapshot
+
+_INSERT_BYTES = 1 << 20
+Statements = Iterator[tuple[str, Statement]]
+
+
+def _sql(database: str, *texts: str) -> Statements:
+    return ((database, Statement(text.encode())) for text in texts)
+
+
+def _exact_values(server: Server, table: Object) -> dict[str, str]:
+    """Return an expression for the exact bytes of each stored column, by its quoted name."""
+    return {
+        quote(name): f"CAST({quote(name)}{' + 0e0' * column.type.startswith(('float', 'double'))} AS BINARY)"
+        for name, column in columns_of(server, table).items()
+        if not column.expression
+    }
+
+
+def _inserts(server: Server, table: Object) -> Statements:
+    values = _exact_values(server, table)
+    head = f"INSERT INTO {table.quoted} ({', '.join(values)}) VALUES ".encode()  # noqa: S608 - quoted
+    row = ", ',', ".join(f"QUOTE({value})" for value in values.values())
+    batch = bytearray()
+    with server.errors():
+        # Closing this cursor early would read the rest of the table. After an error, the connection is closed instead.
+        cursor = server.connection.cursor(pymysql.cursors.SSCursor)
+        cursor.execute(f"SELECT CAST(CONCAT('(', {row}, '),') AS BINARY) FROM {table.quoted}")  # noqa: S608 - quoted
+        for (text,) in cursor:
+            if text is None:
+                raise pymysql.DataError(f"a row of {table} exceeds max_allowed_packet; raise it on both servers")
+            batch += text
+            if len(batch) >= _INSERT_BYTES:
+                yield "", Statement(head + batch[:-1])
+                batch.clear()
+    if batch:
+        yield "", Statement(head + batch[:-1])
+
+
+def definitions_of(source: Source) -> dict[Object, Definition]:
+    """Read the definitions of all objects to migrate."""
+    return {item: definition_of(source.server, item) for item in objects_of(source.server, source.databases)}
+
+
+def _create(source: Source, definitions: Mapping[Object, Definition], *kinds: str) -> Statements:
+    for item in in_creation_order(definitions):
+        if item.kind in kinds:
+            definition = definitions[item]
+            mode, zone = map(source.server.connection.escape, (definition.sql_mode, definition.time_zone))
+            yield from _sql(item.database, f"SET NAMES utf8mb4, sql_mode = {mode}, time_zone = {zone}", definition.sql)
+
+
+def copy(source: Source, target: Target, replaced: Iterable[Object], *, live: bool) -> str:
+    """Copy everything except the events. Return the GTID position of the copy if ``live``."""
+    server, size, definitions = source.server, source.size, definitions_of(source)
+    position = ""
+
+    def statements() -> Statements:
+        nonlocal position
+        yield from drop_statements(replaced)
+        for database in source.databases:
+            query = "SELECT DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = %s"
+            yield from _sql(
+                database, f"ALTER DATABASE {quote(database)} COLLATE {quote(server.value(query, database))}"
+            )
+        yield from _create(source, definitions, "SEQUENCE", "TABLE")
+        yield from _sql("", SESSION, "SET NAMES binary")
+        with snapshot(source, live=live) as (position, tables):
+            for table in tables:
+                yield from _inserts(server, table)
+        yield from _create(source, definitions, "PACKAGE", "PACKAGE BODY", "FUNCTION", "PROCEDURE", "VIEW", "TRIGGER")
+        for sequence in (item.quoted for item in definitions if item.kind == "SEQUENCE"):
+            value = int(server.value(f"SELECT next_not_cached_value FROM {sequence}"))  # noqa: S608 - quoted
+            yield from _sql("", f"ALTER SEQUENCE {sequence} RESTART WITH {value}")
+
+    load(target, statements(), size)
+    return position
+
+
+def copy_events(source: Source, target: Target) -> None:
+    """Copy the events. They come last, because they would change rows before the comparison."""
+    events = [item for item in objects_of(source.server, source.databases) if item.kind == "EVENT"]
+    if definitions := {item: definition_of(source.server, item) for item in events}:
+        load(target, itertools.chain(drop_statements(events), _create(source, definitions, "EVENT")), 0)
+
+
+def checksums(server: Server, tables: Iterable[Object]) -> dict[Object, object]:
+    """Return the columns, the number of rows and a checksum for each table, or None if the table does not exist."""
+    server.rows(SESSION)
+    found: dict[Object, object] = {}
+    for table in tables:
+        values = _exact_values(server, table)
+        row = ", ".join(f"IFNULL(MD5({value}), '-')" for value in values.values())
+        query = (
+            f"SELECT COUNT(*), SUM(CAST(CONV(LEFT(MD5(CONCAT({row})), 16), 16, 10) AS UNSIGNED)) FROM {table.quoted}"  # noqa: S608
+        )
+        with doing(server.name, f"reading {table}"):
+            found[table] = (list(values), server.rows(query)) if values else None
+    return found
+
+
+def require_equal(expected: Mapping[Object, object], actual: Mapping[Object, object], next: str) -> None:
+    """Raise WorldError unless the cluster's tables have the source's checksums."""
+    if different := [str(table) for table in expected if expected[table] != actual[table]]:
+        raise WorldError(
+            "the cluster's rows differ from the source's; the source was not changed",
+            where=", ".join(different[:20]),
+            next=next,
+            code=Code.COPY_DIFFERS,
+        )

@@ -1,0 +1,144 @@
+"""Move the writes from the source to the cluster, and let the source follow the cluster."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Iterator, Sequence
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import WorldError
+from swarmbook.base.secrets import Secret, password
+from swarmbook.base.wait import wait_for
+from swarmbook.book.book import Book
+from swarmbook.components.galera.users import NATIVE, password_hash
+from swarmbook.components.sql.target import Target
+from swarmbook.phases.migrate.replication import catch_up, table_patterns
+from swarmbook.phases.migrate.source import Source, addresses_of, connect
+
+#: Seconds for which the source must log nothing after it has become read-only.
+_QUIET_S = 0.5
+#: Seconds without progress after which the cutover is withdrawn. The application is waiting meanwhile.
+_STALL_S = 10
+#: Accounts that can write despite read_only, and that are in use or can log in from other machines.
+_EXEMPT = """SELECT DISTINCT CONCAT(User, '@', Host) FROM mysql.global_priv account
+WHERE CONCAT('''', User, '''@''', Host, '''') IN
+    (SELECT GRANTEE FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE LIKE 'READ_ONLY ADMIN')
+  AND CONCAT(User, '@', Host) <> CURRENT_USER() AND JSON_EXTRACT(Priv, '$.is_role') IS NULL
+  AND (User IN (SELECT USER FROM information_schema.PROCESSLIST WHERE DB IS NOT NULL)
+    OR Host NOT IN ('localhost', '127.0.0.1', '::1') AND IFNULL(JSON_EXTRACT(Priv, '$.account_locked'), '') <> 'true')"""
+_REPLICA_USER = "swarmbook_way_back"
+
+
+def _still_writable(where: str, seen: str) -> WorldError:
+    return WorldError(
+        "the source cannot be made read-only; the application still uses it",
+        where=where,
+        seen=seen,
+        next="stop these writes, or lock the accounts with SET sql_log_bin = 0; ALTER USER ... ACCOUNT LOCK; then repeat the command",
+        code=Code.SOURCE_WRITABLE,
+    )
+
+
+def require_fenceable(source: Source) -> None:
+    """Refuse a cutover if read_only would not stop all of the source's writes."""
+    if accounts := [name for (name,) in source.server.rows(_EXEMPT)]:
+        raise _still_writable(str(source.address), f"accounts that ignore read_only: {', '.join(accounts)}")
+    size = int(source.server.rows("SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1]) if source.is_galera else 1
+    if size > len(set(addresses_of(source.book))):
+        raise _still_writable("migrate_from", f"the source has {size} members, and migrate_from must list them all")
+    if source.server.record("SHOW ALL SLAVES STATUS").get("Slave_SQL_Running") == "Yes":
+        raise _still_writable(str(source.address), "it is a replica of another server")
+
+
+def _positions(sources: Sequence[Source]) -> list[str]:
+    return [each.server.value("SELECT @@gtid_binlog_pos") for each in sources]
+
+
+@contextlib.contextmanager
+def _undone_on_error(sources: Sequence[Source]) -> Iterator[None]:
+    try:
+        yield
+    except BaseException:
+        for each in sources:
+            # A new session, because an interruption may have closed the first one.
+            with contextlib.suppress(WorldError), connect(each.book, each.address) as again:
+                for name in ("read_only", "event_scheduler"):
+                    again.server.rows(f"SET GLOBAL {name} = %s", each.variables[name])
+        raise
+
+
+def fence_source(book: Book, target: Target) -> tuple[float, str]:
+    """Make the source read-only, and wait until the cluster has all its commits. On failure, make it writable again.
+
+    Returns:
+        The monotonic time at which the writes stopped, and the source's final position.
+    """
+    with contextlib.ExitStack() as stack:
+        sources = [stack.enter_context(connect(book, address)) for address in addresses_of(book)]
+        for _ in range(3):  # each round is shorter, so that little is left to apply during the pause
+            catch_up(target, _positions(sources)[0])
+        stack.enter_context(_undone_on_error(sources))
+        for each in sources:
+            if each.variables["event_scheduler"] == "ON":
+                each.server.rows("SET GLOBAL event_scheduler = OFF")
+        stopped_at = time.monotonic()
+        for each in sources:
+            each.server.rows("SET GLOBAL read_only = ON" + ", SESSION wsrep_sync_wait = 1" * each.is_galera)
+        final, quiet_until = _positions(sources), time.monotonic() + _QUIET_S
+        catch_up(target, final[0], _STALL_S)
+        time.sleep(max(quiet_until - time.monotonic(), 0))
+        if _positions(sources) != final or not all(each.server.value("SELECT @@read_only") for each in sources):
+            raise _still_writable(str(sources[0].address), "it committed a transaction after read_only was set")
+        return stopped_at, final[0]
+
+
+def obstacle_to_way_back(source: Source) -> str:
+    """Return why the source cannot replicate from the cluster after the cutover; empty if it can."""
+    obstacles = {
+        "the source is not MariaDB 10.11 or later": not source.is_mariadb or source.series < (10, 11),
+        "the source is a Galera cluster": source.is_galera,
+        "endpoint_writer_port is not set": not source.book.params.endpoint_writer_port,
+    }
+    return next((reason for reason, applies in obstacles.items() if applies), "")
+
+
+def replica_state(source: Source) -> str:
+    """Describe the source's replication from the cluster."""
+    status = source.server.record("SHOW SLAVE STATUS")
+    if (status.get("Slave_IO_Running"), status.get("Slave_SQL_Running")) == ("Yes", "Yes"):
+        return "running"
+    return f"stopped: {status.get('Last_IO_Error') or status.get('Last_SQL_Errno') or 'no error'}"
+
+
+def start_way_back(source: Source, target: Target, position: str) -> None:
+    """Make the source replicate the cluster's transactions after a position, through the writer endpoint."""
+    book, secret, server = target.book, Secret("way back", password()[:32]), source.server
+    account = f"'{_REPLICA_USER}'@'%'"
+    target.server.rows(
+        f"CREATE OR REPLACE USER {account} IDENTIFIED BY PASSWORD '{password_hash(NATIVE, secret)}' REQUIRE SSL"
+    )
+    target.server.rows(f"GRANT REPLICATION SLAVE ON *.* TO {account}")
+    server.rows("STOP SLAVE")
+    server.rows("SET GLOBAL replicate_wild_do_table = %s", table_patterns(source.databases))
+    if server.record("SHOW SLAVE STATUS").get("Master_User") != _REPLICA_USER:  # otherwise it has a later position
+        server.rows(
+            "SET GLOBAL gtid_strict_mode = OFF"
+        )  # it rejects a position that omits the other databases' commits
+        server.rows("SET GLOBAL gtid_slave_pos = %s", position)
+        server.rows("SET GLOBAL gtid_strict_mode = %s", source.variables["gtid_strict_mode"])
+    server.rows(
+        "CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %s, MASTER_USER = %s, MASTER_PASSWORD = %s, MASTER_SSL = 1, "
+        "MASTER_SSL_VERIFY_SERVER_CERT = 0, MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 2",
+        book.node(target.node).private_address, book.params.endpoint_writer_port, _REPLICA_USER, secret.reveal(),
+    )  # fmt: skip
+    server.rows("START SLAVE")
+    latest = target.server.value("SELECT WSREP_LAST_SEEN_GTID()")
+    wait_for(
+        "the source replicates from the cluster",
+        lambda: (server.value("SELECT MASTER_GTID_WAIT(%s, 1)", latest) == 0, replica_state(source)),
+        timeout_s=book.params.wait_timeout,
+        where=str(source.address),
+        next="the cutover is complete; let the source reach endpoint_writer_port (see mariadb_clients), and repeat the command",
+        code=Code.REPLICATION_STOPPED,
+    )

@@ -1,0 +1,97 @@
+"""Send statements to the mariadb client in the writer's container."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import time
+from collections.abc import Collection, Iterable, Iterator
+from functools import cache, partial
+
+from swarmbook.base.activity import doing
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.components.sql.schema import Object
+from swarmbook.components.sql.server import SqlFailed, without_values
+from swarmbook.components.sql.statements import Statement, for_galera, quote
+from swarmbook.components.sql.target import Target
+
+#: In binary mode, the client runs none of its own commands, such as `system`. A failed statement is not printed.
+_CLIENT = (
+    "set -o pipefail; mariadb --binary-mode --comments --skip-reconnect --default-character-set=utf8mb4 --max-allowed-packet=1G "
+    "--init-command='SET max_statement_time = 0' 2>&1 > /dev/null | sed -n '/^ERROR/p' | tail -n 1 | cut -c -1000"
+)
+_DELIMITER = b"$swarmbook$"
+
+
+def _script(target: Target, statements: Iterable[tuple[str, Statement]]) -> Iterator[bytes]:
+    current, definer = "", cache(target.definer)
+    buffer = bytearray(b"DELIMITER %s\n" % _DELIMITER)
+    for database, statement in statements:
+        parts = [for_galera(statement, partial(definer, database)).data]
+        if database not in ("", current):
+            current, name = database, quote(database).encode()
+            parts[:0] = [b"CREATE DATABASE IF NOT EXISTS " + name, b"USE " + name]
+        for part in parts:
+            buffer += b"%s\n%s\n" % (part, _DELIMITER)
+        if len(buffer) > 1 << 16:
+            yield bytes(buffer)
+            buffer.clear()
+    yield bytes(buffer)
+
+
+def load(target: Target, statements: Iterable[tuple[str, Statement]], size: int) -> None:
+    """Run statements, each in its database, and show the progress towards about ``size`` bytes.
+
+    Raises:
+        WorldError: A statement failed, or the member accepted nothing for ``wait_timeout`` seconds.
+    """
+    command = ("docker", "exec", "-i", target.agent.container, "bash", "-c", _CLIENT)
+    started, sent, complete, error = time.monotonic(), 0, False, "no progress within wait_timeout"
+    with (
+        target.book.fleet[target.node].stream(*command) as channel,
+        doing(target.node, "loading") as show,
+        contextlib.suppress(TimeoutError),
+    ):
+        with contextlib.suppress(OSError, EOFError):  # the client has exited, and its output gives the reason
+            for chunk in _script(target, statements):
+                channel.sendall(memoryview(chunk))
+                sent += len(chunk)
+                left_s = (time.monotonic() - started) * max(size / sent - 1, 0)
+                show(f"loaded {sent / 1e6:,.0f} of about {size / 1e6:,.0f} MB; about {left_s:,.0f} s left")
+            complete = True
+            channel.shutdown_write()
+        error = channel.makefile("rb").read(2000).decode(errors="replace") or "the connection to the member was lost"
+        if complete and channel.recv_exit_status() == 0:
+            record = f"mariadb --binary-mode < SQL   # {sent:,} bytes, in the member's container"
+            target.book.transcript.record(target.node, record, 0, time.monotonic() - started)
+            return
+    raise WorldError(
+        f"the load stopped after about {sent / 1e6:,.0f} MB, and its tables are incomplete",
+        where=target.node,
+        seen=without_values(re.sub(r" at line \d+| near '.*", "", error.strip())),
+        next="fix the cause, and repeat the command, which replaces the incomplete tables",
+        code=Code.SQL_FAILED,
+    )
+
+
+def drop_statements(objects: Iterable[Object]) -> Iterator[tuple[str, Statement]]:
+    """Yield the statements that drop objects, in any order."""
+    yield "", Statement(b"SET foreign_key_checks = 0")
+    for item in objects:
+        yield "", Statement(f"DROP {item.kind} IF EXISTS {item.quoted}".encode())
+
+
+def require_collations(target: Target, collations: Collection[str]) -> None:
+    """Refuse collations that the cluster does not have."""
+    for name in sorted(collations):
+        try:
+            target.server.rows("DO '' COLLATE " + quote(name))
+        except SqlFailed as error:
+            if error.number == 1273:  # a collation of another character set gives another error
+                raise UsageError(
+                    f"this version of MariaDB has no collation {name}; nothing was changed",
+                    where=target.node,
+                    next="convert the source's tables to a collation such as utf8mb4_unicode_520_ci, and repeat the command",
+                    code=Code.MIGRATION_REFUSED,
+                ) from None

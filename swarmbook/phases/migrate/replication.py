@@ -1,0 +1,159 @@
+"""Replicate from the source. The agent of the elected member runs the replica, as on a standby."""
+
+from __future__ import annotations
+
+import json
+import re
+
+from swarmbook.agent.external_source import CA_FILE, HOLD_LOCK, LOGIN_FILE, PREFIX
+from swarmbook.agent.replica import CREATE_TABLE, highest_gtids
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import WorldError
+from swarmbook.base.wait import wait_for
+from swarmbook.components.backup.pipes import MYSQL
+from swarmbook.components.galera.agents import ask_agents
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.members import sql_command
+from swarmbook.components.sql.target import Target
+from swarmbook.phases.migrate.copy import checksums, require_equal
+from swarmbook.phases.migrate.source import Source, addresses_of, ca_of, password_of, snapshot
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.hosts import Host
+
+START_OVER = "to copy the data again, repeat the command with --stage abandon, and then with --stage replicate"
+
+
+def table_patterns(databases: list[str]) -> str:
+    """Return the value of replicate_wild_do_table that selects some databases."""
+    return ",".join(re.sub("([_%])", r"\\\1", name) + ".%" for name in databases)
+
+
+def wait_for_mode(target: Target, *, read_only: bool) -> None:
+    """Wait until the writer's agent has made the writer read-only or writable."""
+    wait_for(
+        f"the cluster is {'read-only' if read_only else 'writable'}",
+        lambda: ((value := target.server.value("SELECT @@read_only")) == read_only, f"read_only = {value}"),
+        timeout_s=target.book.params.wait_timeout,
+        where=target.node,
+        next="swarmbook status PARAMS",
+        slowest_s=0.05,
+    )
+
+
+def set_source(target: Target, source: Source, position: str | None) -> None:
+    """Make the cluster read-only. With a position, also replicate the transactions after it."""
+    hosts = "" if position is None else " ".join(map(str, addresses_of(target.book)))
+    # The replica follows only the domains in its start position. Number 0 stands for a domain without transactions.
+    domain = source.variables["wsrep_gtid_domain_id" if source.is_galera else "gtid_domain_id"]
+    start = highest_gtids(position or "", f"{domain}-0-0")
+    known = {each.partition("-")[0]: each for each in target.server.value("SELECT @@gtid_binlog_pos").split(",")}
+    if hosts and highest_gtids(start, *(known.get(each.partition("-")[0], "") for each in start.split(","))) != start:
+        raise WorldError(
+            "the cluster already has later GTIDs in the source's domain, so replication would skip transactions",
+            where=target.node,
+            seen=f"source: {start}; cluster: {','.join(known.values())}",
+            next="repeat the command with --stage abandon; then use a new cluster, or --stage copy",
+            code=Code.MIGRATION_REFUSED,
+        )
+    target.server.rows(CREATE_TABLE)
+    row = "REPLACE INTO swarmbook.following (id, source, hosts, login, start, wanted, since) VALUES (1, %s, %s, '', %s, 1, UTC_TIMESTAMP())"
+    target.server.rows(row, PREFIX + source.address.host[:80], hosts, start)
+    wait_for_mode(target, read_only=True)
+
+
+def install_login(target: Target, source: Source) -> None:
+    """Give every member's agent the source's login. It is not stored in a table, because backups would keep it."""
+    book, folder = target.book, data_folder(target.book.params)
+    login = {"user": source.address.user, "password": password_of(book), "tls": source.encrypted}
+    files = {
+        f"{folder}/{CA_FILE.name}": ca_of(book),
+        f"{folder}/{LOGIN_FILE.name}": json.dumps({**login, "tables": table_patterns(source.databases)}),
+    }
+
+    def install(host: Host) -> None:
+        for path, content in files.items():
+            host.put(path, content, mode=0o600)
+        host.run(sh("chown @{user} @{files} && sync @{files}", user=MYSQL, files=list(files)))
+
+    book.fleet.each(install, book.params.members())
+
+
+def remove_login(target: Target) -> None:
+    """Delete the source's login from all members, including the copy that a former replica has kept."""
+    files = [f"{data_folder(target.book.params)}/{each.name}" for each in (LOGIN_FILE, CA_FILE)]
+
+    def remove(host: Host) -> None:
+        host.run(sh("rm -f @{files}", files=files))
+        reset = "STOP SLAVE; RESET SLAVE ALL; SET GLOBAL replicate_wild_do_table = ''"
+        host.run(sql_command(target.agents[host.name].container, reset))
+
+    target.book.fleet.each(remove, target.agents)
+
+
+def catch_up(target: Target, position: str, timeout_s: float = 0) -> None:
+    """Wait until the replica has applied a position, for as long as it makes progress."""
+    book, server = target.book, target.server
+
+    def applied() -> str:
+        return str(server.value("SELECT @@gtid_slave_pos"))
+
+    def advanced() -> tuple[bool, str]:
+        status = server.record("SHOW SLAVE STATUS")
+        errors = status.get("Last_SQL_Errno"), status.get("Last_IO_Errno")
+        if errors[0] or errors[1] == 1236:
+            raise WorldError(
+                "the cluster cannot apply a change" if errors[0] else "the source no longer has the binary logs that the cluster needs",
+                where=target.node, seen=f"replication error {errors[0] or errors[1]}", next=START_OVER,
+                code=Code.REPLICATION_STOPPED,
+            )  # fmt: skip
+        return applied() != before, status.get("Last_IO_Error") or f"at {before} of {position}"
+
+    before = applied()
+    while server.value("SELECT MASTER_GTID_WAIT(%s, 1)", position) != 0:
+        wait_for(
+            "replication makes progress", advanced, timeout_s=timeout_s or book.params.wait_timeout, where=target.node,
+            next="check that every node can log in to the source, and repeat the command", code=Code.REPLICATION_STOPPED,
+        )  # fmt: skip
+        before = applied()
+
+
+def wait_for_replica(target: Target) -> None:
+    """Wait until the agent reports that the replica runs."""
+
+    def runs() -> tuple[bool, str]:
+        agent = ask_agents(target.book, require_all=False).get(target.node)
+        replica = agent.replica if agent else None
+        return (replica.state == "runs", replica.state) if replica else (False, "not started")
+
+    wait_for(
+        "the cluster replicates from the source", runs, timeout_s=target.book.params.wait_timeout, where=target.node,
+        next=f"swarmbook logs PARAMS {target.node}", code=Code.REPLICATION_STOPPED,
+    )  # fmt: skip
+
+
+def compare_live(source: Source, target: Target) -> int:
+    """Compare all rows while the source accepts writes, and return the number of tables.
+
+    The replica stops at the position of a snapshot of the source, until the cluster has opened its own snapshot.
+    """
+    server = target.server
+    catch_up(target, source.server.value("SELECT @@gtid_binlog_pos"))
+    wait_for_replica(target)
+    # The agent restarts a stopped replica, but not while this session holds the lock.
+    server.rows("DO GET_LOCK(%s, 10)", HOLD_LOCK)
+    server.rows("STOP SLAVE")
+    if source.is_galera:  # the replica may have read from a member that is ahead of this one
+        source.server.rows("SET SESSION wsrep_sync_wait = 1")
+    with snapshot(source, live=True) as (position, tables):
+        server.rows("START SLAVE UNTIL master_gtid_pos = %s", position)
+        catch_up(target, position)
+        server.rows("STOP SLAVE")
+        server.rows("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+        server.rows("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY")
+        server.rows("DO RELEASE_LOCK(%s)", HOLD_LOCK)
+        expected = checksums(source.server, tables)
+    actual = checksums(server, expected)
+    server.rows("COMMIT")
+    require_equal(expected, actual, START_OVER)
+    wait_for_replica(target)
+    return len(expected)

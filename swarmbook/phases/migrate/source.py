@@ -1,0 +1,177 @@
+"""Connect to the server that is being migrated, and read it at one point in time."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import ssl
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import pymysql
+
+from swarmbook.agent.replica import highest_gtids
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.book.book import Book
+from swarmbook.components.sql.schema import Object, user_databases
+from swarmbook.components.sql.server import Server, SqlFailed
+
+#: Rows are copied and compared as text, which must not depend on the server's settings.
+SESSION = "SET SESSION sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00'"
+_CONNECT_TIMEOUT_S = 10
+
+
+@dataclass(frozen=True)
+class Address:
+    """An entry of ``migrate_from``."""
+
+    user: str
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"{self.host}:{self.port}"
+
+
+def addresses_of(book: Book) -> list[Address]:
+    """Parse ``migrate_from``."""
+    parts = (re.split("[@:]", f"{entry}:3306") for entry in book.params.migrate_from)
+    return [Address(user, host, int(port)) for user, host, port, *_ in parts]
+
+
+def password_of(book: Book) -> str:
+    """Return the source's password, which is masked in all output from now on."""
+    reference = book.params.migrate_password
+    return book.cluster.secret("migrate_password", reference).reveal() if reference else ""
+
+
+def ca_of(book: Book) -> str:
+    """Return the CA certificate that the source's certificate must be signed by, or an empty string."""
+    file = book.cluster.root / Path(book.params.migrate_ca).expanduser()
+    try:
+        if pem := file.read_text("ascii") if book.params.migrate_ca else "":
+            ssl.create_default_context(cadata=pem)
+        elif book.params.migrate_ca:
+            raise ValueError("the file is empty")
+    except (OSError, ValueError) as error:
+        raise UsageError(
+            "the CA file cannot be read", where=str(file), seen=str(error), next="correct migrate_ca"
+        ) from None
+    return pem
+
+
+@dataclass(frozen=True)
+class Source:
+    """A session on the source, its global variables, and the databases to migrate."""
+
+    book: Book
+    address: Address
+    server: Server
+    variables: dict[str, str]
+    databases: list[str]
+
+    @property
+    def is_mariadb(self) -> bool:
+        return "MariaDB" in self.variables["version"]
+
+    @property
+    def is_galera(self) -> bool:
+        return self.variables.get("wsrep_on") == "ON"
+
+    @property
+    def series(self) -> tuple[int, ...]:
+        return tuple(map(int, self.variables["version"].split(".")[:2]))
+
+    @property
+    def encrypted(self) -> bool:
+        return bool(self.server.rows("SHOW SESSION STATUS LIKE 'Ssl_cipher'")[0][1])
+
+    def tables(self, condition: str) -> list[Object]:
+        """List the tables that meet a condition on information_schema.TABLES."""
+        query = "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA IN %s AND "
+        return sorted(Object(*row) for row in self.server.rows(query + condition, self.databases))
+
+    @property
+    def size(self) -> int:
+        """The size of the tables and their indexes in bytes, according to the server's statistics."""
+        query = "SELECT SUM(DATA_LENGTH + INDEX_LENGTH) FROM information_schema.TABLES WHERE TABLE_SCHEMA IN %s"
+        return int(self.server.value(query, self.databases) or 0)
+
+
+@contextlib.contextmanager
+def connect(book: Book, address: Address) -> Iterator[Source]:
+    """Log in to one server. Without ``migrate_ca``, TLS is used if the server offers it, but is not verified."""
+    ca, timeout_s = ca_of(book), book.params.backup_timeout
+    connection = pymysql.connect(
+        host=address.host, port=address.port, user=address.user, password=password_of(book).encode(), autocommit=True,
+        ssl=ssl.create_default_context(cadata=ca) if ca else None, defer_connect=True,
+        connect_timeout=_CONNECT_TIMEOUT_S, read_timeout=book.params.wait_timeout, write_timeout=timeout_s,
+    )  # fmt: skip
+    server = Server(connection, f"the source {address}")
+    try:
+        with server.errors():
+            connection.connect()
+    except SqlFailed as error:
+        raise WorldError(
+            f"cannot log in to the source as {address.user}", where=str(address), seen=error.seen,
+            next="check migrate_from, migrate_password and migrate_ca, and repeat the command", code=Code.SOURCE_UNAVAILABLE,
+        ) from None  # fmt: skip
+    connection._read_timeout = timeout_s  # type: ignore[attr-defined]  # a checksum sends nothing until it has finished
+    with contextlib.closing(connection):
+        server.rows(
+            f"{SESSION}, wait_timeout = %s, net_write_timeout = %s, lock_wait_timeout = 5", timeout_s, timeout_s
+        )
+        visible = user_databases(server)
+        source = Source(book, address, server, dict(server.rows("SHOW GLOBAL VARIABLES")), visible)
+        server.rows(f"SET SESSION {'max_statement_time' if source.is_mariadb else 'max_execution_time'} = 0")
+        if not visible or not set(book.params.migrate_databases) <= set(visible):
+            raise UsageError(
+                "a database does not exist on the source, or the login cannot read it", where=str(address),
+                seen=f"readable databases: {', '.join(visible) or 'none'}", next="correct migrate_databases, or grant SELECT",
+                code=Code.MIGRATION_REFUSED,
+            )  # fmt: skip
+        yield replace(source, databases=sorted(book.params.migrate_databases or visible))
+
+
+@contextlib.contextmanager
+def open_source(book: Book) -> Iterator[Source]:
+    """Log in to the first server in ``migrate_from`` that responds."""
+    *others, last = addresses_of(book)
+    with contextlib.ExitStack() as stack:
+        for address in others:
+            with contextlib.suppress(WorldError):
+                source = stack.enter_context(connect(book, address))
+                break
+        else:
+            source = stack.enter_context(connect(book, last))
+        yield source
+
+
+def _unlocked_after(locked: list[Object], unlock: Callable[[], object], others: list[Object]) -> Iterator[Object]:
+    yield from locked
+    unlock()
+    yield from others
+
+
+@contextlib.contextmanager
+def snapshot(source: Source, *, live: bool) -> Iterator[tuple[str, Iterator[Object]]]:
+    """Open a consistent snapshot. Yield its GTID position if ``live``, and the tables in the order in which to read them.
+
+    Only InnoDB has snapshots. On a live source, the other tables come first, and are locked until they have been read.
+    """
+    locked, others = (source.tables(f"TABLE_TYPE = 'BASE TABLE' AND ENGINE {test} 'InnoDB'") for test in ("<>", "="))
+    server, position = source.server, ""
+    with contextlib.ExitStack() as locks:
+        if live and locked:
+            second = locks.enter_context(connect(source.book, source.address))
+            second.server.rows("LOCK TABLES " + ", ".join(f"{table.quoted} READ" for table in locked))
+        server.rows("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+        server.rows("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY")
+        if live:
+            status = dict(server.rows("SHOW STATUS LIKE 'Binlog_snapshot%'"))
+            at = status["Binlog_snapshot_file"], int(status["Binlog_snapshot_position"])
+            position = highest_gtids(server.value("SELECT BINLOG_GTID_POS(%s, %s)", *at))
+        yield position, _unlocked_after(locked, locks.close, others)
+        server.rows("COMMIT")

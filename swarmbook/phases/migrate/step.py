@@ -1,0 +1,269 @@
+"""Take a migration from a running server to the stage that the parameters name."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import asdict, dataclass, field, replace
+
+from swarmbook.agent.external_source import PREFIX
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError
+from swarmbook.book.book import Book
+from swarmbook.book.step import Step
+from swarmbook.components.sql.schema import Object, objects_of, user_databases
+from swarmbook.components.sql.target import Target, open_target
+from swarmbook.model.change import Action, Change, Todo, Word
+from swarmbook.model.checks import Check, equal
+from swarmbook.params import Params
+from swarmbook.phases.migrate import cutover, replication
+from swarmbook.phases.migrate.assessment import Blocks, require_migratable
+from swarmbook.phases.migrate.copy import checksums, copy, copy_events, definitions_of, require_equal
+from swarmbook.phases.migrate.dump import collations_in
+from swarmbook.phases.migrate.load import require_collations
+from swarmbook.phases.migrate.source import Source, addresses_of, open_source, snapshot
+
+_ID = "migration"
+
+
+@dataclass(frozen=True)
+class Progress:
+    """The journal's entry for the latest migration.
+
+    Args:
+        source: The source's addresses and databases.
+        stage: The last completed stage: ``copy``, ``replicate`` or ``cutover``; empty during the copy.
+        compared: The number of tables that were equal in the last comparison; None before it.
+        source_position: The source's final GTID position.
+        cluster_position: The cluster's GTID position at the cutover.
+        pause_s: The time for which neither side accepted writes; None if the cutover was interrupted.
+        finished: The tasks after the cutover are done.
+    """
+
+    source: str = ""
+    stage: str = ""
+    compared: int | None = None
+    source_position: str = ""
+    cluster_position: str = ""
+    pause_s: float | None = None
+    finished: bool = False
+
+
+@dataclass(frozen=True)
+class Migration:
+    """The progress, the objects that a copy would replace, the obstacle to a way back, and the current checks."""
+
+    progress: Progress = field(default_factory=Progress)
+    replaced: tuple[Object, ...] = ()
+    obstacle: str = ""
+    checks: tuple[Check, ...] = ()
+
+
+def _refuse(what: str, next: str) -> UsageError:
+    return UsageError(f"{what}; nothing was changed", where="migrate_stage", next=next, code=Code.MIGRATION_REFUSED)
+
+
+def _is_part_of(source: str, recorded: str) -> bool:
+    (databases, _, addresses), (same, _, known) = (each.rpartition(" from ") for each in (source, recorded))
+    return databases == same and set(addresses.split()) <= set(known.split())
+
+
+def _needs_copy(stage: str, progress: Progress) -> bool:
+    return progress.stage not in (stage, "cutover") and stage != "cutover"
+
+
+def _prepare_copy(source: Source, target: Target, *, live: bool) -> tuple[Object, ...]:
+    """Check everything that can be checked before a copy, and return the cluster's objects that it replaces."""
+    require_migratable(source, Blocks.LIVE if live else Blocks.COPY)
+    if not (live and target.agent.follows.startswith(PREFIX)):
+        target.require_writable()
+    definitions = definitions_of(source)
+    existing = objects_of(target.server, user_databases(target.server))
+    if live and not (target.agent.term and target.server.value("SELECT @@log_bin")):
+        raise _refuse(
+            "a live migration needs the endpoint and binary logs",
+            "set with_endpoint and mariadb_binlog_days; then: swarmbook run PARAMS",
+        )
+    if live and (others := [item for item in existing if item.kind == "TABLE" and item not in definitions]):
+        raise _refuse(
+            f"a live migration would make {others[0]} and all other tables read-only",
+            "use an empty cluster, or --stage copy",
+        )
+    target.require_capacity(source.size)
+    require_collations(target, {name for each in definitions.values() for name in collations_in(each.sql)})
+    for database in {item.database for item in definitions if item.kind not in ("TABLE", "SEQUENCE")}:
+        target.definer(database)
+    return tuple(sorted(item for item in existing if item in definitions))
+
+
+def _current_checks(source: Source, target: Target, progress: Progress) -> list[Check]:
+    if progress.stage == "replicate":
+        replica = target.agent.replica
+        lag = f"{replica.seconds} s" if replica and replica.seconds is not None else "unknown"
+        return [
+            equal("cluster", "replication", "runs", replica.state if replica else "none"),
+            Check("cluster", "replication lag", "-", lag, True),
+            equal("cluster", "writable members", 0, sum(not agent.read_only for agent in target.agents.values())),
+        ]
+    if progress.stage != "cutover":
+        return []
+    # With log_slave_updates, the source also logs the cluster's transactions.
+    own = f"{target.server.value('SELECT @@wsrep_gtid_domain_id')}-"
+    now = source.server.value("SELECT @@gtid_binlog_pos").split(",")
+    later = [each for each in now if each not in progress.source_position.split(",") and not each.startswith(own)]
+    rows = [
+        Check(
+            "cluster", "write pause", "-", "unknown" if progress.pause_s is None else f"{progress.pause_s:.2f} s", True
+        ),
+        equal("cluster", "read_only on the writer", 0, target.server.value("SELECT @@read_only")),
+        equal("source", "read_only", "ON", source.variables["read_only"]),
+        equal("source", "commits after the cutover", "none", ",".join(later) or "none"),
+    ]
+    if not cutover.obstacle_to_way_back(source):
+        rows.append(equal("source", "replication from the cluster", "running", cutover.replica_state(source)))
+    return rows
+
+
+def _save(target: Target, progress: Progress) -> Progress:
+    target.note(_ID, **asdict(progress))
+    return progress
+
+
+def _open_cluster(target: Target, progress: Progress) -> None:
+    """Stop following the source and record that, in one transaction."""
+    target.server.rows("BEGIN")
+    _save(target, progress)
+    target.server.rows("DELETE FROM swarmbook.following")
+    target.server.rows("COMMIT")
+    replication.wait_for_mode(target, read_only=False)
+
+
+class Move(Step[Migration, Params]):
+    """Copy a server's databases, replicate from it, or cut over. Each stage can be repeated after an interruption."""
+
+    name = "migration"
+    asks_nodes = False
+
+    def hosts(self, book: Book) -> int:
+        return 0 if book.params.migrate_stage == "assess" else len(book.params.members())
+
+    def observe(self, book: Book) -> Migration:
+        params, stage = book.params, book.params.migrate_stage
+        if not (params.migrate_from or params.migrate_dump or stage == "abandon"):
+            raise _refuse(
+                "there is no source",
+                "swarmbook migrate PARAMS --from USER@HOST; or: swarmbook migrate PARAMS --dump FILE",
+            )
+        if stage == "assess" or params.migrate_dump:
+            return Migration()
+        with open_target(book) as target:
+            progress = Progress(**target.journal().get(_ID, {}))
+            following = target.agent.follows.startswith(PREFIX)
+            if stage == "abandon":  # the source may be gone
+                return Migration(progress if following else Progress())
+            with open_source(book) as source:
+                name = f"{', '.join(source.databases)} from {' '.join(sorted(map(str, addresses_of(book))))}"
+                if _is_part_of(name, progress.source):  # a Galera source may have lost a member
+                    name = progress.source
+                if progress.source != name and following:
+                    raise _refuse(
+                        f"the cluster is migrating {progress.source}", "finish that migration, or use --stage abandon"
+                    )
+                progress = progress if progress.source == name else Progress(name)
+                if stage == "cutover" and progress.stage != stage:
+                    if progress.stage != "replicate":
+                        raise _refuse("the cluster does not replicate from this source", "first use --stage replicate")
+                    target.require_capacity(0)
+                    cutover.require_fenceable(source)
+                live = stage != "copy"
+                replaced = _prepare_copy(source, target, live=live) if _needs_copy(stage, progress) else ()
+                obstacle = cutover.obstacle_to_way_back(source) if live else "this is an offline copy"
+                return Migration(progress, replaced, obstacle, tuple(_current_checks(source, target, progress)))
+
+    def plan(self, wanted: Params, seen: Migration) -> list[Change]:
+        stage, progress = wanted.migrate_stage, seen.progress
+        if not progress.source:
+            return []
+        if stage == "abandon":
+            return [Change("cluster", Action.ABANDON_MIGRATION, (progress.source,), Word.PROMOTE)]
+        way_back = (
+            f"no way back, because {seen.obstacle}"
+            if seen.obstacle
+            else "after the cutover, the source follows the cluster as a way back"
+        )
+        changes = [Change("cluster", Action.OVERWRITE, tuple(map(str, seen.replaced)), Word.DESTROY)] * bool(
+            seen.replaced
+        )
+        if copies := _needs_copy(stage, progress):
+            changes.append(Change("cluster", Action.COPY_DATABASES, (progress.source, way_back)))
+        healthy = progress.compared is not None and all(check.ok for check in seen.checks)
+        if stage == "replicate" and (copies or (progress.stage == stage and not healthy)):
+            changes.append(Change("cluster", Action.REPLICATE, (progress.source,)))
+        if stage == "cutover" and not progress.finished:
+            changes.append(Change("cluster", Action.CUT_OVER, (progress.source, way_back), Word.PROMOTE))
+        return changes
+
+    def apply(self, book: Book, wanted: Params, seen: Migration, changes: list[Change]) -> None:
+        with Todo(changes) as todo, open_target(book) as target:
+            if todo.take(Action.ABANDON_MIGRATION):
+                _open_cluster(target, Progress())
+                replication.remove_login(target)
+                return
+            with open_source(book) as source:
+                progress = seen.progress
+                todo.take(Action.OVERWRITE)
+                if todo.take(Action.COPY_DATABASES):
+                    progress = _copy(source, target, seen, live=wanted.migrate_stage == "replicate")
+                if todo.take(Action.REPLICATE):
+                    replication.install_login(target, source)  # the password may have been corrected
+                    _save(target, replace(progress, compared=replication.compare_live(source, target)))
+                if todo.take(Action.CUT_OVER):
+                    _cut_over(source, target, seen)
+
+    def verify(self, wanted: Params, seen: Migration) -> list[Check]:
+        if not seen.progress.source:
+            return []
+        compared = seen.progress.compared
+        actual = "not compared" if compared is None else f"all {compared}"
+        return [
+            Check("cluster", "tables with equal rows, when last compared", "all", actual, compared is not None),
+            *seen.checks,
+        ]
+
+
+move = Move()
+
+
+def _copy(source: Source, target: Target, seen: Migration, *, live: bool) -> Progress:
+    progress = _save(target, Progress(seen.progress.source))
+    if live:
+        replication.set_source(target, source, None)
+        position = copy(source, target, seen.replaced, live=True)
+        replication.install_login(target, source)
+        replication.set_source(target, source, position)
+        return _save(target, replace(progress, stage="replicate"))
+    copy(source, target, seen.replaced, live=False)
+    with snapshot(source, live=False) as (_, tables):  # a new snapshot also reveals writes during the copy
+        expected = checksums(source.server, tables)
+    require_equal(
+        expected, checksums(target.server, expected), "stop all writes to both servers, and repeat the command"
+    )
+    copy_events(source, target)
+    return _save(target, replace(progress, stage="copy", compared=len(expected)))
+
+
+def _cut_over(source: Source, target: Target, seen: Migration) -> None:
+    progress = seen.progress
+    if progress.stage != "cutover":
+        compared = replication.compare_live(source, target)
+        copy_events(source, target)  # the event scheduler starts when the cluster becomes writable
+        stopped_at, final = cutover.fence_source(target.book, target)
+        # From here on, a failure leaves the source read-only, because the cluster may already accept writes.
+        progress = Progress(
+            progress.source, "cutover", compared, final, target.server.value("SELECT @@gtid_binlog_pos")
+        )
+        _open_cluster(target, progress)
+        progress = _save(target, replace(progress, pause_s=time.monotonic() - stopped_at))
+    replication.remove_login(target)
+    if not seen.obstacle:
+        cutover.start_way_back(source, target, progress.cluster_position)
+    _save(target, replace(progress, finished=True))

@@ -1,0 +1,114 @@
+"""Real MariaDB and MySQL servers to migrate from. They listen only on an address of a test's own network."""
+
+import contextlib
+import secrets
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import pymysql
+from pymysql.constants import CLIENT
+
+from .conftest import ROOT, free_ports, until
+from .receivers import server
+
+PASSWORD = secrets.token_hex(8) + "'\\ é"
+ENVIRONMENT = {"SOURCE_PASSWORD": PASSWORD}
+LOGGING = ("--log-bin=binlog", "--binlog-format=ROW", "--log-slave-updates")
+
+
+@dataclass
+class Source:
+    host: str
+    port: int
+    socket: Path
+    #: The command for the dump program, or for `docker exec` of it.
+    dumper: list
+    container: str = ""
+
+    @property
+    def options(self):
+        return ["--from", f"migrator@{self.host}:{self.port}", "--password", "env:SOURCE_PASSWORD"]
+
+    def root(self, statements):
+        """Run statements, and return the rows of the last one."""
+        login = {"user": "root", "autocommit": True, "client_flag": CLIENT.MULTI_STATEMENTS, "ssl_disabled": True}
+        with pymysql.connect(unix_socket=str(self.socket), **login) as connection, connection.cursor() as cursor:
+            cursor.execute(statements)
+            while cursor.nextset():
+                pass
+            return list(cursor.fetchall())
+
+    def wait(self):
+        def answers():
+            with contextlib.suppress(pymysql.OperationalError):
+                return self.root("SELECT 1 FROM mysql.user")
+
+        until(answers, pause=0.5)
+        return self
+
+    def grant(self, user, privileges):
+        password = pymysql.converters.escape_string(PASSWORD)
+        self.root(f"CREATE USER IF NOT EXISTS {user} IDENTIFIED BY '{password}'; GRANT {privileges} TO {user}")
+
+    def dump(self, *options):
+        return subprocess.check_output([*self.dumper, "--user=root", "--routines", "--events", *options])
+
+
+def galera_image(series):
+    code = (
+        "from swarmbook.docker.host_engine import ensure_engine; from swarmbook.images import ensure_image, pins; "
+        "from swarmbook.params import Params; "
+        f"print(ensure_image(ensure_engine(), pins.recipe_of(Params(mariadb_version='{series}'), 'galera'))[0])"
+    )
+    return subprocess.check_output([sys.executable, "-c", code], text=True).split()[-1]
+
+
+@contextlib.contextmanager
+def mariadb(series, address, folder, *options):
+    """Debian's server, without swarmbook's settings and plugins."""
+    folder.mkdir()
+    (port,) = free_ports(1)
+    script = """common='--no-defaults --user=root --datadir=/source/data --innodb-log-file-size=32M --debug-no-sync'
+        mariadb-install-db $common --skip-test-db --auth-root-authentication-method=normal --skip-name-resolve --force
+        exec mariadbd $common --socket=/source/socket --pid-file=/tmp/pid --log-error=/source/log --skip-name-resolve "$@" """
+    run = [
+        "docker",
+        "run",
+        "-d",
+        "--rm",
+        "--no-healthcheck",
+        "--network=host",
+        f"--volume={folder}:/source",
+        "--entrypoint=sh",
+    ]
+    arguments = [galera_image(series), "-c", script, "-", f"--bind-address={address}", f"--port={port}", *options]
+    container = subprocess.check_output([*run, *arguments], text=True).strip()
+    try:
+        dumper = ["docker", "exec", container, "mariadb-dump", "--socket=/source/socket"]
+        yield Source(address, port, folder / "socket", dumper, container).wait()
+    finally:
+        subprocess.run(["docker", "rm", "-fv", container], capture_output=True, check=False)
+
+
+@contextlib.contextmanager
+def mysql(series, folder, *options):
+    """conda-forge's server, on the loopback."""
+    programs, (port,) = ROOT / ".venv-mysql" / series, free_ports(1)
+    if not programs.exists():
+        packages = ["mysql=5.7"] if series == "5.7" else [f"mysql-server={series}", f"mysql-client={series}"]
+        subprocess.run(["micromamba", "create", "-qy", "-p", programs, "-c", "conda-forge", *packages], check=True)
+    command = [programs / "bin/mysqld", "--no-defaults", "--user=root", f"--datadir={folder}/data"]
+    subprocess.run([*command, "--initialize-insecure"], check=True, capture_output=True)
+    command += [
+        f"--socket={folder}/socket",
+        "--bind-address=127.0.0.1",
+        f"--port={port}",
+        "--loose-mysqlx=OFF",
+        *options,
+    ]
+    command += ["--log-bin=binlog", "--server-id=1", "--gtid-mode=ON", "--enforce-gtid-consistency"]
+    with server(command, "127.0.0.1", port, folder / "log"):
+        dumper = [programs / "bin/mysqldump", "--no-defaults", f"--socket={folder}/socket"]
+        yield Source("127.0.0.1", port, folder / "socket", dumper).wait()

@@ -1,0 +1,60 @@
+"""Which schema changes lose data, and which may run on a copy."""
+
+from dataclasses import replace
+
+import pytest
+
+from swarmbook.components.sql.schema import Column
+from swarmbook.phases.alter.safety import Shape, losses, narrows, obstacle_to_copy
+
+NAME = Column("varchar(9)", collation="utf8mb4_bin")
+TABLE = Shape({"id": Column("int(11)"), "name": NAME}, {"PRIMARY": (("id", None),), "name": (("name", None),)})
+
+
+def with_columns(**columns):
+    return replace(TABLE, columns={name: each for name, each in {**TABLE.columns, **columns}.items() if each})
+
+
+@pytest.mark.parametrize(
+    ("small", "large"),
+    [
+        ("int(11)", "bigint(20)"), ("int(10) unsigned", "bigint(20)"), ("decimal(8,2)", "decimal(9,3)"), ("float", "double"),
+        ("char(9)", "varchar(9)"), ("varchar(200)", "text"), ("text", "mediumtext"), ("varbinary(9)", "blob"),
+        ("date", "datetime"), ("timestamp", "timestamp(3)"), ("enum('a')", "enum('b','a')"),
+    ],
+)  # fmt: skip
+def test_only_the_change_to_the_smaller_type_narrows(small, large):
+    assert narrows(Column(large), Column(small)) and not narrows(Column(small), Column(large))
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        (Column("int(11)"), Column("bigint(20) unsigned")),
+        (Column("decimal(8,2)"), Column("decimal(8,3)")),
+        (NAME, replace(NAME, nullable=False)),
+        (NAME, replace(NAME, collation="latin1_bin")),
+        (NAME, replace(NAME, expression="1")),
+        (Column("text", collation="latin1_bin"), Column("text", collation="utf8mb4_bin")),
+    ],
+)
+def test_other_changes_that_can_lose_values(old, new):
+    assert narrows(old, new)
+
+
+@pytest.mark.parametrize(
+    ("clauses", "after", "loses", "copied"),
+    [
+        ("MODIFY id BIGINT COMMENT 'rename'", with_columns(id=Column("bigint(20)")), False, True),
+        ("MODIFY id TINYINT", with_columns(id=Column("tinyint(4)")), True, False),
+        ("DROP name", with_columns(name=None), True, True),
+        ("DROP name, ADD name VARCHAR(9)", TABLE, True, False),
+        ("CHANGE `Name` title VARCHAR(9)", with_columns(name=None, title=NAME), False, False),
+        ("MODIFY name ...", with_columns(name=replace(NAME, collation="utf8mb4_general_ci")), False, False),
+        ("ADD UNIQUE (name(2))", replace(TABLE, unique_keys={**TABLE.unique_keys, "u": (("name", 2),)}), False, False),
+        ("ADD n INT NOT NULL", with_columns(n=Column("int(11)", False, False)), False, False),
+        ("ADD CHECK (id > 0)", TABLE, False, False),
+    ],
+)
+def test_a_copy_is_used_only_if_it_keeps_every_row_and_value(clauses, after, loses, copied):
+    assert (bool(losses(TABLE, after, clauses)), not obstacle_to_copy(TABLE, after, clauses)) == (loses, copied)
