@@ -58,6 +58,7 @@ _TASKS = {
     "Inspect a cluster": "status logs explain ls ssh scp env tunnel endpoint export images",
     "Monitor a cluster": "alerts metrics dashboard prometheus",
     "Change or repair a cluster": "scale roll replace rotate switch-writer recover prune",
+    "Load and change data": "migrate alter",
     "Back up and restore": "backup archive restore find-statement standby export-kit import-kit restore-kit",
     "Learn and practise": "use drill challenge grades lab-hosts rehearse",
     "Remove a cluster": "destroy cancel rebuild",

@@ -42,7 +42,8 @@ _ENDPOINT = {
 
 
 @contextlib.contextmanager
-def _temporary_lab() -> Iterator[Path]:
+def temporary_lab() -> Iterator[Path]:
+    """Build a lab with the endpoint and binary logs, and yield its parameter file."""
     with a_lab(3) as lab:
         data = {**yaml.safe_load(lab.params.read_text("utf-8")), **_ENDPOINT}
         lab.params.write_text(yaml.safe_dump(data, sort_keys=False), "utf-8")
@@ -110,7 +111,7 @@ def main(arguments: Sequence[str]) -> int:
     signal.signal(signal.SIGTERM, interrupt)
     results, notes = _saved_results(options.first)
     try:
-        with contextlib.nullcontext(options.params) if options.params else _temporary_lab() as params:
+        with contextlib.nullcontext(options.params) if options.params else temporary_lab() as params:
             for seed in range(options.first, options.first + options.seeds):
                 for name in options.only:
                     with contextlib.closing(Book("", load_params(params))) as book:

@@ -24,6 +24,7 @@ _PING = "nsenter --net --target @{pid} ping -q -c 1 -i 0.2 -w @{seconds} -M do -
 _INTERFACE = """command -v nsenter >/dev/null && command -v ping >/dev/null || exit 0
 pid=$(@!{running} -q | head -n 1 | xargs -r docker inspect -f '{{.State.Pid}}')
 inside() { nsenter --net --target "$pid" "$@"; }
+inside ip route flush cache 2>/dev/null  # the kernel would remember a wrong MTU for ten minutes after its repair
 describe() { awk '$2 ~ /:$/ { mtu = $5 } $1 == "inet" { sub("/.*", "", $2); print $2, mtu; exit }'; }
 echo $pid $(inside ip -4 addr show to @{subnet} 2>/dev/null | describe) $(ip -4 addr show to @{address} | describe) | as interface"""
 
