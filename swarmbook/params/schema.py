@@ -57,7 +57,7 @@ class Params(BaseModel):
         le=7200,
     )
     lab_disk_gb: int = _p(
-        10, "00 01 14 15 22", "size of a lab machine's second disk, in GiB (a sparse file)", ge=1, le=2000
+        10, "00 01 22 30", "size of a lab machine's second disk, in GiB (a sparse file)", ge=1, le=2000
     )
     lab_hourly_cost: float = _p(
         0.0,

@@ -181,7 +181,7 @@ def _service(
         "GALERA_NETWORK": params.galera_network,
         "GALERA_GCACHE_MB": str(gcache_mb),
         "GALERA_FOUNDING": founding,
-        "GALERA_JOIN_TIMEOUT": str(params.wait_timeout),
+        "GALERA_JOIN_TIMEOUT": "300",  # not wait_timeout, because a changed value would restart every member
         "CONSUL_ADDR": f"{node.private_address}:{params.consul_https_port}",
     }
     service: dict[str, Any] = {

@@ -19,7 +19,7 @@ from swarmbook.phases.alter.script import Item, children_of, fingerprint, named_
 from swarmbook.ssh.commands import sh
 
 #: The container has no network and no disk. It exits when the session closes, so nothing has to be cleaned up.
-_SCRATCH = """mariadb-install-db --no-defaults --datadir=/tmp/data --skip-test-db --force @{options} >&2 < /dev/null
+_SCRATCH = """mariadb-install-db --no-defaults --datadir=/tmp/data --skip-test-db --force --auth-root-socket-user=mysql @{options} >&2 < /dev/null
 rm -f /tmp/data/ib* /tmp/data/undo*
 (@!{server}) > /dev/null 2>&1 &
 exec socat - UNIX-CONNECT:/tmp/socket,retry=@{tries},interval=0.1"""
