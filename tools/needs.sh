@@ -35,7 +35,7 @@ package() {
         stress-ng) echo stress-ng ;;             # keeps a computer busy
         zstd) echo zstd ;;                       # decompresses as a member does
         gpg | gpgv | curl | unzip) echo "$1" ;;  # a signed release, and refused ones
-        prometheus | prometheus-alertmanager) echo "$1" ;;
+        prometheus | prometheus-alertmanager | prometheus-node-exporter) echo "$1" ;;
         promtool)                                # tries alerts' rules; Debian 12 has it in prometheus's own package
             if apt-cache show promtool > /dev/null 2>&1; then echo promtool; else echo prometheus; fi ;;
         *) echo "tools/needs.sh: unknown program $1" >&2; exit 2 ;;

@@ -9,6 +9,8 @@ from importlib.resources import files
 
 import click
 
+from swarmbook.base.errors import OutOfOrder
+from swarmbook.base.text import many
 from swarmbook.cli.common import example, open_book, require_machines, say, screen, with_json, with_parameters
 from swarmbook.params import Params
 
@@ -40,8 +42,12 @@ def metrics(params: Params, as_json: bool) -> None:
 @click.command(epilog=example("swarmbook alerts params/lab.yaml"))
 @with_parameters
 @click.option("--test", is_flag=True, help="Send a test alert, and report whether each receiver accepted it.")
+@click.option(
+    "--silence", type=click.IntRange(0, 7 * 24 * 60), metavar="MINUTES",
+    help="Send no notifications for this many minutes; 0 ends the silence.",
+)  # fmt: skip
 @with_json
-def alerts(params: Params, test: bool, as_json: bool) -> None:
+def alerts(params: Params, test: bool, as_json: bool, silence: int | None = None) -> None:
     """List the alerts that are firing.
 
     Each alert includes a description and a suggested command. Requires monitoring, which you deploy with `swarmbook run
@@ -55,7 +61,12 @@ def alerts(params: Params, test: bool, as_json: bool) -> None:
     from swarmbook.components.monitoring.api import prometheus as connect
     from swarmbook.model.checks import CheckTable
 
+    if test and silence is not None:
+        raise click.UsageError("--test and --silence cannot be combined")
     require_machines(params, "alerts")
+    if silence is not None:
+        _silence(params, silence, as_json)
+        return
     book = open_book(params)
     try:
         if test:
@@ -71,6 +82,22 @@ def alerts(params: Params, test: bool, as_json: bool) -> None:
     else:
         say("\n".join(f"{a.severity}: {a.name}: {a.what} Next: {a.next}" for a in firing) or "No alerts are firing.")
     sys.exit(1 if firing else 0)
+
+
+def _silence(params: Params, minutes: int, as_json: bool) -> None:
+    from swarmbook.components.monitoring.silences import silence
+
+    with open_book(params) as book:
+        failed = silence(book, "manual", 60 * minutes)
+    if len(failed) == len(params.nodes):
+        raise OutOfOrder(
+            "no node stored the silence; the nodes are unreachable, or monitoring is not deployed",
+            next="swarmbook status PARAMS; to deploy monitoring: swarmbook run PARAMS --only 24",
+        )
+    if failed:
+        say(f"not stored on {', '.join(failed)}; an earlier silence there applies until it expires", err=True)
+    text = f"Notifications are silenced for {many(minutes, 'minute')}." if minutes else "Notifications are sent again."
+    say(json.dumps({"minutes": minutes, "failed": failed}) if as_json else text)
 
 
 @click.command(epilog=example("swarmbook prometheus params/lab.yaml"))

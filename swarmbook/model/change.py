@@ -99,6 +99,7 @@ class Action(str, Enum):
     PROMOTE = "promote"
     AUTOLOCK = "autolock", "state"  # "on" or "off"
     HEARTBEAT = "heartbeat", "seconds"
+    SWARM_CERTIFICATE_DAYS = "swarm-certificate-days", "days"
     UNLOCK = "unlock"
     RECORD_SWARM = "record-swarm"
     LABEL = "label", "label"  # KEY=VALUE

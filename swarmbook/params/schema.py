@@ -180,7 +180,7 @@ class Params(BaseModel):
     swarm_address_pool: Network = _p(
         "10.201.0.0/16", "01 03 06", "address pool for swarm networks that specify no subnet"
     )
-    certificate_days: int = _p(365, "03 04 05 07 08", "validity of new certificates, in days", ge=1, le=365)
+    certificate_days: int = _p(365, "03 04 05 07 08", "validity of new certificates, in days", ge=1, le=1825)
     certificate_renew_days: int = _p(
         30, "03 04 05 07 08 24", "number of days before expiry at which a certificate is renewed", ge=0
     )

@@ -66,7 +66,7 @@ def _ca_advice(book: Book, authority: CertificateAuthority) -> str:
     # A certificate cannot outlive its CA, so near the CA's expiry each new certificate is shorter-lived.
     return (
         f"replace it soon: swarmbook rotate PARAMS {authority.folder.name}"
-        if days_left(authority.certificate) < book.params.certificate_days
+        if days_left(authority.certificate) < min(book.params.certificate_days, 365)
         else ""
     )
 

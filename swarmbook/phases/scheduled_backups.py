@@ -109,7 +109,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         return dict.fromkeys(params.members(), ("backup",))
 
     def observe_services(self, book: Book) -> _CurrentState:
-        contents = contents_of(book)
+        contents = contents_of(book, days=0)
         owners = {each.owner for kind in (contents.snapshots, contents.pieces) for each in kind} if contents else set()
         if others := sorted(owners - {owner_of(book)}):
             raise UsageError(

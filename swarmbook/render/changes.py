@@ -173,6 +173,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
         "autolock enabled and unlock key saved" if change.state == "on" else "autolock disabled"
     ),
     Action.HEARTBEAT: _template("heartbeat set to {} s; a node is marked down after three missed heartbeats"),
+    Action.SWARM_CERTIFICATE_DAYS: _template("validity of new swarm node certificates set to {} days"),
     Action.UNLOCK: _template("manager unlocked"),
     Action.PROMOTE: _template("promoted to manager"),
     Action.RECORD_SWARM: lambda change: "swarm recorded as this cluster's, so that destroy removes it",

@@ -30,7 +30,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic, write_private
 
-_CA_DAYS = 1825  # much longer than a leaf's year, because no leaf outlives its CA
+_CA_DAYS = 1825  # also the limit of certificate_days, because no leaf outlives its CA
 _STATE = "authority.json"
 _OPERATOR = "operator"
 _OPERATOR_LIFE = timedelta(hours=12)  # longer than any run, and than a working day

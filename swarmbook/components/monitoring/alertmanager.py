@@ -17,6 +17,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import docker_ps_command, monitoring_service
 from swarmbook.components.monitoring.api import locate_prometheus
+from swarmbook.components.monitoring.silences import SCOPES
 from swarmbook.model.checks import Check
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
@@ -25,7 +26,7 @@ from swarmbook.ssh.probe import Facts, Probe, line
 _TEST = "TestAlert"
 _COUNTER = re.compile(r'alertmanager_notification_requests_(failed_)?total\{.*receiver_name="test-(\w+)".*\} (\S+)')
 _SUBJECT = "[{{ .Status }}] {{ .CommonLabels.cluster }}: {{ .CommonLabels.alertname }}"
-_BODY = "{{ range .Alerts }}{{ .Annotations.what }}\nNext: {{ .Annotations.next }}\n\n{{ end }}"
+_BODY = "{{ range .Alerts }}{{ .Labels.severity }}: {{ .Annotations.what }}\nNext: {{ .Annotations.next }}\n\n{{ end }}"
 #: Failed attempts after which a test gives up on a receiver.
 _ATTEMPTS = 3
 
@@ -87,10 +88,15 @@ def alertmanager_yml(book: Book) -> str:
     settings = {
         "route": {
             "receiver": "team", "group_by": ["alertname"], "group_wait": "5s", "group_interval": "1m",
-            "repeat_interval": "4h", "routes": [*tests, heartbeat],
+            "repeat_interval": "4h", "routes": [*tests, heartbeat, {"matchers": ["severity=silence"], "receiver": "nobody"}],
         },
+        "inhibit_rules": [
+            {"source_matchers": ["severity=silence", f"scope={scope}"], "target_matchers": matchers}
+            for scope, matchers in SCOPES.items()
+        ],
         "receivers": [
             {"name": "team", **team},
+            {"name": "nobody"},
             {"name": "heartbeat", **configs.get("heartbeat", {})},
             *({"name": f"test-{name}", **_without_resolved(config)} for name, config in configs.items()),
         ],

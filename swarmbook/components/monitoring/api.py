@@ -99,7 +99,7 @@ class Prometheus:
         """List the pending and firing alerts, most urgent first."""
         found = self._get("alerts")["alerts"]
         with understood(self.node):
-            alerts = [alert for alert in map(_alert, found) if alert.severity != "heartbeat"]
+            alerts = [alert for alert in map(_alert, found) if alert.severity not in ("heartbeat", "silence")]
         return sorted(alerts, key=lambda a: (a.state != "firing", a.severity != "page", a.name, a.node))
 
     def targets(self) -> list[Target]:

@@ -56,11 +56,14 @@ def required_metrics(params: Params) -> dict[str, int]:
 
 def rules_yaml(params: Params) -> str:
     """Return ``rules.yaml`` with the parameters substituted."""
+    # Both certificate alerts begin well after a run would have renewed the certificate.
+    page_days = min(45, params.certificate_renew_days // 4)
     values: dict[str, object] = {
         "for": f"{params.watch_alert_for}s",
         "members": len(params.members()),
         "managers": len(params.managers()),
-        "days": alarm_days(params),
+        "days": max(alarm_days(params), 2 * page_days),
+        "page_days": page_days,
         "database": params.mariadb_cluster_name,
         "verified": 8 * 24 if params.with_backups else 26,
         "verify": "--maintain --verify" if params.with_backups else "--verify",

@@ -4,6 +4,7 @@
 #   @{managers}  managers, and so Consul servers, that are wanted
 #   @{database}  mariadb_cluster_name: the same nodes may carry another one
 #   @{days}      days that a certificate has to have left: a run renews one before that, so something keeps runs from happening
+#   @{page_days} the same, for a page
 #   @{verified}  hours between test restores: 26, or 8 days with scheduled backups
 #   @{verify}    the options of `swarmbook backup` for a test restore
 #   @{scheduled} twice backup_hours
@@ -174,6 +175,15 @@ groups:
           what: "The {{ $labels.purpose }} certificate of {{ $labels.node }} expires in {{ printf \"%.1f\" $value }} days."
           next: "swarmbook run PARAMS"
 
+      # A certificate cannot outlive its CA, so a run does not renew one that expires together with the CA.
+      - alert: CertificateExpiring
+        expr: (min by (purpose) (swarmbook_certificate_end_seconds) - time()) / 86400 < @{page_days}
+        for: "@{for}"
+        labels: {severity: page}
+        annotations:
+          what: "The first {{ $labels.purpose }} certificate expires in {{ printf \"%.0f\" $value }} days."
+          next: "swarmbook run PARAMS; if the CA expires too: swarmbook rotate PARAMS {{ $labels.purpose }}"
+
       # What is not asked is not watched: every other rule is blind there.
       - alert: TargetDown
         expr: up{job!="alertmanager"} == 0 or mysql_up == 0
@@ -201,6 +211,13 @@ groups:
         annotations:
           what: "Alerts are not being delivered{{ with $labels.integration }} by {{ . }}{{ end }}."
           next: "swarmbook alerts PARAMS --test"
+
+      # Notifies nobody. It inhibits the alerts that silences.py lists for its scope.
+      - alert: Silence
+        expr: max by (scope) (swarmbook_silence_end_seconds) > time()
+        labels: {severity: silence}
+        annotations:
+          what: "A {{ $labels.scope }} silence lasts until {{ $value | humanizeTimestamp }}."
 
       # config.py lists the metrics. While a target is down, TargetDown reports that instead.
       - alert: MetricMissing

@@ -33,6 +33,7 @@ class Local:
         silence: The state of an unresponsive engine: ``stopped``, ``not installed``, or its systemd state.
         foreign: Whether its swarm is one that swarmbook did not create.
         unrecorded: Whether its swarm is the cluster's, but the node has no record of it.
+        certificate_days: The validity of new swarm node certificates; 0 if the node does not know it.
     """
 
     state: SwarmState = SwarmState.INACTIVE
@@ -47,6 +48,7 @@ class Local:
     silence: str = ""
     foreign: bool = False
     unrecorded: bool = False
+    certificate_days: float = 0
 
 
 def _describe_unit(unit: Sequence[str]) -> str:
@@ -77,6 +79,7 @@ def _parse_local(facts: Facts) -> Local:
         tuple(network(route) for route in facts["routes"] if "/" in route),
         foreign="foreign" in facts.get("ownership", ()),
         unrecorded="unrecorded" in facts.get("ownership", ()),
+        certificate_days=int((spec.get("CAConfig") or {}).get("NodeCertExpiry") or 0) / 86400e9,
     )
 
 

@@ -31,6 +31,7 @@ from swarmbook.components.host.distros import install_engine
 from swarmbook.components.host.engine_data import MOUNT_POINT, require_supported_engine
 from swarmbook.components.host.ownership import claim
 from swarmbook.components.host.readiness import run_with_packages
+from swarmbook.components.monitoring.silences import planned_restart
 from swarmbook.components.swarm.autolock import refuse_key_to_worker, unlock_manager
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
@@ -163,7 +164,8 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
             # Galera members at once can lose quorum.
             for change in changes:
                 if change.action is Action.RESTART:
-                    restart(book, book.fleet[change.host], seen[change.host])
+                    with planned_restart(book):
+                        restart(book, book.fleet[change.host], seen[change.host])
         except EngineUnavailable:
             # Roll back the engines that have not restarted yet, or their next reboot would apply the new settings.
             with contextlib.suppress(SwarmbookError):  # the original startup error is more useful

@@ -19,6 +19,7 @@ from swarmbook.components.galera.positions import forget_positions
 from swarmbook.components.galera.probe import Galera, Member, no_serving_member_error
 from swarmbook.components.galera.stack import GaleraStack, document
 from swarmbook.components.galera.wait_synced import SyncWait, ask_members
+from swarmbook.components.monitoring.silences import planned_restart
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.phases.galera.plan import REUNION_S
@@ -178,13 +179,14 @@ class MemberOperations:
         """
         for name in names:
             self._wait_until_others_stable(name)
-            self._deploy([name])
-            try:
-                self.wait([name], updating=True)
-            except WorldError as error:
-                if not isinstance(error, WaitTimeout):  # a slow member may be receiving an SST
-                    self._roll_back(name, error)
-                raise
+            with planned_restart(self._book):
+                self._deploy([name])
+                try:
+                    self.wait([name], updating=True)
+                except WorldError as error:
+                    if not isinstance(error, WaitTimeout):  # a slow member may be receiving an SST
+                        self._roll_back(name, error)
+                    raise
 
     def _roll_back(self, name: str, error: WorldError) -> None:
         """Roll back a member that fails to start, unless a later MariaDB series may have opened its data.

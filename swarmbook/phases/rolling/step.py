@@ -13,6 +13,7 @@ from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.galera.probe import member_probe
 from swarmbook.components.health_gate import pass_gate
+from swarmbook.components.monitoring.silences import planned_restart
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.state import observe as observe_swarm
 from swarmbook.model.change import Action, Change, Todo
@@ -111,7 +112,8 @@ class Roll(Step[Rolling, Sequence[str]]):
                 if what == "system":
                     progress = replace(progress, drained=change.host)
                     save_progress(book.cluster, progress)
-                TURNS[what](book, change.host)
+                with planned_restart(book):
+                    TURNS[what](book, change.host)
                 progress = replace(progress, done=(*progress.done, change.host), drained="")
                 save_progress(book.cluster, progress)
         pass_gate(book, "finishing")

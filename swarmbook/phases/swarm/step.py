@@ -32,8 +32,8 @@ _PORT = 2377
 #: all of its containers, including the database. Docker's default of 5 s is too short for a busy computer. Slower
 #: detection costs nothing here, because no service moves to another node.
 _HEARTBEAT_S = 20
-#: Docker's default. Any other value was set by an operator and is kept.
-_DEFAULT_HEARTBEAT_S = 5
+#: Docker's defaults. Any other value was set by an operator and is kept.
+_DEFAULT_HEARTBEAT_S, _DEFAULT_CERTIFICATE_DAYS = 5, 90
 #: Seconds between the leader's heartbeats to the other managers.
 _RAFT_TICK_S = 1.0
 #: Marks a node that swarmbook drained because a run excluded it. A node drained by an operator lacks this label.
@@ -98,6 +98,10 @@ class Form(Step[Swarm, Params]):
                 changes.append(Change(name, Action.AWAIT_NODE, because=node.state))
         if seen.id and seen.heartbeat_s == _DEFAULT_HEARTBEAT_S:
             changes.append(Change("cluster", Action.HEARTBEAT, (str(_HEARTBEAT_S),)))
+        # A running node renews its certificate with at least a fifth of its validity left, so it may be off that long.
+        has_default = any(each.certificate_days == _DEFAULT_CERTIFICATE_DAYS for each in seen.local.values())
+        if wanted.certificate_days > 365 and (has_default or not seen.id):
+            changes.append(Change("cluster", Action.SWARM_CERTIFICATE_DAYS, (str(wanted.certificate_days),)))
         # Keep autolock on if an operator enabled it manually and holds the key.
         if wanted.swarm_autolock and not (seen.autolock and seen.key_is_kept):
             changes.append(Change("cluster", Action.AUTOLOCK, ("on",)))
@@ -157,6 +161,10 @@ class Form(Step[Swarm, Params]):
             for change in todo.take(Action.HEARTBEAT):
                 script.append(
                     sh("docker swarm update --dispatcher-heartbeat @{period}s >/dev/null", period=change.seconds)
+                )
+            if todo.take(Action.SWARM_CERTIFICATE_DAYS):
+                script.append(
+                    sh("docker swarm update --cert-expiry @{hours}h >/dev/null", hours=24 * wanted.certificate_days)
                 )
             if script[1:]:
                 book.fleet[leader].run(lines(*script))

@@ -98,7 +98,7 @@ MISTAKES = {
     "an unknown node as member": ("galera_nodes: [sw9]", 1, "sw9 is not in nodes (sw1, sw2, sw3)", "use a name from nodes"),
     "an unknown node to wipe": ("wipe_disks: [sw9]", 1, "sw9 is not in nodes", "use a name from nodes"),
     "renewal on every run": ("certificate_days: 20", 1, "renewed on every run", "below certificate_days (20)"),
-    "a certificate for two years": ("certificate_days: 730", 1, "certificate_days", "365"),
+    "a certificate for ten years": ("certificate_days: 3650", 1, "certificate_days", "1825"),
     "a relative path": ("mariadb_data_path: data", 1, "not an absolute path", "/srv/mariadb"),
     "a database without a user": ("mariadb_user: ''", 1, "must be set together", "set both"),
     "a size": ("mariadb_buffer_pool: lots", 1, "mariadb_buffer_pool", "innodb_buffer_pool_size"),

@@ -71,7 +71,7 @@ def test_alerts_fire_and_resolve_as_specified(file: Path, tmp_path: Path) -> Non
 def test_each_alert_has_a_test_case_and_a_next_command() -> None:
     cases = "".join(file.read_text() for file in RULES.glob("*.yaml"))
     for rule in alerts(Params()):
-        if rule["alert"] == "MetricMissing":  # see test_absent_metrics.py
+        if rule["alert"] in ("MetricMissing", "Silence"):  # see tests/unit/components/monitoring
             continue
         assert f"alertname: {rule['alert']}\n        exp_alerts" in cases, f"no case in which {rule['alert']} fires"
         assert re.search(r"\bswarmbook [a-z]+", rule["annotations"]["next"]), rule["alert"]

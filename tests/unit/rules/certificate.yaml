@@ -16,3 +16,15 @@ tests:
               next: "swarmbook run PARAMS"
       - eval_time: 2m
         alertname: CertificateDays
+      - {eval_time: 50s, alertname: CertificateExpiring}
+  - input_series:
+      - {series: 'swarmbook_certificate_end_seconds{node="sw1",purpose="database"}', values: '518400x2'}
+    interval: 1m
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: CertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: page, purpose: database}
+            exp_annotations:
+              what: "The first database certificate expires in 6 days."
+              next: "swarmbook run PARAMS; if the CA expires too: swarmbook rotate PARAMS database"

@@ -30,17 +30,17 @@ def repository(home, monkeypatch):
 
 
 @pytest.fixture
-def node(home, repository, monkeypatch):
+def archiver(home, repository, monkeypatch):
     monkeypatch.setattr(scheduler, "METRICS", str(home))
     monkeypatch.setattr(scheduler, "STATUS", str(home / "status.json"))
     with listening(["rclone", "serve", "restic", "--append-only", home], "--addr", home) as at:
         yield IdleScheduler(f"rest:http://{at}/db/")
 
 
-def test_a_full_repository_gets_a_shard_from_which_the_operator_restores(home, repository, node):
+def test_a_full_repository_gets_a_shard_from_which_the_operator_restores(home, repository, archiver):
     fill(home / "db", 4, 4)
-    node.run_round()
-    node.run_round()
+    archiver.run_round()
+    archiver.run_round()
     (shard,) = home.glob("db/archive-*")
     contents = repository.contents()
     assert [each.id.partition("@")[2] for each in contents.pieces] == [""] * 5 + [shard.name]
@@ -56,7 +56,7 @@ def test_a_full_repository_gets_a_shard_from_which_the_operator_restores(home, r
         repository.contents()
 
 
-def test_archiving_continues_while_maintenance_locks_the_main_repository(home, repository, node, monkeypatch):
+def test_archiving_continues_while_maintenance_locks_the_main_repository(home, repository, archiver, monkeypatch):
     fill(home / "db", 8, 4)
     monkeypatch.setenv("RESTIC_PASSWORD", PASSWORD)
     monkeypatch.setattr(scheduler, "retry_delay_s", lambda *_: 0)
@@ -64,10 +64,10 @@ def test_archiving_continues_while_maintenance_locks_the_main_repository(home, r
     command = ["restic", "-r", home / "db", "key", "passwd", "--new-password-file", "/dev/stdin"]
     with subprocess.Popen(command, stdin=subprocess.PIPE) as holder:
         until(lambda: list(home.glob("db/locks/*")))
-        node.run_round()
+        archiver.run_round()
         assert len(repository.contents().pieces) == 9 and repository.is_full
         holder.communicate(PASSWORD.encode())
-    node.run_round()
+    archiver.run_round()
     assert 'task="shard"} 1' in (home / "failures.prom").read_text()
     assert len(repository.contents().pieces) == 10 and not repository.is_full
     assert len(list(home.glob("db/archive-*"))) == 2
@@ -85,12 +85,12 @@ def test_old_shards_are_skipped_and_expire(home, repository):
     assert repository.contents().pieces == segments[9:] and not repository.check()
 
 
-def test_a_failed_backup_is_counted_and_not_repeated_at_once(home, repository, node, monkeypatch):
+def test_a_failed_backup_is_counted_and_not_repeated_at_once(home, repository, archiver, monkeypatch):
     repository.make()
-    monkeypatch.setattr(node, "_back_up", lambda: 1 / 0)
+    monkeypatch.setattr(archiver, "_back_up", lambda: 1 / 0)
     for _ in range(3):
-        node.run_round()
-        node._backup.join()
+        archiver.run_round()
+        archiver._backup.join()
     assert 'task="backup"} 1' in (home / "failures.prom").read_text()
 
 

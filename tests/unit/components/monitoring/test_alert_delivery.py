@@ -10,10 +10,12 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
+from swarmbook.components.monitoring import silences
 from swarmbook.components.monitoring.alertmanager import alertmanager_yml
 from swarmbook.components.monitoring.config import prometheus_yml, rules_yaml
 from tests.live.conftest import until
 from tests.live.receivers import mail_server, webhook_server
+from tests.unit.doubles import Fleet, Host
 from tests.unit.servers import LOOPBACK, listening, private_ca
 
 pytestmark = pytest.mark.long
@@ -77,7 +79,7 @@ def test_alerts_reach_servers_with_a_private_ca(alertmanager, ca, port):
         assert "Example" in mail.received[0]["Subject"] and hook.received[0][0] == "/a@b/c%2Fd"
 
 
-def prometheus(folder, at, params):
+def prometheus(folder, at, params, exporter=""):
     """Start Prometheus with short time windows, and with only the rules about alerting itself."""
     rules = rules_yaml(params).replace("[3m]", "[8s]").replace("[2m:]", "[5s:]")
     rules = rules if has_receiver_names() else rules.replace('receiver_name="team"', 'integration="email"')
@@ -85,6 +87,8 @@ def prometheus(folder, at, params):
     (folder / "rules.yaml").write_text(yaml.safe_dump({"groups": groups}))
     config = yaml.safe_load(prometheus_yml(params).replace("127.0.0.1:9093", at).replace("/etc/swarmbook", str(folder)))
     del config["scrape_configs"][:-1]
+    if exporter:
+        config["scrape_configs"].append({"job_name": "node", "static_configs": [{"targets": [exporter]}]})
     (folder / "p.yml").write_text(yaml.safe_dump(config))
     command = ["prometheus", f"--config.file={folder}/p.yml", f"--storage.tsdb.path={folder}/p"]
     return listening(command, "--web.listen-address", folder)
@@ -116,3 +120,32 @@ def test_the_heartbeat_stops_while_mail_cannot_be_delivered(alertmanager, tmp_pa
             mail.login = LOGIN
             until(lambda: hook.received and active(at) == {"Example", "Heartbeat"}, pause=1)
             assert any("Example" in each["Subject"] for each in mail.received)
+
+
+def test_a_silence_holds_back_its_alerts_but_not_the_heartbeat(alertmanager, tmp_path, monkeypatch):
+    monkeypatch.setattr(silences, "_FOLDER", str(tmp_path))
+    exporter = ["prometheus-node-exporter", "--collector.disable-defaults", "--collector.textfile"]
+    with (
+        mail_server(LOOPBACK) as mail,
+        webhook_server(LOOPBACK) as hook,
+        alertmanager(mail, alert_heartbeat=f"http://{hook.at}/", watch_interval=1) as (at, params),
+        listening([*exporter, f"--collector.textfile.directory={tmp_path}"], "--web.listen-address", tmp_path) as node,
+        prometheus(tmp_path, at, params, node),
+    ):
+
+        def silence(scope, seconds, *expected):
+            silences.silence(SimpleNamespace(params=params, fleet=Fleet(a=(host := Host("a")))), scope, seconds)
+            subprocess.run(["sh", "-c", *host.ran], check=True)
+            until(lambda: active(at) == {"Heartbeat", *expected}, pause=1)
+
+        def mailed():
+            return {each["Subject"].split()[-1] for each in mail.received}
+
+        silence("manual", 600, "Silence")
+        fire(at, "TargetDown")
+        fire(at, "WriterMissing")
+        silence("restart", 600, "Silence")
+        silence("manual", 0, "Silence", "WriterMissing")
+        assert until(mailed) == {"WriterMissing"}
+        silence("restart", 2, "WriterMissing", "TargetDown")
+        until(lambda: mailed() == {"WriterMissing", "TargetDown"})

@@ -1,0 +1,57 @@
+"""Silence notifications during planned work.
+
+A silence is a metric on every node, which Alertmanager's inhibit rules obey. Alertmanager's own silences would be lost
+when it moves to another node, as it does during a rolling restart.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+from swarmbook.base.errors import SwarmbookError
+from swarmbook.book.book import Book
+from swarmbook.images.pins import current_tag
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.hosts import Host
+
+#: The alerts that each scope silences, as Alertmanager's matchers. No scope includes the heartbeat.
+SCOPES = {
+    "manual": ['severity=~"page|ticket"', 'alertname!~"AlertDeliveryFailing|TestAlert"'],
+    "restart": ['alertname=~"GaleraSizeBelowWanted|GaleraNotPrimary|GaleraFlowControl|TargetDown|SwarmManagersLost"'],
+}
+_FOLDER = "/etc/swarmbook/metrics"
+#: Seconds that Prometheus gets to notice the end of a restart.
+_SETTLE_S = 30
+
+
+def silence(book: Book, scope: str, seconds: int) -> list[str]:
+    """Replace a scope's silence with one that ends after some seconds. Return the nodes that could not store it."""
+    script = sh(
+        "echo @{series} $(($(date +%s) + @{seconds})) > @{file}.new && chmod 644 @{file}.new && mv @{file}.new @{file}",
+        series=f'swarmbook_silence_end_seconds{{scope="{scope}"}}',
+        seconds=seconds,
+        file=f"{_FOLDER}/silence-{scope}.prom",
+    )
+
+    def store(host: Host) -> bool:
+        with contextlib.suppress(SwarmbookError):
+            return host.run(script, check=False, quiet=True).ok
+        return False
+
+    return [node for node, stored in book.fleet.each(store).items() if not stored]
+
+
+@contextlib.contextmanager
+def planned_restart(book: Book) -> Iterator[None]:
+    """Silence the alerts that one node's restart causes. The silence ends at once if the restart fails."""
+    if not current_tag(book.cluster.folder, "prometheus"):
+        yield
+        return
+    silence(book, "restart", 3 * book.params.wait_timeout)
+    try:
+        yield
+    except SwarmbookError:
+        silence(book, "restart", 0)
+        raise
+    silence(book, "restart", _SETTLE_S)
