@@ -60,4 +60,7 @@ sys.meta_path.insert(0, MovedModules())
 _extensions.register(
     services="swarmbook.components.services:ClusterServices",
     adapt_examples="swarmbook.params.names:for_cluster",
+    check_parameters="swarmbook.params.checks:cross_checks",
+    setting_entries="swarmbook.params.server_settings:as_entries",
+    topology="swarmbook.components.topology:topology",
 )

@@ -159,7 +159,6 @@ class OwnNotebook:
         self.plain = not any("open_book(" in source for _, source, _ in sources)
         self.kernel, self.language = str(kernel.get("name", "")), str(kernel.get("language", "python"))
         self.cells = [self._cell(*each) for each in sources]
-        self.parameters = dict(self._plain_parameters() if self.plain else self._parameters())
         #: The Python files beside the notebook that it imports, directly or through each other.
         self.modules: list[Path] = []
         opened = self.plain
@@ -174,6 +173,8 @@ class OwnNotebook:
                     )
                 opened = opened or "open_book(" in ast.unparse(statement)
             opened = opened or "open_book(" in cell.source
+        self.plain = not self.mentions(r"open_book\(")  # a module may open the book for the notebook
+        self.parameters = dict(self._plain_parameters() if self.plain else self._parameters())
 
     def mistake(self, what: str, cell: Cell | None = None, line: int | None = 0, next: str = _GUIDE) -> UsageError:
         """Build the error for a mistake in this notebook."""

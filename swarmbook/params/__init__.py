@@ -1,6 +1,6 @@
 """The parameters: schema, validation and loading."""
 
-from swarmbook.params.checks import Mistake
+from swarmbook.params.flat import Mistake
 from swarmbook.params.reading import (
     changed_in,
     differing,

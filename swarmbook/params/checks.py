@@ -5,27 +5,17 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
 from swarmbook.base.text import many
 from swarmbook.model.pitr import parse_target
 from swarmbook.params.accounts import ALL, PRIVILEGES, databases_of, parse_grant, parse_user
+from swarmbook.params.flat import Mistake
 from swarmbook.params.server_settings import refusals
 
 if TYPE_CHECKING:
     from swarmbook.params import Params
-
-
-@dataclass(frozen=True, order=True)
-class Mistake:
-    """One error in a parameter file."""
-
-    line: int
-    key: str
-    what: str
-    fix: str
 
 
 #: System and Docker directories. The data path may not be one of them or below them.

@@ -4,18 +4,28 @@ from __future__ import annotations
 
 import json
 import re
+from dataclasses import dataclass
 from typing import Any
 
 import yaml
 
 from swarmbook.base.inputs import BadInput, compose_yaml
-from swarmbook.params.checks import Mistake
 
 #: Removed parameters, each with advice for the user. They are ignored in a run record.
 RETIRED = {
     "mariadb_root_password": "remove the line: root can log in only through the member's local socket (swarmbook ssh NODE docker exec ...); for remote administration, set mariadb_admin. If this is an unchanged sample file, run: swarmbook init --upgrade",
 }
 _FORM = "write one 'name: value' per line"
+
+
+@dataclass(frozen=True, order=True)
+class Mistake:
+    """One error in a parameter file."""
+
+    line: int
+    key: str
+    what: str
+    fix: str
 
 
 def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]:

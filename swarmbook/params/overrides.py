@@ -8,8 +8,7 @@ from typing import Any, get_origin
 import yaml
 
 from swarmbook.base.inputs import BadInput, compose_yaml
-from swarmbook.params.checks import Mistake
-from swarmbook.params.flat import value_of
+from swarmbook.params.flat import Mistake, value_of
 from swarmbook.params.schema import Params
 
 #: The command-line option for an override.

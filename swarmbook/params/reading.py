@@ -13,13 +13,13 @@ from pydantic import ValidationError
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ParameterError
+from swarmbook.base.extensions import extension
 from swarmbook.base.inputs import BadInput, listed, read_input
 from swarmbook.base.secrets import REFERENCE
 from swarmbook.base.text import many, shell_quoted, truncate
 from swarmbook.model.notebooks import Notebooks, OwnNotebook, reference, references
 from swarmbook.model.phases import PHASES
-from swarmbook.params.checks import Mistake, cross_checks
-from swarmbook.params.flat import RETIRED, read_flat
+from swarmbook.params.flat import RETIRED, Mistake, read_flat
 from swarmbook.params.kinds import (
     DESCRIPTIONS,
     suggest_node_name,
@@ -38,7 +38,6 @@ from swarmbook.params.own import (
     reads,
 )
 from swarmbook.params.schema import Params, phase_params
-from swarmbook.params.server_settings import as_entries
 from swarmbook.params.standalone import declared_cluster, is_built, record_name, with_host_names
 
 _PER_RUN = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
@@ -133,7 +132,7 @@ def _as_intended(name: str, value: Any) -> Any:
         return type(field.default)()
     if value is False and "no" in get_args(field.annotation):
         return "no"
-    return as_entries(value) if name == "mariadb_settings" else value
+    return extension("setting_entries")(value) if name == "mariadb_settings" else value
 
 
 def _for_plain_notebooks(
@@ -334,7 +333,7 @@ def _validate(
     reported = {m.key for m in mistakes}
     mistakes += [
         m
-        for m in cross_checks(params, reported | (Params.model_fields.keys() - set(names)))
+        for m in extension("check_parameters")(params, reported | (Params.model_fields.keys() - set(names)))
         if m.key not in reported and m.key in names
     ]
     return (None if mistakes else params), mistakes

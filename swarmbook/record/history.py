@@ -189,7 +189,7 @@ def _describe_changes(record: Record) -> str:
         parts = [many(record.changes, "change")]
     if cells := sum(step.unknown_effects for step in record.steps):
         parts.insert(0, f"{many(cells, 'cell')} with unknown effects")
-    return "; ".join(parts) or "none"
+    return "; ".join(parts) or "none recorded"
 
 
 def history_table(entries: Sequence[Entry], *, brief: bool = False) -> Table:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from swarmbook.base.errors import UsageError
+from swarmbook.base.extensions import extension
 from swarmbook.base.files import write_atomic
 from swarmbook.base.markup import Markup, joined, tag
 from swarmbook.base.secrets import mask
@@ -12,7 +13,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.model.record import Record
 from swarmbook.record import sections
 from swarmbook.record.page import framed, utc
-from swarmbook.record.pictures import lanes, topology
+from swarmbook.record.pictures import lanes
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import earlier
 
@@ -32,7 +33,7 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
         "difference": ("Changes since the last run", sections.difference(record, before)),
         "approval": ("Plan and approval", sections.approval(record)),
         "timeline": ("Timeline", lanes(record)),
-        "topology": ("Topology", topology(record) if has_cluster else Markup("")),
+        "topology": ("Topology", extension("topology")(record) if has_cluster else Markup("")),
         "checks": ("Checks", sections.checks(record)),
         "steps": ("Steps and commands", sections.steps(record)),
         "parameters": ("Parameters", sections.parameters(record)),

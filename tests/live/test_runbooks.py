@@ -66,7 +66,8 @@ def computer(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Computer:
     # Only the dependencies come from the tests' environment.
     (next(home.glob("venv/lib/*/site-packages")) / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
     (home / ".ssh").mkdir()
-    shutil.copy(lab.home / "hosts/id_ed25519", home / ".ssh")
+    for key in lab.home.glob("hosts/id_ed25519*"):
+        shutil.copy(key, home / ".ssh")
     computer = Computer(lab, home)
     computer.sh("python -c 'import swarmbook; print(swarmbook.__file__)'").expect(0, str(home / "venv"))
     computer.sh("ssh-keygen -q -t ed25519 -N '' -f anna; swarmbook init ops --runbooks").expect(0)
@@ -93,9 +94,10 @@ def test_the_readme_works_without_root_and_leaves_nothing_on_the_hosts(lab: Lab,
         lab.host(name).sh("mv /etc/sudoers.d/50-host /root/ && ! su deploy -c 'sudo -n true'")
     try:
         before = [lab.host(name).sh(FILES) for name in HOSTS]
-        computer.sh(f"cd ..\n{script}").expect(0, "OPS-142")
+        computer.sh(f"cd ..\n{script}").expect(0, "anna      OPS-142")
         assert [lab.host(name).sh(FILES) for name in HOSTS] == before
     finally:
+        (computer.project / "required_approvers").unlink(missing_ok=True)
         for name in HOSTS:
             lab.host(name).sh("mv /root/50-host /etc/sudoers.d/")
     runs = computer.sh("swarmbook history --json").expect(0).json

@@ -2,6 +2,7 @@
 
 import csv
 import json
+import re
 import shlex
 import shutil
 import ssl
@@ -188,6 +189,23 @@ def test_a_project_can_require_a_second_approver(keys):
     shutil.rmtree("runs")
     assert swarmbook.history().integrity.tolist() == ["MISSING"]
     cli("history", 1)
+
+
+@pytest.mark.long
+def test_a_required_approver_also_applies_to_built_in_notebooks_and_papermill(keys):
+    shutil.copy("signers", "required_approvers")
+    Path("shop.yaml").write_text("cluster: shop")
+    write("notebooks/00_start_here", "", "open('log', 'w').close()")
+    write("notebooks/40_publish", "", OPEN, "assert book.checks_only")
+    subprocess.run(
+        [sys.executable, "-m", "papermill", "notebooks/40_publish.ipynb", "out.ipynb"], check=True, capture_output=True
+    )
+    approve, run = re.findall(r"swarmbook ((?:approve|run) [^;\n]*)", cli("run shop.yaml --only 00", 2))[:2]
+    assert not Path("log").exists()
+    cli(f"{approve} --signing-key anna --yes")
+    cli(run.replace("KEY", "olga"))
+    assert Path("log").exists()
+    cli("audit runs/shop --require-second-approver")
 
 
 @pytest.mark.parametrize("shown", [{"source": ["pass"]}, {"values": {"month": "'2000-01'"}}, {"unknown_cells": []}])
