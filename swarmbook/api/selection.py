@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 from swarmbook import __version__
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.base.text import subject
-from swarmbook.model.notebooks import Notebooks, numbered, reference, references
+from swarmbook.base.text import shell_quoted, subject
+from swarmbook.model.notebooks import Notebooks, reference, references
 from swarmbook.model.phases import PHASES, ROTATIONS, Kind, PhaseId, numbers_of, rotation_phases
 from swarmbook.model.plan import Plan, read_plan
 from swarmbook.model.rundir import home
@@ -107,8 +107,10 @@ def whole_run(params: Params) -> list[str]:
     if not describes_cluster(params) and not (home() / "notebooks" / PHASES[PhaseId.PROVISION].file).exists():
         if params.with_notebooks:  # a project that has only runbooks
             return _user_notebooks(params)
-        if numbered():
-            raise UsageError("no notebook was selected", next=f"swarmbook run PARAMS --only {numbered()[0].name[:2]}")
+        if found := sorted((home() / "notebooks").glob("[!0-39]*.ipynb")):
+            raise UsageError(
+                "no notebook was selected", next=f"swarmbook run PARAMS --only {shell_quoted(reference(found[0]))}"
+            )
     leaving = Cluster(params.cluster).leaving(params.nodes)
     return [*([PhaseId.SCALE] if leaving else []), *selected(params, None, None, None)]
 

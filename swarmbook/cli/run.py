@@ -287,7 +287,9 @@ def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_jso
 @record_options
 @with_json
 def verify(params: Params, production: bool, quiet: bool, on_change: bool, as_json: bool, **options: Any) -> None:
-    """Check the swarm and the database (notebooks 05 and 08).
+    """Check the cluster, or run the checks in your own notebook.
+
+    By default, runs notebooks 05 and 08.
 
     Compares the schemas of all members. With --deep, every member also reads all of its InnoDB tables, while the
     cluster continues to accept writes.
