@@ -137,7 +137,7 @@ approved-another-plan:
 approval-missing:
   title: The run was not approved by a second person
   codes: [approval-missing]
-  means: The audit found no signature on the run's plan from a trusted person other than the operator.
+  means: The run's plan has no signature from a trusted person other than the operator.
   fix: |
     A finished run cannot be approved afterwards. For future runs, save the plan with `swarmbook plan PARAMS --out plan.json`. Have a colleague run `swarmbook approve plan.json --signing-key KEY`. Then run `swarmbook run --plan plan.json --signing-key KEY` with your own key.
   test: tests/runbook/test_runbook_own_notebooks.py::test_a_second_person_approves_a_destructive_plan
