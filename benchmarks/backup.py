@@ -29,7 +29,7 @@ from swarmbook.docker.containers import ExecResult
 from swarmbook.phases.backup.step import BACKUP
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.ssh.commands import Script, sh
-from tools.lab import Failed, Lab, a_lab, columns, interrupt, machine
+from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
 
 #: Rows per INSERT, and bytes per row. The values are hashes, so they compress poorly.
 _ROWS, _BYTES = 100_000, 1024
@@ -114,7 +114,7 @@ def main(arguments: Sequence[str]) -> int:
     signal.signal(signal.SIGTERM, interrupt)
     rounds: list[dict[str, float]] = []
     try:
-        with a_lab(3) as lab:
+        with new_lab(3) as lab:
             lab.command("run")
             with open_lab(lab) as (book, machines):
                 fill(book, machines, options.gb)

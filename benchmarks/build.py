@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.build_picture import svg
-from benchmarks.costs import Counted, Profile, profile, text
+from benchmarks.costs import Measurements, Profile, profile, text
 from benchmarks.costs import svg as svg_of_costs
 from benchmarks.raw_docker import measure as raw_commands
 from benchmarks.sampler import Sampler
@@ -36,7 +36,7 @@ from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.docker.images import labelled_images
 from swarmbook.images.labels import LABEL
 from swarmbook.record.reader import read_record
-from tools.lab import ROOT, Failed, Lab, a_lab, columns, interrupt, machine, managers_for, warm_images
+from tools.lab import ROOT, Failed, Lab, columns, interrupt, machine, managers_for, new_lab, warm_images
 
 FORMAT = 1
 
@@ -205,7 +205,7 @@ def run(lab: Lab, what: str, which: str = "") -> _Run:
     with Sampler(lab.name, lab.nodes) as sampler:
         wall = lab.run()
     record = read_record(lab.newest)
-    counted = Counted(sampler.samples, sampler.machines, read_calls(lab.calls.read_text("utf-8")))
+    counted = Measurements(sampler.samples, sampler.machines, read_calls(lab.calls.read_text("utf-8")))
     run_profile = profile(record, counted, len(os.sched_getaffinity(0)))
     measured = replace(
         measure(json.loads((lab.newest / "summary.json").read_text("utf-8")), wall, run_profile.bound_s),
@@ -231,7 +231,7 @@ def warm_up(out: Path, *, verbose: bool) -> Measured | None:
     engine, fresh = local_engine(), None
     if engine is None or not labelled_images(engine, LABEL):
         began = time.time()
-        with a_lab(3) as lab:
+        with new_lab(3) as lab:
             cold = run(lab, "3 nodes, cold start")
         # An engine that was merely stopped may have had the images already.
         if all(image.created >= int(began) for image in labelled_images(ensure_engine(), LABEL)):
@@ -249,7 +249,7 @@ def bench(nodes: int, repeat: int, out: Path, *, verbose: bool, floor: bool) -> 
         # Only the three-node build has a target relative to the baseline. For other sizes, measure the baseline once,
         # because it takes three times as long as the book.
         with_baseline = nodes == 3 or turn == repeat // 2
-        with a_lab(nodes) as lab:
+        with new_lab(nodes) as lab:
             fresh.append(run(lab, f"{nodes} nodes", which))
             again.append(run(lab, f"{nodes} nodes, second run", which))
             if verbose and with_baseline:

@@ -32,7 +32,7 @@ _PATH_LENGTH = 5
 
 
 @dataclass(frozen=True)
-class Counted:
+class Measurements:
     """The measurements taken during a run.
 
     Args:
@@ -135,7 +135,7 @@ class Profile:
         return {**asdict(self), "bound_s": round(self.bound_s, 2), "critical_path": critical_path(self)}
 
 
-def profile(record: Record, counted: Counted, cores: int) -> Profile:
+def profile(record: Record, counted: Measurements, cores: int) -> Profile:
     """Attribute the measurements to a run's steps."""
     steps = (
         _cost(f"{step.number} {step_title(step.title)}", step.began, step.began + step.seconds, counted)
@@ -155,7 +155,7 @@ def _by_host(calls: Iterable[Call]) -> defaultdict[str, list[Call]]:
     return by_host
 
 
-def _cost(what: str, begin: float, end: float, counted: Counted) -> Cost:
+def _cost(what: str, begin: float, end: float, counted: Measurements) -> Cost:
     def work(seconds: float, samples: Sequence[Sample], calls: Iterable[Call]) -> Work:
         before, after = (_interpolate(samples or [Sample(0, 0, 0)], timestamp) for timestamp in (begin, end))
         kinds = Counter(call.kind for call in calls)
@@ -230,7 +230,7 @@ def _figures(work: Work, y: float) -> Iterable[Markup]:
         yield text_at("faint", _LEFT + _LANE + 54 * column, y, cell, "end")
 
 
-def svg(record: Record, counted: Counted, run_profile: Profile, title: str) -> str:
+def svg(record: Record, counted: Measurements, run_profile: Profile, title: str) -> str:
     """Plot the CPU use above the notebooks' steps and the calls to each host."""
     began, seconds = counted.samples[0].at, max(run_profile.whole.work.seconds, 0.001)
     scale, intervals = _LANE / seconds, 240

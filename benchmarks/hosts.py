@@ -29,7 +29,7 @@ from typing import Any
 import paramiko
 import yaml
 
-from benchmarks.simulated_hosts import Imitation, Recorded, simulated
+from benchmarks.simulated_hosts import MirroringResponder, Recorded, simulated
 from swarmbook.base.calls import Kind, read_calls
 from swarmbook.base.files import write_atomic
 from swarmbook.model.node import Endpoint, Node
@@ -40,7 +40,7 @@ from swarmbook.ssh.keys import generate_key
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.cluster import Cluster
 from tests.unit.ssh.test_probe_answers import ANSWERS, probe_of
-from tools.lab import Lab, a_lab, columns, interrupt, machine
+from tools.lab import Lab, columns, interrupt, machine, new_lab
 
 #: The answer folders of the probes that phases 02, 03, 04 and 06 run on each node when nothing has to change.
 PROBE_FOLDERS = ("disk", "engine", "swarm", "consul", "overlay")
@@ -75,7 +75,9 @@ def run_all(like: Lab, hosts: int, delay_s: float) -> dict[str, float]:
         hosts: The number of hosts.
         delay_s: The delay of each response.
     """
-    with simulated(hosts, functools.partial(Imitation, f"swarmbook-{like.name}-sw1", "sw1"), delay_s) as endpoints:
+    with simulated(
+        hosts, functools.partial(MirroringResponder, f"swarmbook-{like.name}-sw1", "sw1"), delay_s
+    ) as endpoints:
         lab = _simulated_lab(like, endpoints)
         try:
             plan = lab.command("plan")
@@ -91,12 +93,12 @@ def run_all(like: Lab, hosts: int, delay_s: float) -> dict[str, float]:
         "again_s": again,
         "logins": logins,
         "commands": commands,
-        "bare_s": bare(hosts, logins, commands, delay_s),
+        "bare_s": paramiko_baseline(hosts, logins, commands, delay_s),
         "report_mb": report,
     }
 
 
-def bare(hosts: int, logins: int, commands: int, delay_s: float) -> float:
+def paramiko_baseline(hosts: int, logins: int, commands: int, delay_s: float) -> float:
     """Return the seconds that paramiko alone takes for a run's logins and round trips, without payloads or records.
 
     ``logins`` and ``commands`` are per host. As in a run, all hosts finish one command before the next is sent.
@@ -228,7 +230,7 @@ def main(arguments: Sequence[str]) -> int:
     signal.signal(signal.SIGTERM, interrupt)
     rows, results = [["hosts", *_COLUMNS.values()]], []
     about = {"date": f"{datetime.now(timezone.utc):%Y-%m-%d}", "delay_s": options.delay, "repeat": options.repeat}
-    with a_lab(1) as like:
+    with new_lab(1) as like:
         like.command("run", "--to", "02")
         about["machine"] = machine()
         for hosts in options.hosts:

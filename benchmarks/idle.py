@@ -23,7 +23,7 @@ from pathlib import Path
 import yaml
 
 from benchmarks.sampler import Sampler
-from tools.lab import ROOT, Lab, a_lab, columns, interrupt
+from tools.lab import ROOT, Lab, columns, interrupt, new_lab
 
 _ENDPOINT = {"with_endpoint": True, "endpoint_writer_port": 3307, "endpoint_reader_port": 3308}
 #: Seconds for the members to reach their final timeouts, and seconds of measurement.
@@ -61,7 +61,7 @@ def _drills(labs: Sequence[Lab], faults: Sequence[str], repeat: int) -> list[dic
 
 def _build(stack: contextlib.ExitStack, source: Path) -> Lab:
     """Build a lab with the endpoint from a checkout. The stack removes it."""
-    lab = stack.enter_context(a_lab(3, source))
+    lab = stack.enter_context(new_lab(3, source))
     lab.params.write_text(yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | _ENDPOINT), "utf-8")
     lab.run()
     return lab

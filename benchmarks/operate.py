@@ -46,7 +46,7 @@ from swarmbook.params import load_params
 from swarmbook.ssh.commands import sh
 from swarmbook.state.pki import Purpose, operator
 from swarmbook.workload.tally import Counters
-from tools.lab import Failed, Lab, a_lab, columns, interrupt, machine
+from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
 from tools.loaded import busy
 
 WHAT = ("roll", "scale", "proxy", "calm")
@@ -161,7 +161,7 @@ def membership_id(lab: Lab) -> int:
     return int(output.stdout.split()[-1])
 
 
-def calm(lab: Lab, seconds: float, cores: int) -> Change:
+def measure_cpu_stress(lab: Lab, seconds: float, cores: int) -> Change:
     """Run ``cores`` stress-ng processes for ``seconds``, change nothing, and count the membership changes."""
 
     def wait() -> float:
@@ -292,7 +292,7 @@ def main(arguments: Sequence[str]) -> int:
     changes: list[Change] = []
     routes: dict[str, list[float]] = {}
     try:
-        with a_lab(3) as lab:
+        with new_lab(3) as lab:
             data = {**yaml.safe_load(lab.params.read_text("utf-8")), **_PORTS}
             lab.params.write_text(yaml.safe_dump(data, sort_keys=False), "utf-8")
             lab.command("run")
@@ -302,7 +302,7 @@ def main(arguments: Sequence[str]) -> int:
                 print(f"transactions per second: {routes}", flush=True)
                 _write(options.out, changes, routes)
             if "calm" in options.only:
-                changes.append(calm(lab, options.seconds, options.busy))
+                changes.append(measure_cpu_stress(lab, options.seconds, options.busy))
                 print(changes[-1], flush=True)
                 _write(options.out, changes, routes)
             for turn in range(options.repeat):

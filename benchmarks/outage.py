@@ -35,7 +35,7 @@ from swarmbook.params import load_params
 from swarmbook.phases.drill.lab import machines_of
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.ssh.commands import Script, sh
-from tools.lab import Failed, Lab, a_lab, columns, interrupt, machine
+from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
 
 #: The timeout for the machines to serve again, in seconds.
 _TIMEOUT_S = 600.0
@@ -178,7 +178,7 @@ def main(arguments: Sequence[str]) -> int:
     rng, expected, lost = random.Random(1), 0, 0
     times: dict[str, list[float]] = {"power, from the last engine": [], "power, from the power": [], "recover": []}
     try:
-        with a_lab(options.nodes) as lab:
+        with new_lab(options.nodes) as lab:
             lab.command("run")
             for turn in range(options.repeat):
                 expected += 1

@@ -21,7 +21,7 @@ from datetime import datetime, timezone
 from benchmarks.raw_docker import measure as raw_commands
 from swarmbook.base.files import write_atomic
 from swarmbook.render.curves import Curve, curves
-from tools.lab import ROOT, Failed, a_lab, interrupt, machine, warm_images
+from tools.lab import ROOT, Failed, interrupt, machine, new_lab, warm_images
 
 NODES = 3
 #: The smallest change that is reported.
@@ -79,7 +79,7 @@ def measure(repeat: int) -> Measured:
     book, raw = [], []
     warm_images()
     for _ in range(repeat):
-        with a_lab(NODES) as lab:
+        with new_lab(NODES) as lab:
             book.append(lab.run())
         raw.append(sum(raw_commands(NODES).values()))
     date = datetime.now(timezone.utc).isoformat(timespec="minutes")

@@ -73,7 +73,7 @@ def newest(name: str) -> str:
     return tags[0]
 
 
-class Floor:
+class BaselineCluster:
     """The baseline cluster's machines, and the commands that build it."""
 
     def __init__(self, nodes: int) -> None:
@@ -186,9 +186,9 @@ class Floor:
 
 
 @contextlib.contextmanager
-def a_floor(nodes: int) -> Iterator[Floor]:
-    """Yield a :class:`Floor`, and always remove its machines afterwards."""
-    floor = Floor(nodes)
+def a_floor(nodes: int) -> Iterator[BaselineCluster]:
+    """Yield a :class:`BaselineCluster`, and always remove its machines afterwards."""
+    floor = BaselineCluster(nodes)
     try:
         yield floor
     finally:

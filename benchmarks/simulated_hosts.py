@@ -24,7 +24,7 @@ from typing import Protocol
 import paramiko
 
 
-class Answering(Protocol):
+class Responder(Protocol):
     """Produces a simulated host's answers."""
 
     def __call__(self, host: int, script: str) -> tuple[int, str]:
@@ -41,7 +41,7 @@ class Recorded:
         return 0, self.answers[script]
 
 
-class Imitation:
+class MirroringResponder:
     """Makes every host imitate one real machine, which runs each script once. Only read-only scripts are supported.
 
     Answers that depend on the other hosts are invented: all names resolve, and all ports are open.
@@ -133,7 +133,7 @@ def _words(script: str) -> list[str]:
 class _Server(paramiko.ServerInterface):  # type: ignore[misc]
     """An SSH server that accepts any key, and runs one command per channel."""
 
-    def __init__(self, host: int, answering: Answering, delay_s: float) -> None:
+    def __init__(self, host: int, answering: Responder, delay_s: float) -> None:
         self._host, self._answering, self._delay_s = host, answering, delay_s
 
     def get_allowed_auths(self, username: str) -> str:
@@ -166,7 +166,7 @@ class _Server(paramiko.ServerInterface):  # type: ignore[misc]
             channel.close()
 
 
-def _serve(listener: socket.socket, key: paramiko.PKey, host: int, answering: Answering, delay_s: float) -> None:
+def _serve(listener: socket.socket, key: paramiko.PKey, host: int, answering: Responder, delay_s: float) -> None:
     while True:
         connection = listener.accept()[0]
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # as OpenSSH's server does
@@ -175,7 +175,7 @@ def _serve(listener: socket.socket, key: paramiko.PKey, host: int, answering: An
         transport.start_server(event=threading.Event(), server=_Server(host, answering, delay_s))
 
 
-def _serve_all(hosts: int, like: Callable[[], Answering], delay_s: float, pipe: Connection) -> None:
+def _serve_all(hosts: int, like: Callable[[], Responder], delay_s: float, pipe: Connection) -> None:
     """Serve the hosts until the process is terminated."""
     answering = like()
     logging.getLogger("paramiko").setLevel(logging.CRITICAL)  # clients disconnect abruptly
@@ -192,7 +192,7 @@ def _serve_all(hosts: int, like: Callable[[], Answering], delay_s: float, pipe: 
 
 
 @contextlib.contextmanager
-def simulated(hosts: int, like: Callable[[], Answering], delay_s: float) -> Iterator[list[tuple[int, str]]]:
+def simulated(hosts: int, like: Callable[[], Responder], delay_s: float) -> Iterator[list[tuple[int, str]]]:
     """Simulate hosts in a separate process, and yield each host's loopback port and host key.
 
     Args:

@@ -31,7 +31,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.workload.connections import login_of
 from swarmbook.params import load_params
 from swarmbook.state.pki import Purpose, operator
-from tools.lab import ROOT, Failed, Lab, a_lab, columns, interrupt, machine
+from tools.lab import ROOT, Failed, Lab, columns, interrupt, machine, new_lab
 
 PROFILE, TUNED = "production profile", "tuned by hand"
 _PROFILE_KEYS = ("with_endpoint", "mariadb_binlog_days", "with_watch", "mariadb_sizing")
@@ -152,7 +152,7 @@ def main(arguments: Sequence[str]) -> int:
         parser.error("--nodes, --repeat, --gb and --seconds must be positive")
     signal.signal(signal.SIGTERM, interrupt)
     try:
-        with a_lab(options.nodes) as lab:
+        with new_lab(options.nodes) as lab:
             os.environ["SWARMBOOK_HOME"] = str(lab.home)
             results = measure(lab, options.gb, options.repeat, options.seconds)
     except (SwarmbookError, Failed) as error:

@@ -34,7 +34,7 @@ from swarmbook.components.galera.members import docker_ps_command, member_name, 
 from swarmbook.components.galera.probe import member_probe
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.ssh.commands import Script, sh
-from tools.lab import Failed, Lab, a_lab, columns, interrupt, machine
+from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
 
 #: The number of connections that write while a member is down.
 _WRITERS = 16
@@ -138,7 +138,7 @@ def main(arguments: Sequence[str]) -> int:
     signal.signal(signal.SIGTERM, interrupt)
     timings: list[dict[str, float]] = []
     try:
-        with a_lab(3) as lab:
+        with new_lab(3) as lab:
             # Space for two copies of the data, and a gcache that holds the missed transactions.
             overrides = {"lab_disk_gb": round(10 + 4 * options.gb), "galera_gcache_mb": 1024}
             lab.params.write_text(

@@ -23,9 +23,9 @@ def main() -> None:
     try:
         from swarmbook.cli import main as command
     except Exception as error:
-        from swarmbook.base.shadows import shadows
+        from swarmbook.base.shadows import shadowing_files
 
-        found = shadows()
+        found = shadowing_files()
         if not found:
             raise
         message = f"{type(error).__name__}: {error}"

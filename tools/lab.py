@@ -59,7 +59,7 @@ class Failed(Exception):
 
 
 @contextlib.contextmanager
-def _unbroken(doing: str) -> Iterator[None]:
+def _ignore_interrupts(doing: str) -> Iterator[None]:
     """Let no signal break what has to be done.
 
     It sets handlers, since a signal that is ignored would stay ignored in children.
@@ -119,7 +119,7 @@ class Lab:
             try:
                 code = child.wait()
             except KeyboardInterrupt:
-                with _unbroken("finishing up"):
+                with _ignore_interrupts("finishing up"):
                     child.send_signal(signal.SIGINT)
                     try:
                         child.wait(_FINISH_UP_S)
@@ -170,13 +170,13 @@ class Lab:
 
 
 @contextlib.contextmanager
-def a_lab(nodes: int, source: Path = ROOT) -> Iterator[Lab]:
+def new_lab(nodes: int, source: Path = ROOT) -> Iterator[Lab]:
     """Yield a lab, and take it away at the end, come what may; a second Ctrl-C does not stop that."""
     lab = Lab(nodes, source)
     try:
         yield lab
     finally:
-        with _unbroken("removing the lab"):
+        with _ignore_interrupts("removing the lab"):
             lab.end()
 
 
@@ -209,7 +209,7 @@ def warm_images() -> float:
     """Have the images built, which a first lab does, and packed, which a second one does; return the seconds."""
     seconds = 0.0
     for _ in range(2):
-        with a_lab(1) as lab:
+        with new_lab(1) as lab:
             seconds += lab.command("run", "--to", "01")
     return seconds
 

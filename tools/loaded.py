@@ -22,7 +22,7 @@ import yaml
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from tools.lab import Failed, a_lab, columns, interrupt, managers_for
+from tools.lab import Failed, columns, interrupt, managers_for, new_lab
 
 
 @contextlib.contextmanager
@@ -42,7 +42,7 @@ def busy(cores: int) -> Iterator[None]:
 
 def round_of(nodes: int, managers: int) -> tuple[float | None, str]:
     """Build and remove one lab, and return the seconds or the reason for the failure."""
-    with a_lab(nodes) as lab:
+    with new_lab(nodes) as lab:
         given = yaml.safe_load(lab.params.read_text("utf-8"))
         lab.params.write_text(yaml.safe_dump({**given, "swarm_managers": managers}, sort_keys=False), "utf-8")
         try:

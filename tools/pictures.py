@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from swarmbook.record.reader import read_record
-from swarmbook.render.drawing import timeline, with_here
+from swarmbook.render.drawing import timeline, with_control_host
 
 DOCS = Path(__file__).resolve().parents[1] / "docs"
 
@@ -25,7 +25,8 @@ def main(run: Path) -> int:
     steps = [(step.began - began, step.began - began + step.seconds) for step in record.steps if step.began >= began]
     work = list(replace(record, began=began).work())
     (DOCS / "timeline.svg").write_text(
-        timeline(with_here(steps, work), f"Timeline of a run with {len(work)} commands") + "\n", encoding="utf-8"
+        timeline(with_control_host(steps, work), f"Timeline of a run with {len(work)} commands") + "\n",
+        encoding="utf-8",
     )
     cells = json.loads(next(run.glob("07_*.ipynb")).read_text(encoding="utf-8"))["cells"]
     pages = [

@@ -72,7 +72,7 @@ def main(path: str) -> int:
         book.close()
     description = ", ".join(f"{what} at {at:.0f} s" for at, what in events)
     title = f"Failover under load: {description}"
-    FILE.write_text(draw_workload(ran.seen, title=title) + "\n", encoding="utf-8")
+    FILE.write_text(draw_workload(ran.counters, title=title) + "\n", encoding="utf-8")
     for error in failed:
         print(error)
     print(f"{figures_table(ran.figures).to_text()}\n\n{checks.to_text()}\n\n{FILE}")

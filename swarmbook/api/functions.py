@@ -133,9 +133,9 @@ def run(
     assert given is not None
     if without:  # the machines are left unchanged
         given = without_nodes(given, without)
-        numbers = selection.with_03(selection.selected(given, first, last, only), given)
+        numbers = selection.adapt_to_skipped_nodes(selection.selected(given, first, last, only), given)
     else:
-        numbers = selection.selected(given, first, last, only) if has_selection else selection.whole_run(given)
+        numbers = selection.selected(given, first, last, only) if has_selection else selection.default_notebooks(given)
     return Session(given, numbers, "run", **options).run()
 
 
@@ -162,7 +162,7 @@ def status(params: Parameters) -> pandas.DataFrame:
     register_secrets(params)
     with Book("", params) as book:
         rows = diagnosis.status(book)
-    return diagnosis.status_table(rows).frame.assign(ok=[row.fine for row in rows])
+    return diagnosis.status_table(rows).frame.assign(ok=[row.healthy for row in rows])
 
 
 def history(

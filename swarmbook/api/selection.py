@@ -36,7 +36,7 @@ COMMANDS = {
     "cancel": [PhaseId.CANCEL],
     "rebuild": [
         PhaseId.DESTROY,
-        *(number for number in PHASES[PhaseId.DESTROY].takes_away if PHASES[number].kind is Kind.BUILD),
+        *(number for number in PHASES[PhaseId.DESTROY].undoes if PHASES[number].kind is Kind.BUILD),
     ],
     "rotate": rotation_phases(ROTATIONS),
     "replace": [PhaseId.REPLACE_NODE, *numbers_of(Kind.BUILD)],
@@ -51,7 +51,7 @@ def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
     A command and its plan must both use this function. Otherwise their digests differ, and ``--approve`` fails.
     """
     if command == "run":
-        return params, whole_run(params)
+        return params, default_notebooks(params)
     if command in ("destroy", "cancel", "migrate", "alter"):
         return params, COMMANDS[command]
     if command == "restore" and params.restore_only:
@@ -69,7 +69,7 @@ def _rotation(params: Params) -> tuple[Params, list[str]]:
 
     everything = not params.rotate or "all" in params.rotate
     names = [name for name in ROTATIONS if everything or name in params.rotate]
-    numbers = dict.fromkeys(with_services(with_03(rotation_phases(names), params), params))
+    numbers = dict.fromkeys(with_services(adapt_to_skipped_nodes(rotation_phases(names), params), params))
     numbers.pop(PhaseId.ENDPOINT, None)  # HAProxy has no secrets
     # `run --only 24` deploys monitoring without with_watch.
     if not params.with_watch and not saved_file(Cluster(params.cluster), monitoring_stack(params)).exists():
@@ -77,7 +77,7 @@ def _rotation(params: Params) -> tuple[Params, list[str]]:
     return params.model_copy(update={"rotate": ["all"] if everything else names}), list(numbers)
 
 
-def with_03(numbers: list[str], params: Params) -> list[str]:
+def adapt_to_skipped_nodes(numbers: list[str], params: Params) -> list[str]:
     """Return the notebook numbers for a run that leaves out nodes.
 
     Notebook 03 is included so that the swarm stops relying on those nodes before anything is replaced. Notebook 01 is
@@ -102,7 +102,7 @@ def with_services(numbers: Iterable[str], params: Params) -> list[str]:
     return [*numbers, *(number for number, on in enabled.items() if on)]
 
 
-def whole_run(params: Params) -> list[str]:
+def default_notebooks(params: Params) -> list[str]:
     """List the notebooks of a run without ``--from``, ``--to`` or ``--only``."""
     if not describes_cluster(params) and not (home() / "notebooks" / PHASES[PhaseId.PROVISION].file).exists():
         if params.with_notebooks:  # a project that has only runbooks
@@ -198,7 +198,7 @@ def plan_to_apply(
     changed = [number for number, digest in loaded.notebooks.items() if notebook_hash(home(), number) != digest]
     if changed:
         raise UsageError(
-            f"{subject(changed, 'was', 'were')} changed since the plan was made",
+            f"{join_with_verb(changed, 'was', 'were')} changed since the plan was made",
             where=str(file),
             wanted="the notebooks that were planned",
             next="swarmbook plan PARAMS --out FILE",

@@ -226,12 +226,12 @@ class Session:
             say(json.dumps(result.to_json(), indent=2))
         elif self.quiet:
             say(result.line(self.params.cluster))
-        elif phase_of(self.numbers[-1]).measures or self.numbers[0] not in PHASES:
+        elif phase_of(self.numbers[-1]).prints_results or self.numbers[0] not in PHASES:
             from swarmbook.record.reader import read_record
 
             if checks := [check for _, check in read_record(result.folder).checks]:
                 say(f"\n{CheckTable(checks)}")
-        elif result.exit_code == 0 and phase_of(self.numbers[-1]).serves and cluster.exists():
+        elif result.exit_code == 0 and phase_of(self.numbers[-1]).database_available and cluster.exists():
             from swarmbook.book.book import Book
             from swarmbook.diagnosis.status import how_to_reach
 
@@ -289,7 +289,7 @@ class Session:
             )
             if result.exit_code == 0:
                 cluster.record_generated()
-                if any(phase_of(number).serves for number in self.numbers):
+                if any(phase_of(number).database_available for number in self.numbers):
                     forget_orders(cluster)
             if address := self.params.runs_store:
                 from swarmbook.record.store import copy_runs
@@ -306,7 +306,7 @@ class Session:
 def needs_approval(params: Params, numbers: Sequence[str]) -> bool:
     """Tell whether these notebooks may order paid resources or destroy data, and so need an approval."""
     phases = [phase_of(number) for number in numbers]
-    if any(phase.orders for phase in phases):
+    if any(phase.orders_machines for phase in phases):
         from swarmbook.providers import costs_money
 
         if costs_money(params):
@@ -318,7 +318,7 @@ def needs_approval(params: Params, numbers: Sequence[str]) -> bool:
         for number in numbers
         if number not in PHASES
     )
-    return own or any(phase.removes or (phase.wipes and params.wipe_disks) for phase in phases)
+    return own or any(phase.removes or (phase.wipes_disks and params.wipe_disks) for phase in phases)
 
 
 def _differs_from_last_run(result: RunResult) -> bool:
@@ -328,9 +328,9 @@ def _differs_from_last_run(result: RunResult) -> bool:
 
 
 def _cluster_note(params: Params) -> str:
-    from swarmbook.providers import rehearsed
+    from swarmbook.providers import uses_simulator
 
-    notes = [_REHEARSAL] if rehearsed(params) else []
+    notes = [_REHEARSAL] if uses_simulator(params) else []
     if excluded := ", ".join(params.without):
         notes.append(f"WITHOUT {excluded}: services, data and swarm membership there are left unchanged")
     return " ".join(notes)
@@ -386,7 +386,7 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
         # The scripts are read only at bootstrap, so they need not exist afterwards.
         initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())
     if phase_of(numbers[-1]).kind is not Kind.TAKE_AWAY:
-        cluster.refuse_lost()
+        cluster.refuse_missing_secrets()
     if PhaseId.CANCEL in numbers and (files := _referring_to(cluster)):
         say(
             f"warning: files in {cluster.folder} will be deleted, but are used by {', '.join(files)}. "

@@ -47,7 +47,7 @@ def note(kind: Kind, host: str, seconds: float) -> None:
 
 
 @contextlib.contextmanager
-def calling(kind: Kind, host: str) -> Iterator[None]:
+def timed_call(kind: Kind, host: str) -> Iterator[None]:
     """Log the duration of the context as a call, even if it raises an error."""
     began = time.monotonic()
     try:

@@ -19,7 +19,7 @@ _MIN_OPEN_FILES, _PREFERRED_OPEN_FILES = 256, 4096
 
 
 @contextlib.contextmanager
-def handled(handler: Callable[[int, FrameType | None], Any] = signal.default_int_handler) -> Iterator[None]:
+def handle_signals(handler: Callable[[int, FrameType | None], Any] = signal.default_int_handler) -> Iterator[None]:
     """Install a handler for SIGINT, SIGTERM and SIGHUP within the context. Outside the main thread, do nothing.
 
     The default handler raises KeyboardInterrupt, as Ctrl-C does.

@@ -68,7 +68,7 @@ def _escaped(value: str) -> Iterator[str]:
     yield value.replace("\\", "\\\\").replace("'", "\\'")
 
 
-def forms(value: str) -> set[str]:
+def encoded_forms(value: str) -> set[str]:
     """Return every encoded or escaped form in which a secret could appear."""
     data = value.encode("utf-8", "surrogatepass")
     found = {value, *_escaped(value), *_base64(data), data.hex(), data.hex().upper()}
@@ -78,7 +78,7 @@ def forms(value: str) -> set[str]:
     return {form for form in found if len(form) >= _MIN_LENGTH}
 
 
-def pem_pieces(text: str) -> set[str]:
+def pem_fragments(text: str) -> set[str]:
     """Split the body of each private key in a PEM text into fragments that match wherever the lines are broken.
 
     The public half of a P-256 key is omitted, because at one of the three alignments it also appears in the

@@ -27,7 +27,7 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_private
-from swarmbook.base.redaction import MASK, Finder, forms, pem_pieces
+from swarmbook.base.redaction import MASK, Finder, encoded_forms, pem_fragments
 from swarmbook.base.secret_policy import SHORTEST, weakness
 
 __all__ = [
@@ -167,11 +167,11 @@ def _current_finder() -> Finder | None:
         _finder = Finder()
         _in_finder.clear()
     for value in _known - _in_finder:
-        pieces = pem_pieces(value)
+        pieces = pem_fragments(value)
         for piece in pieces:
-            _finder.add(forms(piece) if len(piece) > 16 else {piece})
+            _finder.add(encoded_forms(piece) if len(piece) > 16 else {piece})
         if not pieces:
-            _finder.add(forms(value))
+            _finder.add(encoded_forms(value))
         _in_finder.add(value)
     return _finder
 

@@ -6,7 +6,7 @@ import os
 import sys
 
 
-def shadows() -> list[str]:
+def shadowing_files() -> list[str]:
     """List the files on ``sys.path`` that shadow a standard library module, whether or not it has been imported."""
     stdlib = os.path.realpath(os.path.dirname(os.__file__))
     found = []

@@ -7,13 +7,13 @@ import shlex
 from collections.abc import Iterable
 
 
-def subject(names: Iterable[str], one: str, several: str) -> str:
+def join_with_verb(names: Iterable[str], one: str, several: str) -> str:
     """Join names, and append the singular or plural form of a verb.
 
     Example:
-        >>> subject(["sw2"], "carries", "carry")
+        >>> join_with_verb(["sw2"], "carries", "carry")
         'sw2 carries'
-        >>> subject(["sw2", "sw3"], "carries", "carry")
+        >>> join_with_verb(["sw2", "sw3"], "carries", "carry")
         'sw2, sw3 carry'
     """
     listed = list(names)
@@ -30,11 +30,11 @@ def many(number: int, noun: str, several: str = "") -> str:
     return f"{number:,} {noun if number == 1 else several or noun + 's'}"
 
 
-def named(hosts: Iterable[str]) -> str:
+def format_hosts(hosts: Iterable[str]) -> str:
     """List hosts in order, without duplicates. Four or more consecutive numbers are shown as a range.
 
     Example:
-        >>> named(["sw2", "sw3", "sw1"]), named(["web", "db10.example", "db11.example", "db8.example", "db9.example"])
+        >>> format_hosts(["sw2", "sw3", "sw1"]), format_hosts(["web", "db10.example", "db11.example", "db8.example", "db9.example"])
         ('sw1, sw2, sw3', 'db8.example to db11.example, web')
     """
     runs: list[list[str]] = []

@@ -117,7 +117,7 @@ def _kind_of(error: BaseException) -> Kind | None:
     return None
 
 
-def foreign(error: BaseException) -> bool:
+def is_external(error: BaseException) -> bool:
     """Tell whether an exception comes from a library, a codec or the system, rather than from swarmbook or its bugs."""
     if isinstance(error, SwarmbookError) or not isinstance(error, Exception):
         return False
@@ -177,7 +177,7 @@ def to_swarmbook_error(
             "run it again",
         )
     else:
-        return own_fault(error)
+        return internal_error(error)
     file = error.filename if isinstance(error, OSError) else None
     return cls(
         what or default_what,
@@ -217,11 +217,11 @@ def _raised_in(error: BaseException) -> str:
     return f"{frame.f_globals['__name__']}, line {line}"
 
 
-def own_fault(error: Exception) -> SwarmbookError:
+def internal_error(error: Exception) -> SwarmbookError:
     """Build the error for a bug in swarmbook, or for a local file that shadows a standard library module."""
-    from swarmbook.base.shadows import shadows
+    from swarmbook.base.shadows import shadowing_files
 
-    if shadowing := shadows():
+    if shadowing := shadowing_files():
         return WorldError(
             "a local file shadows a Python standard library module",
             where=", ".join(shadowing),
@@ -248,6 +248,6 @@ def translate_errors(what: str = "", *, where: str = "", wanted: str = "", next:
     try:
         yield
     except Exception as error:
-        if not foreign(error):
+        if not is_external(error):
             raise
         raise to_swarmbook_error(error, what, where=where, wanted=wanted, next=next) from error

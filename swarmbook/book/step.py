@@ -20,7 +20,7 @@ from swarmbook.base.errors import CheckFailed, SwarmbookError, UsageError
 from swarmbook.base.probe_cache import invalidate
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
-from swarmbook.base.translate import foreign, to_swarmbook_error
+from swarmbook.base.translate import is_external, to_swarmbook_error
 from swarmbook.book.approval import confirm, enforced_plan
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
@@ -35,7 +35,7 @@ from swarmbook.model.rundir import RunFolder
 from swarmbook.model.step_output import UNCALLED_MIME, uncalled_warning
 from swarmbook.params import Params
 from swarmbook.render.changes import refuse, sentence
-from swarmbook.render.drawing import timeline, with_here
+from swarmbook.render.drawing import timeline, with_control_host
 from swarmbook.render.progress import ActivityLine
 from swarmbook.state.billing import billing_notice, forget_orders
 
@@ -186,7 +186,11 @@ class Step(ABC, Generic[Seen, Wanted]):
     def _lock_nodes(self, book: Book, what: str) -> contextlib.AbstractContextManager[None]:
         """Lock the nodes, unless this phase creates or removes the machines that would hold the locks."""
         phase = phase_of(book.phase)
-        return contextlib.nullcontext() if phase.orders or PhaseId.PROVISION in phase.takes_away else leased(book, what)
+        return (
+            contextlib.nullcontext()
+            if phase.orders_machines or PhaseId.PROVISION in phase.undoes
+            else leased(book, what)
+        )
 
     def _run_stage(self, book: Book, held: Plan | None = None) -> tuple[list[Change], Wanted, Seen]:
         with book.asking():
@@ -316,7 +320,7 @@ class _Execution:
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: object) -> None:
         self._progress.__exit__(kind, error, None)
-        raw = error if error is not None and foreign(error) else None
+        raw = error if error is not None and is_external(error) else None
         if isinstance(raw, Exception):
             error = to_swarmbook_error(raw)
         if isinstance(error, SwarmbookError) and not isinstance(error, CheckFailed):
@@ -339,7 +343,7 @@ class _Execution:
             from swarmbook.base.terminal import say  # a notebook that succeeds need not import click
 
             say(notice, err=True)
-        elif not failed and phase_of(book.phase).serves and phase_of(book.phase).verifies:
+        elif not failed and phase_of(book.phase).database_available and phase_of(book.phase).verifies:
             forget_orders(book.cluster)
 
     def result(
@@ -359,7 +363,7 @@ class _Execution:
         # A read-only step gets no timeline, so that the output of two runs can be compared.
         work = [] if looked else book.transcript.work_since(self._position, self._started)
         seconds = time.monotonic() - self._started
-        picture = timeline(with_here([(0.0, seconds)], work), "Timeline of this step") if work else ""
+        picture = timeline(with_control_host([(0.0, seconds)], work), "Timeline of this step") if work else ""
         result = StepResult(tuple(changes), shown, commands, hosts, seconds, looked, picture, traces=traces, said=said)
         self._account_for_orders(failed=bool(result.failed))
         if result.failed:

@@ -17,7 +17,7 @@ import click
 from swarmbook import __version__
 from swarmbook.base.gitignore import ignore_keys
 from swarmbook.base.hints import use_file, use_provider
-from swarmbook.base.process import handled
+from swarmbook.base.process import handle_signals
 from swarmbook.base.terminal import say
 from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.model.rundir import home
@@ -127,7 +127,7 @@ class _Group(click.Group):
 
     def invoke(self, ctx: click.Context) -> Any:
         try:
-            with handled():  # SIGTERM and SIGHUP end a command like Ctrl-C, with its cleanup
+            with handle_signals():  # SIGTERM and SIGHUP end a command like Ctrl-C, with its cleanup
                 return super().invoke(ctx)
         except (KeyboardInterrupt, click.Abort):  # click raises Abort at a prompt
             say("interrupted", err=True)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from swarmbook.api.approval import approve
-from swarmbook.api.selection import selected, whole_run
+from swarmbook.api.selection import default_notebooks, selected
 from swarmbook.api.session import needs_approval, planned, register_secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, Interrupted, ParameterError, SwarmbookError, UsageError
@@ -147,7 +147,7 @@ def _load_files(
 
 def _to_approve(params: Params, only: tuple[str, ...] | None) -> dict[str, Plan]:
     """Return a cluster's plan by its name if the plan needs approval; otherwise an empty mapping."""
-    numbers = selected(params, None, None, only) if only is not None else whole_run(params)
+    numbers = selected(params, None, None, only) if only is not None else default_notebooks(params)
     if not needs_approval(params, numbers):
         return {}
     register_secrets(params)

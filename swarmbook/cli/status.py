@@ -49,7 +49,7 @@ def status(params: Params, as_json: bool) -> None:
         + (outage(rows) or f"How to connect:\n{how_to_reach(book)}")
     )
     book.close()
-    sys.exit(3 if not all(row.reachable for row in rows) else 0 if all(row.fine for row in rows) else 1)
+    sys.exit(3 if not all(row.reachable for row in rows) else 0 if all(row.healthy for row in rows) else 1)
 
 
 @click.command(epilog=example("swarmbook logs params/lab.yaml sw2 --since 2h"))
@@ -100,8 +100,7 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
     else:
         for node in collected.nodes:
             say(
-                f"{os.path.relpath(node.file)}  {node.size // 1024 + 1} KiB"
-                + (f"  {node.trouble}" if node.trouble else "")
+                f"{os.path.relpath(node.file)}  {node.size // 1024 + 1} KiB" + (f"  {node.error}" if node.error else "")
             )
         say(
             "\n".join(

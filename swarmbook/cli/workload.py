@@ -99,7 +99,7 @@ def progress_line(counters: Counters) -> str:
     recent = [commit.seconds for commit in counters.commits if commit.at >= since]
     idle_s = counters.seconds - (counters.commits[-1].at if counters.commits else 0.0)
     rate = len(recent) / (counters.seconds - since) if counters.seconds else 0.0
-    writer: Any = writers(counters.met)[-1][1] if counters.met else "none"
+    writer: Any = writers(counters.writer_sessions)[-1][1] if counters.writer_sessions else "none"
     parts = [
         f"{counters.seconds:.0f} s",
         f"{len(counters.commits)} commits",

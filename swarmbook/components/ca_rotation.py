@@ -15,7 +15,7 @@ def alarm_days(params: Params) -> int:
     return min(14, params.certificate_renew_days // 2)
 
 
-def replacing(book: Book, *purposes: Purpose) -> tuple[Purpose, ...]:
+def cas_in_rotation(book: Book, *purposes: Purpose) -> tuple[Purpose, ...]:
     """List the purposes whose CA is being rotated and can advance automatically.
 
     The database CA waits in its first stage, because an operator must distribute the new CA to the clients (``swarmbook
@@ -30,7 +30,7 @@ def replacing(book: Book, *purposes: Purpose) -> tuple[Purpose, ...]:
 
 
 def replacements(purposes: Iterable[Purpose]) -> list[Change]:
-    """Plan the remaining stages of the rotations that :func:`replacing` returned."""
+    """Plan the remaining stages of the rotations that :func:`rotating_cas` returned."""
     return [Change("cluster", Action.REPLACE_AUTHORITY, (purpose.value,)) for purpose in purposes]
 
 
@@ -40,7 +40,7 @@ def advance(book: Book, *purposes: Purpose) -> bool:
     Returns:
         Whether any rotation advanced. If so, the caller must deploy the result to the nodes.
     """
-    rotating = replacing(book, *purposes)
+    rotating = cas_in_rotation(book, *purposes)
     if not rotating:
         return False
     with book.cluster.lock(f"{book.phase}: {', '.join(purpose.value for purpose in rotating)} CA"):

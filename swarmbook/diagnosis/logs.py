@@ -49,14 +49,14 @@ class NodeLogs:
     Args:
         file: The file that they were written to.
         size: The file's size in bytes.
-        trouble: Why the logs are missing or incomplete; empty if they are complete.
+        error: Why the logs are missing or incomplete; empty if they are complete.
         answered: Whether the node responded at all.
     """
 
     node: str
     file: Path
     size: int
-    trouble: str = ""
+    error: str = ""
     answered: bool = True
 
 
@@ -72,7 +72,7 @@ class Collected:
     def to_json(self) -> dict[str, Any]:
         """Return the result as JSON data."""
         rows = [
-            {"node": n.node, "file": str(n.file), "bytes": n.size, "answered": n.answered, "trouble": n.trouble}
+            {"node": n.node, "file": str(n.file), "bytes": n.size, "answered": n.answered, "trouble": n.error}
             for n in self.nodes
         ]
         lines = [

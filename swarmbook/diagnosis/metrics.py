@@ -57,9 +57,9 @@ def row_metrics(params: Params, rows: Iterable[Row]) -> list[Metric]:
             values["swarmbook_member_up"] = row.component is not None
             values["swarmbook_member_synced"] = row.galera is GaleraState.SYNCED
             values["swarmbook_member_primary"] = row.component is Component.PRIMARY
-        if row.reachable and row.part:
-            values["swarmbook_member_writer"] = row.part == "writer"
-            values["swarmbook_member_open"] = row.part != "fenced"
+        if row.reachable and row.writer_role:
+            values["swarmbook_member_writer"] = row.writer_role == "writer"
+            values["swarmbook_member_open"] = row.writer_role != "fenced"
         metrics += [Metric(name, _HELP[name], int(value), {"node": row.node}) for name, value in values.items()]
     counts = {
         "swarmbook_nodes_wanted": ("Configured number of nodes.", len(params.nodes)),

@@ -29,7 +29,7 @@ class Row:
 
     Args:
         node: The node's name.
-        trouble: Why the node does not respond; empty if it does.
+        error: Why the node does not respond; empty if it does.
         engine: The state of its Docker Engine.
         swarm: Its swarm state.
         role: Its swarm role, while it is in a swarm.
@@ -37,7 +37,7 @@ class Row:
         agent: Whether that agent is a server or a client.
         galera: The state of its Galera member.
         component: The member's Galera component status, if it reports one.
-        part: The member's role in the writer election: ``writer``, ``fenced`` or ``open``. Without an election,
+        writer_role: The member's role in the writer election: ``writer``, ``fenced`` or ``open``. Without an election,
             ``fenced`` until the member accepts writes, and then empty.
         waiting: Why its member cannot continue by itself after an outage; usually empty.
         full: Whether its member refuses clients because it has reached ``max_connections``.
@@ -45,7 +45,7 @@ class Row:
     """
 
     node: str
-    trouble: str = ""
+    error: str = ""
     engine: EngineState = EngineState.UNKNOWN
     swarm: SwarmState = SwarmState.NONE
     role: Role | None = None
@@ -53,14 +53,14 @@ class Row:
     agent: Agent | None = None
     galera: GaleraState = GaleraState.ABSENT
     component: Component | None = None
-    part: str = ""
+    writer_role: str = ""
     waiting: str = ""
     full: bool = False
     stall: str = ""
 
     @property
     def reachable(self) -> bool:
-        return not self.trouble
+        return not self.error
 
     @property
     def serves(self) -> bool:
@@ -69,7 +69,7 @@ class Row:
         return synced or self.galera is GaleraState.NOT_WANTED
 
     @property
-    def fine(self) -> bool:
+    def healthy(self) -> bool:
         return (
             self.reachable and self.serves and not (self.full or self.stall) and self.consul is ContainerState.RUNNING
         )
@@ -79,12 +79,12 @@ class Row:
         """A description of its member's state."""
         full = "max_connections reached" if self.full else ""
         stall = f"holds up commits ({self.stall})" if self.stall else ""
-        return ", ".join(filter(None, [_describe(self.galera, self.component, ", "), full, stall, self.part]))
+        return ", ".join(filter(None, [_describe(self.galera, self.component, ", "), full, stall, self.writer_role]))
 
     def cells(self) -> list[str]:
         """Return the row's table cells. For an unresponsive node, only the reason is shown."""
-        if self.trouble:
-            return [self.node, self.trouble, "", "", "", ""]
+        if self.error:
+            return [self.node, self.error, "", "", "", ""]
         return [
             self.node,
             "ok",
@@ -156,7 +156,7 @@ def status(book: Book) -> list[Row]:
             agent_status = host.ask(agent_status_probe(book.params, host.name), quiet=True)
             if agent_status is None:
                 return row
-            return replace(row, part=role_of(agent_status), full=agent_status.full, stall=agent_status.stall)
+            return replace(row, writer_role=role_of(agent_status), full=agent_status.full, stall=agent_status.stall)
         except SwarmbookError as error:
             return Row(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
 

@@ -17,7 +17,7 @@ from swarmbook.base.calls import Kind, note
 from swarmbook.base.catalog import recognise
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
-from swarmbook.base.translate import describe_error, foreign
+from swarmbook.base.translate import describe_error, is_external
 from swarmbook.docker.credentials import client_config_error, drop_missing_helpers
 from swarmbook.docker.local import own_environment
 from swarmbook.docker.types import Info, JoinTokens, Service, SwarmNode, Task, labels, object_names
@@ -83,7 +83,7 @@ class Engine:
         except (docker.credentials.StoreError, docker.errors.InvalidConfigFile) as error:
             raise client_config_error(what, error) from None
         except Exception as error:
-            if not foreign(error):
+            if not is_external(error):
                 raise
             raise EngineUnavailable(
                 f"the Docker API on {self.name} does not respond",
@@ -284,7 +284,7 @@ def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeou
     except docker.errors.InvalidConfigFile as error:
         raise client_config_error(f"the Docker API on {name}", error) from None
     except Exception as error:
-        if not foreign(error):
+        if not is_external(error):
             raise
         raise EngineUnavailable(
             f"the Docker API on {name} does not respond",
@@ -310,7 +310,7 @@ def local_engine() -> Engine | None:
     except docker.errors.InvalidConfigFile as error:
         raise client_config_error(f"the Docker Engine on {_HERE}", error) from None
     except Exception as error:
-        if not foreign(error):
+        if not is_external(error):
             raise
         return None
     drop_missing_helpers(client)

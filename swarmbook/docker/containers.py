@@ -72,7 +72,7 @@ class ContainerSpec:
         address: The container's address on that network.
         publish: The port on 127.0.0.1 for each TCP port. None selects a free port, which changes at each start.
         tmpfs: The directories to mount as tmpfs.
-        own_system: Use a private cgroup namespace and unmask /proc and /sys, to run systemd and an inner engine.
+        runs_systemd: Use a private cgroup namespace and unmask /proc and /sys, to run systemd and an inner engine.
     """
 
     image: str
@@ -87,7 +87,7 @@ class ContainerSpec:
     address: str = ""
     publish: Mapping[int, int | None] = field(default_factory=dict)
     tmpfs: Sequence[str] = ()
-    own_system: bool = False
+    runs_systemd: bool = False
     entrypoint: Sequence[str] = ()
     auto_remove: bool = False
 
@@ -170,7 +170,7 @@ class Containers:
         )
         if spec.auto_remove:
             config["AutoRemove"] = True
-        if spec.own_system:
+        if spec.runs_systemd:
             config["CgroupnsMode"] = "private"
             # The equivalent of `--security-opt systempaths=unconfined`. The inner engine writes below /proc and /sys.
             config["MaskedPaths"] = config["ReadonlyPaths"] = []

@@ -145,7 +145,7 @@ class Service:
         labels: The service's labels, not those of its containers.
         update: The state of its last update, such as ``completed``, ``updating`` or ``paused``; empty if it was never
             updated or the update has not begun.
-        rolls: Whether its last update replaces containers. Other updates, such as of labels, never get a state.
+        replaces_containers: Whether its last update replaces containers. Other updates, such as of labels, never get a state.
         stopped: Whether it is scaled to zero replicas.
     """
 
@@ -153,7 +153,7 @@ class Service:
     name: str
     labels: Mapping[str, str]
     update: str
-    rolls: bool = False
+    replaces_containers: bool = False
     stopped: bool = False
 
     @classmethod
@@ -165,7 +165,7 @@ class Service:
             name=name(str(spec["Name"])),
             labels=labels(spec.get("Labels")),
             update=word(str((entry.get("UpdateStatus") or {}).get("State") or "")),
-            rolls=bool(before) and before.get("TaskTemplate") != spec.get("TaskTemplate"),
+            replaces_containers=bool(before) and before.get("TaskTemplate") != spec.get("TaskTemplate"),
             stopped=spec.get("Mode", {}).get("Replicated", {}).get("Replicas") == 0,
         )
 

@@ -75,7 +75,7 @@ class Recipe:
         """The prefix of the tag that is known before the build. A built image's tag adds the content hash."""
         return f"{PREFIX}{self.name}:{self.hash}"
 
-    def made(self, tag: str) -> bool:
+    def produced(self, tag: str) -> bool:
         """Tell whether the image with this tag was built from this recipe."""
         return tag.startswith(f"{self.tag}-")
 
@@ -115,7 +115,11 @@ def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
         if image.labels.get(ARCHITECTURE, "") != recipe.architecture:
             continue
         for tag in image.tags:
-            if recipe.made(tag) and image.labels.get(CONSUL_VERSION) in versions and has_verified_image(engine, tag):
+            if (
+                recipe.produced(tag)
+                and image.labels.get(CONSUL_VERSION) in versions
+                and has_verified_image(engine, tag)
+            ):
                 return tag, False
     return _build_and_tag(
         engine, recipe, find_base(engine, recipe.base, architecture=recipe.architecture), fresh=False

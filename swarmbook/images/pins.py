@@ -57,7 +57,7 @@ def _read_pins(folder: Path) -> dict[str, str]:
 def pinned(folder: Path, recipe: Recipe) -> str:
     """Return the cluster's pinned tag if it was built from this recipe; otherwise the recipe's tag prefix."""
     tag = _read_pins(folder).get(recipe.name, "")
-    return tag if recipe.made(tag) else recipe.tag
+    return tag if recipe.produced(tag) else recipe.tag
 
 
 def current_tag(folder: Path, name: str) -> str:
@@ -91,4 +91,4 @@ def pin(folder: Path, tags: Mapping[str, str]) -> None:
 def download_notice(folder: Path, params: Params) -> str:
     """Return the notice about Consul's licence if the cluster has no Consul image for these parameters yet."""
     recipe = recipe_of(params, "consul")
-    return "" if recipe.made(current_tag(folder, "consul")) else licence_notice(recipe.source, recipe.version)
+    return "" if recipe.produced(current_tag(folder, "consul")) else licence_notice(recipe.source, recipe.version)

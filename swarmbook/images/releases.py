@@ -9,7 +9,7 @@ import threading
 import requests
 
 from swarmbook.base.activity import doing
-from swarmbook.base.translate import foreign
+from swarmbook.base.translate import is_external
 
 RELEASES = "https://releases.hashicorp.com"
 #: The release that new clusters get.
@@ -75,7 +75,7 @@ def reachable(address: str, timeout_s: float = 4.0) -> bool:
         except requests.ConnectTimeout:
             pass
         except Exception as error:
-            if not foreign(error):
+            if not is_external(error):
                 raise
             results.put(isinstance(error, requests.ReadTimeout))
 

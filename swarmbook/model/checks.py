@@ -11,7 +11,7 @@ from swarmbook.base.errors import CheckFailed
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import by_number, many, named
+from swarmbook.base.text import by_number, format_hosts, many
 from swarmbook.model.released_checks import title_of
 
 if TYPE_CHECKING:
@@ -96,7 +96,7 @@ def alike(checks: Iterable[Check]) -> list[tuple[str, Check]]:
             group = many_values[group[0].name]
         rows.append(
             (
-                named(check.host for check in group),
+                format_hosts(check.host for check in group),
                 group[0] if len(group) == 1 or _all_equal(group) else _merge_values(group),
             )
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import TypeVar
 
-Self = TypeVar("Self", bound="_Word")
+Self = TypeVar("Self", bound="_ReportedState")
 
 
 class _StrEnum(str, Enum):
@@ -15,7 +15,7 @@ class _StrEnum(str, Enum):
         return str(self.value)
 
 
-class _Word(_StrEnum):
+class _ReportedState(_StrEnum):
     """A state that a host reports. An unrecognized value becomes ``UNKNOWN``."""
 
     @classmethod
@@ -32,7 +32,7 @@ class _Word(_StrEnum):
             return cls("unknown")
 
 
-class MachineState(_Word):
+class MachineState(_ReportedState):
     """A machine's state, as its provider reports it."""
 
     RUNNING = "running"
@@ -52,7 +52,7 @@ class MachineState(_Word):
     UNKNOWN = "unknown"
 
 
-class EngineState(_Word):
+class EngineState(_ReportedState):
     """The systemd state of ``docker.service``."""
 
     ACTIVE = "active"
@@ -78,7 +78,7 @@ class EngineBefore(_StrEnum):
         return self in (EngineBefore.ABSENT, EngineBefore.STOPPED)
 
 
-class SwarmState(_Word):
+class SwarmState(_ReportedState):
     """An engine's swarm state; ``NONE`` if the engine does not respond."""
 
     ACTIVE = "active"
@@ -97,7 +97,7 @@ class Role(_StrEnum):
     WORKER = "worker"
 
 
-class ContainerState(_Word):
+class ContainerState(_ReportedState):
     """A container's state; ``NONE`` if the container does not exist."""
 
     RUNNING = "running"
@@ -118,7 +118,7 @@ class Agent(_StrEnum):
     CLIENT = "client"
 
 
-class GaleraState(_Word):
+class GaleraState(_ReportedState):
     """A member's ``wsrep_local_state_comment``, or an inferred state if the member does not respond."""
 
     SYNCED = "Synced"
@@ -144,7 +144,7 @@ class GaleraState(_Word):
         return next((state for prefix, state in prefixes.items() if word.startswith(prefix)), cls.UNKNOWN)
 
 
-class Component(_Word):
+class Component(_ReportedState):
     """Whether a member is in the primary component (``wsrep_cluster_status``)."""
 
     PRIMARY = "Primary"

@@ -87,16 +87,16 @@ class Phase:
         kind: Its purpose.
         steps: The steps, in order.
         log_sources: The log sections to search after a failure, most likely first (see ``diagnosis/logs.sh``).
-        orders: It creates machines, which may cost money.
-        wipes: It may wipe disks that the parameters name.
-        builds: The component that it adds to the report's diagram.
-        serves: The database is available afterwards, so a run that ends here prints how to connect.
+        orders_machines: It creates machines, which may cost money.
+        wipes_disks: It may wipe disks that the parameters name.
+        component: The component that it adds to the report's diagram.
+        database_available: The database is available afterwards, so a run that ends here prints how to connect.
         verifies: It only checks the cluster. ``swarmbook verify`` runs these phases.
-        measures: Its findings are its purpose, so a run that ends here prints them.
-        takes_away: The numbers of the phases whose work it removes.
-        cancels: It may remove machines, after a confirmation.
-        replaces: It may replace a database's data, after a confirmation.
-        loses: It may discard transactions, after a confirmation that includes their number.
+        prints_results: Its findings are its purpose, so a run that ends here prints them.
+        undoes: The numbers of the phases whose work it removes.
+        deletes_machines: It may remove machines, after a confirmation.
+        replaces_data: It may replace a database's data, after a confirmation.
+        discards_commits: It may discard transactions, after a confirmation that includes their number.
         promotes: It may promote a standby to accept writes, after a confirmation.
         shrinks: It removes nodes that the parameters no longer list.
     """
@@ -106,16 +106,16 @@ class Phase:
     kind: Kind
     steps: tuple[StepEntry, ...]
     log_sources: tuple[str, ...] = ()
-    orders: bool = False
-    wipes: bool = False
-    builds: str = ""
-    serves: bool = False
+    orders_machines: bool = False
+    wipes_disks: bool = False
+    component: str = ""
+    database_available: bool = False
     verifies: bool = False
-    measures: bool = False
-    takes_away: tuple[str, ...] = ()
-    cancels: bool = False
-    replaces: bool = False
-    loses: bool = False
+    prints_results: bool = False
+    undoes: tuple[str, ...] = ()
+    deletes_machines: bool = False
+    replaces_data: bool = False
+    discards_commits: bool = False
     promotes: bool = False
     shrinks: bool = False
 
@@ -125,7 +125,9 @@ class Phase:
 
         Plans and records of such a phase must be authenticated.
         """
-        return bool(self.takes_away) or self.cancels or self.loses or self.replaces or self.promotes
+        return (
+            bool(self.undoes) or self.deletes_machines or self.discards_commits or self.replaces_data or self.promotes
+        )
 
     @property
     def file(self) -> str:
@@ -156,11 +158,11 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             StepEntry("provision.machines", "Create the machines"),
             StepEntry("provision.reach", "Log in to the nodes", id="Reach them"),
             StepEntry("provision.preflight", "Run the preflight checks", id="Preflight"),
-        ), _MACHINE_LOGS, orders=True),
+        ), _MACHINE_LOGS, orders_machines=True),
         Phase(PhaseId.POST_PROVISION, "post_provision", Kind.BUILD, (
             StepEntry("post_provision.system", "Install the packages"),
             StepEntry("post_provision.lay_out", "Format and mount the second disk", id="Lay out the second disk"),
-        ), _MACHINE_LOGS, wipes=True),
+        ), _MACHINE_LOGS, wipes_disks=True),
         Phase(PhaseId.SWARM, "build_swarm", Kind.BUILD, (
             StepEntry("firewalls.build", "Configure the firewall", id="Put up the walls", in_plan=("wall", "firewall")),
             StepEntry(
@@ -169,11 +171,11 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             ),
             StepEntry("engine.configure", "Install and configure the engine"),
             StepEntry("swarm.build", "Form the swarm and send the images"),
-        ), ("node", "engine", "disk", "kernel", "swarm"), builds="swarm"),
+        ), ("node", "engine", "disk", "kernel", "swarm"), component="swarm"),
         Phase(PhaseId.CONSUL, "deploy_consul", Kind.BUILD, (
             StepEntry("consul.deploy", "Deploy the agents"),
             StepEntry("consul.prove", "Test the agents"),
-        ), _CONSUL_LOGS, builds="consul"),
+        ), _CONSUL_LOGS, component="consul"),
         Phase(PhaseId.VERIFY_SWARM, "verify_swarm", Kind.BUILD, (
             StepEntry("swarm.nodes_table", "Check the nodes"),
             StepEntry("dns.from_containers", "Test DNS from a container", id="Ask Consul from inside a container"),
@@ -189,7 +191,7 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             StepEntry("galera.bootstrap", "Start the Galera cluster", id="Bootstrap one, join the rest"),
             StepEntry("galera.accounts", "Create the database accounts", id="Let the right ones in"),
             StepEntry("galera.convert", "Convert tables to InnoDB"),
-        ), _GALERA_LOGS, builds="galera", serves=True),
+        ), _GALERA_LOGS, component="galera", database_available=True),
         Phase(PhaseId.VERIFY_GALERA, "verify_galera", Kind.BUILD, (
             StepEntry("galera.state", "Check each member's state"),
             StepEntry("galera.replication", "Test replication", id="Write on each, read on all"),
@@ -198,7 +200,7 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
                 id="Look at the members' certificates",
             ),
             StepEntry("history.course", "Show the timeline", id="Who worked when"),
-        ), _GALERA_LOGS, serves=True, verifies=True),
+        ), _GALERA_LOGS, database_available=True, verifies=True),
         Phase(PhaseId.WORKLOAD, "use_it", Kind.CARE, (
             StepEntry("workload.reach", "Connect as the application", id="Log in as the application does"),
             StepEntry("workload.work", "Run the workload", id="Let it work, and break something"),
@@ -209,33 +211,33 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         ), _GALERA_LOGS),
         Phase(PhaseId.RESTORE_COPY, "restore_copy", Kind.CARE, (
             StepEntry("restore.copy", "Restore into a new database"),
-        ), _GALERA_LOGS, measures=True),
+        ), _GALERA_LOGS, prints_results=True),
         Phase(PhaseId.RECOVERY_REPORT, "recovery_report", Kind.CARE, (
             StepEntry("restore.report", "Measure the recovery"),
-        ), _GALERA_LOGS, measures=True),
+        ), _GALERA_LOGS, prints_results=True),
         Phase(PhaseId.MIGRATE, "migrate", Kind.CARE, (
             StepEntry("migrate.assess", "Assess the source"),
             StepEntry("migrate.import_dump", "Import a dump"),
             StepEntry("migrate.move", "Copy, replicate or cut over"),
-        ), _GALERA_LOGS, measures=True, replaces=True, promotes=True),
+        ), _GALERA_LOGS, prints_results=True, replaces_data=True, promotes=True),
         Phase(PhaseId.ALTER, "alter", Kind.CARE, (
             StepEntry("alter.try_on_backup", "Try the change on a backup"),
             StepEntry("alter.change", "Change the schema"),
-        ), _GALERA_LOGS, measures=True, replaces=True),
+        ), _GALERA_LOGS, prints_results=True, replaces_data=True),
         Phase(PhaseId.ENDPOINT, "endpoint", Kind.CARE, (
             StepEntry("endpoint.elect", "Elect a writer", in_plan=("election", "writer election")),
             StepEntry("endpoint.deploy", "Deploy HAProxy", id="Put HAProxy in front"),
             StepEntry("endpoint.prove", "Test the endpoint", id="Ask as an application asks"),
-        ), _GALERA_LOGS, serves=True),
+        ), _GALERA_LOGS, database_available=True),
         Phase(PhaseId.SCALE, "scale", Kind.CARE, (
             StepEntry("scale.shrink", "Remove the surplus nodes", id="Let them go", in_plan=("shrink", "node removal")),
-        ), _GALERA_LOGS, cancels=True, shrinks=True),
+        ), _GALERA_LOGS, deletes_machines=True, shrinks=True),
         Phase(PhaseId.ROLLING, "rolling_change", Kind.CARE, (
             StepEntry("rolling.roll", "Process one node at a time", id="Each in turn"),
         ), _GALERA_LOGS),
         Phase(PhaseId.REPLACE_NODE, "replace_node", Kind.CARE, (
             StepEntry("replacement.discard", "Discard the old machine", in_plan=("discard", "machine removal")),
-        ), _MACHINE_LOGS, cancels=True),
+        ), _MACHINE_LOGS, deletes_machines=True),
         Phase(PhaseId.MONITORING, "watch", Kind.CARE, (
             StepEntry(
                 "monitoring.admit", "Create the monitoring credentials", id="Let the watchers in",
@@ -251,7 +253,7 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         Phase(PhaseId.RECOVER, "recover", Kind.CARE, (
             StepEntry("recovery.positions", "Compare the members' positions", id="Where the members stand"),
             StepEntry("recovery.recover", "Recover the cluster", id="Decide, and go on"),
-        ), _GALERA_LOGS, serves=True, loses=True),
+        ), _GALERA_LOGS, database_available=True, discards_commits=True),
         Phase(PhaseId.BACKUP, "backup", Kind.CARE, (
             StepEntry("backup.snapshots", "List the existing backups", id="What is there"),
             StepEntry("backup.take", "Take a backup", id="Take one"),
@@ -261,7 +263,7 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         Phase(PhaseId.RESTORE, "restore", Kind.CARE, (
             StepEntry("restore.snapshots", "List the restorable backups", id="What can be restored"),
             StepEntry("restore.restore", "Restore the backup", id="Fetch, prepare, put in place"),
-        ), _GALERA_LOGS, replaces=True),
+        ), _GALERA_LOGS, replaces_data=True),
         Phase(PhaseId.STANDBY, "standby", Kind.CARE, (
             StepEntry(
                 "standby.lag", "Show the replication status",
@@ -276,15 +278,15 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         Phase(PhaseId.DRILL, "drill", Kind.CARE, (
             StepEntry("drill.parts", "Review the fault", id="Who would be hit"),
             StepEntry("drill.drill", "Inject the fault", id="Do it"),
-        ), _GALERA_LOGS, measures=True),
+        ), _GALERA_LOGS, prints_results=True),
         Phase(PhaseId.DESTROY, "destroy_swarm", Kind.TAKE_AWAY, (
             StepEntry("destroy.doomed", "See what would be removed"),
             StepEntry("destroy.destroy", "Remove the cluster"),
-        ), ("node", "swarm", "engine", "disk", "kernel"), takes_away=_ON_SWARM),
+        ), ("node", "swarm", "engine", "disk", "kernel"), undoes=_ON_SWARM),
         Phase(PhaseId.CANCEL, "cancel_instances", Kind.TAKE_AWAY, (
             StepEntry("provision.doomed", "See what would be removed"),
             StepEntry("provision.cancel", "Delete the machines", id="Cancel"),
-        ), ("node", "disk", "kernel"), takes_away=(PhaseId.PROVISION, PhaseId.POST_PROVISION, *_ON_SWARM)),
+        ), ("node", "disk", "kernel"), undoes=(PhaseId.PROVISION, PhaseId.POST_PROVISION, *_ON_SWARM)),
     )
 })  # fmt: skip
 

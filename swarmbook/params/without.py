@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.text import subject
+from swarmbook.base.text import join_with_verb
 from swarmbook.params.schema import Params
 
 
@@ -22,7 +22,7 @@ def without_nodes(params: Params, names: Iterable[str]) -> Params:
     skipped = list(dict.fromkeys(names))
     if unknown := [name for name in skipped if name not in params.nodes]:
         raise UsageError(
-            f"{subject(unknown, 'is', 'are')} not in the cluster",
+            f"{join_with_verb(unknown, 'is', 'are')} not in the cluster",
             where="--without",
             wanted=", ".join(params.nodes),
             next="specify one of these nodes",

@@ -14,7 +14,7 @@ from swarmbook.model.checks import Table
 from swarmbook.model.ledger import FILE, BrokenChain, read_chain
 from swarmbook.model.rundir import RunFolder
 from swarmbook.record.reader import from_chain
-from swarmbook.render.drawing import HERE, busy, timeline, with_here
+from swarmbook.render.drawing import HERE, busy, timeline, with_control_host
 
 __all__ = ["course"]
 
@@ -64,4 +64,4 @@ def of_run(folder: Path) -> Work:
     steps = [
         (step.began - record.began, step.began - record.began + step.seconds) for step in record.steps if step.began
     ]
-    return with_here(steps, list(record.work()))
+    return with_control_host(steps, list(record.work()))

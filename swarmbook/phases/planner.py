@@ -59,7 +59,7 @@ def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
                     if isinstance(step, Step):
                         plan_step(book, step)
             costs: tuple[Cost, ...] = ()
-            if orders := next((number for number in numbers if phase_of(number).orders), None):
+            if orders := next((number for number in numbers if phase_of(number).orders_machines), None):
                 book.turn_to(orders)
                 planned = (change for step in book.ahead.steps if step.phase == orders for change in step.changes)
                 new = {change.host for change in planned if change.action in NEW_NODE}

@@ -45,7 +45,7 @@ _VOLUMES = "/var/lib/docker/volumes"
 _VOLUME = re.compile(re.escape(_VOLUMES) + r"/([A-Za-z0-9_.-]+)-data/_data")
 
 
-class Holder(NamedTuple):
+class CertificateHolder(NamedTuple):
     """A service that uses a certificate on a node: the Consul agent or a database member.
 
     Args:
@@ -61,10 +61,10 @@ class Holder(NamedTuple):
 class DesiredCertificates:
     """The renewed files' contents, by node, holder and file name."""
 
-    files: Mapping[str, Mapping[Holder, Mapping[str, bytes]]] = field(repr=False)
+    files: Mapping[str, Mapping[CertificateHolder, Mapping[str, bytes]]] = field(repr=False)
 
 
-Expiries = Mapping[Holder, datetime]
+Expiries = Mapping[CertificateHolder, datetime]
 
 
 class Renew(Step[Mapping[str, Expiries], DesiredCertificates]):
@@ -159,7 +159,7 @@ done | as members""",
     def read(facts: Facts) -> Expiries:
         found = {}
         if agent := "".join(facts["agent"]):
-            found[Holder(AGENT)] = expiry_of(base64.b64decode(agent, validate=True))
+            found[CertificateHolder(AGENT)] = expiry_of(base64.b64decode(agent, validate=True))
         for folder, end, renewed in (each.split(" ") for each in facts["members"] if each):
             expiries = [datetime.fromtimestamp(number(end, 1 << 40), timezone.utc)]
             expiries += [expiry_of(base64.b64decode(renewed, validate=True))] if renewed else []
@@ -169,27 +169,27 @@ done | as members""",
     return Probe(script, read)
 
 
-def _holder(folder: str, data_path: str) -> Holder:
+def _holder(folder: str, data_path: str) -> CertificateHolder:
     """Identify the database that a data folder belongs to."""
     if data_path and folder.startswith(f"{data_path}/"):
-        return Holder(folder, name(folder.removeprefix(f"{data_path}/")))
+        return CertificateHolder(folder, name(folder.removeprefix(f"{data_path}/")))
     if not (found := _VOLUME.fullmatch(folder)):
         raise ValueError(f"not a member's data directory: {folder[:80]!r}")
-    return Holder(folder, name(found[1]))
+    return CertificateHolder(folder, name(found[1]))
 
 
-def _expired_holders(expiries: Expiries) -> Sequence[Holder]:
+def _expired_holders(expiries: Expiries) -> Sequence[CertificateHolder]:
     return [holder for holder, end in expiries.items() if end < datetime.now(timezone.utc) + LATE]
 
 
-def _name(host: str, holder: Holder) -> str:
+def _name(host: str, holder: CertificateHolder) -> str:
     return f"{holder.cluster}-{host}" if holder.cluster else f"{stack.CONSUL} agent"
 
 
 # -- renewing ---
 
 
-def _renewed(book: Book, host: str, holder: Holder) -> Mapping[str, bytes]:
+def _renewed(book: Book, host: str, holder: CertificateHolder) -> Mapping[str, bytes]:
     """Return a holder's renewed files, or nothing if swarmbook never issued it a certificate.
 
     A node receives only its own certificates, whatever it reports. A member belongs to the node whose name is the
@@ -222,7 +222,7 @@ def _reissue(book: Book, purpose: Purpose, name: str, use: KeyUsage) -> Leaf | N
     return book.authority(purpose).leaf(name, alternative_names(stored.read_bytes()), use, life=life, renew=LATE)
 
 
-def _put(host: Host, holders: Mapping[Holder, Mapping[str, bytes]]) -> None:
+def _put(host: Host, holders: Mapping[CertificateHolder, Mapping[str, bytes]]) -> None:
     for holder, files in holders.items():
         folder = f"{holder.folder}/renewed" if holder.cluster else holder.folder
         # Write the certificate last, because its presence marks the holder as renewed.
@@ -230,7 +230,7 @@ def _put(host: Host, holders: Mapping[Holder, Mapping[str, bytes]]) -> None:
             host.put(f"{folder}/{file}", content, mode=0o600)
 
 
-def _reload_script(holder: Holder) -> Script:
+def _reload_script(holder: CertificateHolder) -> Script:
     """Return the script that makes a certificate holder load its new certificate.
 
     A Consul agent restarts, and a member reloads while serving. A stopped holder loads the certificate when it starts.

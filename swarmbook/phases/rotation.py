@@ -36,11 +36,11 @@ class PendingRotation:
 
     Args:
         name: One of :data:`swarmbook.model.phases.ROTATIONS`, or ``password of USER`` for one of ``mariadb_users``.
-        ends: The credential was already rotated, and this second stage revokes the old value.
+        revokes_old: The credential was already rotated, and this second stage revokes the old value.
     """
 
     name: str
-    ends: bool = False
+    revokes_old: bool = False
 
 
 class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
@@ -65,7 +65,7 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
 
     def plan(self, wanted: Sequence[PendingRotation], seen: frozenset[str]) -> list[Change]:
         return [
-            Change("cluster", Action.END_OVERLAP if due.ends else Action.ROTATE, (due.name,))
+            Change("cluster", Action.END_OVERLAP if due.revokes_old else Action.ROTATE, (due.name,))
             for due in wanted
             if due.name not in seen
         ]
@@ -108,7 +108,7 @@ def two_stages(book: Book) -> list[str]:
             actions.append(f"database: give the database clients the CA bundle in {authority.file}")
     for user in users_of(book.params):
         name = password_name(book.params, user)
-        if book.cluster.earlier(name):
+        if book.cluster.previous_secret(name):
             what = "password" if user == book.params.mariadb_user else f"password --user {user}"
             actions.append(f"{what}: give the application the new password in {book.cluster.secrets_folder / name}")
     return actions
@@ -215,7 +215,7 @@ def _rotate_tokens(book: Book, name: str) -> bool:
 
 def _rotate_password(book: Book, name: str) -> bool:
     secret_name = _password_of(book, name)
-    if book.cluster.earlier(secret_name):
+    if book.cluster.previous_secret(secret_name):
         book.cluster.forget_earlier(secret_name)
         return True
     book.cluster.replace_secret(secret_name, secrets.password, keep=True)

@@ -18,7 +18,7 @@ def costs_money(params: Params) -> bool:
     return bool(params.provider in ("softlayer", "ec2") or (params.provider == "lab" and params.lab_hourly_cost > 0))
 
 
-def rehearsed(params: Params) -> bool:
+def uses_simulator(params: Params) -> bool:
     """Tell whether the parameters point at the local SoftLayer simulator instead of the real cloud."""
     return bool(
         params.provider == "softlayer"

@@ -78,16 +78,16 @@ def missing_approval(file: Path | None, plan: Plan | None, signing: Signing, app
         except Unsigned as reason:
             return f"the operator's key cannot sign: {reason}"
         operator = verify(message, proof, [approvers])
-    if not operator.who:
+    if not operator.principal:
         return f"the operator's key, {operator.key}, is not listed"
     if not any(_is_second_person(verdict, operator) for _, verdict in signatures_of(file, plan, [approvers])):
-        return f"no listed person other than the operator, {operator.who}, approved the plan"
+        return f"no listed person other than the operator, {operator.principal}, approved the plan"
     return ""
 
 
 def _is_second_person(approver: Verdict, operator: Verdict) -> bool:
-    is_person = bool(approver.who) and not approver.who.startswith(CLUSTER_KEY)
-    return is_person and approver.key != operator.key and approver.who != operator.who
+    is_person = bool(approver.principal) and not approver.principal.startswith(CLUSTER_KEY)
+    return is_person and approver.key != operator.key and approver.principal != operator.principal
 
 
 def audit_approvals(record: Record, operator: Verdict, policy: Policy) -> tuple[str, ...]:
@@ -111,21 +111,23 @@ def audit_approvals(record: Record, operator: Verdict, policy: Policy) -> tuple[
             verdict = verify(plan, path, policy.signers, began, namespace=NAMESPACE)
         except BadSignature as error:
             raise AuditMismatch(f"{path.name} is not a signature of the run's plan ({error})") from None
-        if policy.named and not verdict.who:
+        if policy.named and not verdict.principal:
             raise AuditMismatch(
                 f"the plan was approved by {verdict.key}, which is not an allowed signer in {policy.signers[0]}",
                 code=Code.RECORD_FOREIGN_KEY,
                 next=f"if you trust the key, list it there, without a namespace or with {NAMESPACE}",
             )
-        lines.append(f"by {verdict.who}, {verdict.key}" if verdict.who else f"by {verdict.key}, not checked")
+        lines.append(
+            f"by {verdict.principal}, {verdict.key}" if verdict.principal else f"by {verdict.key}, not checked"
+        )
         independent |= _is_second_person(verdict, operator)
     if policy.second_approver and (record.unknown_effects or not record.checks_only):
-        anonymous = not operator.who or operator.who.startswith(CLUSTER_KEY)
+        anonymous = not operator.principal or operator.principal.startswith(CLUSTER_KEY)
         if not files or anonymous or not independent:
             reason = (
                 "the run has no signed approval" if not files
                 else "the record is not signed with the operator's personal key" if anonymous
-                else f"no allowed signer other than the operator, {operator.who}, approved the plan"
+                else f"no allowed signer other than the operator, {operator.principal}, approved the plan"
             )  # fmt: skip
             raise AuditMismatch(
                 f"a second approver is required, but {reason}",

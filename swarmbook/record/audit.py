@@ -10,7 +10,7 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import many, subject
+from swarmbook.base.text import join_with_verb, many
 from swarmbook.model import ledger
 from swarmbook.model.ledger import RUN_FORMAT, BrokenChain, Chain, read_chain
 from swarmbook.model.released_checks import title_of
@@ -169,8 +169,8 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
     if key:
         facts["signature"] = f"signed by {key}, not checked against any allowed_signers"
         signer = _identify_signer(folder, raw, manifest_data, chain, policy)
-        if signer.who:
-            facts["signature"] = f"by {signer.who}, {signer.key}, as {signer.file} allows"
+        if signer.principal:
+            facts["signature"] = f"by {signer.principal}, {signer.key}, as {signer.file} allows"
     elif policy.signers:
         lists = ", ".join(map(str, policy.signers))
         raise AuditMismatch(f"unsigned, but a signature from a key in {lists} is required", code=Code.RECORD_UNSIGNED)
@@ -363,7 +363,7 @@ def _check_results(folder: Path, chain: Chain) -> None:
                     raise AuditMismatch(f"{chapter['notebook']} is {shown}, but the ledger records {status}")
         if reported:
             raise AuditMismatch(
-                f"summary.json: {subject(sorted(reported), 'is', 'are')} missing, though the ledger reports it"
+                f"summary.json: {join_with_verb(sorted(reported), 'is', 'are')} missing, though the ledger reports it"
             )
     except (LookupError, TypeError, ValueError, AttributeError):
         raise AuditMismatch(
@@ -383,11 +383,13 @@ def _identify_signer(folder: Path, raw: bytes, manifest_data: dict[str, Any], ch
         raise AuditMismatch(
             f"all other checks passed, but {error.what}", error.exit_code, Code.RECORD_NOT_READ
         ) from None
-    if verdict.who:
+    if verdict.principal:
         return verdict
     if policy.signers:
         known = (
-            f"the key of {verdict.elsewhere}, which is valid only for that cluster, and " if verdict.elsewhere else ""
+            f"the key of {verdict.other_cluster_principal}, which is valid only for that cluster, and "
+            if verdict.other_cluster_principal
+            else ""
         )
         raise AuditMismatch(
             f"untrusted signature: {verdict.key} is {known}not among the allowed signers of {', '.join(map(str, policy.signers))}",

@@ -225,7 +225,7 @@ class Evidence:
             for path, signer in self._signatures:
                 name = PLAN_FILE + path.name[path.name.rindex(".approval-") :]
                 write_atomic(self.folder / name, path.read_bytes())
-                by = f"{signer.who} ({signer.key})" if signer.who else signer.key
+                by = f"{signer.principal} ({signer.key})" if signer.principal else signer.key
                 self._append(
                     "approval", word="", by=by, how="signature", what=["the whole plan"], digest=plan.digest, file=name
                 )

@@ -15,7 +15,7 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError
 from swarmbook.base.markup import tag
-from swarmbook.base.text import many, named
+from swarmbook.base.text import format_hosts, many
 from swarmbook.model import states
 from swarmbook.model.checks import Table
 from swarmbook.model.plan import FILE as PLAN_FILE
@@ -175,7 +175,7 @@ def _approvers(folder: Path, when: datetime, signers: Sequence[Path]) -> Iterato
         except (BadSignature, SwarmbookError, OSError):
             yield "unverified signature"
         else:
-            yield verdict.who or verdict.key
+            yield verdict.principal or verdict.key
 
 
 def _describe_changes(record: Record) -> str:
@@ -184,7 +184,7 @@ def _describe_changes(record: Record) -> str:
         for change in step.planned:
             prefix = "" if step.status == states.COMPLETED else "attempted: "
             hosts.setdefault(prefix + change.sentence, []).append(change.host)
-    parts = [f"{what} ({named(where)})" for what, where in hosts.items()]
+    parts = [f"{what} ({format_hosts(where)})" for what, where in hosts.items()]
     if not parts and record.changes:
         parts = [many(record.changes, "change")]
     if cells := sum(step.unknown_effects for step in record.steps):

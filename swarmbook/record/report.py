@@ -15,7 +15,7 @@ from swarmbook.record import sections
 from swarmbook.record.page import framed, utc
 from swarmbook.record.pictures import lanes
 from swarmbook.record.reader import read_record
-from swarmbook.record.runs import earlier
+from swarmbook.record.runs import previous_run
 
 
 def report_html(record: Record, *, before: Record | None = None, signature: str = "") -> str:
@@ -67,7 +67,7 @@ def write_report(folder: Path, *, before: Path | None = None, signature: str = "
             where=str(record.folder),
             next=f"swarmbook report {shell_quoted(folder)} --out FILE.html",
         )
-    earlier_run = read_record(before) if before else earlier(record)
+    earlier_run = read_record(before) if before else previous_run(record)
     path = out or record.folder / "report.html"
     write_atomic(path, report_html(record, before=earlier_run, signature=signature))
     return path

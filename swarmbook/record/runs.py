@@ -34,7 +34,7 @@ def run_order(name: str) -> tuple[str, int]:
     return stamp, int(suffix.lstrip("-") or 1)
 
 
-def earlier(record: Record) -> Record | None:
+def previous_run(record: Record) -> Record | None:
     """Find the last run before this one that ran at least one of its notebooks."""
     numbers = {chapter.number for chapter in record.chapters}
     for folder in reversed([path for path in runs_in(record.folder.parent) if path.name < record.folder.name]):

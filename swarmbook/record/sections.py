@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from swarmbook.base.hints import with_file
 from swarmbook.base.markup import Markup, joined, tag
-from swarmbook.base.text import many, named
+from swarmbook.base.text import format_hosts, many
 from swarmbook.model import states
 from swarmbook.model.checks import Check, alike
 from swarmbook.model.record import Record
@@ -138,7 +138,7 @@ def _changed_checks(differences: Sequence[Difference]) -> Markup:
             "bad" if d.state is State.BROKE else "",
             (
                 f"{d.chapter} {d.step}",
-                named(hosts),
+                format_hosts(hosts),
                 d.name,
                 code(d.before),
                 code(d.after),
@@ -188,7 +188,7 @@ def approval(record: Record) -> Markup:
             hosts: dict[str, list[str]] = {}
             for change in step.planned:
                 hosts.setdefault(change.sentence, []).append(change.host)
-            body = table(("hosts", "change"), (("", (named(where), what)) for what, where in hosts.items()))
+            body = table(("hosts", "change"), (("", (format_hosts(where), what)) for what, where in hosts.items()))
             count = tag("span", many(len(step.planned), "change"))
             parts.append(folded(f"{step.number} {step.heading}", count, body, printed=True))
     return joined(parts)
@@ -307,7 +307,8 @@ def _commands(commands: Sequence[Command], budget: _Budget) -> Markup:
         for host, count in hosts.items():
             hosts_by_count.setdefault(count, []).append(host)
         where = "; ".join(
-            named(same_count) + (f" ({'each ' if len(same_count) > 1 else ''}{count} times)" if count > 1 else "")
+            format_hosts(same_count)
+            + (f" ({'each ' if len(same_count) > 1 else ''}{count} times)" if count > 1 else "")
             for count, same_count in hosts_by_count.items()
         )
         ended = "exit 0" if exit_code == 0 else f"EXIT {exit_code}"
@@ -344,7 +345,7 @@ def evidence(record: Record, signature: str) -> Markup:
         hosts: dict[tuple[str, str], list[str]] = {}
         for material in record.materials:
             hosts.setdefault((material.name, material.version), []).append(material.host)
-        deployed = [("", (named(where), name, code(version))) for (name, version), where in hosts.items()]
+        deployed = [("", (format_hosts(where), name, code(version))) for (name, version), where in hosts.items()]
         parts += [tag("h3", "Deployed software"), table(("hosts", "component", "version"), deployed)]
     for title, noun, values in (
         ("Python and package versions", "version", record.versions),

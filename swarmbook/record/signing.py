@@ -281,15 +281,15 @@ class Verdict:
 
     Args:
         key: The signing key's fingerprint.
-        who: The key's principal in an allowed_signers file; empty if it is not listed.
+        principal: The key's principal in an allowed_signers file; empty if it is not listed.
         file: The allowed_signers file that lists it.
-        elsewhere: The key's principal, if it is listed as another cluster's key.
+        other_cluster_principal: The key's principal, if it is listed as another cluster's key.
     """
 
     key: str
-    who: str = ""
+    principal: str = ""
     file: str = ""
-    elsewhere: str = ""
+    other_cluster_principal: str = ""
 
 
 def allowed_signers(root: Path, cluster: str, named: str | None = None) -> list[Path]:
@@ -374,4 +374,4 @@ def verify(
             with contextlib.suppress(WorldError):  # the key is listed for another namespace
                 _ssh_keygen("-Y", "verify", *time_option, *sign, "-f", str(file), "-I", who, stdin=message)
                 return Verdict(key, who, str(file))
-    return Verdict(key, elsewhere=elsewhere)
+    return Verdict(key, other_cluster_principal=elsewhere)

@@ -99,7 +99,7 @@ def require_trusted_plan(file: Path, plan: Plan, root: Path, *, given: bool, dig
             raise _not_trusted(
                 "the plan", signature, f"the signature does not match the plan ({error})", Code.RECORD_CHANGED, _REPLAN
             ) from None
-        if verdict.who or digest:
+        if verdict.principal or digest:
             return
         known = f" in {', '.join(map(str, signer_files))}" if signer_files else ": there is no allowed signers file"
         reason = f"signed by {verdict.key}, which is not an allowed signer of cluster {plan.cluster}{known}"

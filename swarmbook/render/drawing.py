@@ -72,16 +72,16 @@ class Part:
 
     Args:
         name: The component, such as machine, engine, manager, Consul or Galera.
-        word: Its state, for display.
-        how: Its status: ok, bad, wait or none.
+        state: Its state, for display.
+        status: Its status: ok, bad, wait or none.
     """
 
     name: str
-    word: str
-    how: str
+    state: str
+    status: str
 
     def __str__(self) -> str:
-        return f"{SIGNS[self.how]} {self.word}".rstrip()
+        return f"{SIGNS[self.status]} {self.state}".rstrip()
 
 
 @dataclass(frozen=True)
@@ -94,7 +94,7 @@ class Card:
     @property
     def bad(self) -> bool:
         """Whether any component is broken."""
-        return any(part.how == "bad" for part in self.parts)
+        return any(part.status == "bad" for part in self.parts)
 
 
 _CARD_WIDTH, _GAP, _CARDS_PER_ROW = 204, 16, 4
@@ -115,7 +115,7 @@ def topology(cards: Sequence[Card], title: str = "Components by node") -> str:
         for row, part in enumerate(card.parts):
             line = y + 46 + 22 * row
             elements.append(text_at("faint", x + 12, line, part.name))
-            elements.append(text_at(part.how, x + 84, line, truncate(str(part), 18)))
+            elements.append(text_at(part.status, x + 84, line, truncate(str(part), 18)))
     summary = "; ".join(f"{card.name}: " + ", ".join(f"{part.name} {part}" for part in card.parts) for card in cards)
     return picture(
         max(across * (_CARD_WIDTH + _GAP) + _GAP, 2 * _CARD_WIDTH),
@@ -231,7 +231,7 @@ def without(spans: Iterable[tuple[float, float]], others: Iterable[tuple[float, 
     return left
 
 
-def with_here(
+def with_control_host(
     steps: Iterable[tuple[float, float]], work: Sequence[tuple[str, float, float]]
 ) -> list[tuple[str, float, float]]:
     """Add a lane for this computer to the hosts' work: the time within steps in which no host ran a command.

@@ -55,7 +55,7 @@ class Schedule:
         return [str(self.program), self.what, str(self.params), *COMMANDS[self.what][0]]
 
 
-def _unit_word(text: str) -> str:
+def _quote_for_unit(text: str) -> str:
     """Quote a word of a unit's command line, or of an assignment (systemd.syntax, systemd.unit: specifiers)."""
     text = text.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
     return f'"{text}"' if re.search(r"[^A-Za-z0-9_./:@+,=%-]", text) else text
@@ -64,8 +64,8 @@ def _unit_word(text: str) -> str:
 def units(schedule: Schedule) -> dict[str, str]:
     """Return the contents of a systemd service and its timer, by file name."""
     name = f"swarmbook-{schedule.what}-{schedule.cluster}"
-    command = " ".join(_unit_word(word).replace("$", "$$") for word in schedule.command)
-    more = f"Environment={_unit_word(f'PATH={schedule.path}')}\n" if schedule.path else ""
+    command = " ".join(_quote_for_unit(word).replace("$", "$$") for word in schedule.command)
+    more = f"Environment={_quote_for_unit(f'PATH={schedule.path}')}\n" if schedule.path else ""
     if schedule.env_file:
         more += f"EnvironmentFile={str(schedule.env_file).replace('%', '%%')}\n"
     service = f"""[Unit]
@@ -77,7 +77,7 @@ After=network-online.target
 [Service]
 Type=oneshot
 WorkingDirectory={str(schedule.home).replace("%", "%%")}
-Environment={_unit_word(f"SWARMBOOK_HOME={schedule.home}")}
+Environment={_quote_for_unit(f"SWARMBOOK_HOME={schedule.home}")}
 {more}ExecStart={command}
 """
     minutes = EVERY[schedule.every]

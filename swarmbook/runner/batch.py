@@ -19,10 +19,10 @@ from swarmbook.runner.stop import StopSignals
 
 @dataclass(frozen=True)
 class Job:
-    """A swarmbook command for one cluster. ``words`` are the arguments after ``swarmbook``."""
+    """A swarmbook command for one cluster. ``arguments`` are the arguments after ``swarmbook``."""
 
     cluster: str
-    words: tuple[str, ...]
+    arguments: tuple[str, ...]
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,7 @@ def run_jobs(jobs: Sequence[Job], at_once: int, tell: Callable[[str], None]) -> 
             tell(f"{job.cluster}: started")
             began = time.monotonic()
             process = subprocess.Popen(
-                [*_program(), *job.words],
+                [*_program(), *job.arguments],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,

@@ -96,7 +96,7 @@ class ForkServer:
         """Return the PID of a request's kernel, or None if it has not been forked yet."""
         return self._pids.get(order)
 
-    def code_of(self, pid: int) -> int | None:
+    def exit_code(self, pid: int) -> int | None:
         """Return a kernel's exit code as ``subprocess`` would, or None while it runs."""
         return self._codes.get(pid)
 
@@ -162,7 +162,7 @@ class Fork:
         """Return the exit code, or None while the process runs."""
         if self.returncode is None:
             running = self._server.read_messages()
-            self.returncode = self._server.code_of(self.pid)
+            self.returncode = self._server.exit_code(self.pid)
             if self.returncode is None and not running:  # it exits with the server, and no exit code is reported
                 self.returncode = -signal.SIGKILL
         return self.returncode

@@ -18,7 +18,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WaitTimeout
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask, mask_data, resolve
-from swarmbook.base.translate import describe_error, foreign
+from swarmbook.base.translate import describe_error, is_external
 from swarmbook.base.wait import wait_for
 from swarmbook.model.results import RunResult, effects_flag
 from swarmbook.net.http import limit_responses
@@ -141,7 +141,7 @@ def deliver(hooks: Sequence[Hook], report: Mapping[str, Any], folder: str, timeo
         except WaitTimeout as error:
             problem = error.seen or error.what
         except Exception as error:  # a hook's failure must not change the run's result
-            if not foreign(error):
+            if not is_external(error):
                 raise
             problem = describe_error(error)
         if problem:

@@ -21,7 +21,7 @@ from swarmbook.base.errors import ERROR_MIME, Interrupted, exit_code_for
 from swarmbook.base.extensions import extension
 from swarmbook.base.files import write_atomic
 from swarmbook.base.secrets import mask, mask_data, register_references, watch
-from swarmbook.base.shadows import shadows
+from swarmbook.base.shadows import shadowing_files
 from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.model import states
 from swarmbook.model.names import exempt_names_from_masking
@@ -304,7 +304,7 @@ def _execute(
             error["evalue"] += (
                 f"\n  where:    {os.path.relpath(chapter.path)}, {steps.title or 'before the first step'}"
             )
-        if not steps.code and (shadowing := shadows()):  # shadowed modules may explain an error without a code
+        if not steps.code and (shadowing := shadowing_files()):  # shadowed modules may explain an error without a code
             error["evalue"] += f"; these files shadow standard library modules: {', '.join(shadowing)}"
         status, exit_code = states.FAILED, exit_code_for(error["ename"])
     except Interrupted as failure:

@@ -7,7 +7,7 @@ import signal
 from collections.abc import Callable, Iterator
 from types import FrameType
 
-from swarmbook.base.process import handled
+from swarmbook.base.process import handle_signals
 
 
 class StopSignals:
@@ -48,7 +48,7 @@ class StopSignals:
         self.request(signum)
 
     def __enter__(self) -> StopSignals:
-        self._handled.enter_context(handled(self._handle))
+        self._handled.enter_context(handle_signals(self._handle))
         return self
 
     def __exit__(self, *exc: object) -> None:

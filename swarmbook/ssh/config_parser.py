@@ -65,7 +65,7 @@ class Entry:
         name: The host's alias.
         user: The login user, if the caller specified one.
         settings: The effective values, by keyword.
-        by: The first ``Host`` line that matches with a pattern other than ``*``; empty if none does.
+        matched_by: The first ``Host`` line that matches with a pattern other than ``*``; empty if none does.
         names: The line of each host name in the configuration, without patterns; 0 for a name in an included file.
         ignored: The keywords that apply to the host, but that swarmbook does not use.
         sizes: The size of each file that was read.
@@ -74,7 +74,7 @@ class Entry:
     name: str
     user: str = ""
     settings: dict[str, list[Setting]] = field(default_factory=dict)
-    by: str = ""
+    matched_by: str = ""
     names: dict[str, int] = field(default_factory=dict)
     ignored: list[str] = field(default_factory=list)
     sizes: list[int] = field(default_factory=list)
@@ -182,8 +182,12 @@ def _unsupported_match(entry: Entry, where: str, unknown: str) -> UsageError:
 
 def _host_line_matches(entry: Entry, patterns: list[str], where: str) -> bool:
     matched = _matches_patterns(entry.name, patterns)
-    if matched and not entry.by and any(each != "*" and _matches_patterns(entry.name, [each]) for each in patterns):
-        entry.by = where
+    if (
+        matched
+        and not entry.matched_by
+        and any(each != "*" and _matches_patterns(entry.name, [each]) for each in patterns)
+    ):
+        entry.matched_by = where
     return matched
 
 

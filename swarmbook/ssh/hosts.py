@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from swarmbook.base.activity import doing
-from swarmbook.base.calls import Kind, calling
+from swarmbook.base.calls import Kind, timed_call
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostKeyMismatch, HostUnreachable, SwarmbookError
 from swarmbook.base.secrets import mask
@@ -120,7 +120,7 @@ class Host:
 
     def _open(self) -> Any:
         keys = KeySequence(self.node.user, self._identities, self._cluster.key_file)
-        with calling(Kind.LOGIN, self.name):
+        with timed_call(Kind.LOGIN, self.name):
             connection = self._connect_via(self.node.jump, self.name, self.node.ssh, keys)
         self.identity = keys.accepted or self.identity
         return connection
@@ -293,7 +293,7 @@ class Host:
         stage = Stage.ROOT
         progress = contextlib.nullcontext() if quiet else doing(self.name, command)
         try:
-            with progress, calling(Kind.SSH, self.name):
+            with progress, timed_call(Kind.SSH, self.name):
                 channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.timeout_s))
                 line = frame.command(self.node.user, *bounded, root=self.as_root if root is None else root)
                 output = execute(

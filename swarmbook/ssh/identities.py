@@ -16,7 +16,7 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.text import many, shell_quoted
-from swarmbook.base.translate import describe_error, foreign
+from swarmbook.base.translate import describe_error, is_external
 from swarmbook.model.node import Identity
 from swarmbook.state.ssh_config import ENVIRONMENT
 
@@ -98,7 +98,7 @@ def _agent_keys(agent: str) -> Iterator[Sequence[Any]]:
             connection.connect(path)
             keys = SocketAgent(connection).get_keys()
         except Exception as error:
-            if not foreign(error):
+            if not is_external(error):
                 raise
             raise agent_error(
                 "the SSH agent does not respond",

@@ -15,7 +15,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import HostUnreachable, UsageError
 from swarmbook.base.files import write_atomic, write_private
 from swarmbook.base.text import shell_quoted
-from swarmbook.base.translate import foreign
+from swarmbook.base.translate import is_external
 from swarmbook.model.node import Endpoint, known_name
 from swarmbook.ssh.login_errors import describe_no_response, forwarding_refused
 
@@ -168,7 +168,7 @@ def scan_host_key(endpoint: Endpoint, timeout_s: float = 10, *, by: Any = None) 
                 "direct-tcpip", (endpoint.host, endpoint.port), ("127.0.0.1", 0), timeout=timeout_s
             )
     except Exception as error:
-        if not foreign(error):
+        if not is_external(error):
             raise
         if by is not None and is_forwarding_prohibited(error):
             raise forwarding_refused(
@@ -183,7 +183,7 @@ def scan_host_key(endpoint: Endpoint, timeout_s: float = 10, *, by: Any = None) 
         transport.start_client(timeout=timeout_s)
         key = transport.get_remote_server_key()
     except Exception as error:
-        if not foreign(error):
+        if not is_external(error):
             raise
         raise _unreachable(endpoint, timeout_s, error, throttled=throttled) from None
     finally:

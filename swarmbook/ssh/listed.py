@@ -46,7 +46,7 @@ class ListedHost(Host):
     as_root = False
 
     def __init__(self, name: str, route: Route, cluster: Cluster, transcript: Transcript, **options: Any) -> None:
-        end = route.login.end
+        end = route.login.endpoint
         node = Node(name, "", "", end.host, end, "", route.login.user, tunnel=True)
         super().__init__(node, cluster, transcript, **options)
         defaults = [str(Path.home() / ".ssh" / key) for key in _DEFAULT_KEYS]

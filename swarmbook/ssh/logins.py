@@ -14,10 +14,10 @@ class Login:
     """A user and an SSH endpoint."""
 
     user: str
-    end: Endpoint
+    endpoint: Endpoint
 
     def __str__(self) -> str:
-        return f"{self.user}@{self.end}"
+        return f"{self.user}@{self.endpoint}"
 
 
 def parse_login(text: str) -> Login:

@@ -41,21 +41,21 @@ class Route:
     Args:
         login: The user and the endpoint.
         files: The configured key files, each with the place that configures it.
-        only: Whether only those keys may be tried (``IdentitiesOnly``).
+        identities_only: Whether only those keys may be tried (``IdentitiesOnly``).
         agent: The SSH agent's socket; empty for no agent.
-        by: The host's alias and its location in the SSH configuration; empty if there is none.
+        config_origin: The host's alias and its location in the SSH configuration; empty if there is none.
         jump: The route to its jump host.
     """
 
     login: Login
     files: tuple[Setting, ...] = ()
-    only: bool = False
+    identities_only: bool = False
     agent: str = ""
-    by: str = ""
+    config_origin: str = ""
     jump: Route | None = None
 
     def __str__(self) -> str:
-        by = f" ({self.by})" if self.by else ""
+        by = f" ({self.config_origin})" if self.config_origin else ""
         return f"{self.login}{by}" + (f" via {self.jump}" if self.jump is not None else "")
 
 
@@ -113,7 +113,7 @@ class RouteSettings:
         )
         _check_certificates(entry, files, lambda setting: expand_tokens(setting, host, address, number, user))
         only = (setting := entry.first("identitiesonly")) is not None and setting.value.lower() == "yes"
-        by = f"{host} in {entry.by}" if entry.by else ""
+        by = f"{host} in {entry.matched_by}" if entry.matched_by else ""
         route = Route(Login(user, Endpoint(address, number)), files, only, self._agent_of(entry), by)
         if jump is None:
             jump = _jump(entry)
@@ -250,9 +250,9 @@ def _refuse_unknown(entry: Entry, file: Path) -> None:
         similar = difflib.get_close_matches(entry.name, entry.names, 3)
         raise config_error(
             f"the address of {entry.name} cannot be resolved",
-            entry.by or str(file),
+            entry.matched_by or str(file),
             wanted="a HostName line with the host's address"
-            if entry.by
+            if entry.matched_by
             else f"a `Host {entry.name}` block with a HostName line",
             seen=str(error.strerror or error)
             + (f"; similar names in the file: {', '.join(similar)}" if similar else ""),
@@ -297,7 +297,7 @@ def identities_of(route: Route, name: str) -> list[Identity]:
             unusable.append(f"{path} ({setting.where}): not loaded in the agent")
         else:
             unusable.append(f"{path} ({setting.where}): the key has a passphrase, or the file is only a public key")
-    if not route.only:
+    if not route.identities_only:
         identities += [
             one for each in agent_keys if (one := Identity(public=each, agent=route.agent)) not in identities
         ]

@@ -6,7 +6,7 @@ import json
 from collections.abc import Collection, Mapping
 
 from swarmbook.base.files import write_atomic
-from swarmbook.base.text import subject
+from swarmbook.base.text import join_with_verb
 from swarmbook.state.cluster import Cluster
 
 _FILE = "ordered.json"
@@ -53,6 +53,6 @@ def billing_notice(cluster: Cluster) -> str:
     else:
         end = "aws ec2 terminate-instances --instance-ids ID, or: slcli vs cancel ID"
     return (
-        f"billing: the new {'machine' if len(orders) == 1 else 'machines'} {subject(orders, 'is', 'are')} billed {cost}.\n"
+        f"billing: the new {'machine' if len(orders) == 1 else 'machines'} {join_with_verb(orders, 'is', 'are')} billed {cost}.\n"
         f"  The next run reuses what was ordered. To end the charges: {end}"
     )

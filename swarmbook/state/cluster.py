@@ -39,7 +39,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import LockHeld, OutOfOrder, WorldError
 from swarmbook.base.files import write_atomic, write_private
 from swarmbook.base.gitignore import ignore
-from swarmbook.base.text import subject
+from swarmbook.base.text import join_with_verb
 from swarmbook.model.formats import Format
 from swarmbook.model.node import Identity, Jump, Node, known_name
 from swarmbook.model.rundir import home
@@ -181,7 +181,7 @@ class Cluster:
         if removed := self.leaving(listed):
             names = ", ".join(removed)
             raise WorldError(
-                f"{subject(removed, 'is', 'are')} still in the cluster, but no longer listed in `nodes`",
+                f"{join_with_verb(removed, 'is', 'are')} still in the cluster, but no longer listed in `nodes`",
                 where=str(self.file),
                 wanted="every provisioned node is listed in `nodes`",
                 seen=f"nodes: {', '.join(listed)}",
@@ -237,7 +237,7 @@ class Cluster:
         """Delete the previous value of a rotated secret."""
         (self.secrets_folder / f"{name}{_EARLIER}").unlink(missing_ok=True)
 
-    def earlier(self, name: str) -> list[secrets.Secret]:
+    def previous_secret(self, name: str) -> list[secrets.Secret]:
         """Return the previous value of a rotated secret, if it is still valid."""
         file = self.secrets_folder / f"{name}{_EARLIER}"
         return [secrets.Secret(name, file.read_text(encoding="utf-8").strip())] if file.exists() else []
@@ -300,7 +300,7 @@ class Cluster:
             (write_private if private else write_atomic)(target, content)
 
     def record_generated(self) -> None:
-        """Record which CAs and secrets exist that cannot be regenerated without an outage; see :meth:`refuse_lost`."""
+        """Record which CAs and secrets exist that cannot be regenerated without an outage; see :meth:`refuse_missing_secrets`."""
         existing = sorted(
             str(file.relative_to(self.folder)) for each in _IRREPLACEABLE for file in self.folder.glob(each)
         )
@@ -309,7 +309,7 @@ class Cluster:
         if self.exists():
             write_private(self.folder / _GENERATED, "".join(f"{name}\n" for name in tracked))
 
-    def refuse_lost(self) -> None:
+    def refuse_missing_secrets(self) -> None:
         """Refuse to continue if a recorded CA or secret is missing, because a run would silently replace it.
 
         Raises:

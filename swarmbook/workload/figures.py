@@ -101,7 +101,7 @@ def figures(counters: Counters) -> Figures:
     return Figures(
         counters.seconds,
         len(latencies),
-        sum(commit.again for commit in counters.commits),
+        sum(commit.retried for commit in counters.commits),
         counters.failed,
         counters.unknown,
         counters.undone,
@@ -115,7 +115,7 @@ def figures(counters: Counters) -> Figures:
         len(counters.reads),
         sum(read.stale for read in counters.reads),
         sum(read.total != TOTAL for read in counters.reads),
-        writers(counters.met),
+        writers(counters.writer_sessions),
     )
 
 

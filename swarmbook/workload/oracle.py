@@ -29,27 +29,27 @@ class Verdict:
     Args:
         acknowledged: The number of acknowledged transfers.
         lost: Acknowledged transfers that are missing.
-        twice: Transfers that are present more than once.
+        duplicated: Transfers that are present more than once.
         unexpected: Transfers that are present but were never sent, were sent with other values, or failed.
         balances: Accounts whose balance does not match the transfers.
         total: The total of all balances.
-        unknown_there: The number of transfers with an unknown outcome that are present.
-        unknown_not: The number of those that are absent.
+        unknown_present: The number of transfers with an unknown outcome that are present.
+        unknown_absent: The number of those that are absent.
     """
 
     acknowledged: int
     lost: tuple[Key, ...]
-    twice: tuple[Key, ...]
+    duplicated: tuple[Key, ...]
     unexpected: tuple[Key, ...]
     balances: tuple[int, ...]
     total: int
-    unknown_there: int
-    unknown_not: int
+    unknown_present: int
+    unknown_absent: int
 
     @property
     def passed(self) -> bool:
         """Whether all rules are satisfied."""
-        return not (self.lost or self.twice or self.unexpected or self.balances) and self.total == TOTAL
+        return not (self.lost or self.duplicated or self.unexpected or self.balances) and self.total == TOTAL
 
 
 def judge(journals: Sequence[Journal], bank: Bank) -> Verdict:

@@ -14,7 +14,7 @@ import pymysql
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.secrets import Secret
-from swarmbook.base.translate import describe_error, foreign
+from swarmbook.base.translate import describe_error, is_external
 from swarmbook.base.wait import wait_for
 
 #: Timeout for the server's greeting, a statement or a COMMIT. The endpoint holds a new client for up to 10 s.
@@ -98,7 +98,7 @@ class Session:
 
 
 def _translate(error: Exception, what: str, where: str) -> Exception:
-    if not foreign(error):
+    if not is_external(error):
         return error
     number = error.args[0] if isinstance(error, pymysql.MySQLError) and error.args else 0
     # Numbers from 2000 to 2999 are client errors, which reveal nothing about what the server did.

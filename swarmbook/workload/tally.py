@@ -15,13 +15,13 @@ class Commit:
     Args:
         at: Its time, in seconds since the workload started.
         seconds: Its latency, including any retry.
-        again: Whether it needed a retry.
+        retried: Whether it needed a retry.
         member: The member that acknowledged it.
     """
 
     at: float
     seconds: float
-    again: bool = False
+    retried: bool = False
     member: str = ""
 
 
@@ -48,7 +48,7 @@ class Counters:
         seconds: The time since the workload started.
         commits: The acknowledged transfers, in order.
         reads: The reads, in order.
-        met: The time and the member of each new writer session.
+        writer_sessions: The time and the member of each new writer session.
         failed: The number of failed attempts.
         unknown: The number of transfers whose outcome is unknown.
         undone: The number of transfers that are known not to have committed.
@@ -57,7 +57,7 @@ class Counters:
     seconds: float
     commits: tuple[Commit, ...] = ()
     reads: tuple[Read, ...] = ()
-    met: tuple[tuple[float, str], ...] = ()
+    writer_sessions: tuple[tuple[float, str], ...] = ()
     failed: int = 0
     unknown: int = 0
     undone: int = 0

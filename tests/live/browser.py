@@ -193,7 +193,7 @@ class Notebook:
         """Start recording the output changes of running cells."""
         self.page.evaluate(_LISTEN)
 
-    def heard(self) -> dict[str, dict[str, float]]:
+    def cell_activity(self) -> dict[str, dict[str, float]]:
         """Return each cell's ``seconds``, output changes (``signs``) and longest pause (``silent``, in ms)."""
         found: dict[str, dict[str, float]] = self.page.evaluate("() => window.swarmbookHeard")
         return found
@@ -207,7 +207,7 @@ class Notebook:
             return failed or all(predicate(cell) for cell in code_cells)
         return False
 
-    def window(self, path: Path) -> None:
+    def screenshot_window(self, path: Path) -> None:
         """Save a screenshot of the window."""
         self.page.screenshot(path=path)
 

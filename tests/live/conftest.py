@@ -211,7 +211,7 @@ class Machine:
         self._docker, self.container = docker, container
 
     @property
-    def there(self) -> bool:
+    def exists(self) -> bool:
         return bool(self._docker.api.containers(all=True, filters={"name": f"^/{self.container}$"}))
 
     @property
@@ -453,7 +453,7 @@ class Lab:
         self._built.expect(0)
         return self._built
 
-    def unbuilt(self) -> None:
+    def mark_unbuilt(self) -> None:
         """Make the next call of :meth:`need` build the cluster again."""
         self._built = None
 

@@ -329,7 +329,7 @@ class Fire:
 
     # -- after a kill --------------------------------------------------------------------------------------------------
 
-    def again(self, verb: str, *arguments: str) -> tuple[str, ...]:
+    def resume_arguments(self, verb: str, *arguments: str) -> tuple[str, ...]:
         """Return the arguments that continue the run that was just killed.
 
         There is nothing to resume if the run recorded nothing or completed its teardown. The command is then repeated.

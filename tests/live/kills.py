@@ -61,7 +61,7 @@ class Kill:
 
 
 @dataclass(frozen=True)
-class Journey:
+class KillSequence:
     """A sequence of kills on one lab.
 
     - ``build``: cancel the cluster, and build a new one.
@@ -139,7 +139,7 @@ def _order(kill: Kill) -> tuple[int, int, int, int, int]:
     return (not cancels, not destroys, int(kill.notebook), kill.cell, MOMENTS.index(kill.moment))
 
 
-def journeys(seed: int) -> list[Journey]:
+def kill_sequences(seed: int) -> list[KillSequence]:
     """Divide all kills of a seed into journeys that can run in sequence on one lab."""
     rng = random.Random(seed + 1)
     pools: dict[str, list[Kill]] = {}
@@ -164,11 +164,11 @@ def journeys(seed: int) -> list[Journey]:
         )
 
     late = dict.fromkeys(("03", "04", "05", "06", "07", "08"), 1)
-    builds = [Journey("build", draw({"91": n, "01": 2, "02": 2, **late})) for n in (0, 4, 4)]
-    rebuilds = [Journey("rebuild", draw({"90": n, **late})) for n in (4, 4, 3)]
-    last = Journey("cancel", draw({"91": 11}))
+    builds = [KillSequence("build", draw({"91": n, "01": 2, "02": 2, **late})) for n in (0, 4, 4)]
+    rebuilds = [KillSequence("rebuild", draw({"90": n, **late})) for n in (4, 4, 3)]
+    last = KillSequence("cancel", draw({"91": 11}))
     rest = [
-        Journey("finished", draw(dict.fromkeys(pair, 11)))
+        KillSequence("finished", draw(dict.fromkeys(pair, 11)))
         for pair in (("01", "02"), ("03", "04"), ("05", "06"), ("07", "08"))
     ]
     assert not any(pools.values()), pools
@@ -187,7 +187,7 @@ def journeys(seed: int) -> list[Journey]:
     ]
 
 
-def sample(seed: int) -> list[Journey]:
+def sample(seed: int) -> list[KillSequence]:
     """Return a few kills that cover every target and fault, during one build and one teardown."""
     pool = kills(seed)
     random.Random(seed + 2).shuffle(pool)
@@ -203,7 +203,7 @@ def sample(seed: int) -> list[Journey]:
     finished = [take("08", (KERNEL, LIMIT))]
     teardown = [take("91", (RUNNER, "SIGINT")), take("91", (KERNEL, "SIGKILL"))]
     return [
-        Journey("build", tuple(build)),
-        Journey("finished", tuple(finished)),
-        Journey("cancel", tuple(sorted(teardown, key=_order))),
+        KillSequence("build", tuple(build)),
+        KillSequence("finished", tuple(finished)),
+        KillSequence("cancel", tuple(sorted(teardown, key=_order))),
     ]

@@ -71,9 +71,9 @@ def archived(lab):
     """Wait for a segment that covers everything committed so far."""
     now = time.time() + 1
 
-    def covering():
+    def archive_covers():
         found = repository(lab).contents()
         reach = coverage_of(found.snapshots, found.pieces, f"{lab.name}/galera")[-1]
         return not reach.gap and next((one for one in reach.pieces if one.until and one.until.timestamp() > now), None)
 
-    return until(covering, pause=3, why="no scheduler archives the binary logs")
+    return until(archive_covers, pause=3, why="no scheduler archives the binary logs")

@@ -55,9 +55,9 @@ class _Smtp(socketserver.BaseRequestHandler):
     def handle(self):
         with contextlib.suppress(OSError):
             self.request.sendall(b"220 test ESMTP\r\n")
-            self.converse(self.request, encrypted=isinstance(self.request, ssl.SSLSocket))
+            self.serve_commands(self.request, encrypted=isinstance(self.request, ssl.SSLSocket))
 
-    def converse(self, connection, encrypted):
+    def serve_commands(self, connection, encrypted):
         tls, allowed = self.server.tls, not self.server.tls
         with connection.makefile("rb") as lines:
             for line in lines:
@@ -69,7 +69,7 @@ class _Smtp(socketserver.BaseRequestHandler):
                 elif verb == b"STAR":
                     connection.sendall(b"220 ready\r\n")
                     with tls.wrap_socket(connection, server_side=True) as secure:
-                        self.converse(secure, encrypted=True)
+                        self.serve_commands(secure, encrypted=True)
                     return
                 elif verb == b"AUTH":
                     allowed = (

@@ -766,7 +766,7 @@ def availability(lab: Lab, node: str) -> str:
 @pytest.mark.long
 def test_a_dead_node_can_be_skipped_with_without(lab: Lab) -> None:
     lab.need()
-    if not lab.machine("sw4").there:
+    if not lab.machine("sw4").exists:
         lab.book("run", nodes=FOUR_NODES).expect(0)
     lab.docker.api.kill(lab.machine("sw4").container)
     until(lambda: wsrep(lab, "sw1")["cluster_size"] == "3", why="the other members did not notice the loss")
@@ -782,7 +782,7 @@ def test_a_dead_node_can_be_skipped_with_without(lab: Lab) -> None:
 @pytest.mark.long
 def test_a_manager_with_a_replaced_machine_rejoins_in_one_run(lab: Lab) -> None:
     lab.need()
-    nodes = FOUR_NODES if lab.machine("sw4").there else NODES
+    nodes = FOUR_NODES if lab.machine("sw4").exists else NODES
     machine, api = lab.machine("sw3"), lab.docker.api
     machine.try_sh("lab-machine detach")
     api.remove_container(machine.container, force=True, v=True)
@@ -804,7 +804,7 @@ def test_destructive_commands_require_confirmation(lab: Lab) -> None:
     lab.need()
     before = lab.leftovers()
     for verb, word in (("destroy", "DESTROY"), ("cancel", "CANCEL"), ("rebuild", "DESTROY")):
-        done = lab.book(verb, nodes=FOUR_NODES if lab.machine("sw4").there else NODES)
+        done = lab.book(verb, nodes=FOUR_NODES if lab.machine("sw4").exists else NODES)
         done.expect(
             2,
             "ConfirmationMissing",
@@ -818,7 +818,7 @@ def test_destructive_commands_require_confirmation(lab: Lab) -> None:
 
 def test_cancel_leaves_nothing(lab: Lab) -> None:
     lab.need()
-    nodes = FOUR_NODES if lab.machine("sw4").there else NODES
+    nodes = FOUR_NODES if lab.machine("sw4").exists else NODES
     api = lab.docker.api
     bridge = "br-" + api.networks(names=[f"swarmbook-{lab.name}"])[0]["Id"][:12]
     disks = [api.inspect_volume(f"swarmbook-{lab.name}-{node}-disk")["Mountpoint"] + "/disk.img" for node in nodes]
@@ -842,4 +842,4 @@ def test_cancel_leaves_nothing(lab: Lab) -> None:
             if shutil.which(tool):
                 assert bridge not in subprocess.run([tool], capture_output=True, text=True, check=False).stdout
     lab.book("cancel", "--yes", nodes=nodes).expect(0, "Nothing to cancel.")
-    lab.unbuilt()
+    lab.mark_unbuilt()

@@ -28,7 +28,7 @@ PRODUCTION = ("11", "12", "13")
 NOTEBOOKS = [
     phase.file
     for phase in sorted(PHASES.values(), key=lambda phase: "20+" if phase.number == "09" else phase.number)
-    if not phase.takes_away and phase.number not in (*SLOW, *PRODUCTION)
+    if not phase.undoes and phase.number not in (*SLOW, *PRODUCTION)
 ]
 #: The last notebook of a first run. The operating notebooks follow it.
 LAST = PHASES["08"].file
@@ -130,7 +130,7 @@ def test_all_cells_of_each_notebook_run(lab: Lab, address: str, page: Any, name:
     assert not errors, output_text(saved)[-3000:]
     assert "FAILED" not in output_text(saved)
     notebook.screenshot(SCREENSHOTS, end=name != NOTEBOOKS[0])
-    activity = notebook.heard()
+    activity = notebook.cell_activity()
     without_progress = [
         cell for cell, reported in activity.items() if reported["seconds"] > 5 and not reported["signs"]
     ]
@@ -160,11 +160,11 @@ def test_the_board_turns_green_and_red_and_green_again(lab: Lab, address: str, p
     board = page.locator(f'img[alt^="Cluster {lab.name}: "]').first
     until(lambda: try_scroll_to(board), why="the board is not shown")
     until(lambda: board.get_attribute("alt").count("✔") == 10, why="the board did not turn green")
-    notebook.window(SCREENSHOTS / "board.png")
+    notebook.screenshot_window(SCREENSHOTS / "board.png")
     b2 = lab.machine("b2")
     b2.sh("systemctl stop docker docker.socket")
     until(lambda: "engine ✘ inactive" in board.get_attribute("alt"), why="the board did not turn red")
-    notebook.window(SCREENSHOTS / "board-broken.png")
+    notebook.screenshot_window(SCREENSHOTS / "board-broken.png")
     b2.sh("systemctl start docker")
     until(lambda: board.get_attribute("alt").count("✔") == 10, why="the board did not turn green again")
     # The writer may have changed. Save the current outputs, because the replay tests compare with them.
@@ -253,7 +253,7 @@ def test_the_form_validates_and_saves_parameters(lab: Lab, address: str, page: A
         file.read_text()
         == f"cluster: {lab.name}  # the reader's\nnodes: [b1, b2]\nswarm_managers: 1\nmariadb_port: 3307\n"
     )
-    notebook.window(SCREENSHOTS / "form.png")
+    notebook.screenshot_window(SCREENSHOTS / "form.png")
 
 
 @pytest.mark.long
@@ -304,7 +304,7 @@ def test_destroy_requires_the_typed_confirmation(lab: Lab, address: str, page: A
     until(
         button.is_enabled, why="the confirmation did not enable the button"
     )  # the kernel enables the button; Tab would skip a disabled one
-    notebook.window(SCREENSHOTS / "confirm.png")
+    notebook.screenshot_window(SCREENSHOTS / "confirm.png")
     page.keyboard.press("Tab")
     page.keyboard.press("Enter")
     page.get_by_text("confirmed. Run the cell again").first.wait_for()

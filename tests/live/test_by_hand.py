@@ -25,7 +25,7 @@ pytestmark = pytest.mark.long
 
 
 @dataclass(frozen=True)
-class Box:
+class ShellBlock:
     """A shell code block in a notebook, which replaces a step or changes the cluster."""
 
     notebook: str
@@ -33,25 +33,25 @@ class Box:
     script: str
 
 
-def boxes() -> list[Box]:
+def shell_blocks() -> list[ShellBlock]:
     found = []
     for path in sorted((ROOT / "notebooks").glob("*.ipynb")):
         for cell in json.loads(path.read_text())["cells"]:
             if cell["cell_type"] != "markdown":
                 continue
             for script in re.findall(r"```sh\n(.*?)```", cell["source"], re.DOTALL):
-                found.append(Box(path.stem[:2], cell["id"], script))
+                found.append(ShellBlock(path.stem[:2], cell["id"], script))
     return found
 
 
-BOXES = boxes()
+SHELL_BLOCKS = shell_blocks()
 #: The optional notebooks that have been run on this lab.
 RAN: set[str] = set()
 
 
-def box(cell: str) -> Box:
+def box(cell: str) -> ShellBlock:
     """Return a cell's first code block. test_disks.py runs the block for real machines."""
-    return next(box for box in BOXES if box.cell == cell)
+    return next(box for box in SHELL_BLOCKS if box.cell == cell)
 
 
 @pytest.fixture(scope="module")

@@ -19,7 +19,7 @@ def lab(make_lab):
     return lab
 
 
-def kept(lab, node):
+def stored_ids(lab, node):
     return [number for (number,) in ask(lab, node, "SELECT id FROM kept ORDER BY id")]
 
 
@@ -34,18 +34,18 @@ def test_a_replaced_node_gets_all_rows_again(lab):
     with written(lab, NODES, ["x1"]):
         lab.book("replace", "x2", "--yes").expect(0)
     assert [lab.machine(node).inspect()["Id"] == before[node] for node in NODES] == [True, False]
-    assert kept(lab, "x2") == [1, 2]
+    assert stored_ids(lab, "x2") == [1, 2]
 
 
 def test_removing_a_node_deletes_its_disk_and_keeps_every_commit(lab):
     lab.book("scale", nodes=["x1"]).expect(2, "CANCEL")
-    assert lab.machine("x2").there
+    assert lab.machine("x2").exists
     with written(lab, ["x1"], ["x1"]):
         lab.book("scale", "--yes", nodes=["x1"]).expect(0)
     lab.params["nodes"] = ["x1"]
     assert [name for name in lab.leftovers() if "-x2" in name] == []
     assert ask(lab, "x1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "1"
-    assert kept(lab, "x1") == [1, 2]
+    assert stored_ids(lab, "x1") == [1, 2]
 
 
 def test_a_converted_table_keeps_its_rows(lab):
@@ -70,7 +70,7 @@ def test_retention_deletes_only_the_oldest_backup(lab):
 def test_undo_storage_wipes_the_disk_only_after_confirmation(lab):
     machine = lab.machine("x1")
     lab.book("destroy", undo_storage=True).expect(2, "DESTROY")
-    assert kept(lab, "x1") == [1, 2]
+    assert stored_ids(lab, "x1") == [1, 2]
     lab.book("destroy", "--yes", undo_storage=True).expect(0)
     assert machine.try_sh(f"blkid -p $(readlink -f {DISK})") == (2, "")
     assert "/var/lib/docker" not in machine.sh("cat /etc/fstab; findmnt -rno TARGET").split()

@@ -454,5 +454,5 @@ def test_destroy_removes_the_endpoint(lab: Lab) -> None:
     for node in NODES:
         # Docker is returned to its original state, which here is stopped.
         lab.machine(node).sh('! systemctl is-active -q docker.service || test -z "$(docker ps -aq)"')
-    lab.unbuilt()
+    lab.mark_unbuilt()
     lab.book("endpoint").refused(3, "no member responds")

@@ -16,13 +16,13 @@ import pytest
 
 from .conftest import ROOT, Lab
 from .fire import Fire, Outcome
-from .kills import LIMIT, Journey, Kill, journeys, sample
+from .kills import LIMIT, Kill, KillSequence, kill_sequences, sample
 
 SEED = int(os.environ.get("SWARMBOOK_FIRE_SEED", "905"))
 ALL = os.environ.get("SWARMBOOK_FIRE") == "all"
 #: In CI, test_hardship.py kills runs at a few fixed points.
 pytestmark = pytest.mark.long
-JOURNEYS = journeys(SEED) if ALL else sample(SEED)
+JOURNEYS = kill_sequences(SEED) if ALL else sample(SEED)
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +50,7 @@ def fire(
     "journey", JOURNEYS, ids=[f"{number}-{journey.kind}" for number, journey in enumerate(JOURNEYS, 1)]
 )
 def test_the_record_stays_truthful_after_every_kill(
-    fire: Fire, journey: Journey, request: pytest.FixtureRequest
+    fire: Fire, journey: KillSequence, request: pytest.FixtureRequest
 ) -> None:
     name = request.node.callspec.id
     before = len(fire.outcomes)
@@ -77,7 +77,7 @@ def kill_and_resume(fire: Fire, kills: Sequence[Kill], name: str, *first: str) -
         waiting.append(fire.shoot(kill, name, True, *command))
         if kill.notebook < "90":
             fire.identity.note()
-        command = fire.again(*command)
+        command = fire.resume_arguments(*command)
     if first[0] == "cancel" and is_removed(fire):
         fire.start("", *command)[0].wait().expect(0, "Nothing to cancel.")
     else:
@@ -99,8 +99,8 @@ def ensure_cluster(fire: Fire) -> None:
     fire.identity.same()
 
 
-def build(fire: Fire, journey: Journey, name: str) -> None:
-    teardown = Journey("cancel", tuple(kill for kill in journey.kills if kill.notebook == "91"))
+def build(fire: Fire, journey: KillSequence, name: str) -> None:
+    teardown = KillSequence("cancel", tuple(kill for kill in journey.kills if kill.notebook == "91"))
     if teardown.kills or fire.lab.folder.exists():
         cancel(fire, teardown, name)
     kill_and_resume(fire, journey.kills[len(teardown.kills) :], name, "run")
@@ -108,7 +108,7 @@ def build(fire: Fire, journey: Journey, name: str) -> None:
     fire.sweep()
 
 
-def rebuild(fire: Fire, journey: Journey, name: str) -> None:
+def rebuild(fire: Fire, journey: KillSequence, name: str) -> None:
     ensure_cluster(fire)
     fire.identity.forget(machines=False)
     kill_and_resume(fire, journey.kills, name, "rebuild", "--yes")
@@ -116,14 +116,14 @@ def rebuild(fire: Fire, journey: Journey, name: str) -> None:
     fire.sweep()
 
 
-def finished(fire: Fire, journey: Journey, name: str) -> None:
+def finished(fire: Fire, journey: KillSequence, name: str) -> None:
     ensure_cluster(fire)
     for kill in journey.kills:
         command = ("run", "--only", kill.notebook)
         outcome = fire.shoot(kill, name, False, *command)
 
         def resume(outcome: Outcome = outcome, command: tuple[str, ...] = command) -> None:
-            fire.run(*fire.again(*command))
+            fire.run(*fire.resume_arguments(*command))
             fire.same_cluster()
 
         fire.after(outcome, resume)
@@ -131,7 +131,7 @@ def finished(fire: Fire, journey: Journey, name: str) -> None:
     fire.nothing_to_change()
 
 
-def cancel(fire: Fire, journey: Journey, name: str) -> None:
+def cancel(fire: Fire, journey: KillSequence, name: str) -> None:
     ensure_cluster(fire)
     kept = fire.lab.folder
     kill_and_resume(fire, journey.kills, name, "cancel", "--yes")

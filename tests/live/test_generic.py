@@ -315,7 +315,7 @@ def test_destroy_and_cancel_keep_the_hosts(lab: Lab) -> None:
     assert not lab.folder.exists()
     for name in ("h1", "h2"):
         machine = lab.host(name)
-        assert machine.there and machine.try_sh("ls /etc/swarmbook /etc/docker/daemon.json 2>/dev/null")[1] == ""
+        assert machine.exists and machine.try_sh("ls /etc/swarmbook /etc/docker/daemon.json 2>/dev/null")[1] == ""
         assert machine.try_sh("nft list tables | grep swarmbook; ls -d /etc/swarmbook-wall 2>/dev/null")[1] == ""
     lab.book("cancel", "--yes").expect(0)
 

@@ -129,4 +129,4 @@ def test_make_destroy_leaves_nothing(lab: Lab) -> None:
     assert len(lab.leftovers()) == 2 * len(NODES) + 1
     lab.make("destroy").expect(0, *NODES)
     assert lab.leftovers() == [] and not lab.folder.exists()
-    lab.unbuilt()
+    lab.mark_unbuilt()

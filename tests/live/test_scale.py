@@ -37,7 +37,7 @@ def topology(lab: Lab, manager: str = "sw1") -> dict[str, Any]:
         "managers": sorted(line.split()[0] for line in nodes if len(line.split()) > 1),
         "raft": sorted(line.split()[0] for line in peers),
         "size": int(size),
-        "machines": [name for name in FIVE if lab.machine(name).there],
+        "machines": [name for name in FIVE if lab.machine(name).exists],
     }
 
 

@@ -21,7 +21,7 @@ FIRST, SECOND = ["o1", "o2", "o3"], ["s1", "s2", "s3"]
 
 
 @dataclass(frozen=True)
-class Two:
+class LabPair:
     """Two labs in one project, with a network that routes between them.
 
     That network's name must sort after the labs' networks, because Docker forwards published ports to a container's
@@ -70,7 +70,7 @@ class Two:
 
 
 @pytest.fixture(scope="module")
-def two(make_lab: Callable[..., Lab]) -> Iterator[Two]:
+def two(make_lab: Callable[..., Lab]) -> Iterator[LabPair]:
     common: dict[str, Any] = {
         "swarm_managers": 1, "lab_disk_gb": 4, "mariadb_port": SQL, "wait_timeout": 240, "mariadb_binlog_days": 1, "with_endpoint": True,
     }  # fmt: skip
@@ -82,7 +82,7 @@ def two(make_lab: Callable[..., Lab]) -> Iterator[Two]:
     )  # fmt: skip
     first.file()
     second.file()
-    both = Two(first, second, f"zz-{first.name}")
+    both = LabPair(first, second, f"zz-{first.name}")
     yield both
     both.close()
 
@@ -115,11 +115,11 @@ def rows(lab: Lab, nodes: list[str]) -> list[Any]:
     return []
 
 
-def wait_for_rows(two: Two, expected: list[int]) -> None:
+def wait_for_rows(two: LabPair, expected: list[int]) -> None:
     until(lambda: rows(two.second, SECOND) == [expected] * 3, timeout=60, why=lambda: f"{rows(two.second, SECOND)}")
 
 
-def replica(two: Two) -> list[dict[str, str]]:
+def replica(two: LabPair) -> list[dict[str, str]]:
     """Return the node and source address of each running replica."""
     found = []
     for node in SECOND:
@@ -132,7 +132,7 @@ def replica(two: Two) -> list[dict[str, str]]:
     return found
 
 
-def ensure_replicating(two: Two) -> None:
+def ensure_replicating(two: LabPair) -> None:
     """Ensure that the source has rows, and that the standby was restored from its backup and is replicating."""
     two.need()
     if rows(two.second, SECOND) and replica(two):
@@ -145,7 +145,7 @@ def ensure_replicating(two: Two) -> None:
     two.second.book("standby").expect(0, "Start replication")
 
 
-def test_standby_is_refused_without_a_usable_source_or_backup(two: Two) -> None:
+def test_standby_is_refused_without_a_usable_source_or_backup(two: LabPair) -> None:
     two.need()
     two.first.book("standby").refused(2, "standby_of: ''", "swarmbook explain standby-of-nothing")
     bare = two.first.file(mariadb_port=0)
@@ -159,13 +159,13 @@ def test_standby_is_refused_without_a_usable_source_or_backup(two: Two) -> None:
     assert len(takes_writes(two.second)) == 1, "a refused command must not fence the writer"
 
 
-def test_the_notebooks_command_shows_the_replica_status(two: Two) -> None:
+def test_the_notebooks_command_shows_the_replica_status(two: LabPair) -> None:
     ensure_replicating(two)
     (result,) = run_inspection_cells(two.second, "28")
     result.passed("Slave_IO_Running: Yes", "Seconds_Behind_Master: ")
 
 
-def test_replication_survives_the_loss_of_the_replica_and_of_its_source_member(two: Two) -> None:
+def test_replication_survives_the_loss_of_the_replica_and_of_its_source_member(two: LabPair) -> None:
     ensure_replicating(two)
     wait_for_rows(two, list(range(1, 12)))
     assert takes_writes(two.second) == []
@@ -202,7 +202,7 @@ def test_replication_survives_the_loss_of_the_replica_and_of_its_source_member(t
     assert not [step for chapter in two.second.summary()["chapters"] for step in chapter["steps"] if step["changes"]]
 
 
-def test_a_lagging_or_disconnected_standby_raises_an_alert(two: Two) -> None:
+def test_a_lagging_or_disconnected_standby_raises_an_alert(two: LabPair) -> None:
     """A table lock causes the lag, and a blackhole route causes the disconnection."""
     ensure_replicating(two)
     two.second.book("run", "--only", "24").expect(0)
@@ -241,7 +241,7 @@ def test_a_lagging_or_disconnected_standby_raises_an_alert(two: Two) -> None:
     wait_until_cleared(two.second, "StandbyStopped")
 
 
-def test_take_over_lost_is_refused_while_the_source_accepts_writes(two: Two) -> None:
+def test_take_over_lost_is_refused_while_the_source_accepts_writes(two: LabPair) -> None:
     ensure_replicating(two)
     two.second.book("standby", "--take-over", "lost", "--yes").refused(
         3, "--take-over switch", "swarmbook explain standby-lags"
@@ -250,7 +250,7 @@ def test_take_over_lost_is_refused_while_the_source_accepts_writes(two: Two) -> 
     assert takes_writes(two.second) == [] and len(takes_writes(two.first)) == 1
 
 
-def test_a_switchover_and_a_switchback_lose_no_rows(two: Two) -> None:
+def test_a_switchover_and_a_switchback_lose_no_rows(two: LabPair) -> None:
     ensure_replicating(two)
     two.routes()
     before = rows(two.first, FIRST)[0]
@@ -271,7 +271,7 @@ def test_a_switchover_and_a_switchback_lose_no_rows(two: Two) -> None:
     wait_for_rows(two, [*before, 1001, 1002])
 
 
-def test_the_standby_takes_over_from_a_lost_source(two: Two) -> None:
+def test_the_standby_takes_over_from_a_lost_source(two: LabPair) -> None:
     ensure_replicating(two)
     write(two.first, "INSERT INTO kept (number) VALUES (2001)")
     before = rows(two.first, FIRST)[0]

@@ -1,7 +1,7 @@
 """A standby takes over from its source, on two single-node clusters. test_standby.py has the longer cases."""
 
 from .conftest import until
-from .test_standby import Two, rows, takes_writes, write
+from .test_standby import LabPair, rows, takes_writes, write
 from .writer import SQL
 
 
@@ -23,7 +23,7 @@ def test_a_takeover_keeps_every_commit_and_leaves_one_writer(make_lab, request):
         backup_password=f"file:{source.folder}/secrets/backup-password",
         mariadb_password=f"file:{source.folder}/secrets/galera-password",
     )
-    both = Two(source, standby, f"zz-{source.name}")
+    both = LabPair(source, standby, f"zz-{source.name}")
     request.addfinalizer(both.close)
     both.need()
     write(source, "CREATE TABLE kept (number INT PRIMARY KEY)", "INSERT INTO kept VALUES (1)")

@@ -10,7 +10,7 @@ from swarmbook.model.phases import PHASES
 
 from .conftest import Lab, until
 from .kernel import Session, opened
-from .test_by_hand import BOXES, NODES, run_script
+from .test_by_hand import NODES, SHELL_BLOCKS, run_script
 
 pytestmark = pytest.mark.long
 
@@ -88,7 +88,7 @@ def run(lab: Lab, notebook: Session, id: str) -> None:
 
 def type_commands(lab: Lab, id: str) -> None:
     # test_disks.py types the commands for a machine with its own kernel.
-    for box in (box for box in BOXES if box.cell == id and "/dev/sdb" not in box.script):
+    for box in (box for box in SHELL_BLOCKS if box.cell == id and "/dev/sdb" not in box.script):
         run_script(lab, box.script).expect(0)
 
 

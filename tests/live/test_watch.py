@@ -382,5 +382,5 @@ def test_destroy_leaves_nothing(lab: Lab) -> None:
             '! systemctl is-active -q docker.service || test -z "$(docker ps -aq; docker volume ls -q; docker images -q)"'
         )
         assert "watch" not in lab.machine(node).sh("ls /var/lib/docker/volumes 2>/dev/null || true")
-    lab.unbuilt()
+    lab.mark_unbuilt()
     lab.book("alerts").refused(2, "run notebook 24 first", "swarmbook run PARAMS --only 24")

@@ -47,7 +47,7 @@ def _collect_logs(lab: Lab, test: str) -> str:
     for node in lab.params["nodes"]:
         machine = Machine(lab.docker, f"swarmbook-{lab.name}-{node}")
         try:
-            if not machine.there:
+            if not machine.exists:
                 continue
             _, output = machine.try_sh(_LOGS_SCRIPT)
         except Exception as error:

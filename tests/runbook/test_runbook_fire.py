@@ -57,7 +57,7 @@ def test_the_sample_covers_every_victim_and_kill_method(seed: int) -> None:
 # -- the checker ---
 
 
-class Ran:
+class TracedRun:
     """A small traced run: one notebook completes, and one fails in the middle."""
 
     def __init__(self, home: Path) -> None:
@@ -98,11 +98,11 @@ class Ran:
 
 
 @pytest.fixture(scope="module")
-def ran(tmp_path_factory: pytest.TempPathFactory) -> Ran:
-    return Ran(tmp_path_factory.mktemp("home"))
+def ran(tmp_path_factory: pytest.TempPathFactory) -> TracedRun:
+    return TracedRun(tmp_path_factory.mktemp("home"))
 
 
-def test_an_accurate_record_has_no_findings(ran: Ran) -> None:
+def test_an_accurate_record_has_no_findings(ran: TracedRun) -> None:
     assert ran.code == 3 and ran.false_claims() == [] and leftovers(ran.folder) == []
     assert [(line.word, line.place) for line in ran.trace.lines()] == [
         ("begin", "01:0"), ("end", "01:0"), ("begin", "01:1"), ("end", "01:1"), ("begin", "02:0"), ("end", "02:0"), ("begin", "02:1"),
@@ -111,7 +111,7 @@ def test_an_accurate_record_has_no_findings(ran: Ran) -> None:
     assert [output.data["text/plain"] for output in shown] == ["2"], "tracing does not change a cell's output"
 
 
-def test_a_completed_cell_without_a_trace_is_detected(ran: Ran, tmp_path: Path) -> None:
+def test_a_completed_cell_without_a_trace_is_detected(ran: TracedRun, tmp_path: Path) -> None:
     """Remove one cell's end from the trace. Every file that claims its completion must be reported."""
     less = tmp_path / "trace"
     less.write_text(
@@ -128,7 +128,7 @@ def test_a_completed_cell_without_a_trace_is_detected(ran: Ran, tmp_path: Path) 
         assert part in said, said
 
 
-def test_a_false_exit_code_is_detected(ran: Ran) -> None:
+def test_a_false_exit_code_is_detected(ran: TracedRun) -> None:
     reported = "\n".join(ran.false_claims(exit_code=0))
     for part in (
         "summary.json: exit code 3, and it was 0", "ledger: its end says exit code 3, and it was 0", "the exit code is 0 and summary.json says failed",
@@ -142,12 +142,12 @@ def test_a_false_exit_code_is_detected(ran: Ran) -> None:
 
 
 def change(name: str, what: Callable[[Any], None]) -> Callable[[Path], None]:
-    def doctor(folder: Path) -> None:
+    def tamper(folder: Path) -> None:
         data = json.loads((folder / name).read_text())
         what(data)
         (folder / name).write_text(json.dumps(data))
 
-    return doctor
+    return tamper
 
 
 def status(index: int, value: str) -> Callable[[Any], None]:
@@ -181,16 +181,16 @@ DOCTORED: dict[str, tuple[Callable[[Path], None], str]] = {
 
 
 @pytest.mark.parametrize("case", DOCTORED)
-def test_a_falsified_record_is_detected(ran: Ran, tmp_path: Path, case: str) -> None:
-    doctor, part = DOCTORED[case]
+def test_a_falsified_record_is_detected(ran: TracedRun, tmp_path: Path, case: str) -> None:
+    tamper, part = DOCTORED[case]
     folder = tmp_path / "run"
     shutil.copytree(ran.folder, folder)
-    doctor(folder)
+    tamper(folder)
     found = ran.false_claims(folder=folder)
     assert re.search(re.escape(part), "\n".join(found)), found
 
 
-def test_a_leftover_temporary_file_is_detected(ran: Ran, tmp_path: Path) -> None:
+def test_a_leftover_temporary_file_is_detected(ran: TracedRun, tmp_path: Path) -> None:
     folder = tmp_path / "run"
     shutil.copytree(ran.folder, folder)
     (folder / ".01_one.ipynb.abc").write_text("{")

@@ -24,7 +24,7 @@ from swarmbook.record.index import index_html, write_index, write_overview
 from swarmbook.record.page import code
 from swarmbook.record.reader import read_record
 from swarmbook.record.report import report_html, write_report
-from swarmbook.record.runs import earlier, runs_in
+from swarmbook.record.runs import previous_run, runs_in
 from swarmbook.runner.console import Console
 from swarmbook.runner.run import run_chapters
 
@@ -172,7 +172,7 @@ def test_the_report_shows_checks_commands_and_the_comparison(tmp_path: Path) -> 
     ) == ("completed", 0, 4, 0, 12, 25)
     assert [len(step.commands) for step in record.steps] == [7, 6, 6, 6]
     assert record.steps[1].summary == "1 change: node label n=1 (sw1)."
-    before = earlier(record)
+    before = previous_run(record)
     assert before is not None and before.folder == first
     page = report_html(record, before=before)
     Strict(page)

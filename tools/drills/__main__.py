@@ -31,7 +31,7 @@ from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.run import Result, run_drill
 from swarmbook.phases.drill.step import result_checks
 from tools.drills.page import page, rows
-from tools.lab import ROOT, Failed, a_lab, columns, interrupt, machine
+from tools.lab import ROOT, Failed, columns, interrupt, machine, new_lab
 
 _ENDPOINT = {
     "with_endpoint": True,
@@ -44,7 +44,7 @@ _ENDPOINT = {
 @contextlib.contextmanager
 def temporary_lab() -> Iterator[Path]:
     """Build a lab with the endpoint and binary logs, and yield its parameter file."""
-    with a_lab(3) as lab:
+    with new_lab(3) as lab:
         data = {**yaml.safe_load(lab.params.read_text("utf-8")), **_ENDPOINT}
         lab.params.write_text(yaml.safe_dump(data, sort_keys=False), "utf-8")
         lab.command("run")

@@ -65,7 +65,7 @@ def rows(results: Sequence[Result]) -> list[list[str]]:
         runs = [run for run in results if run.fault == name]
         if runs:
             table_rows.append([
-                fault.what, name, _seconds([run.detect_s for run in runs]), _seconds([run.gap_s for run in runs]), _seconds([run.slowest_s for run in runs]), _seconds([run.whole_s for run in runs]),
+                fault.description, name, _seconds([run.detect_s for run in runs]), _seconds([run.gap_s for run in runs]), _seconds([run.slowest_s for run in runs]), _seconds([run.whole_s for run in runs]),
                 str(sum(run.acknowledged for run in runs)), str(sum(run.again for run in runs)),
                 f"{sum(run.stale for run in runs)} of {sum(run.reads for run in runs)}", "none" if all(run.kept for run in runs) else "SOME",
             ])  # fmt: skip
@@ -85,7 +85,7 @@ def page(results: Sequence[Result], machine: Mapping[str, Any], date: str) -> st
     """Render the page from all drills' results, the machine's description and the date."""
     table = rows(results)
     seeds = len({run.seed for run in results})
-    unmeasured = [fault.what for name, fault in FAULTS.items() if name not in {run.fault for run in results}]
+    unmeasured = [fault.description for name, fault in FAULTS.items() if name not in {run.fault for run in results}]
     load_note = "; other processes were running during some measurements" if "beside" in machine else ""
     description = (
         f"{machine['cores']} cores, {machine['memory_gib']:.0f} GiB, Linux {machine['kernel']}, {date}{load_note}."
@@ -111,11 +111,11 @@ def _line(cells: Sequence[str]) -> str:
 def _section(fault: Fault, runs: Sequence[Result]) -> str:
     if not runs:
         return ""
-    lines = [fault.seen, fault.book]
-    if fault.you != "None.":
-        lines.append(f"**Action:** {fault.you.removeprefix('None. ')}")
+    lines = [fault.symptoms, fault.automatic_recovery]
+    if fault.manual_action != "None.":
+        lines.append(f"**Action:** {fault.manual_action.removeprefix('None. ')}")
     if not all(run.kept for run in runs):
         lines.append(f"**Data lost:** {'; '.join(word for run in runs for word in run.wrong)}")
     if double := max(run.double_s for run in runs):
         lines.append(f"**Two members accepted writes at the same time for {double:.1f} s.**")
-    return "\n".join([f"### {fault.what}", "", *lines, "", ""])
+    return "\n".join([f"### {fault.description}", "", *lines, "", ""])

@@ -353,9 +353,9 @@ class Schedule:
 
 def _member_state(member: Member) -> MemberState:
     if member.state is None:
-        return MemberState(reached=False)
+        return MemberState(reachable=False)
     if member.condition is Condition.NONE:
-        return MemberState(broken_off=True, before=member.reached, forks=member.forks)
+        return MemberState(transfer_interrupted=True, position_before_transfer=member.reached, forks=member.forks)
     if member.unreadable:
         return MemberState(data=True, unreadable=True, forks=member.forks)
     unsafe = member.condition is Condition.UNSAFE

@@ -68,7 +68,7 @@ def document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]
                 "update_config": {"order": "stop-first", "failure_action": "continue", "monitor": "1s"},
             },
         }
-        services[node] = stack.stamp(params.cluster, service)
+        services[node] = stack.with_spec_labels(params.cluster, service)
     return {
         "version": "3.12",
         "services": services,

@@ -14,7 +14,7 @@ from swarmbook.base import secrets
 from swarmbook.base.errors import WorldError
 from swarmbook.base.sanitize import plain_data
 from swarmbook.base.secrets import Secret
-from swarmbook.base.translate import describe_error, foreign, translate_errors
+from swarmbook.base.translate import describe_error, is_external, translate_errors
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.model.node import Endpoint
@@ -92,7 +92,7 @@ class ConsulApi:
                 method, f"{self._base}/{path}", params=query, data=data, json=json, headers=headers, timeout=10
             )
         except Exception as error:
-            if not foreign(error):
+            if not is_external(error):
                 raise
             raise ConsulUnreachable(
                 f"Consul on {self.name} does not respond",

@@ -10,7 +10,7 @@ from typing import Any
 from swarmbook.base import secrets
 from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
-from swarmbook.components.ca_rotation import replacing
+from swarmbook.components.ca_rotation import cas_in_rotation
 from swarmbook.components.consul.tokens import Token
 from swarmbook.components.consul.version import MODERN
 from swarmbook.components.swarm import stack
@@ -36,8 +36,8 @@ class DesiredConsul:
         document: The stack file.
         configs: Each agent's configuration, by node.
         private: The contents of each node's token, certificate and key files.
-        replacing: Contains Consul's purpose while its CA is being rotated; otherwise empty.
-        open_raft: Whether the parameters accept that client agents can write to Raft (CVE-2021-37219).
+        rotating_cas: Contains Consul's purpose while its CA is being rotated; otherwise empty.
+        raft_risk_accepted: Whether the parameters accept that client agents can write to Raft (CVE-2021-37219).
         version_requested: Whether ``consul_version`` is set, which permits an upgrade.
         secrets: The contents of the swarm secrets, by full name.
         tokens: The ACL tokens, by name.
@@ -51,8 +51,8 @@ class DesiredConsul:
     secrets: Mapping[str, str] = field(repr=False)
     tokens: Mapping[str, Token]
     gossip: Secret
-    replacing: tuple[Purpose, ...] = ()
-    open_raft: bool = False
+    rotating_cas: tuple[Purpose, ...] = ()
+    raft_risk_accepted: bool = False
     version_requested: bool = False
 
 
@@ -114,7 +114,7 @@ def stack_file(cluster: str, image: str, server_secret: str, client_secret: str)
     """
 
     def service(role: str, secret: str) -> dict[str, Any]:
-        return stack.stamp(
+        return stack.with_spec_labels(
             cluster,
             {
                 "image": image,
@@ -233,7 +233,7 @@ def desired_consul(
         {names[r]: keys[r] for r in keys},
         tokens,
         gossip,
-        replacing(book, Purpose.CONSUL),
+        cas_in_rotation(book, Purpose.CONSUL),
         params.consul_source == "debian",
         bool(params.consul_version),
     )

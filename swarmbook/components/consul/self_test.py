@@ -140,7 +140,7 @@ def _test_acls(book: Book, desired: DesiredConsul, consul: ConsulApi, token: Sec
     # The second write updates an existing policy and token.
     for each in (*desired.tokens.values(), desired.tokens["dns"]):
         tokens.write_token(book, consul, each)
-    _expect(tokens.known_tokens(consul) >= {each.mark for each in desired.tokens.values()}, True)
+    _expect(tokens.known_tokens(consul) >= {each.fingerprint for each in desired.tokens.values()}, True)
 
 
 def _test_agent(consul: ConsulApi) -> None:

@@ -27,13 +27,13 @@ class Token:
         name: The name of the token and of its policy.
         rules: The policy's rules.
         secret: The token's secret ID.
-        mark: The text in the description that identifies the token: its name, and hashes of its rules and secret.
+        fingerprint: The text in the description that identifies the token: its name, and hashes of its rules and secret.
     """
 
     name: str
     rules: str
     secret: Secret
-    mark: str
+    fingerprint: str
 
     @classmethod
     def of(cls, book: Book, name: str, rules: str, secret_name: str) -> Token:
@@ -63,7 +63,7 @@ def list_tokens(book: Book, name: str) -> frozenset[str]:
 
 def has_replaced_token(desired: Token, known: Collection[str]) -> bool:
     """Tell whether ``known``, from :func:`known_tokens`, still contains a replaced token of the same name."""
-    return any(mark.split(" ")[0] == desired.name and mark != desired.mark for mark in known)
+    return any(mark.split(" ")[0] == desired.name and mark != desired.fingerprint for mark in known)
 
 
 def write_token(book: Book, consul: ConsulApi, desired: Token) -> None:
@@ -84,7 +84,7 @@ def write_token(book: Book, consul: ConsulApi, desired: Token) -> None:
 def _write(consul: ConsulApi, desired: Token) -> None:
     policy = {
         "Name": desired.name,
-        "Description": f"{_DESCRIPTION_PREFIX}{desired.mark.split()[1]}",
+        "Description": f"{_DESCRIPTION_PREFIX}{desired.fingerprint.split()[1]}",
         "Rules": desired.rules,
     }
     with understood(consul.name):
@@ -95,7 +95,7 @@ def _write(consul: ConsulApi, desired: Token) -> None:
         consul.put("acl/policy", policy)
     token = {
         "SecretID": desired.secret.reveal(),
-        "Description": _DESCRIPTION_PREFIX + desired.mark,
+        "Description": _DESCRIPTION_PREFIX + desired.fingerprint,
         "Policies": [{"Name": desired.name}],
     }
     existing = [
@@ -114,7 +114,7 @@ def delete_replaced_tokens(book: Book, consul: ConsulApi, desired: Iterable[Toke
 
     def delete(token: Token) -> None:
         for id, mark in _tokens_named(consul, token.name).items():
-            if mark != token.mark:
+            if mark != token.fingerprint:
                 consul.delete(f"acl/token/{id}")
 
     for token in desired:

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import subject
+from swarmbook.base.text import join_with_verb
 from swarmbook.model.checks import Check
 
 #: From this version on, TLS settings have their own stanza.
@@ -47,7 +47,7 @@ def refuse_open_raft(version: tuple[int, ...], configs: Mapping[str, Mapping[str
         return
     raise WorldError(
         f"in Consul {_format_version(version)}, a client certificate allows writes to the Raft log ({_CVE}), "
-        f"and {subject(clients, 'is a client', 'are clients')}; no agent was deployed",
+        f"and {join_with_verb(clients, 'is a client', 'are clients')}; no agent was deployed",
         where=", ".join(clients),
         wanted="Consul 1.8.15, 1.9.9, 1.10.2 or later, or no client agents",
         seen=f"Consul {_format_version(version)} from Debian, because HashiCorp's releases were unreachable; client agents on {', '.join(clients)}",

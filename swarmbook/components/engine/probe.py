@@ -47,8 +47,8 @@ class Engine:
         swarm: The running engine's swarm state.
         api: How the API responded to clients with and without a certificate; empty if it was not tested.
         release: The node's os-release.
-        under: The file system type of the data directory, followed by ``ftype=0`` for XFS without ftype.
-        unread: Evidence that an interrupted run wrote files which the engine has not loaded: newer certificate files,
+        data_filesystem: The file system type of the data directory, followed by ``ftype=0`` for XFS without ftype.
+        unloaded_changes: Evidence that an interrupted run wrote files which the engine has not loaded: newer certificate files,
             or the rollback directory.
         foreign_swarm: Whether the engine is in a swarm that swarmbook did not create.
     """
@@ -69,8 +69,8 @@ class Engine:
     swarm: SwarmState = SwarmState.NONE
     api: str = ""
     release: Mapping[str, str] = field(default_factory=dict)
-    under: tuple[str, ...] = ()
-    unread: tuple[str, ...] = ()
+    data_filesystem: tuple[str, ...] = ()
+    unloaded_changes: tuple[str, ...] = ()
     foreign_swarm: bool = False
 
 
@@ -143,8 +143,8 @@ def _read(facts: Facts) -> Engine:
         labels=tuple(one_line(str(label)) for label in info.get("Labels") or ()),
         swarm=SwarmState.read(str((info.get("Swarm") or {}).get("LocalNodeState") or "none")),
         release=read_os_release(facts["os"]),
-        under=tuple(one_line(each) for each in facts["under"] if each),
-        unread=tuple(one_line(each) for each in facts["unread"] if each),
+        data_filesystem=tuple(one_line(each) for each in facts["under"] if each),
+        unloaded_changes=tuple(one_line(each) for each in facts["unread"] if each),
         foreign_swarm="foreign" in facts.get("ownership", ()),
     )
 

@@ -149,10 +149,10 @@ class FirewallState:
         rules: The hash of the rules file; empty if it is missing.
         loaded: Whether swarmbook's table is loaded.
         intact: Whether the table is unchanged since it was confirmed.
-        boots: Whether the table is loaded at boot.
+        enabled_at_boot: Whether the table is loaded at boot.
         files: Those of :data:`FILES` that exist.
-        admits: The addresses in the ``nodes`` set.
-        trouble: The error from listing the kernel's tables; empty on success, or if ``nft`` is missing.
+        allowed_addresses: The addresses in the ``nodes`` set.
+        error: The error from listing the kernel's tables; empty on success, or if ``nft`` is missing.
         tool: Whether ``nft`` is installed.
         databases: Each database's client networks, by published port. Several databases with their own parameters may
             share a swarm.
@@ -162,10 +162,10 @@ class FirewallState:
     rules: str = ""
     loaded: bool = False
     intact: bool = False
-    boots: bool = False
+    enabled_at_boot: bool = False
     files: tuple[str, ...] = ()
-    admits: tuple[str, ...] = ()
-    trouble: str = ""
+    allowed_addresses: tuple[str, ...] = ()
+    error: str = ""
     tool: bool = True
     databases: Mapping[int, tuple[str, ...]] = field(default_factory=dict)
     host_firewall: HostFirewall = field(default_factory=HostFirewall)
@@ -189,10 +189,10 @@ def _read(facts: Facts) -> FirewallState:
         rules=_parse_hash(facts["rules"]),
         loaded=bool(listed),
         intact=bool(listed) and listed == confirmed,
-        boots=any(facts["boots"]),
+        enabled_at_boot=any(facts["boots"]),
         files=tuple(path for path in FILES if path in facts["files"]),
-        admits=tuple(address(item) for item in facts["admits"] if item),
-        trouble=line(" ".join(facts["trouble"])),
+        allowed_addresses=tuple(address(item) for item in facts["admits"] if item),
+        error=line(" ".join(facts["trouble"])),
         tool=any(facts["tool"]),
         databases=dict(_parse_database(item) for item in facts["databases"] if item),
         host_firewall=read_host_firewall(facts),

@@ -63,7 +63,7 @@ class Catalog:
 
     Args:
         grants: The privileges of the requested users, by user and database.
-        other: The other kinds of privileges that these users have, such as ``roles``.
+        other_privileges: The other kinds of privileges that these users have, such as ``roles``.
         lowercase: The server stores database names in lowercase.
         source: The cluster that this cluster replicates from, or did until a takeover.
         following: Whether this cluster still replicates from it.
@@ -72,7 +72,7 @@ class Catalog:
     databases: frozenset[str] = frozenset()
     accounts: tuple[Account, ...] = ()
     grants: Mapping[str, Mapping[str, frozenset[str]]] = field(default_factory=dict)
-    other: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    other_privileges: Mapping[str, frozenset[str]] = field(default_factory=dict)
     lowercase: bool = False
     source: str = ""
     following: bool = False

@@ -62,7 +62,8 @@ class Comparison:
             node: each if each.position is not None else self.readings.get(node) for node, each in readings.items()
         }
         no_ddl = all(
-            (first := start[node]) is not None and first.before == each.after for node, each in readings.items()
+            (first := start[node]) is not None and first.ddl_count_before == each.ddl_count_after
+            for node, each in readings.items()
         )
         return Comparison(readings, suspects, no_ddl)
 

@@ -69,9 +69,11 @@ def declared_by(book: Book, catalog: Catalog) -> Declared:
             continue
         name = password_name(params, user)
         current_hash = password_hash(plugin, book.cluster.secret(name, reference))
-        hashes = frozenset({current_hash, *(password_hash(plugin, earlier) for earlier in book.cluster.earlier(name))})
+        hashes = frozenset(
+            {current_hash, *(password_hash(plugin, earlier) for earlier in book.cluster.previous_secret(name))}
+        )
         # Clients still have the earlier password, and some try only the first hash.
-        logins[user] = Login(hashes, plugin, schema=None, last=current_hash)
+        logins[user] = Login(hashes, plugin, schema=None, last_hash=current_hash)
 
     def stored(database: str) -> str:
         return database.lower() if catalog.lowercase else database
@@ -139,7 +141,7 @@ def _actual(user: str, declared: Declared, catalog: Catalog) -> tuple[dict[str, 
     grants = dict(catalog.grants.get(user, {}))
     if user == declared.application:
         return {database: grants[database] for database in declared.databases if database in grants}, []
-    return grants, sorted(catalog.other.get(user, ()))
+    return grants, sorted(catalog.other_privileges.get(user, ()))
 
 
 def _plan_grants(user: str, declared: Declared, catalog: Catalog) -> list[Change]:

@@ -192,15 +192,15 @@ class Reading:
 
     Args:
         digests: By object, such as ``table app.orders``. The digest is empty if the object could not be read.
-        before: The number of DDL statements that the server had started before the reading.
-        after: The same number after the reading; None if the output is incomplete.
+        ddl_count_before: The number of DDL statements that the server had started before the reading.
+        ddl_count_after: The same number after the reading; None if the output is incomplete.
         position: The last commit in the snapshot; None for a reading without a snapshot.
         error: Why the reading is incomplete.
     """
 
     digests: Mapping[str, str] = field(default_factory=dict)
-    before: int | None = None
-    after: int | None = None
+    ddl_count_before: int | None = None
+    ddl_count_after: int | None = None
     position: int | None = None
     error: str = ""
 

@@ -70,17 +70,17 @@ class Member:
         image: Its node has the image.
         folder: Its data folder exists.
         data: It has a datadir.
-        mark: The bootstrap marker exists, so the next start bootstraps a cluster.
-        used: A start has consumed the bootstrap marker.
+        has_marker: The bootstrap marker exists, so the next start bootstraps a cluster.
+        marker_consumed: A start has consumed the bootstrap marker.
         bootstrapped: The bootstrap was completed.
         restored: The snapshot that a restore installed, until a member has started on it.
-        listed: The configured members, as listed in its data folder.
+        member_list: The configured members, as listed in its data folder.
         waiting: Why it cannot resume after an outage. Usually empty.
         position: The position in grastate.dat, or None without that file. The seqno is -1 after an unclean stop.
         spec: The specification hash on its service, or empty if there is no service.
         running: Its container is running.
         healthy: Its health check passes. Docker's DNS returns only healthy members.
-        ended: The IDs of its exited containers, including old ones that Swarm still keeps.
+        exited_containers: The IDs of its exited containers, including old ones that Swarm still keeps.
         port_taken: The other process that listens on its published port, if any.
         wsrep: Its Galera status, or None if the server does not respond.
         script: The progress of the running init script.
@@ -90,17 +90,17 @@ class Member:
     image: bool = False
     folder: bool = False
     data: bool = False
-    mark: bool = False
-    used: bool = False
+    has_marker: bool = False
+    marker_consumed: bool = False
     bootstrapped: bool = False
     restored: str = ""
-    listed: tuple[str, ...] = ()
+    member_list: tuple[str, ...] = ()
     waiting: str = ""
     position: Position | None = None
     spec: str = ""
     running: bool = False
     healthy: bool = False
-    ended: frozenset[str] = frozenset()
+    exited_containers: frozenset[str] = frozenset()
     port_taken: str = ""
     wsrep: Wsrep | None = None
     script: Progress | None = None
@@ -130,9 +130,9 @@ class Galera:
         secrets: The names of the swarm's secrets.
         configs: The names of the swarm's configs.
         token: Whether Consul has the members' token, or None if Consul did not respond.
-        strays: Nodes that run a member but are not listed in the parameters.
+        unlisted_members: Nodes that run a member but are not listed in the parameters.
         left_out: Nodes that have a member but are excluded from this run.
-        served: An earlier run saw this database serving.
+        has_served: An earlier run saw this database serving.
         machines: The nodes' resources. Empty without automatic sizing.
     """
 
@@ -140,19 +140,21 @@ class Galera:
     secrets: frozenset[str] = frozenset()
     configs: frozenset[str] = frozenset()
     token: bool | None = None
-    strays: tuple[str, ...] = field(default=())
+    unlisted_members: tuple[str, ...] = field(default=())
     left_out: tuple[str, ...] = field(default=())
-    served: bool = False
+    has_served: bool = False
     machines: Mapping[str, Machine] = field(default_factory=dict)
 
     @property
-    def founder(self) -> str:
+    def bootstrap_node(self) -> str:
         """The node that bootstrapped the cluster or began to. For a new cluster, it is the first node.
 
         It is empty if that node may be excluded from this run, or has left a cluster that is serving.
         """
         candidates = (
-            name for name, member in self.members.items() if member.bootstrapped or member.used or member.restored
+            name
+            for name, member in self.members.items()
+            if member.bootstrapped or member.marker_consumed or member.restored
         )
         ran_before = self.left_out or any(member.synced for member in self.members.values())
         return next(candidates, "" if ran_before else next(iter(self.members)))
@@ -225,17 +227,17 @@ def read_member(facts: Facts, *, image: bool, spec: str) -> Member:
         image=image,
         folder="folder" in files,
         data="data" in files,
-        mark="bootstrap" in files,
-        used="bootstrap.used" in files,
+        has_marker="bootstrap" in files,
+        marker_consumed="bootstrap.used" in files,
         bootstrapped="bootstrapped" in files,
         restored=word("".join(facts.get("restored", ()))),
-        listed=tuple(word(each) for each in facts.get("listed", ()) if each),
+        member_list=tuple(word(each) for each in facts.get("listed", ()) if each),
         waiting=_waiting("".join(facts.get("wsrep", ()))),
         position=_position(facts.get("position", ())),
         spec=spec,
         running=running,
         healthy=running and list(facts["running"]) == ["healthy"],
-        ended=ended,
+        exited_containers=ended,
         port_taken="" if running else line("".join(facts.get("port", ()))),
         wsrep=read_wsrep("".join(facts.get("wsrep", ()))),
         script=_script(facts.get("script", ())),

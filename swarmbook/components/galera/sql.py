@@ -11,7 +11,7 @@ import pymysql
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, WorldError
-from swarmbook.base.translate import describe_error, foreign, translate_errors
+from swarmbook.base.translate import describe_error, is_external, translate_errors
 from swarmbook.book.book import Book
 from swarmbook.book.shared_probes import ask_cached
 from swarmbook.components.galera.members import (
@@ -67,7 +67,7 @@ def connect(
                 write_timeout=book.params.wait_timeout,
             )
         except Exception as error:
-            if not foreign(error):
+            if not is_external(error):
                 raise
             full = error.args[:1] == (1040,)
             raise WorldError(

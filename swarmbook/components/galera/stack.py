@@ -11,7 +11,7 @@ from typing import Any
 
 from swarmbook.base import secrets
 from swarmbook.book.book import Book
-from swarmbook.components.ca_rotation import replacing
+from swarmbook.components.ca_rotation import cas_in_rotation
 from swarmbook.components.galera.data import data_folder, volume_name
 from swarmbook.components.galera.members import ROLES, endpoint_name, member_name
 from swarmbook.components.galera.replication_source import source_secrets
@@ -39,8 +39,8 @@ class GaleraStack:
         secrets: The secrets' contents, by full name.
         settings: The swarm configs with server settings, by name. Members of the same size share a config.
         externals: The names of the secrets that each service uses, by node.
-        founding: The token in the bootstrap marker. Only the bootstrap node's service receives it.
-        replacing: The purposes whose CAs are being rotated.
+        bootstrap_token: The token in the bootstrap marker. Only the bootstrap node's service receives it.
+        rotating_cas: The purposes whose CAs are being rotated.
         scripts: The init scripts that the bootstrap node runs once.
     """
 
@@ -50,8 +50,8 @@ class GaleraStack:
     secrets: Mapping[str, bytes] = field(repr=False)
     settings: Mapping[str, str]
     externals: Mapping[str, tuple[str, ...]]
-    founding: str = ""
-    replacing: tuple[Purpose, ...] = ()
+    bootstrap_token: str = ""
+    rotating_cas: tuple[Purpose, ...] = ()
     scripts: Scripts = field(default_factory=Scripts)
 
 
@@ -152,12 +152,12 @@ def build_stack(
             owner = cluster if target in shared else member
             names[target] = stack.secret_name(salt, _secret_base(owner, target), content)
             contents[names[target]] = content
-        services[name] = stack.stamp(
+        services[name] = stack.with_spec_labels(
             book.cluster.name,
             _service(params, nodes[name], image, names, settings_name, founding if name == founder else "", sizes),
         )
         externals[name] = tuple(names.values())
-    rotating_cas = replacing(book, Purpose.REPLICATION, Purpose.DATABASE)
+    rotating_cas = cas_in_rotation(book, Purpose.REPLICATION, Purpose.DATABASE)
     return GaleraStack(params, book.cluster.name, services, contents, all_settings, externals, founding, rotating_cas)
 
 

@@ -31,13 +31,13 @@ class Table:
 
     Args:
         engine: Its storage engine, or ``CONVERTING``. An InnoDB table is listed because it has no primary key.
-        plain: Whether it has neither triggers nor system versioning.
+        convertible: Whether it has neither triggers nor system versioning.
     """
 
     database: str
     table: str
     engine: str
-    plain: bool = True
+    convertible: bool = True
 
     @property
     def name(self) -> str:

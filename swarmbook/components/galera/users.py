@@ -34,7 +34,7 @@ class Login:
 
     Args:
         hashes: The hashes of the accepted passwords. Empty for certificate authentication.
-        last: The hash that the server should try last, because some clients try only the first. Not read back.
+        last_hash: The hash that the server should try last, because some clients try only the first. Not read back.
         plugin: The authentication plugin. Empty for certificate authentication.
         subject: The required certificate subject, or empty if any TLS connection is accepted.
         tls: Whether TLS is required.
@@ -49,7 +49,7 @@ class Login:
     tls: bool = True
     locked: bool = False
     schema: str | None = field(default="", compare=False)
-    last: str = field(default="", compare=False, repr=False)
+    last_hash: str = field(default="", compare=False, repr=False)
 
     @property
     def description(self) -> str:
@@ -167,7 +167,7 @@ def account_statements(logins: Mapping[str, Login], to_drop: Sequence[str]) -> s
     sql = [f"DROP USER IF EXISTS '{name}'@'%';" for name in to_drop]
     for name, login in logins.items():
         methods = " OR ".join(
-            f"{login.plugin} USING '{each}'" for each in sorted(login.hashes, key=lambda h: (h == login.last, h))
+            f"{login.plugin} USING '{each}'" for each in sorted(login.hashes, key=lambda h: (h == login.last_hash, h))
         )
         authentication = (
             f"IDENTIFIED VIA {methods} REQUIRE SSL"

@@ -132,7 +132,9 @@ class SyncWait:
         self._next_probe = max(probe_started + _PROBE_INTERVAL_S, now + _PROBE_COST_FACTOR * (now - probe_started))
         for name, member in self._members.items():
             bootstrapping = name == self._founder and not member.bootstrapped
-            if len(member.ended - self._before[name].ended) >= (1 if bootstrapping else _MAX_STARTS):
+            if len(member.exited_containers - self._before[name].exited_containers) >= (
+                1 if bootstrapping else _MAX_STARTS
+            ):
                 raise self._start_error(name, bootstrapping)
         return self._members
 

@@ -33,19 +33,19 @@ class Disk:
             summarized in one final entry.
         unfinished: Whether the top layer is inactive, or was left incomplete by an interrupted run.
         kernel: The kernel's features among ``dm``, ``thin``, ``btrfs`` and ``xfs``; None if the node was not probed.
-        bare: Whether the kernel ignores the disk's partitions (a loop device without partition scanning).
+        ignores_partitions: Whether the kernel ignores the disk's partitions (a loop device without partition scanning).
         uuid: The UUID of the file system in the top layer.
         mounts: The mount points of the disk and its parts.
         options: The options with which its file system is mounted at Docker's mount point.
         fstab: The options in the fstab entry for this UUID; empty if there is no entry.
-        entered: A foreign fstab entry for the mount point; empty if there is none.
-        guard: Whether the systemd drop-in is installed that makes the engine wait for the mount.
-        taken: The type and source of a foreign file system at the mount point; empty if there is none.
-        occupied: Whether the mount point contains files while nothing is mounted on it.
+        foreign_fstab_entry: A foreign fstab entry for the mount point; empty if there is none.
+        has_mount_dependency: Whether the systemd drop-in is installed that makes the engine wait for the mount.
+        foreign_mount: The type and source of a foreign file system at the mount point; empty if there is none.
+        mount_point_has_files: Whether the mount point contains files while nothing is mounted on it.
         system: Whether this is the system disk.
         shared: A volume group on this disk that also spans other disks.
-        others: Descriptions of the disks that were considered when none was configured.
-        under: The type and source of the file system that currently holds the mount point.
+        candidates: Descriptions of the disks that were considered when none was configured.
+        current_filesystem: The type and source of the file system that currently holds the mount point.
         absent: The node's error message if the configured disk does not exist.
         dispensable: Whether no disk was configured, and Docker's data should stay where it is: the host has no empty
             disk, or its Docker already has a data directory.
@@ -56,19 +56,19 @@ class Disk:
     content: tuple[str, ...] = ()
     unfinished: bool = False
     kernel: tuple[str, ...] | None = None
-    bare: bool = False
+    ignores_partitions: bool = False
     uuid: str = ""
     mounts: tuple[str, ...] = ()
     options: str = ""
     fstab: str = ""
-    entered: str = ""
-    guard: bool = False
-    taken: str = ""
-    occupied: bool = False
+    foreign_fstab_entry: str = ""
+    has_mount_dependency: bool = False
+    foreign_mount: str = ""
+    mount_point_has_files: bool = False
     system: bool = False
     shared: str = ""
-    others: tuple[str, ...] = ()
-    under: str = ""
+    candidates: tuple[str, ...] = ()
+    current_filesystem: str = ""
     absent: str = ""
     dispensable: bool = False
 
@@ -142,9 +142,9 @@ def read_disk(facts: Facts, device: str) -> Disk:
     common = Disk(
         device=device,
         kernel=tuple(word(each) for each in sections["kernel"] if each),
-        occupied=any(sections["occupied"]),
-        under=line(" ".join(sections["under"])),
-        guard="\n".join(sections["guard"]).strip() == layouts.GUARD.strip(),
+        mount_point_has_files=any(sections["occupied"]),
+        current_filesystem=line(" ".join(sections["under"])),
+        has_mount_dependency="\n".join(sections["guard"]).strip() == layouts.GUARD.strip(),
         absent=line("; ".join(each for each in sections.get("absent", []) if each)),
     )
     # udev puts the disk's model into link names. Skip links whose names are unsafe in a command.
@@ -156,7 +156,7 @@ def read_disk(facts: Facts, device: str) -> Disk:
     }
     if device:
         return next(iter(parsed.values()), common)
-    return _choose(parsed, disks, common, in_use=common.occupied or any(sections["mount"]))
+    return _choose(parsed, disks, common, in_use=common.mount_point_has_files or any(sections["mount"]))
 
 
 def _is_device(path: str) -> bool:
@@ -177,13 +177,13 @@ def _choose(parsed: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], common
     ]
     chosen = managed or empty
     # The drop-in shows that the node had a data disk, even if that disk is missing now.
-    dispensable = not managed and not common.guard and (in_use or not empty)
+    dispensable = not managed and not common.has_mount_dependency and (in_use or not empty)
     if len(chosen) == 1:
         return replace(chosen[0], dispensable=dispensable)
     return replace(
         common,
         dispensable=dispensable,
-        others=tuple(sorted(f"{disk.device} ({gib(disk.size)}, {_describe(disk)})" for disk in parsed.values())),
+        candidates=tuple(sorted(f"{disk.device} ({gib(disk.size)}, {_describe(disk)})" for disk in parsed.values())),
     )
 
 
@@ -246,13 +246,13 @@ def _disk(output: _Output, tree: Mapping[str, Any], common: Disk) -> Disk:
         size=number(tree["size"]),
         content=content,
         unfinished=unfinished,
-        bare=tree["type"] == "loop" and output.sections["partscan"] != ["1"],
+        ignores_partitions=tree["type"] == "loop" and output.sections["partscan"] != ["1"],
         uuid=uuid,
         mounts=mounts,
         options=options if is_mounted else "",
         fstab=fstab,
-        entered=line(next(iter(foreign), "")),
-        taken=common.under if any(output.sections["mount"]) and not is_mounted else "",
+        foreign_fstab_entry=line(next(iter(foreign), "")),
+        foreign_mount=common.current_filesystem if any(output.sections["mount"]) and not is_mounted else "",
         system=any(mount in _SYSTEM for mount in mounts),
         shared=next((group for name, group in output.rows("pvs") if group in groups and name not in names), ""),
     )

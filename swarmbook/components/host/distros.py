@@ -41,7 +41,7 @@ class Family:
         upgrade: Installs the pending updates.
         engine_upgrade: Prints the engine version that :attr:`upgrade` would install; nothing if it would not change.
         install: Installs ``"$@"``.
-        lists: A path whose modification time is that of the package lists.
+        package_lists: A path whose modification time is that of the package lists.
     """
 
     name: str
@@ -53,7 +53,7 @@ class Family:
     upgrade: Script
     engine_upgrade: Script
     install: Script
-    lists: str
+    package_lists: str
 
     def packages(self, purposes: Iterable[str]) -> tuple[str, ...]:
         """List the package names for the given purposes, without duplicates."""
@@ -97,7 +97,7 @@ FAMILIES: Mapping[str, Family] = {
         ),
         engine_upgrade=sh("apt-get -s upgrade --with-new-pkgs | awk '/^Inst docker(.io|-ce) / { print substr($4, 2) }'"),
         install=sh('DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends -- "$@"'),
-        lists="/var/lib/apt/lists",
+        package_lists="/var/lib/apt/lists",
     ),
     "rhel": Family(
         "rhel",
@@ -112,7 +112,7 @@ FAMILIES: Mapping[str, Family] = {
         upgrade=sh("dnf -q -y upgrade"),
         engine_upgrade=sh("dnf -q -C list --upgrades docker-ce 2>/dev/null | awk '/^docker-ce[.]/ { print $2 }'"),
         install=sh('dnf -q -y install --setopt=install_weak_deps=False -- "$@"'),
-        lists="/var/cache/dnf",
+        package_lists="/var/cache/dnf",
     ),
 }  # fmt: skip
 

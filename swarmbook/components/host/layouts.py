@@ -38,14 +38,14 @@ class Layout:
     Args:
         name: The value of the parameter ``storage_layout``.
         layers: The layers, from the disk upwards.
-        needs: The required kernel features (see :attr:`swarmbook.components.host.disk_probe.Disk.kernel`).
+        kernel_features: The required kernel features (see :attr:`swarmbook.components.host.disk_probe.Disk.kernel`).
         tools: The required packages (purposes in :class:`swarmbook.components.host.distros.Family`).
         options: The mount options; empty if the layout has no file system.
     """
 
     name: str
     layers: tuple[str, ...]
-    needs: frozenset[str]
+    kernel_features: frozenset[str]
     tools: tuple[str, ...]
     options: str
 
@@ -120,7 +120,7 @@ def choose(requested: str, kernel: Sequence[str], content: Sequence[str], unfini
     if requested != "auto":
         return LAYOUTS[requested]
     started = matching(content)
-    supported = [layout for layout in map(LAYOUTS.__getitem__, AUTO) if layout.needs <= set(kernel)]
+    supported = [layout for layout in map(LAYOUTS.__getitem__, AUTO) if layout.kernel_features <= set(kernel)]
     complete = [
         layout for layout in started if complete_layers(content, unfinished) in (layout.layers, layout.layers[1:])
     ]

@@ -91,18 +91,18 @@ class AddedPackages:
         packages: How to uninstall each package: ``purge``, or ``remove``, which keeps its configuration.
         files: The package manager's files, such as repository definitions and keys.
         changed: One modified configuration file for each package that has any.
-        claimed: The packages that someone else has since installed explicitly.
-        uses: The disks that use each file system or volume type.
-        undone: The kernel's name for the disk whose layout is being removed.
+        manually_installed: The packages that someone else has since installed explicitly.
+        disks_by_type: The disks that use each file system or volume type.
+        removed_disk: The kernel's name for the disk whose layout is being removed.
     """
 
     family: str = ""
     packages: Mapping[str, str] = field(default_factory=dict)
     files: tuple[str, ...] = ()
     changed: Mapping[str, str] = field(default_factory=dict)
-    claimed: tuple[str, ...] = ()
-    uses: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    undone: str = ""
+    manually_installed: tuple[str, ...] = ()
+    disks_by_type: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    removed_disk: str = ""
 
 
 _PACKAGE = re.compile(r"[A-Za-z0-9][A-Za-z0-9+._-]*(:[a-z0-9-]+)?")
@@ -278,13 +278,16 @@ def packages_to_keep(added: AddedPackages, engine: Iterable[str], why: str) -> d
     reasons = {}
     for package in added.packages:
         disks = [
-            each for kind in _NEEDED_FOR.get(package, ()) for each in added.uses.get(kind, ()) if each != added.undone
+            each
+            for kind in _NEEDED_FOR.get(package, ())
+            for each in added.disks_by_type.get(kind, ())
+            if each != added.removed_disk
         ]
         if why and package in engine:
             reasons[package] = why
         elif disks:
             reasons[package] = f"for {', '.join(dict.fromkeys(disks))}"
-        elif package in added.claimed:
+        elif package in added.manually_installed:
             reasons[package] = "because it was later installed explicitly"
         elif package in added.changed:
             reasons[package] = f"{added.changed[package]} was changed"

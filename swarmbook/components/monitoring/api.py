@@ -12,7 +12,7 @@ import requests
 
 from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.base.sanitize import plain_data
-from swarmbook.base.translate import describe_error, foreign
+from swarmbook.base.translate import describe_error, is_external
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import monitoring_service
 from swarmbook.components.galera.sql import container_address_probe
@@ -80,7 +80,7 @@ class Prometheus:
             answer = self._session.get(f"{self._base}/{path}", params=query, timeout=_TIMEOUT_S)
             text = answer.text
         except Exception as error:
-            if not foreign(error):
+            if not is_external(error):
                 raise
             raise WorldError(
                 f"Prometheus on {self.node} does not respond",

@@ -135,7 +135,7 @@ def document(
             "restart_policy": {"condition": "any", "delay": "2s"},
             "update_config": {"parallelism": 1, "order": "stop-first", "failure_action": "pause", "monitor": "1s"},
         }
-        return stack.stamp(
+        return stack.with_spec_labels(
             cluster,
             {
                 "image": tags[image],

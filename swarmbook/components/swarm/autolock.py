@@ -17,7 +17,7 @@ from swarmbook.params import Params
 KEY = "swarm-unlock-key"
 
 
-def key_is_kept(book: Book, manager: str) -> bool:
+def is_unlock_key_saved(book: Book, manager: str) -> bool:
     """Tell whether the cluster's folder holds the swarm's current unlock key.
 
     The stored key can be outdated after an interrupted or manual rotation. ``manager`` must be an unlocked manager of a
@@ -81,7 +81,7 @@ def unlock_manager(book: Book, name: str) -> None:
     if engine.info().swarm is not SwarmState.LOCKED:
         return
     refuse_key_to_worker(book.params, name)
-    stored_keys = [book.cluster.secret(KEY), *book.cluster.earlier(KEY)] if _key_file_exists(book) else []
+    stored_keys = [book.cluster.secret(KEY), *book.cluster.previous_secret(KEY)] if _key_file_exists(book) else []
     for key in stored_keys:
         try:
             unlock(engine, key)

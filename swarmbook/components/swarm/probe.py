@@ -17,7 +17,7 @@ NOT_INSTALLED = "not installed"
 
 
 @dataclass(frozen=True)
-class Local:
+class LocalSwarmState:
     """A node's own view of its swarm membership.
 
     Args:
@@ -29,8 +29,8 @@ class Local:
         heartbeat_s: The swarm's heartbeat period in seconds; 0 if the node does not know it.
         error: The swarm error that its engine reports.
         routes: The networks of its interfaces.
-        answers: Whether its engine responded.
-        silence: The state of an unresponsive engine: ``stopped``, ``not installed``, or its systemd state.
+        responds: Whether its engine responded.
+        engine_state: The state of an unresponsive engine: ``stopped``, ``not installed``, or its systemd state.
         foreign: Whether its swarm is one that swarmbook did not create.
         unrecorded: Whether its swarm is the cluster's, but the node has no record of it.
         certificate_days: The validity of new swarm node certificates; 0 if the node does not know it.
@@ -44,8 +44,8 @@ class Local:
     heartbeat_s: float = 0
     error: str = ""
     routes: tuple[str, ...] = ()
-    answers: bool = True
-    silence: str = ""
+    responds: bool = True
+    engine_state: str = ""
     foreign: bool = False
     unrecorded: bool = False
     certificate_days: float = 0
@@ -60,15 +60,17 @@ def _describe_unit(unit: Sequence[str]) -> str:
     return {"inactive": "stopped", "active": "running, but unresponsive"}.get(state, state)
 
 
-def _parse_local(facts: Facts) -> Local:
+def _parse_local(facts: Facts) -> LocalSwarmState:
     text = "".join(facts["swarm"])
     if not text.startswith("{"):
-        return Local(SwarmState.NONE, error=line(text), answers=False, silence=_describe_unit(facts["unit"]))
+        return LocalSwarmState(
+            SwarmState.NONE, error=line(text), responds=False, engine_state=_describe_unit(facts["unit"])
+        )
     swarm: dict[str, Any] = json.loads(text)
     node, known = str(swarm.get("NodeID") or ""), swarm.get("Cluster") or {}
     cluster = str(known.get("ID") or "")
     spec = known.get("Spec") or {}
-    return Local(
+    return LocalSwarmState(
         SwarmState.read(str(swarm["LocalNodeState"] or "inactive")),
         node_id(node) if node else "",
         swarm.get("ControlAvailable") is True,
@@ -84,7 +86,7 @@ def _parse_local(facts: Facts) -> Local:
 
 
 #: A node's own view of its swarm membership.
-LOCAL: Probe[Local] = Probe(
+LOCAL: Probe[LocalSwarmState] = Probe(
     sh(
         "docker info --format '{{json .Swarm}}' 2>&1 | as swarm; "
         "systemctl show -p LoadState -p ActiveState docker.service 2>/dev/null | as unit; "

@@ -54,7 +54,7 @@ def _yaml(document: Mapping[str, Any]) -> str:
     return yaml.dump(dict(document), Dumper=_DockerDumper, sort_keys=False)
 
 
-def stamp(cluster: str, service: Mapping[str, Any]) -> dict[str, Any]:
+def with_spec_labels(cluster: str, service: Mapping[str, Any]) -> dict[str, Any]:
     """Return the service with two labels added: the cluster's name, and the hash of the service's definition."""
     digest = hashlib.sha256(json.dumps(service, sort_keys=True).encode()).hexdigest()[:16]
     deploy = {**service.get("deploy", {}), "labels": {SPEC_LABEL: digest, CLUSTER_LABEL: cluster}}

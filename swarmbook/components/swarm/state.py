@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, OutOfOrder, WaitTimeout, WorldError
-from swarmbook.base.text import subject
+from swarmbook.base.text import join_with_verb
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.shared_probes import ask_cached
 from swarmbook.components.preconditions import no_leader, trusted_manager
-from swarmbook.components.swarm.autolock import key_is_kept
-from swarmbook.components.swarm.probe import LISTING, LOCAL, NOT_INSTALLED, Local
+from swarmbook.components.swarm.autolock import is_unlock_key_saved
+from swarmbook.components.swarm.probe import LISTING, LOCAL, NOT_INSTALLED, LocalSwarmState
 from swarmbook.docker.types import SwarmNode
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
@@ -44,15 +44,15 @@ class Swarm:
         id: The swarm's ID; empty if there is no swarm.
         autolock: Whether managers are locked when their engine starts.
         heartbeat_s: The nodes' heartbeat period, in seconds.
-        key_is_kept: Whether the cluster's folder holds the current unlock key.
+        unlock_key_saved: Whether the cluster's folder holds the current unlock key.
     """
 
-    local: Mapping[str, Local]
+    local: Mapping[str, LocalSwarmState]
     nodes: Mapping[str, SwarmNode] = field(default_factory=dict)
     id: str = ""
     autolock: bool = False
     heartbeat_s: float = 0
-    key_is_kept: bool = False
+    unlock_key_saved: bool = False
 
     def node(self, name: str) -> SwarmNode | None:
         """Return the manager's entry for a node, looked up by the ID that the node itself reports."""
@@ -68,28 +68,28 @@ def observe(book: Book, *, fresh: bool = False) -> Swarm:
         WorldError: The swarm has no leader, or an engine is locked or has an expired certificate.
     """
     local = book.fleet.each(lambda host: host.ask(LOCAL) if fresh else ask_cached(book, host, LOCAL))
-    if any(not view.answers for view in local.values()):
+    if any(not view.responds for view in local.values()):
         raise _unresponsive_error(local)
     return read(book, local)
 
 
-def _unresponsive_error(local: Mapping[str, Local]) -> OutOfOrder:
-    unresponsive = {name: view for name, view in local.items() if not view.answers}
+def _unresponsive_error(local: Mapping[str, LocalSwarmState]) -> OutOfOrder:
+    unresponsive = {name: view for name, view in local.items() if not view.responds}
     names = ", ".join(unresponsive)
-    missing = any(view.silence == NOT_INSTALLED for view in unresponsive.values())
+    missing = any(view.engine_state == NOT_INSTALLED for view in unresponsive.values())
     return OutOfOrder(
         f"Docker is not installed on {names}; run notebook 03 first"
         if missing
         else f"Docker is not running on {names}",
         where=names,
         wanted="a running Docker Engine",
-        seen="\n".join(f"{name}: {view.silence}: {view.error}" for name, view in unresponsive.items()),
+        seen="\n".join(f"{name}: {view.engine_state}: {view.error}" for name, view in unresponsive.items()),
         next="swarmbook run PARAMS --from 03",
         code=None if missing else Code.ENGINE_STOPPED,
     )
 
 
-def read(book: Book, local: Mapping[str, Local]) -> Swarm:
+def read(book: Book, local: Mapping[str, LocalSwarmState]) -> Swarm:
     """Combine the nodes' own views with a manager's list of nodes. All engines in ``local`` must have responded.
 
     Raises:
@@ -104,7 +104,7 @@ def read(book: Book, local: Mapping[str, Local]) -> Swarm:
         stranded = [name for name, view in local.items() if view.state is not SwarmState.INACTIVE]
         if stranded:
             raise ForeignData(
-                f"{subject(stranded, 'belongs', 'belong')} to a swarm that has no manager among this cluster's nodes",
+                f"{join_with_verb(stranded, 'belongs', 'belong')} to a swarm that has no manager among this cluster's nodes",
                 where=", ".join(stranded),
                 wanted="no swarm, or a swarm with a manager among the nodes",
                 seen=_describe_states(stranded, local),
@@ -117,23 +117,23 @@ def read(book: Book, local: Mapping[str, Local]) -> Swarm:
     foreign = [name for name, view in local.items() if view.state is SwarmState.ACTIVE and view.id not in nodes]
     if foreign:
         raise ForeignData(
-            f"{subject(foreign, 'belongs', 'belong')} to another swarm",
+            f"{join_with_verb(foreign, 'belongs', 'belong')} to another swarm",
             where=", ".join(foreign),
             wanted=f"the swarm of {manager}",
             seen=", ".join(f"{name}: node id {local[name].id}" for name in foreign),
             next=f"to leave that swarm: swarmbook ssh {foreign[0]} docker swarm leave --force",
         )
     view = local[manager]
-    key = view.autolock and key_is_kept(book, manager)
+    key = view.autolock and is_unlock_key_saved(book, manager)
     return Swarm(local, nodes, view.swarm, view.autolock, view.heartbeat_s, key)
 
 
-def _after_election(book: Book, manager: str) -> Local:
+def _after_election(book: Book, manager: str) -> LocalSwarmState:
     """Query a manager again after a leader election.
 
     Without a leader, a manager reports neither the swarm's ID nor its settings, as if there were no swarm.
     """
-    view = Local()
+    view = LocalSwarmState()
 
     def knows_swarm() -> tuple[bool, str]:
         nonlocal view
@@ -182,7 +182,7 @@ def list_nodes(book: Book, manager: str) -> tuple[SwarmNode, ...]:
     return found
 
 
-def _inactive_error(names: list[str], local: Mapping[str, Local]) -> WorldError:
+def _inactive_error(names: list[str], local: Mapping[str, LocalSwarmState]) -> WorldError:
     """Build the error for nodes that belong to a swarm but are not active in it.
 
     Leaving the swarm would destroy state that can still be repaired.
@@ -200,7 +200,7 @@ def _inactive_error(names: list[str], local: Mapping[str, Local]) -> WorldError:
     )
 
 
-def _describe_states(names: list[str], local: Mapping[str, Local]) -> str:
+def _describe_states(names: list[str], local: Mapping[str, LocalSwarmState]) -> str:
     return "\n".join(
         f"{name}: {local[name].state}" + (f": {local[name].error}" if local[name].error else "") for name in names
     )

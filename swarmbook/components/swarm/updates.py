@@ -30,4 +30,4 @@ class Updates:
     def _is_finished(self, service: Service) -> bool:
         if service.update:
             return service.update in ("completed", "rollback_completed")
-        return not service.rolls or time.monotonic() - self._requested_at > _START_TIMEOUT_S
+        return not service.replaces_containers or time.monotonic() - self._requested_at > _START_TIMEOUT_S

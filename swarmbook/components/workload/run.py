@@ -35,10 +35,10 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class WorkloadResult:
-    """A completed workload run: its journal folder, its counters (``seen``) and its figures."""
+    """A completed workload run: its journal folder, its counters (``counters``) and its figures."""
 
     folder: Path
-    seen: Counters
+    counters: Counters
     figures: Figures
 
 
@@ -116,7 +116,7 @@ def draw_workload(counters: Counters, last_s: float = 0.0, title: str = "Commits
     begin = max(0.0, counters.seconds - last_s) if last_s else 0.0
     width, intervals = columns(counters.commits, begin, counters.seconds)
     points = [(each.begin, each.per_second, each.median_s, each.slowest_s) for each in intervals]
-    changes = list(writers(counters.met))
+    changes = list(writers(counters.writer_sessions))
     shown = [
         (max(at, begin), member)
         for number, (at, member) in enumerate(changes)
@@ -180,10 +180,10 @@ def _rows(member: str, acknowledged: int, verdict: Verdict | str) -> list[Check]
     expected = f"{acknowledged}, each once"
     if isinstance(verdict, str):
         return [equal(member, "commits acknowledged, and there", expected, f"no answer: {verdict}")]
-    unknown = verdict.unknown_there + verdict.unknown_not
+    unknown = verdict.unknown_present + verdict.unknown_absent
     problems = [
         *_describe_transfers("missing", verdict.lost),
-        *_describe_transfers("duplicated", verdict.twice),
+        *_describe_transfers("duplicated", verdict.duplicated),
         *_describe_transfers("present, but never sent with these values", verdict.unexpected),
     ]
     return [
@@ -192,7 +192,7 @@ def _rows(member: str, acknowledged: int, verdict: Verdict | str) -> list[Check]
         ),
         Check(
             member, "commits of unknown outcome", "there or not",
-            f"{unknown}: {verdict.unknown_there} present, {verdict.unknown_not} absent", True
+            f"{unknown}: {verdict.unknown_present} present, {verdict.unknown_absent} absent", True
         ),
         equal(member, "accounts together", TOTAL, verdict.total),
         equal(

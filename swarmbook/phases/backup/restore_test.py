@@ -46,12 +46,12 @@ class TableReport:
     """The ``CHECK TABLE`` results (``OK`` for a healthy table) and the checksums, by table name."""
 
     tables: Mapping[str, str]
-    sums: Mapping[str, str]
+    checksums: Mapping[str, str]
 
     @property
     def problems(self) -> dict[str, str]:
         """The damaged or unreadable tables, each with the reason."""
-        unread = {name: "it could not be read" for name, value in self.sums.items() if value == "NULL"}
+        unread = {name: "it could not be read" for name, value in self.checksums.items() if value == "NULL"}
         return unread | {name: message for name, message in self.tables.items() if message != "OK"}
 
 
@@ -104,8 +104,8 @@ def parse_table_report(facts: Facts) -> TableReport:
 
 def compare_checksums(restored: TableReport, live: TableReport) -> tuple[int, list[str]]:
     """Compare the application tables' checksums. Return the number that match, and the names that differ."""
-    names = {name for name in (*restored.sums, *live.sums) if not name.startswith(_SYSTEM_SCHEMAS)}
-    different = sorted(name for name in names if restored.sums.get(name) != live.sums.get(name))
+    names = {name for name in (*restored.checksums, *live.checksums) if not name.startswith(_SYSTEM_SCHEMAS)}
+    different = sorted(name for name in names if restored.checksums.get(name) != live.checksums.get(name))
     return len(names) - len(different), different
 
 
@@ -177,7 +177,8 @@ def prove(book: Book) -> Table | list[Check]:
     book.keep_files(
         {
             "backup-tables.json": json.dumps(
-                {"snapshot": snapshot.id, "position": snapshot.position, "checksums": dict(restored.sums)}, indent=2
+                {"snapshot": snapshot.id, "position": snapshot.position, "checksums": dict(restored.checksums)},
+                indent=2,
             )
             + "\n"
         }

@@ -57,7 +57,7 @@ class Agents:
         specs: The definition hash of each service in the stack.
         secrets: The names of the swarm's secrets.
         leader: The Raft leader; empty if there is none.
-        let_in: Whether Consul accepts the management token. Assumed to be true while there is no leader.
+        token_accepted: Whether Consul accepts the management token. Assumed to be true while there is no leader.
         tokens: The fingerprints of the existing tokens.
         keys: The fingerprints of the gossip keys that the agents accept; empty if Consul does not report them.
         managers: The swarm managers, each of which runs a server.
@@ -70,7 +70,7 @@ class Agents:
     specs: Mapping[str, str] = field(default_factory=dict)
     secrets: frozenset[str] = frozenset()
     leader: str = ""
-    let_in: bool = True
+    token_accepted: bool = True
     tokens: frozenset[str] = frozenset()
     keys: frozenset[str] = frozenset()
     managers: tuple[str, ...] = ()
@@ -168,16 +168,16 @@ class Deploy(Step[Agents, DesiredConsul]):
         )
         if seen.leader and new_key:
             changes.append(Change("cluster", Action.GOSSIP_KEY))
-        if not seen.let_in:
+        if not seen.token_accepted:
             changes.append(Change("cluster", Action.TOKEN, (_MANAGEMENT,)))
         for name, token in wanted.tokens.items():
-            if token.mark not in seen.tokens:
+            if token.fingerprint not in seen.tokens:
                 changes.append(Change("cluster", Action.TOKEN, (name,)))
             elif has_replaced_token(token, seen.tokens):
                 changes.append(Change("cluster", Action.REMOVE_TOKEN, (name,)))
         if old := stack.replaced_secrets(seen.secrets, wanted.secrets):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
-        return changes + replacements(wanted.replacing)
+        return changes + replacements(wanted.rotating_cas)
 
     def apply(self, book: Book, wanted: DesiredConsul, seen: Agents, changes: list[Change]) -> None:
         manager = require_swarm(book)
@@ -241,11 +241,11 @@ class Deploy(Step[Agents, DesiredConsul]):
                 equal(name, "agent runs", f"{STACK}_{role}", state.running or "none"),
                 equal(name, f"files in {FOLDER} that differ", "none", " ".join(sorted(stale)) or "none"),
             ]
-        known = [token for token in wanted.tokens.values() if token.mark in seen.tokens]
+        known = [token for token in wanted.tokens.values() if token.fingerprint in seen.tokens]
         return [
             *rows,
             *version_check(seen.version),
-            *raft_check(seen.version, wanted.configs, wanted.open_raft),
+            *raft_check(seen.version, wanted.configs, wanted.raft_risk_accepted),
             Check("cluster", "raft leader", "one", seen.leader or "none", bool(seen.leader)),
             equal("cluster", "tokens and policies", len(wanted.tokens), len(known)),
             # Consul does not list the keys while an agent is down.
@@ -301,7 +301,7 @@ def _refuse_taken_ports(name: str, state: NodeState, config: Mapping[str, Any]) 
 
 
 def _refuse_version(desired: DesiredConsul, agents: Agents) -> None:
-    refuse_open_raft(agents.version, desired.configs, desired.open_raft)
+    refuse_open_raft(agents.version, desired.configs, desired.raft_risk_accepted)
     refuse_version_change(agents.version, agents.deployed, desired.version_requested)
 
 

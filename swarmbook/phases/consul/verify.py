@@ -26,9 +26,9 @@ class _Answers(NamedTuple):
     """
 
     leader: str
-    own: Mapping[str, Any]
+    agent_info: Mapping[str, Any]
     stored: str
-    stranger: int
+    anonymous_status: int
     state: NodeState
 
 
@@ -66,7 +66,8 @@ def prove(book: Book) -> CheckTable:
     finally:
         first.request("DELETE", f"kv/{key}")
     book.transcript.deployed(
-        reported_material(name, Kind.SERVER, "consul", str(answer.own["Version"])) for name, answer in answers.items()
+        reported_material(name, Kind.SERVER, "consul", str(answer.agent_info["Version"]))
+        for name, answer in answers.items()
     )
     leader = answers[servers[0]].leader
     rows = []
@@ -78,16 +79,16 @@ def prove(book: Book) -> CheckTable:
             read_back = "the same" if answer.stored == value else answer.stored
             rows.append(equal(name, "follows leader", leader or "one leader", answer.leader or "none"))
             rows.append(equal(name, "KV write read back", "the same", read_back))
-        listens = " ".join(sorted({a.rpartition("://")[2] for a in answer.own.get("DNSAddrs") or []}))
+        listens = " ".join(sorted({a.rpartition("://")[2] for a in answer.agent_info.get("DNSAddrs") or []}))
         nameservers = answer.state.nameservers
         rows += [
             equal(
                 name,
                 "TLS to servers, verify_server_hostname",
                 "true",
-                str(verifies_servers(answer.own)).lower(),
+                str(verifies_servers(answer.agent_info)).lower(),
             ),
-            equal(name, "a stranger reads KV", 403, answer.stranger),
+            equal(name, "a stranger reads KV", 403, answer.anonymous_status),
             equal(name, "DNS listens on", f"{address}:53", listens),
             Check(name, "the node's own resolv.conf", "not ours", " ".join(nameservers), address not in nameservers),
         ]

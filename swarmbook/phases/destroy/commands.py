@@ -119,8 +119,8 @@ def _remove_packages(change: Change, installation: Installation) -> list[Script]
         removal_script(
             installation.family,
             packages,
-            installation.kept,
-            [file for file in installation.lists if file in change.names],
+            installation.keep_config_of,
+            [file for file in installation.repository_files if file in change.names],
         )
     ]
 

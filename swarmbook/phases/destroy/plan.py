@@ -32,12 +32,12 @@ def refuse_taken(host: str, disk: Disk) -> None:
 
     That file system must be unmounted first.
     """
-    if disk.taken:
+    if disk.foreign_mount:
         raise WorldError(
             f"another file system is mounted at {MOUNT_POINT} on {host}; nothing was removed",
             where=f"{host}: {MOUNT_POINT}",
             wanted="the file system that swarmbook created, or no mount",
-            seen=disk.taken,
+            seen=disk.foreign_mount,
             next=f"swarmbook ssh {host} umount {MOUNT_POINT}; or, to keep the disk layout, set undo_storage: false",
             code=Code.MOUNT_POINT_TAKEN,
         )
@@ -46,7 +46,7 @@ def refuse_taken(host: str, disk: Disk) -> None:
 def refuse_stopped_engine(host: str, installation: Installation) -> None:
     """Refuse to continue if a stopped engine also holds the owner's objects, because swarmbook's cannot be listed."""
     # If only the record is left, an earlier run has already removed swarmbook's objects and restored the engine.
-    if installation.up or set(installation.files) <= {RECORD} or _state_to_restore(installation).ours:
+    if installation.engine_running or set(installation.files) <= {RECORD} or _state_to_restore(installation).ours:
         return
     raise WorldError(
         f"Docker is not running on {host}, so the objects that swarmbook created cannot be listed; nothing was removed",
@@ -63,19 +63,19 @@ def _state_to_restore(installation: Installation) -> EngineBefore:
     This is its original state, unless the owner has added objects since. Without a record, assume that the engine was
     running and held the owner's objects.
     """
-    before = installation.before or EngineBefore.RUNNING
-    if before.ours and installation.theirs:
+    before = installation.engine_before or EngineBefore.RUNNING
+    if before.ours and installation.user_objects:
         return EngineBefore.RUNNING if installation.running else EngineBefore.HELD
     return before
 
 
 def engine_stays(installation: Installation) -> str:
     """Return the reason why a node's engine stays installed, or an empty string."""
-    if not set(installation.files) - {RECORD} and installation.before is None:
-        return "" if not installation.theirs else "because it contains other objects"
+    if not set(installation.files) - {RECORD} and installation.engine_before is None:
+        return "" if not installation.user_objects else "because it contains other objects"
     if _state_to_restore(installation) is EngineBefore.ABSENT:
         return ""
-    return "because it contains other objects" if installation.theirs else "because it was already installed"
+    return "because it contains other objects" if installation.user_objects else "because it was already installed"
 
 
 def _without_task_ids(containers: Iterable[str]) -> tuple[str, ...]:
@@ -108,15 +108,17 @@ def plan_destroy(installations: Mapping[str, Installation]) -> list[Change]:
             changes.append(Change(host, Action.REMOVE_FILES, installation.files))
         if installation.host_rules:
             changes.append(Change(host, Action.CLOSE_PORTS, installation.host_rules))
-        if installation.wall:  # only after the services that it protects are gone
+        if installation.firewall:  # only after the services that it protects are gone
             changes.append(Change(host, Action.REMOVE_WALL, (TABLE, *FILES)))
         if installation.disk:
             changes.append(
-                Change(host, Action.UNDO_LAYOUT, (installation.disk, *installation.layers, *installation.theirs))
+                Change(host, Action.UNDO_LAYOUT, (installation.disk, *installation.layers, *installation.user_objects))
             )
         if installation.family:  # last, because the changes above need these packages
-            stay = "; ".join(f"{package} stays, {why}" for package, why in installation.needed)
+            stay = "; ".join(f"{package} stays, {why}" for package, why in installation.retained_packages)
             changes.append(
-                Change(host, Action.REMOVE_PACKAGES, (*installation.packages, *installation.lists), because=stay)
+                Change(
+                    host, Action.REMOVE_PACKAGES, (*installation.packages, *installation.repository_files), because=stay
+                )
             )
     return [replace(change, word=Word.DESTROY) for change in changes]

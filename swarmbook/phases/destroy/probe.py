@@ -23,49 +23,49 @@ class Installation:
 
     Args:
         services: The names of all of the swarm's services. Only a manager lists them.
-        up: Whether the engine is running. The contents of a stopped engine cannot be listed.
+        engine_running: Whether the engine is running. The contents of a stopped engine cannot be listed.
         swarm: Whether the node is in a swarm that swarmbook created.
         containers: The containers that have the cluster's label, and those of the swarm's tasks.
         volumes: The volumes that have the cluster's label, and those of swarmbook's stacks.
         images: The tags of the images that swarmbook sent.
         data: The member's data folder, if it exists and has swarmbook's marker.
         files: swarmbook's files and folders.
-        before: The engine's state before swarmbook configured it; None if there is no record.
+        engine_before: The engine's state before swarmbook configured it; None if there is no record.
         disk: The second disk, if it has a swarmbook layout that is to be removed.
         layers: The layers on that disk.
-        theirs: The owner's containers, volumes and images in the engine.
+        user_objects: The owner's containers, volumes and images in the engine.
         running: Whether one of the owner's containers is running.
         mounts: File systems below the engine's directories that the engine did not mount.
-        wall: Whether any part of swarmbook's firewall is installed.
+        firewall: Whether any part of swarmbook's firewall is installed.
         host_rules: Rules that swarmbook added to the host's own firewall.
         packages: The packages to remove, of those that swarmbook installed.
-        kept: The packages whose configuration files are kept.
-        needed: The packages that stay installed, each with the reason.
-        lists: The package manager's files to remove.
+        keep_config_of: The packages whose configuration files are kept.
+        retained_packages: The packages that stay installed, each with the reason.
+        repository_files: The package manager's files to remove.
         family: The OS family; empty if no packages are to be removed.
         other_cluster: The name of a different cluster that the node belongs to. Nothing is removed from such a node.
     """
 
     services: tuple[str, ...] = ()
-    up: bool = False
+    engine_running: bool = False
     swarm: bool = False
     containers: tuple[str, ...] = ()
     volumes: tuple[str, ...] = ()
     images: tuple[str, ...] = ()
     data: str = ""
     files: tuple[str, ...] = ()
-    before: EngineBefore | None = None
+    engine_before: EngineBefore | None = None
     disk: str = ""
     layers: tuple[str, ...] = ()
-    theirs: tuple[str, ...] = ()
+    user_objects: tuple[str, ...] = ()
     running: bool = False
     mounts: tuple[str, ...] = ()
-    wall: bool = False
+    firewall: bool = False
     host_rules: tuple[str, ...] = ()
     packages: tuple[str, ...] = ()
-    kept: tuple[str, ...] = ()
-    needed: tuple[tuple[str, str], ...] = ()
-    lists: tuple[str, ...] = ()
+    keep_config_of: tuple[str, ...] = ()
+    retained_packages: tuple[tuple[str, str], ...] = ()
+    repository_files: tuple[str, ...] = ()
     family: str = ""
     other_cluster: str = ""
 
@@ -169,7 +169,7 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         theirs += [f"{name(kept)} in {MOUNT_POINT}" for kept in facts["kept"] if kept and kept not in known]
         return Installation(
             services=names(facts["services"]) if our_swarm else (),
-            up=any(facts["up"]),
+            engine_running=any(facts["up"]),
             swarm=SwarmState.read("".join(facts["swarm"]) or "none") not in _NOT_IN_SWARM and our_swarm,
             # Sort every list: an approval covers exactly the listed items, whatever order the engine returns.
             containers=tuple(sorted(ours["container"])),
@@ -177,11 +177,11 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
             images=tuple(sorted(ours["image"])),
             data=data if facts["data"] else "",
             files=tuple(path for path in ENGINE_FILES if path in facts["files"]),
-            before=EngineBefore(engine) if engine else None,
-            theirs=tuple(sorted(theirs)),
+            engine_before=EngineBefore(engine) if engine else None,
+            user_objects=tuple(sorted(theirs)),
             running=running,
             mounts=tuple(mount for mount in facts["mounts"] if _is_foreign_mount(mount)),
-            wall=any(facts["wall"]),
+            firewall=any(facts["wall"]),
             host_rules=read_host_firewall(facts).ours,
         )
 

@@ -65,7 +65,9 @@ def _with_disk(book: Book, host: Host, installation: Installation) -> Installati
         disk = host.ask(second_disk(named))
         # A partition is recognized by its name. A whole-disk file system has only a generic label, so it needs more
         # evidence.
-        if layouts.matching(disk.content) and (disk.content[0] == layouts.TABLE or disk.bare or disk.guard):
+        if layouts.matching(disk.content) and (
+            disk.content[0] == layouts.TABLE or disk.ignores_partitions or disk.has_mount_dependency
+        ):
             refuse_taken(host.name, disk)
             return replace(installation, disk=disk.device, layers=tuple(disk.content))
     return installation
@@ -89,9 +91,9 @@ def _with_packages(book: Book, host: Host, installation: Installation) -> Instal
     return replace(
         installation,
         packages=removable,
-        kept=tuple(package for package, how in added.packages.items() if how == "remove"),
-        needed=tuple(sorted(retained.items())),
-        lists=() if why else added.files,
+        keep_config_of=tuple(package for package, how in added.packages.items() if how == "remove"),
+        retained_packages=tuple(sorted(retained.items())),
+        repository_files=() if why else added.files,
         family=added.family,
     )
 
@@ -158,7 +160,7 @@ class Destroy(Step[Mapping[str, Installation], None]):
                 lambda host: _wait_for_no_tasks(
                     host, _RUNNING_TASKS, "have stopped", "to kill the remaining containers: swarmbook destroy PARAMS"
                 ),
-                [host for host, installation in seen.items() if installation.up],
+                [host for host, installation in seen.items() if installation.engine_running],
             )
 
         def apply_to_host(host: Host) -> None:

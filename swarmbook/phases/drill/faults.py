@@ -19,24 +19,24 @@ class Fault:
     """A fault that a drill can inject.
 
     Args:
-        what: Its title.
-        act: Injects the fault, reverts whatever does not recover by itself, and returns the nodes whose members must
+        description: Its title.
+        inject: Injects the fault, reverts whatever does not recover by itself, and returns the nodes whose members must
             be seen to stop serving. If there are none, it proves itself that the fault took hold.
         seconds: The duration of the workload.
-        seen: The symptoms that operators and applications observe.
-        book: The automatic recovery.
-        you: The manual action that is required.
-        wanted_s: The target for the longest time without a commit; None if there is no target.
+        symptoms: The symptoms that operators and applications observe.
+        automatic_recovery: The automatic recovery.
+        manual_action: The manual action that is required.
+        target_s: The target for the longest time without a commit; None if there is no target.
         limit_s: A longer time without a commit fails the drill; None if the fault takes the majority or is exempt.
     """
 
-    what: str
-    act: Callable[[DrillLab], Iterable[str]]
+    description: str
+    inject: Callable[[DrillLab], Iterable[str]]
     seconds: float
-    seen: str
-    book: str
-    you: str = "None."
-    wanted_s: float | None = None
+    symptoms: str
+    automatic_recovery: str
+    manual_action: str = "None."
+    target_s: float | None = None
     limit_s: float | None = MAX_PAUSE_S
 
 
@@ -184,7 +184,7 @@ FAULTS: Mapping[str, Fault] = {
         "Planned writer switchover", _switch, 20,
         "Writes pause briefly. Clients of the old writer are disconnected and must reconnect.",
         "`swarmbook switch-writer` waits for the chosen member to catch up, and then makes it the writer.",
-        wanted_s=0.5,
+        target_s=0.5,
     ),
     "stop": Fault(
         "The writer shuts down cleanly", partial(_signal_writer, "stop"), 40,
@@ -195,7 +195,7 @@ FAULTS: Mapping[str, Fault] = {
         "The writer is killed", partial(_signal_writer, "kill"), 40,
         "Writes pause until a new writer is elected. A client whose `COMMIT` was interrupted cannot tell whether it succeeded.",
         "The swarm restarts the killed member, which catches up by IST.",
-        wanted_s=2.5,
+        target_s=2.5,
     ),
     "kill-reader": Fault(
         "A reader is killed", partial(_signal_reader, "kill"), 30,
@@ -228,7 +228,7 @@ FAULTS: Mapping[str, Fault] = {
         "Writes pause until a new writer is elected. "
         "Clients that connected through the failed node must use another node.",
         "When the node is back, its member catches up by IST.",
-        wanted_s=8.0,
+        target_s=8.0,
     ),
     "power": Fault(
         "All nodes lose power and restart in random order", _power_off_all, 140,

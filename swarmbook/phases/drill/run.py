@@ -21,7 +21,7 @@ from swarmbook.components.workload.run import WorkloadResult, drop_tables, run_w
 from swarmbook.model.checks import CheckTable
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
-from swarmbook.phases.drill.timeline import Sample, detection_time, overlap, recovery_time, undisturbed
+from swarmbook.phases.drill.timeline import Sample, detection_time, overlap, recovery_time, unaffected_members
 from swarmbook.workload.session import Session
 from swarmbook.workload.tally import Counters
 
@@ -175,12 +175,12 @@ class DrillResult:
 
     Args:
         result: The measurements.
-        ran: The workload's results.
+        workload: The workload's results.
         checks: The acknowledged commits, checked on every member.
     """
 
     result: Result
-    ran: WorkloadResult
+    workload: WorkloadResult
     checks: CheckTable
 
 
@@ -209,7 +209,7 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
     def act() -> None:
         started.append(time.monotonic())
         try:
-            hit.extend(fault.act(lab))
+            hit.extend(fault.inject(lab))
         except Exception as error:  # otherwise the thread would swallow the error
             failed.append(to_swarmbook_error(error))
         ended.append(time.monotonic())
@@ -258,12 +258,14 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
             unhealed = _wait_for_recovery(book)
     wrong += [f"{item.host}, {item.name}: expected {item.wanted}, actual {item.seen}" for item in checks.failed]
     not_done = [f"{error.what}: {error.seen}" for error in failed]
-    not_done += [f"the fault had no effect on the member on {node}" for node in undisturbed(observed, hit, started[0])]
+    not_done += [
+        f"the fault had no effect on the member on {node}" for node in unaffected_members(observed, hit, started[0])
+    ]
     figures = ran.figures
     result = Result(
         name, seed, lab.writer, detection_time(observed, hit, started[0]), figures.gap_s, figures.slowest_s,
         recovery_time(observed, started[0]), figures.acknowledged,
-        figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, overlap(ran.seen.commits),
+        figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, overlap(ran.counters.commits),
         not checks.failed, tuple(wrong), "; ".join(not_done), unhealed,
     )  # fmt: skip
     return DrillResult(result, ran, checks)

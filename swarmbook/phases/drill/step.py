@@ -35,14 +35,14 @@ def parts(book: Book) -> Table:
     return Table(
         ["", "this drill"],
         [
-            ["fault", fault.what],
+            ["fault", fault.description],
             ["current writer", lab.writer],
             ["other member that may be affected", lab.other],
             ["swarm leader", lab.leader],
             ["workload duration", f"{fault.seconds:.0f} s"],
-            ["expected symptoms", fault.seen],
-            ["automatic recovery", fault.book],
-            ["manual action", fault.you],
+            ["expected symptoms", fault.symptoms],
+            ["automatic recovery", fault.automatic_recovery],
+            ["manual action", fault.manual_action],
         ],
     )
 
@@ -74,7 +74,7 @@ def drill(book: Book) -> CheckTable:
 
 def drill_chart(outcome: DrillResult) -> str:
     """Chart the workload during a drill."""
-    return draw_workload(outcome.ran.seen, title=FAULTS[outcome.result.fault].what)
+    return draw_workload(outcome.workload.counters, title=FAULTS[outcome.result.fault].description)
 
 
 def result_checks(result: Result) -> list[Check]:
@@ -82,7 +82,7 @@ def result_checks(result: Result) -> list[Check]:
 
     A check fails if the fault was not injected, writes paused for too long, or the cluster did not fully recover.
     """
-    target_s, limit_s = FAULTS[result.fault].wanted_s, FAULTS[result.fault].limit_s
+    target_s, limit_s = FAULTS[result.fault].target_s, FAULTS[result.fault].limit_s
     in_time = limit_s is None or result.gap_s <= limit_s
     gap = f"{target_s:g} s are wanted" if target_s and in_time else f"at most {limit_s:g} s" if limit_s else "-"
     return [

@@ -26,7 +26,7 @@ class Sample:
     state: str = ""
     size: int = 0
 
-    def is_whole(self, members: int) -> bool:
+    def is_fully_synced(self, members: int) -> bool:
         """Tell whether the member is Synced in a component of all members."""
         return self.state == "Synced" and self.size == members
 
@@ -56,17 +56,17 @@ def detection_time(samples: Mapping[str, Sequence[Sample]], hit: Iterable[str], 
     return min((when - at for when in found if when is not None), default=None)
 
 
-def undisturbed(samples: Mapping[str, Sequence[Sample]], hit: Iterable[str], at: float) -> list[str]:
+def unaffected_members(samples: Mapping[str, Sequence[Sample]], hit: Iterable[str], at: float) -> list[str]:
     """Return the members among ``hit`` for which no sample shows an effect of the fault at time ``at``.
 
     A frozen member gives no samples, so a smaller component on another member also counts.
 
     Example:
-        >>> undisturbed({"sw1": [Sample(1.0), Sample(3.0, "Synced", 1)]}, ["sw1"], 2.0)
+        >>> unaffected_members({"sw1": [Sample(1.0), Sample(3.0, "Synced", 1)]}, ["sw1"], 2.0)
         ['sw1']
     """
     evicted = detection_time(samples, (), at) is not None
-    whole = (name for name in hit if all(each.is_whole(len(samples)) for each in samples[name] if each.at >= at))
+    whole = (name for name in hit if all(each.is_fully_synced(len(samples)) for each in samples[name] if each.at >= at))
     return [] if evicted else list(whole)
 
 
@@ -82,9 +82,9 @@ def recovery_time(samples: Mapping[str, Sequence[Sample]], at: float) -> float |
     latest = 0.0
     for history in samples.values():
         after = [sample for sample in history if sample.at >= at]
-        if not after or not after[-1].is_whole(len(samples)):
+        if not after or not after[-1].is_fully_synced(len(samples)):
             return None
-        unhealthy = [number for number, sample in enumerate(after) if not sample.is_whole(len(samples))]
+        unhealthy = [number for number, sample in enumerate(after) if not sample.is_fully_synced(len(samples))]
         if unhealthy:
             latest = max(latest, after[unhealthy[-1] + 1].at - at)
     return latest

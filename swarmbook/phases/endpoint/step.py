@@ -93,7 +93,7 @@ def desired_endpoint(params: Params, cluster: str, image: str) -> DesiredStack:
         }
         if port := published_port(params, role):
             service["ports"] = [{"target": 3306, "published": port, "protocol": "tcp", "mode": "host"}]
-        services[role] = stack.stamp(cluster, service)
+        services[role] = stack.with_spec_labels(cluster, service)
     document = {
         "version": "3.12",
         "services": services,

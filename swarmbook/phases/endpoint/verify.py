@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from swarmbook.base.errors import OutOfOrder, WaitTimeout, WorldError
-from swarmbook.base.translate import foreign
+from swarmbook.base.translate import is_external
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
@@ -217,7 +217,7 @@ def _try_round_trip(book: Book, run: str) -> Mapping[str, tuple[_Backend, _Backe
                 connection.rollback()
                 cursor.execute(f"DROP DATABASE IF EXISTS {VERIFY_SCHEMA}")
             except Exception as error:  # the session was closed, so the next attempt or notebook 08 drops the schema
-                if not foreign(error):
+                if not is_external(error):
                     raise
 
 

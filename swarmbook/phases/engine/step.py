@@ -10,7 +10,7 @@ from datetime import timedelta
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, ForeignData, SwarmbookError
-from swarmbook.base.text import subject
+from swarmbook.base.text import join_with_verb
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
@@ -117,7 +117,7 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         if engine.swarm is SwarmState.LOCKED:
             refuse_key_to_worker(params, node.name)
         require_supported_engine(node.name, engine.version)
-        refuse_driver(node.name, params.storage_driver, engine.under)
+        refuse_driver(node.name, params.storage_driver, engine.data_filesystem)
         driver = driver_for(params.storage_driver, engine.driver, engine.settings)
         settings = settings_for(params, node, engine.nameservers, driver)
         release = engine.release or {"ID": "debian", "VERSION_CODENAME": "stable"}
@@ -133,7 +133,7 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         changes = []
         for name, engine in seen.items():
             host_changes = _plan(wanted, wanted.targets[name], engine)
-            if engine.active and (host_changes or engine.unread):
+            if engine.active and (host_changes or engine.unloaded_changes):
                 because = "" if host_changes else "an earlier run changed its settings, but stopped before the restart"
                 host_changes.append(Change(name, Action.RESTART, because=because))
             elif not engine.active:
@@ -200,7 +200,7 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
 
     def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Engine] | None) -> Mapping[str, Engine]:
         # Ignore the current data file system: notebook 02 may not have mounted the second disk yet.
-        return {name: replace((seen or {}).get(name) or Engine(), under=()) for name in params.nodes}
+        return {name: replace((seen or {}).get(name) or Engine(), data_filesystem=()) for name in params.nodes}
 
     def forecast(self, ahead: Forecast, seen: Mapping[str, Engine], changes: list[Change]) -> None:
         # An engine that swarmbook never configured contains none of its objects. The contents of a configured but
@@ -209,9 +209,7 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         down = [name for name, engine in seen.items() if engine.drop_in and not engine.api.startswith("answers")]
         locked = [change.host for change in changes if change.action is Action.UNLOCK]
         if locked:
-            ahead.unknown = (
-                f"{subject(locked, 'is', 'are')} locked until notebook 03 has run (swarmbook run PARAMS --only 03)"
-            )
+            ahead.unknown = f"{join_with_verb(locked, 'is', 'are')} locked until notebook 03 has run (swarmbook run PARAMS --only 03)"
         if down:
             ahead.unknown = (
                 f"Docker is unreachable on {', '.join(down)} until notebook 03 has run (swarmbook run PARAMS --only 03)"

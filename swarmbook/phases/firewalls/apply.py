@@ -172,7 +172,7 @@ def unanswered_from(
     return Probe(sh("bash -c @{inner} | as silent", inner=lines(*attempts, sh("wait"))), read)
 
 
-def unanswered(
+def timed_out_ports(
     book: Book, ports: Sequence[Port], within_s: int = _CONNECT_TIMEOUT_S
 ) -> dict[str, frozenset[tuple[str, int]]]:
     """Return, for each node, the other nodes' ports that time out."""
@@ -203,10 +203,10 @@ def require_connectivity(book: Book, ports: Sequence[Port], before: Mapping[str,
 
     try:
         fan_out(log_in, {node.name: node for node in book.nodes}, HOSTS_AT_ONCE)
-        lost = {source: blocked - before[source] for source, blocked in unanswered(book, ports).items()}
+        lost = {source: blocked - before[source] for source, blocked in timed_out_ports(book, ports).items()}
         # A slow node is not a closed port, so retry. Leave half of the time until the rollback for confirming.
         if any(lost.values()):
-            retried = unanswered(book, ports, book.params.wait_timeout // 2)
+            retried = timed_out_ports(book, ports, book.params.wait_timeout // 2)
             lost = {source: blocked & retried[source] for source, blocked in lost.items()}
     except (HostUnreachable, CommandFailed) as error:
         raise _rolled_back_error(error.where or "", "a new SSH login succeeds", error.seen or error.what) from None

@@ -23,7 +23,7 @@ from swarmbook.phases.firewalls.apply import (
     remove_firewall,
     require_connectivity,
     roll_back,
-    unanswered,
+    timed_out_ports,
 )
 from swarmbook.ssh.commands import Script
 
@@ -33,14 +33,14 @@ class DesiredFirewalls:
     """The desired state of the nodes' firewalls.
 
     Args:
-        on: Whether the firewall is enabled.
+        enabled: Whether the firewall is enabled.
         ports: The cluster's ports.
         clients: The networks that may connect to each client port, by port number.
         rules: The nftables rules of each node.
         host_rules: The rules that each node's own firewall needs.
     """
 
-    on: bool
+    enabled: bool
     ports: tuple[Port, ...]
     clients: Mapping[int, tuple[str, ...]] = field(default_factory=dict)
     rules: Mapping[str, str] = field(default_factory=dict)
@@ -107,7 +107,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
     def plan(self, wanted: DesiredFirewalls, seen: Mapping[str, FirewallState]) -> list[Change]:
         changes = []
         for host, firewall in seen.items():
-            if not wanted.on:
+            if not wanted.enabled:
                 if firewall.installed:
                     changes.append(Change(host, Action.REMOVE_WALL, (TABLE, *FILES)))
                 continue
@@ -134,7 +134,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
                 _run_each(book, {change.host: script(change.rules) for change in todo.take(action)})
         if not names:
             return
-        before = unanswered(book, wanted.ports)
+        before = timed_out_ports(book, wanted.ports)
         try:
             book.fleet.each(lambda host: load_rules(host, wanted.rules[host.name]), names)
             require_connectivity(book, wanted.ports, before)
@@ -144,7 +144,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
             raise
 
     def verify(self, wanted: DesiredFirewalls, seen: Mapping[str, FirewallState]) -> list[Check]:
-        if not wanted.on:
+        if not wanted.enabled:
             return [
                 equal(host, "wall", "none", "there" if firewall.installed else "none")
                 for host, firewall in seen.items()
@@ -193,12 +193,12 @@ def _require_nftables(host: str, firewall: FirewallState) -> None:
             wanted="the nftables package, which notebook 02 installs",
             next="swarmbook run PARAMS --from 02",
         )
-    if firewall.trouble:
+    if firewall.error:
         raise WorldError(
             f"the kernel of {host} does not accept nftables rules, so the firewall cannot be installed; nothing was changed",
             where=host,
             wanted="a kernel with nf_tables",
-            seen=firewall.trouble,
+            seen=firewall.error,
             next=(
                 "run modprobe nf_tables, or install a kernel with that module; "
                 "or set firewall: never, and restrict the cluster's ports outside the nodes"
@@ -214,14 +214,16 @@ def _difference(rules: str, firewall: FirewallState) -> str:
         return "different rules"
     if not firewall.intact:
         return "changed by hand"
-    return "" if firewall.boots else "not enabled at boot"
+    return "" if firewall.enabled_at_boot else "not enabled at boot"
 
 
 def firewall_check(host: str, firewall: FirewallState) -> Check:
     """Check that a firewall is loaded, unmodified since its confirmation, and enabled at boot. Pure."""
     problem = "" if firewall.loaded else "not loaded"
     problem = (
-        problem or ("" if firewall.intact else "modified manually") or ("" if firewall.boots else "not loaded at boot")
+        problem
+        or ("" if firewall.intact else "modified manually")
+        or ("" if firewall.enabled_at_boot else "not loaded at boot")
     )
     return Check(
         host,

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, WaitTimeout, WorldError
-from swarmbook.base.text import subject
+from swarmbook.base.text import join_with_verb
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import RESTORED, create_folder_command, data_folder
@@ -77,7 +77,7 @@ class MemberOperations:
         write_marker = sh(
             "cd @{folder} && { [ ! -e bootstrap.used ] || { echo used; exit 0; }; } && echo @{founding} > bootstrap",
             folder=folder,
-            founding=self._desired.founding,
+            founding=self._desired.bootstrap_token,
         )
         forget_positions(self._book.cluster, self._params.mariadb_cluster_name)
         used = host.run(write_marker).stdout.strip() == "used"
@@ -290,7 +290,7 @@ class MemberOperations:
             return not any(containers.values()), ", ".join(name for name, ids in containers.items() if ids)
 
         wait_for(
-            f"{subject(names, 'has', 'have')} no running member",
+            f"{join_with_verb(names, 'has', 'have')} no running member",
             poll,
             timeout_s=scaled(200, self._params.wait_timeout),
             where=", ".join(names),

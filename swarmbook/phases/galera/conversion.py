@@ -122,7 +122,7 @@ class Convert(Step[Unconverted, Params]):
         return book.params
 
     def plan(self, wanted: Params, seen: Unconverted) -> list[Change]:
-        if refused := [t.name for t in seen.tables.values() if not t.plain or len(t.table) > _MAX_NAME_LENGTH]:
+        if refused := [t.name for t in seen.tables.values() if not t.convertible or len(t.table) > _MAX_NAME_LENGTH]:
             raise UsageError(
                 "some tables cannot be converted; no table was changed",
                 where=", ".join(refused),

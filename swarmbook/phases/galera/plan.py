@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
-from swarmbook.base.text import subject
+from swarmbook.base.text import join_with_verb
 from swarmbook.components.ca_rotation import replacements
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import member_name
@@ -40,13 +40,13 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
         WorldError: Members have data but none is serving, a port is in use, or a member is no longer listed.
     """
     params, members = desired.params, observed.members
-    if observed.strays:
+    if observed.unlisted_members:
         raise WorldError(
-            f"{subject(observed.strays, 'still has a member, but is', 'still have members, but are')} no longer listed in "
+            f"{join_with_verb(observed.unlisted_members, 'still has a member, but is', 'still have members, but are')} no longer listed in "
             "galera_nodes",
-            where=", ".join(observed.strays),
+            where=", ".join(observed.unlisted_members),
             wanted=f"members on {', '.join(members)}",
-            next=f"add {', '.join(observed.strays)} to galera_nodes again; or, to remove the member: swarmbook scale PARAMS",
+            next=f"add {', '.join(observed.unlisted_members)} to galera_nodes again; or, to remove the member: swarmbook scale PARAMS",
             code=Code.NODE_TAKEN_OUT,
         )
     for name, member in members.items():
@@ -74,20 +74,20 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
     changes += [
         Change(name, Action.WITHDRAW_MARK, folder)
         for name, member in members.items()
-        if member.mark or (member.restored and some_serve)
+        if member.has_marker or (member.restored and some_serve)
     ]
     # Update the member lists before any join, so that the others wait for the new member after an outage.
     listed = tuple(sorted(member_name(params, name) for name in (*members, *observed.left_out)))
     changes += [
         Change(name, Action.LIST_MEMBERS, (*folder, *listed))
         for name, member in members.items()
-        if member.listed != listed
+        if member.member_list != listed
     ]
-    first = observed.founder
+    first = observed.bootstrap_node
     serving = any(member.synced for member in members.values())
     if not serving:
         startup = _plan_startup(first, members, folder)
-        if observed.served and any(change.action is Action.BOOTSTRAP for change in startup):
+        if observed.has_served and any(change.action is Action.BOOTSTRAP for change in startup):
             raise WorldError(
                 f"the database {params.mariadb_cluster_name} has served before, but no member has any data now",
                 where=", ".join(members),
@@ -106,7 +106,11 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
         if not member.spec:
             if name != first or serving:
                 changes.append(Change(name, Action.JOIN_CLUSTER))
-        elif not member.synced and name != first and (member.running or not member.ended or member.spec == specs[name]):
+        elif (
+            not member.synced
+            and name != first
+            and (member.running or not member.exited_containers or member.spec == specs[name])
+        ):
             changes.append(Change(name, Action.AWAIT_MEMBER))
         elif member.spec != specs[name]:
             changes.append(Change(name, Action.UPDATE_MEMBER))
@@ -115,7 +119,7 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
     old = stack.replaced_secrets(observed.secrets, desired.secrets, retired_secrets(params.mariadb_cluster_name))
     if old and not observed.left_out:  # an excluded node's service may still use them
         changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
-    return changes + replacements(desired.replacing)
+    return changes + replacements(desired.rotating_cas)
 
 
 def _refuse_downgrade(params: Params, members: Mapping[str, Member]) -> None:
@@ -153,7 +157,7 @@ def _plan_startup(first: str, members: Mapping[str, Member], folder: tuple[str, 
     others = {
         name: member for name, member in members.items() if name != first and (member.data or member.bootstrapped)
     }
-    unfinished = first_member.used and not first_member.bootstrapped
+    unfinished = first_member.marker_consumed and not first_member.bootstrapped
     if unfinished and first_member.running and not others:
         return [Change(first, Action.AWAIT_FIRST, because="its bootstrap is in progress")]
     if unfinished and not others:

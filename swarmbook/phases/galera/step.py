@@ -93,7 +93,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
         )
 
     def want(self, book: Book, seen: Galera) -> GaleraStack:
-        desired = build_stack(book, seen.founder, seen.configs, seen.machines)
+        desired = build_stack(book, seen.bootstrap_node, seen.configs, seen.machines)
         if all(change.action is not Action.BOOTSTRAP for change in plan_galera(desired, seen)):
             return desired
         return replace(desired, scripts=initial_scripts(book.params.mariadb_init_scripts))
@@ -160,11 +160,11 @@ class Bootstrap(Step[Galera, GaleraStack]):
         params = wanted.params
         uuids = {member.wsrep.uuid if member.wsrep else "" for member in seen.members.values()}
         rows = []
-        first = seen.founder
+        first = seen.bootstrap_node
         for name, member in seen.members.items():
             wsrep = member.wsrep or Wsrep("down", "down")
             is_bootstrap_node = name == first
-            mark = "there" if member.mark else "used up" if member.used else "none"
+            mark = "there" if member.has_marker else "used up" if member.marker_consumed else "none"
             rows += [
                 equal(name, "member", "Synced, Primary", f"{wsrep.state}, {wsrep.component}"),
                 equal(name, "cluster size", len(seen.members), wsrep.size),
@@ -232,7 +232,7 @@ def _has_token(book: Book) -> bool | None:
             token, known = _token(book), list_tokens(book, book.ready()[0])
     except WorldError:
         return None
-    return token.mark in known and not has_replaced_token(token, known)
+    return token.fingerprint in known and not has_replaced_token(token, known)
 
 
 bootstrap = Bootstrap()

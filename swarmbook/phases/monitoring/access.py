@@ -56,8 +56,8 @@ class AccountState:
 class AccessState:
     """The monitoring account, and the fingerprints of the existing Consul tokens."""
 
-    known: AccountState
-    marks: frozenset[str] = frozenset()
+    account: AccountState
+    token_fingerprints: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -158,7 +158,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
         changes = [
             Change("cluster", Action.TOKEN, (token.name,)) for token in wanted.tokens if not _is_current(token, seen)
         ]
-        if seen.known.hash != wanted.hash:
+        if seen.account.hash != wanted.hash:
             changes.append(Change("cluster", Action.LOGIN, (LOGIN, _AUTHENTICATION)))
         return changes
 
@@ -172,7 +172,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
             # Services that still use an old token receive the new token in the next step.
             delete_replaced_tokens(book, consul, made)
             if todo.take(Action.LOGIN):
-                host, container = book.fleet[seen.known.node], seen.known.container
+                host, container = book.fleet[seen.account.node], seen.account.container
                 host.put(_FILE, statements(wanted.hash), mode=0o600)
                 host.run(
                     sh(
@@ -184,7 +184,11 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
 
     def verify(self, wanted: DesiredAccess, seen: AccessState) -> list[Check]:
         login = (
-            "no such login" if not seen.known.hash else _AUTHENTICATION if seen.known.hash == wanted.hash else "another"
+            "no such login"
+            if not seen.account.hash
+            else _AUTHENTICATION
+            if seen.account.hash == wanted.hash
+            else "another"
         )
         return [
             equal("cluster", f"{LOGIN}@'%' is let in by", _AUTHENTICATION, login),
@@ -212,7 +216,7 @@ def _token_marks(book: Book) -> frozenset[str]:
 
 
 def _is_current(token: Token, state: AccessState) -> bool:
-    return token.mark in state.marks and not has_replaced_token(token, state.marks)
+    return token.fingerprint in state.token_fingerprints and not has_replaced_token(token, state.token_fingerprints)
 
 
 admit = GrantAccess()

@@ -34,12 +34,12 @@ class NodeServices:
     """The monitoring services on a node.
 
     Args:
-        line: The node's identity line.
+        identity: The node's identity line.
         running: The services that have a running container on the node.
         healthy: Whether Prometheus runs on the node and is healthy.
     """
 
-    line: str = ""
+    identity: str = ""
     running: frozenset[str] = frozenset()
     healthy: bool = False
 
@@ -111,7 +111,7 @@ class Deploy(StackStep[MonitoringState, DesiredMonitoring]):
         return [
             Change(node, Action.PUT_FILES, (_IDENTITY_FILE,))
             for node, identity in wanted.identities.items()
-            if seen.nodes.get(node, NodeServices()).line != identity
+            if seen.nodes.get(node, NodeServices()).identity != identity
         ]
 
     def prepare(self, book: Book, wanted: DesiredMonitoring, seen: MonitoringState, todo: Todo) -> None:

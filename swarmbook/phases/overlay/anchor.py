@@ -36,11 +36,11 @@ class AnchorState:
 
     Args:
         spec: The hash of the service's definition; empty if the service does not exist.
-        prepared: The nodes that are labelled to run the service.
+        labelled_nodes: The nodes that are labelled to run the service.
     """
 
     spec: str = ""
-    prepared: frozenset[str] = field(default_factory=frozenset)
+    labelled_nodes: frozenset[str] = field(default_factory=frozenset)
 
 
 @dataclass(frozen=True)
@@ -78,7 +78,7 @@ def desired_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
     }
     document = {
         "version": "3.12",
-        "services": {_SERVICE: stack.stamp(cluster, service)},
+        "services": {_SERVICE: stack.with_spec_labels(cluster, service)},
         "networks": {"overlay": {"external": True, "name": params.overlay_network}},
     }
     return DesiredAnchor(name, tuple(params.nodes), document)
@@ -101,7 +101,7 @@ class Anchor(Step[AnchorState, DesiredAnchor]):
         return desired_anchor(book.params, book.cluster.name, image_of(book, "consul"))
 
     def plan(self, wanted: DesiredAnchor, seen: AnchorState) -> list[Change]:
-        changes = plan_labels(wanted.stack, wanted.nodes, seen.prepared)
+        changes = plan_labels(wanted.stack, wanted.nodes, seen.labelled_nodes)
         if seen.spec != wanted.spec:
             changes.append(Change("cluster", Action.DEPLOY, (f"{wanted.stack}_{_SERVICE}",)))
         return changes
@@ -130,7 +130,7 @@ class Anchor(Step[AnchorState, DesiredAnchor]):
                 "cluster",
                 "nodes that it leaves out",
                 "none",
-                ", ".join(name for name in wanted.nodes if name not in seen.prepared) or "none",
+                ", ".join(name for name in wanted.nodes if name not in seen.labelled_nodes) or "none",
             ),
         ]
 
@@ -138,7 +138,7 @@ class Anchor(Step[AnchorState, DesiredAnchor]):
         return {f"stack-{wanted.stack}.yaml": stack.file(book.cluster.name, wanted.stack, wanted.document)}
 
     def assume(self, ahead: Forecast, params: Params, seen: AnchorState | None) -> AnchorState:
-        return replace(seen or AnchorState(), prepared=(seen or AnchorState()).prepared - ahead.absent)
+        return replace(seen or AnchorState(), labelled_nodes=(seen or AnchorState()).labelled_nodes - ahead.absent)
 
 
 anchor = Anchor()

@@ -19,13 +19,13 @@ class PingResult:
 
     Args:
         small: A small packet.
-        full: A packet as large as the network's MTU.
-        more: A packet that is one byte larger than the MTU.
+        full_size: A packet as large as the network's MTU.
+        oversized: A packet that is one byte larger than the MTU.
     """
 
     small: bool = False
-    full: bool = False
-    more: bool = False
+    full_size: bool = False
+    oversized: bool = False
 
 
 #: Source, target.

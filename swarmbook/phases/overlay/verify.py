@@ -27,7 +27,7 @@ def pending(results: Mapping[Pair, PingResult], since: Mapping[Pair, float], now
 
     ``since`` holds the time at which each pair's first small packet passed, on the same clock as ``now``.
     """
-    return [pair for pair, result in results.items() if not result.full and now - since.get(pair, now) < _RETRY_S]
+    return [pair for pair, result in results.items() if not result.full_size and now - since.get(pair, now) < _RETRY_S]
 
 
 @look()
@@ -66,7 +66,7 @@ def reach(book: Book) -> CheckTable:
             source,
             f"{found.mtu} bytes to {target}, and {found.mtu + 1}",
             "passes, does not",
-            f"{_describe(result.full)}, {_describe(result.more)}",
+            f"{_describe(result.full_size)}, {_describe(result.oversized)}",
         )
         for (source, target), result in results.items()
     )
@@ -92,7 +92,7 @@ def _ping_until_decided(
         for source, answer in answers.items():
             for target, result in answer.items():
                 before = results[source, target]
-                results[source, target] = PingResult(before.small or result.small, result.full, result.more)
+                results[source, target] = PingResult(before.small or result.small, result.full_size, result.oversized)
                 if result.small:
                     since.setdefault((source, target), now)
         left = pending(results, since, now)

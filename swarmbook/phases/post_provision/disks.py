@@ -34,13 +34,13 @@ class Target:
 
     Args:
         layout: The layout to create.
-        bare: Whether the file system uses the whole disk, without a partition.
+        whole_disk: Whether the file system uses the whole disk, without a partition.
         layers: The missing layers, from the bottom up.
         wipe: Whether the disk must be wiped first.
     """
 
     layout: Layout
-    bare: bool
+    whole_disk: bool
     layers: tuple[str, ...]
     wipe: bool = False
 
@@ -75,10 +75,10 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
         named = _configured_devices(book)
         if book.params.storage_layout == "existing":  # the disks are left alone, so skip the detection
 
-            def left_alone(host: Host) -> Disk:
+            def keeps_filesystem(host: Host) -> Disk:
                 return replace(host.ask(second_disk(named[host.name] or "/dev/null")), device="")
 
-            return book.fleet.each(left_alone)
+            return book.fleet.each(keeps_filesystem)
         return book.fleet.each(lambda host: _probe_disk(host, named[host.name]))
 
     def want(self, book: Book, seen: Mapping[str, Disk]) -> DesiredDisks:
@@ -106,7 +106,7 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
         rows: list[Check] = []
         for name, disk in seen.items():
             if name not in wanted.targets:
-                rows.append(Check(name, f"under {MOUNT_POINT}", "left alone", disk.under, True))
+                rows.append(Check(name, f"under {MOUNT_POINT}", "left alone", disk.current_filesystem, True))
                 continue
             layout = wanted.targets[name].layout
             bare = disk.content == layout.layers[1:]
@@ -137,11 +137,11 @@ def desired_disks(params: Params, disks: Mapping[str, Disk]) -> DesiredDisks:
         WorldError: A disk is missing or cannot be identified, or the kernel or engine does not support the layout.
         ForeignData: A disk holds foreign data, and its node is not in ``wipe_disks``.
     """
-    managed = {name: disk for name, disk in disks.items() if not left_alone(params, name, disk)}
+    managed = {name: disk for name, disk in disks.items() if not keeps_filesystem(params, name, disk)}
     return DesiredDisks(params, {name: _target(params, name, disk) for name, disk in managed.items()})
 
 
-def left_alone(params: Params, name: str, disk: Disk) -> bool:
+def keeps_filesystem(params: Params, name: str, disk: Disk) -> bool:
     """Tell whether Docker's data stays on the file system that the node already has."""
     if params.storage_layout == "auto":
         return disk.dispensable and name not in params.wipe_disks
@@ -151,7 +151,7 @@ def left_alone(params: Params, name: str, disk: Disk) -> bool:
 def _target(params: Params, name: str, disk: Disk) -> Target:
     _require_second_disk(name, disk)
     layout = _choose_layout(params, name, disk)
-    bare, content, unfinished = disk.bare, disk.content, disk.unfinished
+    bare, content, unfinished = disk.ignores_partitions, disk.content, disk.unfinished
     wipe = bool(content) and layout not in layouts.matching(content)
     if wipe:
         _require_wipe_allowed(params, name, disk)
@@ -177,26 +177,26 @@ def _plan(params: Params, name: str, target: Target, disk: Disk) -> list[Change]
         changes.append(Change(name, Action.LAY_OUT, things, because="finished" if begun else ""))
     if not layout.options:
         return changes
-    if disk.entered:
+    if disk.foreign_fstab_entry:
         raise ForeignData(
             f"/etc/fstab on {name} already has an entry for {MOUNT_POINT} that swarmbook did not create",
             where=f"{name}: /etc/fstab",
             wanted=f"no entry for {MOUNT_POINT}, or the entry that swarmbook creates",
-            seen=disk.entered,
+            seen=disk.foreign_fstab_entry,
             next=f"if that disk is not needed, log in and remove the entry: swarmbook ssh {name}; to keep it, set storage_layout: existing",
             code=Code.MOUNT_POINT_TAKEN,
         )
     if target.layers or not disk.options:
-        if disk.taken:
+        if disk.foreign_mount:
             raise ForeignData(
                 f"another file system is mounted at {MOUNT_POINT} on {name}; mounting over it would hide its contents",
                 where=f"{name}: {MOUNT_POINT}",
                 wanted="no mount, or the file system that swarmbook created",
-                seen=disk.taken,
+                seen=disk.foreign_mount,
                 next=f"if it is not needed: swarmbook ssh {name} umount {MOUNT_POINT}; to keep it, set storage_layout: existing",
                 code=Code.MOUNT_POINT_TAKEN,
             )
-        if disk.occupied:
+        if disk.mount_point_has_files:
             raise ForeignData(
                 f"{MOUNT_POINT} on {name} already contains files on the system disk; mounting over it would hide them",
                 where=f"{name}: {MOUNT_POINT}",
@@ -208,7 +208,7 @@ def _plan(params: Params, name: str, target: Target, disk: Disk) -> list[Change]
         changes.append(Change(name, Action.REMOUNT, (device, layout.options)))
     elif disk.fstab != _fstab(layout):
         changes.append(Change(name, Action.FSTAB, (device, _fstab(layout))))
-    elif not disk.guard:
+    elif not disk.has_mount_dependency:
         changes.append(Change(name, Action.GUARD, (device,)))
     return changes
 
@@ -224,19 +224,19 @@ def _create_layout(target: Target, change: Change) -> list[Script]:
     device = change.device
     # A plan made before the kernel was probed names only the device. The target has the layers by now.
     layers = change.layers or target.layers
-    return layouts.make_commands(target.layout, device, layers, target.bare)
+    return layouts.make_commands(target.layout, device, layers, target.whole_disk)
 
 
 def _mount(target: Target, change: Change) -> list[Script]:
-    return layouts.mount_commands(target.layout, change.device, target.bare, "mount")
+    return layouts.mount_commands(target.layout, change.device, target.whole_disk, "mount")
 
 
 def _remount(target: Target, change: Change) -> list[Script]:
-    return layouts.mount_commands(target.layout, change.device, target.bare, "remount")
+    return layouts.mount_commands(target.layout, change.device, target.whole_disk, "remount")
 
 
 def _write_fstab(target: Target, change: Change) -> list[Script]:
-    return layouts.mount_commands(target.layout, change.device, target.bare, "")
+    return layouts.mount_commands(target.layout, change.device, target.whole_disk, "")
 
 
 COMMANDS: Mapping[Action, Callable[[Target, Change], list[Script]]] = {
@@ -256,7 +256,9 @@ def _mount_checks(name: str, layout: Layout, disk: Disk) -> list[Check]:
         equal(name, "mounted at", MOUNT_POINT, at),
         Check(name, "mount options", layout.options, disk.options, layout.has_mount_options(disk.options)),
         Check(name, "in fstab by UUID", disk.uuid, disk.uuid if entered else disk.fstab or "no", entered),
-        Check(name, "engine waits for it", "yes", "yes" if disk.guard else "no", disk.guard),
+        Check(
+            name, "engine waits for it", "yes", "yes" if disk.has_mount_dependency else "no", disk.has_mount_dependency
+        ),
     ]
 
 
@@ -284,7 +286,7 @@ def _probe_disk(host: Host, device: str) -> Disk:
 
 def _require_second_disk(name: str, disk: Disk) -> None:
     if not disk.device:
-        listed = "\n".join(disk.others) or "no disks"
+        listed = "\n".join(disk.candidates) or "no disks"
         raise WorldError(
             f"the second disk of {name} cannot be identified; nothing was changed",
             where=name,
@@ -311,7 +313,7 @@ def _require_second_disk(name: str, disk: Disk) -> None:
 
 
 def _choose_layout(params: Params, name: str, disk: Disk) -> Layout:
-    all_features = frozenset().union(*(layout.needs for layout in LAYOUTS.values()))
+    all_features = frozenset().union(*(layout.kernel_features for layout in LAYOUTS.values()))
     layout = layouts.choose(
         params.storage_layout,
         tuple(all_features) if disk.kernel is None else disk.kernel,
@@ -331,14 +333,14 @@ def _choose_layout(params: Params, name: str, disk: Disk) -> Layout:
 
 def _require_layout_support(params: Params, name: str, disk: Disk, layout: Layout, bare: bool) -> None:
     """Refuse a layout that the node does not support, before any node is changed."""
-    kernel = layout.needs if disk.kernel is None else frozenset(disk.kernel)
-    if lacks := layout.needs - kernel:
+    kernel = layout.kernel_features if disk.kernel is None else frozenset(disk.kernel)
+    if lacks := layout.kernel_features - kernel:
         descriptions = {"dm": "device-mapper", "thin": "thin pools (dm_thin_pool)", "btrfs": "btrfs", "xfs": "xfs"}
-        fits = [other for other in layouts.AUTO if LAYOUTS[other].needs <= kernel]
+        fits = [other for other in layouts.AUTO if LAYOUTS[other].kernel_features <= kernel]
         raise WorldError(
             f"the kernel of {name} does not support the layout {layout.name}",
             where=name,
-            wanted=", ".join(descriptions[feature] for feature in sorted(layout.needs)),
+            wanted=", ".join(descriptions[feature] for feature in sorted(layout.kernel_features)),
             seen=f"no {', no '.join(descriptions[feature] for feature in sorted(lacks))}",
             next=f"storage_layout: {fits[0] if fits else 'existing'}"
             + (", or auto" if fits else f", with a file system at {MOUNT_POINT}"),

@@ -16,7 +16,7 @@ from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.deployed import Kind, Material, reported_material
 from swarmbook.params import Params
-from swarmbook.phases.post_provision.disks import left_alone
+from swarmbook.phases.post_provision.disks import keeps_filesystem
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
@@ -103,15 +103,15 @@ def _firewall_packages(params: Params) -> tuple[str, ...]:
 
 
 def _disk_tools(params: Params, host: str, disk: Disk) -> tuple[str, ...]:
-    if left_alone(params, host, disk):
+    if keeps_filesystem(params, host, disk):
         return ()
-    all_features: set[str] = set().union(*(layout.needs for layout in layouts.LAYOUTS.values()))
+    all_features: set[str] = set().union(*(layout.kernel_features for layout in layouts.LAYOUTS.values()))
     kernel = tuple(all_features) if disk.kernel is None else disk.kernel
     layout = layouts.choose(params.storage_layout, kernel, disk.content, disk.unfinished)
     if layout is None:  # the disk step reports the unsupported kernel
         return ()
     # Partitioning tools are not needed if the kernel cannot read partitions, or the disk already has its layout.
-    return tuple(tool for tool in layout.tools if tool != "partitions" or not (disk.bare or disk.content))
+    return tuple(tool for tool in layout.tools if tool != "partitions" or not (disk.ignores_partitions or disk.content))
 
 
 def _package_query(params: Params, family: Family) -> Script:
@@ -120,7 +120,7 @@ def _package_query(params: Params, family: Family) -> Script:
     if params.system_update:
         script += [
             sh("{ @!{updates}; } | as updates", updates=family.updates),
-            sh("stat -c %Y @{lists} 2>/dev/null | as lists; date +%s | as now", lists=family.lists),
+            sh("stat -c %Y @{lists} 2>/dev/null | as lists; date +%s | as now", lists=family.package_lists),
         ]
     return lines(*script)
 

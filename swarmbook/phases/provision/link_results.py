@@ -19,13 +19,13 @@ class LinkResults:
 
     Args:
         closed: Unreachable ports, by target node.
-        full: Whether an unfragmented MTU-sized packet arrived, by target node. Empty if the node has no ``ping``.
+        full_size_arrived: Whether an unfragmented MTU-sized packet arrived, by target node. Empty if the node has no ``ping``.
         mtu: The MTU of the node's link, in bytes.
         tried: The number of ports tested, by target node.
     """
 
     closed: Mapping[str, tuple[Port, ...]] = field(default_factory=dict)
-    full: Mapping[str, bool] = field(default_factory=dict)
+    full_size_arrived: Mapping[str, bool] = field(default_factory=dict)
     mtu: int = 0
     tried: Mapping[str, int] = field(default_factory=dict)
 
@@ -46,14 +46,14 @@ class RoundResults:
     """The results of one round of a node's tests. A test that is in none of the sets was not answered.
 
     Args:
-        through: Tests that reached the target.
+        reached: Tests that reached the target.
         refused: Connections that the target refused.
-        split: MTU-sized packets that were too large for the path.
+        too_large: MTU-sized packets that were too large for the path.
     """
 
-    through: frozenset[LinkTest] = frozenset()
+    reached: frozenset[LinkTest] = frozenset()
     refused: frozenset[LinkTest] = frozenset()
-    split: frozenset[LinkTest] = frozenset()
+    too_large: frozenset[LinkTest] = frozenset()
 
 
 class Links:
@@ -98,10 +98,10 @@ class Links:
         """
         before = self.left
         for name, answer in answers.items():
-            for test in answer.through | answer.split:
+            for test in answer.reached | answer.too_large:
                 if test.protocol == "full":
-                    self.full[name][test.to] = test in answer.through
-            through = set(answer.through) | {
+                    self.full[name][test.to] = test in answer.reached
+            through = set(answer.reached) | {
                 test
                 for test in self.open[name]
                 if test.protocol == "udp" and (name, test.port) in arrived.get(test.to, ())

@@ -42,11 +42,11 @@ class Listening:
 
     Args:
         folder: The directory in which received datagrams are stored.
-        ends: The protocol and port of each listener that started.
+        ports: The protocol and port of each listener that started.
     """
 
     folder: str
-    ends: frozenset[tuple[str, int]]
+    ports: frozenset[tuple[str, int]]
 
 
 def _listen(address: str, free: Sequence[Port]) -> Probe[Listening]:
@@ -252,7 +252,7 @@ def check_links(
         fleet.each(listen, [name for name in addresses if free[name]])
         links = Links(
             addresses,
-            {name: listener.ends for name, listener in listeners.items()},
+            {name: listener.ports for name, listener in listeners.items()},
             {name: [(port.protocol, port.number) for port in ports if port in busy[name]] for name in addresses},
         )
 

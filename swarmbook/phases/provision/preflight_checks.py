@@ -46,7 +46,9 @@ def _gather_facts(host: Host, nodes: Sequence[Node], params: Params) -> Facts:
     facts = host.ask(node_facts_probe([node.name for node in nodes if node.name != host.name]))
     ports = (params.docker_api_port, params.consul_https_port)
     tunnelled = [port for port in ports if host.node.tunnelled(port)]
-    return replace(facts, barred=tuple((p, why) for p in tunnelled if (why := host.forwarding_error("127.0.0.1", p))))
+    return replace(
+        facts, forwarding_refused=tuple((p, why) for p in tunnelled if (why := host.forwarding_error("127.0.0.1", p)))
+    )
 
 
 def ports_in_use(ports: Iterable[Port], facts: Facts, address: str) -> dict[Port, str]:
@@ -91,7 +93,7 @@ def _blocked_until_admitted(params: Params, node: Node, other: Facts, closed: Se
     """
     if other.host_firewall and closed and params.walled():
         return True
-    return bool(other.admits) and node.private_address not in other.admits
+    return bool(other.allowed_addresses) and node.private_address not in other.allowed_addresses
 
 
 def _platform_checks(params: Params, node: Node, facts: Facts, architecture: str) -> list[Check]:
@@ -216,7 +218,7 @@ def _system_checks(node: Node, facts: Facts) -> list[Check]:
 
 def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Facts]) -> list[Check]:
     facts, others = all_facts[node.name], [other for other in nodes if other.name != node.name]
-    barred = ", ".join(f"{port} ({why})" for port, why in facts.barred)
+    barred = ", ".join(f"{port} ({why})" for port, why in facts.forwarding_refused)
     forwarded = [
         _row(
             node,
@@ -332,7 +334,7 @@ def _addresses_of(name: str, nodes: Sequence[Node], all_facts: Mapping[str, Fact
 
 def _subnet_checks(params: Params, node: Node, all_facts: Mapping[str, Facts]) -> list[Check]:
     """Check the subnets of a new cluster. Those of an existing cluster cannot be changed."""
-    if any(facts.ours for facts in all_facts.values()):
+    if any(facts.set_up_before for facts in all_facts.values()):
         return []
     configured = (*params.mariadb_clients, params.dns_primary, params.dns_secondary)
     outside = Networks(remote=tuple(each for each in configured if each and ":" not in each))
@@ -351,7 +353,7 @@ def _port_checks(params: Params, node: Node, facts: Facts) -> list[Check]:
     foreign = {
         port: process
         for port, process in taken.items()
-        if not (facts.ours and process.replace("the kernel", "") in _OWN_PROCESSES)
+        if not (facts.set_up_before and process.replace("the kernel", "") in _OWN_PROCESSES)
     }
     holders = ", ".join(f"{port} ({port.what}) by {process}" for port, process in foreign.items())
     free = len(cluster_ports(params)) - len(taken)
@@ -378,7 +380,7 @@ def _link_checks(
         if other.name != node.name and other.name not in not_yet_admitted
     }
     closed = {name: ", ".join(map(str, link_results.closed[name])) for name in others if link_results.closed.get(name)}
-    split = [name for name in others if link_results.full.get(name) is False]
+    split = [name for name in others if link_results.full_size_arrived.get(name) is False]
     for_containers = [port for port in cluster_ports(params) if Users.CONTAINERS in port.users]
     all_ports = len(_inter_node_ports(params)) * len(others)
     tried = sum(link_results.tried.get(name, 0) for name in others)
@@ -407,7 +409,7 @@ def _link_checks(
         )
     ]
     if others:
-        unknown = [name for name in others if name not in link_results.full]
+        unknown = [name for name in others if name not in link_results.full_size_arrived]
         passes = f"{link_results.mtu} bytes, to {many(len(others), 'node')}"
         if unknown:
             passes = (
@@ -455,7 +457,7 @@ def preflight(book: Book) -> CheckTable:
         busy,
         mtu,
         {name: facts.boot for name, facts in all_facts.items()},
-        [name for name, facts in all_facts.items() if facts.ours],
+        [name for name, facts in all_facts.items() if facts.set_up_before],
         timeout_s=book.params.wait_timeout,
     )
     rows = preflight_checks(

@@ -89,13 +89,13 @@ class Facts:
         mtu: MTUs in bytes, by interface.
         kernel: The supported features among overlay, VXLAN, IPVS, ESP and device-mapper.
         listeners: Its listening sockets.
-        ours: Whether swarmbook has set up the node before.
+        set_up_before: Whether swarmbook has set up the node before.
         clock: Its clock's offset from this computer's clock, and the uncertainty of that offset, in seconds.
         names: The addresses to which it resolves the other nodes' names.
         unanswered: Names whose DNS lookup timed out.
         packages: The process that is using the package manager; empty if there is none.
-        barred: Ports to which its SSH server refuses to forward, each with the reason.
-        admits: The node addresses that swarmbook's firewall admits; empty if the firewall is not installed.
+        forwarding_refused: Ports to which its SSH server refuses to forward, each with the reason.
+        allowed_addresses: The node addresses that swarmbook's firewall admits; empty if the firewall is not installed.
         netfilter: Packet filtering features that its kernel lacks.
         architecture: Its CPU architecture, by Docker's name.
         engine: The version of its Docker Engine; empty if none is installed.
@@ -114,13 +114,13 @@ class Facts:
     mtu: Mapping[str, int] = field(default_factory=dict)
     kernel: frozenset[str] = frozenset()
     listeners: tuple[Listener, ...] = ()
-    ours: bool = False
+    set_up_before: bool = False
     clock: tuple[float, float] = (0.0, 0.0)
     names: Mapping[str, str] = field(default_factory=dict)
     unanswered: tuple[str, ...] = ()
     packages: str = ""
-    barred: tuple[tuple[int, str], ...] = ()
-    admits: frozenset[str] = frozenset()
+    forwarding_refused: tuple[tuple[int, str], ...] = ()
+    allowed_addresses: frozenset[str] = frozenset()
     netfilter: frozenset[str] = frozenset()
     architecture: str = ""
     engine: str = ""
@@ -166,13 +166,13 @@ def read_facts(output: Answer, began: float, ended: float) -> Facts:
         mtu={word(interface): number(mtu, 1 << 20) for interface, mtu in pairs("mtu")},
         kernel=frozenset(word(line) for line in output["kernel"]),
         listeners=tuple(listeners),
-        ours=single("ours") == "yes",
+        set_up_before=single("ours") == "yes",
         # The node read its clock at some time between `began` and `ended`.
         clock=(_parse_timestamp(single("now")) - (began + ended) / 2, (ended - began) / 2),
         names={word(name): address(found) for name, found in pairs("names") if found != "-"},
         unanswered=tuple(sorted(word(name) for name, found in pairs("names") if found == "-")),
         packages=PACKAGE_MANAGER_USERS.read(output),
-        admits=frozenset(address(found) for found in output["admits"] if found),
+        allowed_addresses=frozenset(address(found) for found in output["admits"] if found),
         netfilter=frozenset(word(line) for line in output["netfilter"]),
         architecture=docker_architecture(word(single("architecture"))),
         engine=word(single("engine")),

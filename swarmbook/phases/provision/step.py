@@ -63,13 +63,13 @@ class KeyFile:
     """The state of the cluster's SSH key.
 
     Args:
-        there: Whether the key file exists.
+        exists: Whether the key file exists.
         private: Whether only its owner can read it.
         needed: Whether any login uses the key.
         keys: Checks of the keys that log in to the user's own hosts.
     """
 
-    there: bool
+    exists: bool
     private: bool = False
     needed: bool = True
     keys: tuple[Check, ...] = ()
@@ -120,7 +120,7 @@ class Key(Step[KeyFile, str]):
         return str(_key_to_import(book) or "")
 
     def plan(self, wanted: str, seen: KeyFile) -> list[Change]:
-        if seen.there or not seen.needed:
+        if seen.exists or not seen.needed:
             return []
         return [Change("here", Action.TAKE_KEY, (wanted,)) if wanted else Change("here", Action.GENERATE_KEY)]
 

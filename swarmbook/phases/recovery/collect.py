@@ -42,7 +42,7 @@ def collect_states(book: Book, auto_resume_s: float = _AUTO_RESUME_S, *, held: b
         try:
             return host.ask(member_state_probe(params, host.name), quiet=True)
         except HostUnreachable as error:  # includes a refused login
-            return MemberState(reached=False, silence=error.what)
+            return MemberState(reachable=False, connection_error=error.what)
 
     def read_innodb(host: Host) -> Position | None:
         with contextlib.suppress(HostUnreachable):  # the next poll reports it
@@ -53,16 +53,19 @@ def collect_states(book: Book, auto_resume_s: float = _AUTO_RESUME_S, *, held: b
         for name in all_members:
             if name not in book.fleet.hosts:
                 states.setdefault(
-                    name, MemberState(reached=False, silence="it was unreachable earlier in this run, or was skipped")
+                    name,
+                    MemberState(
+                        reachable=False, connection_error="it was unreachable earlier in this run, or was skipped"
+                    ),
                 )
         states.update(book.fleet.each(probe, [name for name in params.members() if name in book.fleet.hosts]))
         # Skip unreachable nodes for the rest of this run, including for the cluster's lease.
-        book.fleet.leave_out([name for name, each in states.items() if not each.reached])
+        book.fleet.leave_out([name for name, each in states.items() if not each.reachable])
         unreadable = [name for name, each in states.items() if each.unreadable]
         no_position = [
             name
             for name, each in states.items()
-            if each.data and each.position is None and not (each.broken_off or each.unreadable)
+            if each.data and each.position is None and not (each.transfer_interrupted or each.unreadable)
         ]
         not_starting = [name for name in no_position if name in from_innodb]
         for name in not_starting:
@@ -90,5 +93,5 @@ def _will_resume_unattended(members: Mapping[str, MemberState]) -> bool:
     if any(each.supervised for each in members.values()):
         return bool(decide(members, {}).chosen) and not any(each.held for each in members.values())
     # Members of release 0.1.0 wait only for their last view. One that was receiving a state transfer counts, too.
-    present = sum(each.view > 0 or (each.data and not each.broken_off) for each in members.values())
+    present = sum(each.view > 0 or (each.data and not each.transfer_interrupted) for each in members.values())
     return 0 < max((each.view for each in members.values()), default=0) <= present

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from swarmbook.agent.history import NOTHING, Condition, Data, Fork, Position, choose, divergence_point
-from swarmbook.base.text import many, subject
+from swarmbook.base.text import join_with_verb, many
 
 __all__ = ["Loss", "MemberState", "Position", "Verdict", "decide", "loss_of", "overrule"]
 
@@ -20,17 +20,17 @@ class MemberState:
     """The state of one member.
 
     Args:
-        reached: Its node responds. If not, the other fields are unknown.
-        silence: Why its node does not respond.
+        reachable: Its node responds. If not, the other fields are unknown.
+        connection_error: Why its node does not respond.
         data: It has a datadir.
         position: Its last committed position, or None if that is unknown.
         clean: It stopped cleanly.
         unsafe: InnoDB opens its data, but Galera does not trust it.
-        broken_off: A state transfer to it did not finish.
-        before: Its position when it requested that transfer, if it recorded one.
+        transfer_interrupted: A state transfer to it did not finish.
+        position_before_transfer: Its position when it requested that transfer, if it recorded one.
         unreadable: Its server could not determine its position. Only a new container tries again.
         serves: It is in a primary component.
-        survives: Its server is running outside a primary component.
+        running_non_primary: Its server is running outside a primary component.
         supervised: Its container is running, with an image later than release 0.1.0.
         held: Its server is stopped, and stays stopped until ``swarmbook recover`` has decided.
         view: The size of its last primary component. Members of release 0.1.0 resume once all of these are back.
@@ -38,17 +38,17 @@ class MemberState:
         forks: The forks in its history.
     """
 
-    reached: bool = True
-    silence: str = ""
+    reachable: bool = True
+    connection_error: str = ""
     data: bool = False
     position: Position | None = None
     clean: bool = False
     unsafe: bool = False
-    broken_off: bool = False
-    before: Position | None = None
+    transfer_interrupted: bool = False
+    position_before_transfer: Position | None = None
     unreadable: bool = False
     serves: bool = False
-    survives: bool = False
+    running_non_primary: bool = False
     supervised: bool = False
     held: bool = False
     view: int = 0
@@ -58,14 +58,14 @@ class MemberState:
     @property
     def usable(self) -> bool:
         """Whether the cluster could continue from its data."""
-        return self.data and not self.broken_off and self.position is not None
+        return self.data and not self.transfer_interrupted and self.position is not None
 
     @property
     def as_data(self) -> Data:
         """Its data, as its supervisor would report it."""
         if self.usable:
             return Data(Condition.UNSAFE if self.unsafe else Condition.SOUND, self.position, self.forks)
-        return Data(Condition.NONE, self.before if self.broken_off else None, self.forks)
+        return Data(Condition.NONE, self.position_before_transfer if self.transfer_interrupted else None, self.forks)
 
 
 @dataclass(frozen=True)
@@ -95,7 +95,7 @@ class Verdict:
         why: The reason for the choice, or why none is needed.
         refused: The reasons why no member can be chosen.
         behind: How many transactions each other member lacks, or None if it needs a full state transfer.
-        stuck: The other members of release 0.1.0 whose servers are running outside a primary component.
+        legacy_non_primary: The other members of release 0.1.0 whose servers are running outside a primary component.
         loss: The possible data loss if an operator forced the choice. The cluster then starts a new history.
     """
 
@@ -104,7 +104,7 @@ class Verdict:
     why: str = ""
     refused: tuple[str, ...] = ()
     behind: Mapping[str, int | None] = field(default_factory=dict)
-    stuck: tuple[str, ...] = ()
+    legacy_non_primary: tuple[str, ...] = ()
     loss: Loss | None = None
 
 
@@ -124,11 +124,11 @@ def decide(members: Mapping[str, MemberState], known: Mapping[str, Position], pr
     """
     serving = [name for name, member in members.items() if member.serves]
     if serving:
-        return Verdict(why=f"{subject(serving, 'is', 'are')} serving, so the other members join")
-    if not known and all(member.reached and not member.data for member in members.values()):
+        return Verdict(why=f"{join_with_verb(serving, 'is', 'are')} serving, so the other members join")
+    if not known and all(member.reachable and not member.data for member in members.values()):
         return Verdict(why="no member has data; phase 07 bootstraps the cluster")
-    order = sorted(members, key=lambda name: (name != preferred, not members[name].survives))
-    choice = choose({name: members[name].as_data if members[name].reached else None for name in order})
+    order = sorted(members, key=lambda name: (name != preferred, not members[name].running_non_primary))
+    choice = choose({name: members[name].as_data if members[name].reachable else None for name in order})
     if not choice.best:
         return Verdict(refused=choice.obstacles)
     best = members[choice.best].position
@@ -145,7 +145,7 @@ def overrule(members: Mapping[str, MemberState], known: Mapping[str, Position], 
     verdict = decide(members, known, name)
     if verdict.chosen == name or not (verdict.chosen or verdict.refused):
         return verdict
-    if not members[name].reached:
+    if not members[name].reachable:
         return Verdict(refused=(f"{name} does not respond",))
     if not members[name].usable:
         return Verdict(refused=(f"{name} has no usable data",))
@@ -195,7 +195,7 @@ def _verdict_for(members: Mapping[str, MemberState], chosen: str, why: str, loss
         and member.position and member.position.uuid == position.uuid
         else None
         for name, member in members.items()
-        if name != chosen and member.reached
+        if name != chosen and member.reachable
     }  # fmt: skip
-    running = [name for name, member in members.items() if member.survives and not member.supervised]
+    running = [name for name, member in members.items() if member.running_non_primary and not member.supervised]
     return Verdict(chosen, chosen in running, why, (), behind, tuple(name for name in running if name != chosen), loss)

@@ -56,14 +56,14 @@ def parse_member_state(facts: Facts) -> MemberState:
     )
     serves = wsrep.get("cluster_status") == "Primary" and wsrep.get("ready") is True
     if serves or wsrep.get("connected") is True:
-        return replace(member, position=_running_position(wsrep), serves=serves, survives=not serves)
+        return replace(member, position=_running_position(wsrep), serves=serves, running_non_primary=not serves)
     uuid, seqno = state.get("uuid", NOTHING.uuid), state.get("seqno", "-1")
     if not re.fullmatch(UUID, uuid):
         raise ValueError(f"invalid UUID: {uuid[:80]!r}")
     clean = uuid != NOTHING.uuid and seqno != "-1"
     before = read_position("".join(facts.get("before", ())))
     if "transfer" in flags or (not member.data and (before is not None or view > 0)):
-        return replace(member, broken_off=True, before=before)
+        return replace(member, transfer_interrupted=True, position_before_transfer=before)
     if report.get("state") in ("waiting", "resuming"):
         position = read_position(str(report.get("position"))) if member.data else None
         return replace(
@@ -79,7 +79,7 @@ def parse_member_state(facts: Facts) -> MemberState:
     # Release 0.1.0 writes the position to a file, and does not ask InnoDB about data that Galera has marked unsafe.
     position_lines = facts.get("position", ())
     if member.data and uuid == NOTHING.uuid and not report:
-        return replace(member, broken_off=True)
+        return replace(member, transfer_interrupted=True)
     return replace(
         member,
         position=parse_recovered_position(position_lines, uuid),

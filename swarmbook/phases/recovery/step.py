@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError, WaitTimeout, WorldError
-from swarmbook.base.text import subject
+from swarmbook.base.text import join_with_verb
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
@@ -33,23 +33,29 @@ class Outage:
     """The members' current states and their last recorded positions, by node."""
 
     members: Mapping[str, MemberState]
-    known: Mapping[str, Position] = field(default_factory=dict)
+    known_positions: Mapping[str, Position] = field(default_factory=dict)
 
 
 def describe_member(member: MemberState) -> str:
     """Describe a member's state."""
-    if not member.reached:
-        return "its node is unreachable" + (f": {member.silence}" if member.silence else "")
+    if not member.reachable:
+        return "its node is unreachable" + (f": {member.connection_error}" if member.connection_error else "")
     if member.serves:
         return f"serving, at {member.position}"
-    if member.broken_off:
+    if member.transfer_interrupted:
         return "a state transfer to it did not finish"
     if not member.data:
         return "no data; is its disk mounted?"
     if member.unreadable:
         return "its server cannot determine its position; its log gives the reason"
     stopped = "stopped cleanly" if member.clean else "did not stop cleanly"
-    how = "running, not Primary" if member.survives else "Galera marked the data unsafe" if member.unsafe else stopped
+    how = (
+        "running, not Primary"
+        if member.running_non_primary
+        else "Galera marked the data unsafe"
+        if member.unsafe
+        else stopped
+    )
     return f"{member.position or 'position unknown'}{member.gtid and f' (GTID {member.gtid})'}; {how}"
 
 
@@ -86,7 +92,7 @@ class Recover(Step[Outage, Verdict]):
     def want(self, book: Book, seen: Outage) -> Verdict:
         requested = book.params.recover_member
         if not requested:
-            return decide(seen.members, seen.known)
+            return decide(seen.members, seen.known_positions)
         if requested not in seen.members:
             raise UsageError(
                 f"{requested} has no Galera member",
@@ -95,7 +101,7 @@ class Recover(Step[Outage, Verdict]):
                 next="swarmbook recover PARAMS --member NODE",
                 code=Code.NODE_UNKNOWN,
             )
-        return overrule(seen.members, seen.known, requested)
+        return overrule(seen.members, seen.known_positions, requested)
 
     def plan(self, wanted: Verdict, seen: Outage) -> list[Change]:
         if wanted.refused:
@@ -131,9 +137,9 @@ class Recover(Step[Outage, Verdict]):
                 else:
                     _bootstrap(book, wanted, seen)
             pending = [*todo.take(Action.REJOIN), *todo.take(Action.AWAIT_MEMBER)]
-            _rejoin(book, [change.host for change in pending], wanted.stuck)
+            _rejoin(book, [change.host for change in pending], wanted.legacy_non_primary)
         if not wanted.chosen:  # an earlier run was interrupted
-            _withdraw_orders(book, [name for name, member in seen.members.items() if member.reached])
+            _withdraw_orders(book, [name for name, member in seen.members.items() if member.reachable])
         save_positions(book.cluster, book.params.mariadb_cluster_name, _serving_positions(collect_states(book, 0)))
 
     def verify(self, wanted: Verdict, seen: Outage) -> list[Check]:
@@ -141,7 +147,7 @@ class Recover(Step[Outage, Verdict]):
         uuids = {member.position.uuid for member in serving.values() if member.position}
         rows = [
             equal(name, "its member", "serves", "serves" if member.serves else describe_member(member))
-            if member.reached
+            if member.reachable
             else Check(name, "its member", "joins when its node is back", describe_member(member), True)
             for name, member in seen.members.items()
         ]
@@ -157,7 +163,7 @@ def _refusal(wanted: Verdict, seen: Outage) -> WorldError:
         f"{name} would lose {loss}: {loss.why}"
         for name, member in seen.members.items()
         if member.usable
-        for loss in [loss_of(seen.members, seen.known, name)]
+        for loss in [loss_of(seen.members, seen.known_positions, name)]
     ]
     return WorldError(
         f"no member is certain to have every commit: {'; '.join(wanted.refused)}",
@@ -191,14 +197,14 @@ def _promote_running_server(book: Book, name: str, position: str) -> None:
 def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
     """Bootstrap the chosen member. All members are held meanwhile, so that they cannot resume without it."""
     name, folder, limit = wanted.chosen, data_folder(book.params), book.params.wait_timeout
-    reached = [node for node, member in seen.members.items() if member.reached]
+    reached = [node for node, member in seen.members.items() if member.reachable]
     hold = sh("[ ! -d @{folder} ] || echo $(($(date +%s) + @{limit})) > @{folder}/hold", folder=folder, limit=2 * limit)
     try:
         book.fleet.each(lambda host: host.run(hold), reached)
         members = collect_states(book, 0, held=True)
         if any(member.serves for member in members.values()):
             return
-        verdict = overrule(members, seen.known, name)
+        verdict = overrule(members, seen.known_positions, name)
         running = any(member.supervised and not member.held for member in members.values())
         if running or verdict.chosen != name or _loss_confirmation(verdict) not in ("", _loss_confirmation(wanted)):
             raise WorldError(
@@ -281,7 +287,7 @@ def _wait_until_serving(book: Book, names: list[str], timeout_s: float | None = 
         return not pending, "; ".join(pending)
 
     wait_for(
-        f"{subject(names, 'serves', 'serve')}",
+        f"{join_with_verb(names, 'serves', 'serve')}",
         poll,
         timeout_s=timeout_s or book.params.wait_timeout,
         where=", ".join(names),

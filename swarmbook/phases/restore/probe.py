@@ -23,24 +23,24 @@ class DataDirectory:
     Args:
         folder: The folder exists.
         data: It contains a datadir.
-        founded: A bootstrap was started or completed on this node.
-        mark: The marker of a restore. It remains until a member starts on the restored data.
+        bootstrapped: A bootstrap was started or completed on this node.
+        restore_marker: The marker of a restore. It remains until a member starts on the restored data.
         databases: The schemas in the datadir.
         replaced: The highest N of the ``replaced-N`` directories that earlier restores left.
         free: Free disk space, in bytes.
         running: The member's container is running.
-        reached: How far the binary logs were replayed, or empty if they were not.
+        replayed_to: How far the binary logs were replayed, or empty if they were not.
     """
 
     folder: bool = False
     data: bool = False
-    founded: bool = False
-    mark: str = ""
+    bootstrapped: bool = False
+    restore_marker: str = ""
     databases: tuple[str, ...] = ()
     replaced: int = 0
     free: int = 0
     running: bool = False
-    reached: str = ""
+    replayed_to: str = ""
 
 
 _SCRIPT = """

@@ -23,7 +23,7 @@ def report(book: Book) -> list[Check]:
     directories = book.fleet.each(
         lambda host: host.ask(data_directory_probe(params, host.name)), book.ready(params.members())
     )
-    reached = next((directory.reached for directory in directories.values() if directory.reached), "")
+    reached = next((directory.replayed_to for directory in directories.values() if directory.replayed_to), "")
     last = reached or ("unknown" if params.restore_to else "the last commit in the backup; it has no binary logs")
     return [
         Check("cluster", "recovered cluster", "named", original, True),

@@ -56,16 +56,18 @@ class ReplayPosition:
     Args:
         gtid: The last applied transaction.
         at: Its start time, or None if nothing was replayed after the backup.
-        beyond: The GTID and start time of the first excluded transaction, if known.
+        first_excluded: The GTID and start time of the first excluded transaction, if known.
     """
 
     gtid: str
     at: datetime | None = None
-    beyond: str = ""
+    first_excluded: str = ""
 
     def __str__(self) -> str:
         at = f", started {format_time(self.at)}" if self.at is not None else ", the last transaction in the backup"
-        return f"GTID {self.gtid}{at}" + (f"; GTID {self.beyond} and later are excluded" if self.beyond else "")
+        return f"GTID {self.gtid}{at}" + (
+            f"; GTID {self.first_excluded} and later are excluded" if self.first_excluded else ""
+        )
 
 
 def replay(
@@ -189,7 +191,7 @@ def _fetch(
                 latest = contents.reached[1] + _LOG_ERROR
         if contents.beyond:
             return fetched, replace(
-                reached, beyond=f"{plan.source}-{contents.beyond[0]}, started {format_time(contents.beyond[1])}"
+                reached, first_excluded=f"{plan.source}-{contents.beyond[0]}, started {format_time(contents.beyond[1])}"
             )
     return fetched, reached
 

@@ -79,7 +79,8 @@ class RestoreState:
     def first(self) -> str:
         """The node to restore on: the node that bootstrapped the cluster, or else the first node."""
         return next(
-            (name for name, directory in self.directories.items() if directory.founded), next(iter(self.directories))
+            (name for name, directory in self.directories.items() if directory.bootstrapped),
+            next(iter(self.directories)),
         )
 
 
@@ -231,7 +232,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
             if name == seen.first:
                 actual = (
                     "of the snapshot"
-                    if snapshot and directory.mark == restore_marker(snapshot, wanted.params.restore_to)
+                    if snapshot and directory.restore_marker == restore_marker(snapshot, wanted.params.restore_to)
                     else "other data"
                     if directory.data
                     else "none"
@@ -239,8 +240,8 @@ class Restore(Step[RestoreState, DesiredRestore]):
                 rows.append(equal(name, "data in place", "of the snapshot", actual))
                 if wanted.params.restore_to:
                     rows.append(Check(
-                        name, "replayed up to", str(parse_target(wanted.params.restore_to)), directory.reached or "nothing",
-                        bool(directory.reached),
+                        name, "replayed up to", str(parse_target(wanted.params.restore_to)), directory.replayed_to or "nothing",
+                        bool(directory.replayed_to),
                     ))  # fmt: skip
                 if isinstance(seen.replay_plan, RestorePlan) and seen.replay_plan.before:
                     rows.append(Check(name, "precision", "one second", APPROXIMATE, True))
@@ -300,7 +301,7 @@ def selected_snapshot(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
 def _is_in_place(seen: RestoreState, mark: str) -> bool:
     """Tell whether the restore is complete, so that only phase 07 remains."""
     others = any(directory.data for name, directory in seen.directories.items() if name != seen.first)
-    return seen.directories[seen.first].mark == mark and not seen.services and not others
+    return seen.directories[seen.first].restore_marker == mark and not seen.services and not others
 
 
 def _stop_members(book: Book, services: list[str], nodes: list[str]) -> None:

@@ -35,13 +35,13 @@ class Rolling:
     """The state that determines a rolling change.
 
     Args:
-        begun: The progress of an unfinished rolling change.
+        unfinished: The progress of an unfinished rolling change.
         leader: The swarm's leader.
         writer: The node of the writer; empty if there is no endpoint.
         done: The nodes that are finished.
     """
 
-    begun: Progress | None = None
+    unfinished: Progress | None = None
     leader: str = ""
     writer: str = ""
     done: tuple[str, ...] = ()
@@ -82,7 +82,7 @@ class Roll(Step[Rolling, Sequence[str]]):
 
     def want(self, book: Book, seen: Rolling) -> Sequence[str]:
         """Return the kind of change, followed by the nodes in order. There are no nodes if ``roll`` is empty."""
-        what, begun = book.params.roll, seen.begun
+        what, begun = book.params.roll, seen.unfinished
         if what and begun is not None and (begun.what, begun.database) != (what, _database(book)):
             other = "" if begun.database == book.params.mariadb_cluster_name else begun.database
             of = f" of the database {other}" if other else ""
@@ -102,7 +102,7 @@ class Roll(Step[Rolling, Sequence[str]]):
 
     def apply(self, book: Book, wanted: Sequence[str], seen: Rolling, changes: list[Change]) -> None:
         what = wanted[0]
-        progress = seen.begun or Progress(what, database=_database(book))
+        progress = seen.unfinished or Progress(what, database=_database(book))
         save_progress(book.cluster, progress)
         if progress.drained:  # an interrupted run left this node drained
             reactivate(book, progress.drained)

@@ -28,21 +28,21 @@ class Topology:
         leaving: The inventory's nodes that the parameters no longer list.
         swarm: The swarm's nodes, by name.
         members: The members that have a service, by node; None if the node's machine is gone.
-        strangers: For each leaving node, the stacks of other databases that run a member on it.
+        other_databases: For each leaving node, the stacks of other databases that run a member on it.
         peers: The nodes whose Consul server is a Raft peer.
-        parts: The resources of the leaving machines, as pairs of node and resource.
+        resources: The resources of the leaving machines, as pairs of node and resource.
         secrets: The swarm secrets that only the removed members use.
-        gone: The leaving nodes whose machine no longer exists.
+        missing_machines: The leaving nodes whose machine no longer exists.
     """
 
     leaving: tuple[str, ...] = ()
     swarm: Mapping[str, SwarmNode] = field(default_factory=dict)
     members: Mapping[str, Member | None] = field(default_factory=dict)
-    strangers: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    other_databases: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     peers: frozenset[str] = frozenset()
-    parts: tuple[tuple[str, str], ...] = ()
+    resources: tuple[tuple[str, str], ...] = ()
     secrets: tuple[str, ...] = ()
-    gone: tuple[str, ...] = ()
+    missing_machines: tuple[str, ...] = ()
 
 
 def _other_stacks(node: str, own: Collection[str]) -> Probe[tuple[str, ...]]:

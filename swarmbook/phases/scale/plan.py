@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import subject
+from swarmbook.base.text import join_with_verb
 from swarmbook.components.galera.members import service_name
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
@@ -49,18 +49,18 @@ def plan_scale(params: Params, topology: Topology) -> list[Change]:
     changes += [Change(name, Action.DEMOTE) for name in to_demote]
     for name in topology.leaving:
         if (node := topology.swarm.get(name)) is not None:
-            if name not in topology.gone:
+            if name not in topology.missing_machines:
                 changes.append(Change(name, Action.LEAVE_SWARM))
             changes.append(Change(name, Action.FORGET, (node.id, Role.WORKER.value)))
     if topology.secrets:
         changes.append(Change("cluster", Action.REMOVE_SECRETS, topology.secrets))
-    changes += [Change(name, Action.REMOVE, (thing,), Word.CANCEL) for name, thing in topology.parts]
+    changes += [Change(name, Action.REMOVE, (thing,), Word.CANCEL) for name, thing in topology.resources]
     changes += [Change(name, Action.UNLIST) for name in topology.leaving]
     return changes
 
 
 def _refuse_unsafe_removal(params: Params, topology: Topology) -> None:
-    for name, stacks in topology.strangers.items():
+    for name, stacks in topology.other_databases.items():
         raise WorldError(
             f"{name} also runs a member of {', '.join(stacks)}",
             where=name,
@@ -91,7 +91,7 @@ def _refuse_unsafe_removal(params: Params, topology: Topology) -> None:
     ]
     if surplus_managers(params, topology) and not ready_managers:
         raise WorldError(
-            subject(surplus_managers(params, topology), "is the last manager", "are the last managers"),
+            join_with_verb(surplus_managers(params, topology), "is the last manager", "are the last managers"),
             where="swarm",
             wanted=f"one of {', '.join(params.managers())} already in the swarm",
             next=(

@@ -47,7 +47,9 @@ class Shrink(Step[Topology, Params]):
         return plan_scale(wanted, seen)
 
     def apply(self, book: Book, wanted: Params, seen: Topology, changes: list[Change]) -> None:
-        all_nodes = book.over([*(node.name for node in book.nodes), *(n for n in seen.leaving if n not in seen.gone)])
+        all_nodes = book.over(
+            [*(node.name for node in book.nodes), *(n for n in seen.leaving if n not in seen.missing_machines)]
+        )
         try:
             _Removal(book, all_nodes, seen).apply(changes)
         finally:
@@ -158,7 +160,7 @@ class _Removal:
                 next="swarmbook run PARAMS --only 04",
             )
         self._wait_for_raft(servers, None)
-        left_gracefully = name not in self._topology.gone and self._request_leave(name)
+        left_gracefully = name not in self._topology.missing_machines and self._request_leave(name)
         # The swarm would restart the agent as long as the node has this label.
         self._book.fleet[self._manager].run(
             sh(

@@ -54,12 +54,14 @@ class Side:
     @property
     def written(self) -> str:
         """The highest GTID of each domain in the members' binary logs."""
-        return highest_gtids(*(member.written for member in self.members.values()))
+        return highest_gtids(*(member.binlog_gtids for member in self.members.values()))
 
     @property
     def position(self) -> str:
         """The highest GTID of each domain, including replicated transactions that are not in the binary logs."""
-        return highest_gtids(*(gtids for member in self.members.values() for gtids in (member.written, member.applied)))
+        return highest_gtids(
+            *(gtids for member in self.members.values() for gtids in (member.binlog_gtids, member.applied))
+        )
 
     @property
     def last_own_seqno(self) -> int:
@@ -111,7 +113,7 @@ class Pair:
     def require_same_history(self) -> None:
         """Raise WorldError if the source has started a new history since replication began."""
         row, upstream = self.row, self.upstream
-        if row is None or not row.wanted or upstream is None or row.history in ("", upstream.history):
+        if row is None or not row.enabled or upstream is None or row.history in ("", upstream.history):
             return
         raise WorldError(
             f"{self.source.owner} was restored or discarded commits in a recovery, "
@@ -202,7 +204,7 @@ def write_source_row(book: Book, side: Side, row: Row) -> None:
         hosts=row.hosts,
         login=row.login,
         start=row.start,
-        wanted=int(row.wanted),
+        wanted=int(row.enabled),
         history=row.history,
     )
     book.fleet[node].run(sql_command(side.agents[node].container, f"{_TABLE}{ADD_HISTORY} {sql}"))

@@ -27,7 +27,7 @@ class Row:
         hosts: The addresses of its members. If empty, this cluster stays read-only and does not replicate.
         login: The replication user.
         start: The GTID position to start from if nothing has been replicated yet.
-        wanted: False after a takeover.
+        enabled: False after a takeover.
         history: The source's cluster UUID when replication began, or empty if it was not recorded.
     """
 
@@ -35,13 +35,13 @@ class Row:
     hosts: str = ""
     login: str = ""
     start: str = ""
-    wanted: bool = True
+    enabled: bool = True
     history: str = ""
 
     @property
     def follows(self) -> bool:
         """Whether the cluster is configured to replicate."""
-        return self.wanted and bool(self.hosts)
+        return self.enabled and bool(self.hosts)
 
 
 @dataclass(frozen=True)
@@ -49,17 +49,17 @@ class Member:
     """The replication state of a serving member.
 
     Args:
-        written: The last GTID of each domain in its binary log.
+        binlog_gtids: The last GTID of each domain in its binary log.
         applied: The GTID position that a replica has applied.
         row: The ``swarmbook.following`` row, if any.
-        origin: The last GTIDs of the backup restored on its node, or empty if none was.
+        backup_gtids: The last GTIDs of the backup restored on its node, or empty if none was.
         history: Its cluster's UUID.
     """
 
-    written: str
+    binlog_gtids: str
     applied: str = ""
     row: Row | None = None
-    origin: str = ""
+    backup_gtids: str = ""
     history: str = ""
 
 

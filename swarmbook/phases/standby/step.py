@@ -41,12 +41,12 @@ def start_position(pair: Pair) -> str:
     assert upstream is not None
     # Skip the source's transactions in other domains: those that came from this cluster, and its members' local ones.
     other_domains = gtids_without_domains([upstream.written], domain)
-    if row is not None and row.wanted and not row.hosts:
+    if row is not None and row.enabled and not row.hosts:
         # This cluster was fenced when the other took over, so the other has all of its transactions.
         return _join_gtids(f"{domain}-{domain}-{max(pair.last_applied, number_in(row.start, domain))}", other_domains)
-    if row is not None and row.wanted:
+    if row is not None and row.enabled:
         return row.start
-    origin = max((number_in(member.origin, domain) for member in pair.standby.members.values()), default=0)
+    origin = max((number_in(member.backup_gtids, domain) for member in pair.standby.members.values()), default=0)
     if row is not None:
         why = f"this cluster was promoted and has since committed its own transactions, up to {pair.standby.last_own_seqno}"
     elif not origin:
@@ -204,7 +204,7 @@ def lag(book: Book) -> Table:
         "not replicating yet"
         if row is None
         else "promoted"
-        if not row.wanted
+        if not row.enabled
         else "replicating"
         if row.hosts
         else "read-only, because the other cluster was promoted"

@@ -28,7 +28,7 @@ class DesiredPromotion:
     """The takeover mode (``no``, ``switch`` or ``lost``), and the standby's ``CLUSTER/DATABASE``."""
 
     params: Params
-    how: str
+    method: str
     owner: str
 
 
@@ -56,11 +56,11 @@ class TakeOver(Step[Pair, DesiredPromotion]):
         )
 
     def plan(self, wanted: DesiredPromotion, seen: Pair) -> list[Change]:
-        if wanted.how == "no" or (seen.row is not None and not seen.row.wanted):
+        if wanted.method == "no" or (seen.row is not None and not seen.row.enabled):
             return []
         source = seen.source.owner
         # A source that was fenced for a switchover may take over again if its standby was lost meanwhile.
-        if seen.row is None or not (seen.row.follows or wanted.how == "lost"):
+        if seen.row is None or not (seen.row.follows or wanted.method == "lost"):
             raise OutOfOrder(
                 f"this cluster is not replicating from {source}, so it cannot take over",
                 where=f"cluster {wanted.params.cluster}",
@@ -69,7 +69,7 @@ class TakeOver(Step[Pair, DesiredPromotion]):
                 next="swarmbook standby PARAMS",
             )
         changes = []
-        if wanted.how == "switch":
+        if wanted.method == "switch":
             seen.require_same_history()
             _require_low_lag(wanted, seen)
             assert seen.upstream is not None
@@ -87,7 +87,7 @@ class TakeOver(Step[Pair, DesiredPromotion]):
                     code=Code.STANDBY_LAGS,
                 )
             because = f"the source's commits after transaction {seen.last_applied} are lost unless they have already been received"
-        return [*changes, Change("cluster", Action.TAKE_OVER, (source, wanted.how), Word.PROMOTE, because)]
+        return [*changes, Change("cluster", Action.TAKE_OVER, (source, wanted.method), Word.PROMOTE, because)]
 
     def apply(self, book: Book, wanted: DesiredPromotion, seen: Pair, changes: list[Change]) -> None:
         source, row = seen.source, seen.row
@@ -99,7 +99,7 @@ class TakeOver(Step[Pair, DesiredPromotion]):
                     _switch_over(book, seen, wanted, bool(must_fence))
                 else:
                     _wait_until_applied(book, source.domain, 0, wanted)
-                write_source_row(book, seen.standby, Row(row.source, row.hosts, row.login, row.start, wanted=False))
+                write_source_row(book, seen.standby, Row(row.source, row.hosts, row.login, row.start, enabled=False))
 
         def poll() -> tuple[bool, str]:
             standby, _ = observe_side(book, gtid_number(book.params))
@@ -116,7 +116,7 @@ class TakeOver(Step[Pair, DesiredPromotion]):
 
     def verify(self, wanted: DesiredPromotion, seen: Pair) -> list[Check]:
         standby, row = seen.standby, seen.row
-        if row is None or row.wanted:
+        if row is None or row.enabled:
             return [
                 Check(
                     "cluster",
@@ -153,7 +153,7 @@ take_over = TakeOver()
 def _is_fenced_for(upstream: Side, owner: str) -> bool:
     """Tell whether the source is already fenced for this standby."""
     row = upstream.row
-    return row is not None and row.wanted and row.source == owner
+    return row is not None and row.enabled and row.source == owner
 
 
 def _require_low_lag(wanted: DesiredPromotion, seen: Pair) -> None:
@@ -208,7 +208,7 @@ def _switch_over(book: Book, seen: Pair, wanted: DesiredPromotion, must_fence: b
             last = _wait_until_fenced(source_side, seen)
             _wait_until_applied(book, seen.source.domain, last, wanted)
         except (SwarmbookError, KeyboardInterrupt):
-            write_source_row(source_side, seen.upstream, Row(wanted.owner, wanted=False))
+            write_source_row(source_side, seen.upstream, Row(wanted.owner, enabled=False))
             raise
 
 

@@ -28,11 +28,11 @@ class Images:
 
     Args:
         names: For each node, the image names by tag.
-        lacking: The missing tags, by node.
+        missing: The missing tags, by node.
     """
 
     names: Mapping[str, Mapping[str, str]]
-    lacking: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    missing: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
     def tags(self, node: str) -> tuple[str, ...]:
         """List the tags that a node should have."""
@@ -57,7 +57,7 @@ class Deliver(Step[Images, Images]):
     def observe(self, book: Book) -> Images:
         wanted = _required_images(book.params, lambda name: image_of(book, name))
         lacking = missing_images(book.engines(), {name: wanted.tags(name) for name in book.ready()})
-        return replace(wanted, lacking=lacking)
+        return replace(wanted, missing=lacking)
 
     def want(self, book: Book, seen: Images) -> Images:
         return seen
@@ -66,7 +66,7 @@ class Deliver(Step[Images, Images]):
         return [
             # Omit the content hash: it is unknown until the image is built, so the plan would change after the build.
             Change(node, Action.IMAGES, tuple(tag.partition("-")[0] for tag in lacking))
-            for node, lacking in seen.lacking.items()
+            for node, lacking in seen.missing.items()
             if lacking
         ]
 
@@ -86,22 +86,22 @@ class Deliver(Step[Images, Images]):
                 f"lacks {' '.join(lacking)}" if lacking else " ".join(wanted.tags(node)),
                 not lacking,
             )
-            for node, lacking in seen.lacking.items()
+            for node, lacking in seen.missing.items()
         ]
 
     def materials(self, book: Book, wanted: Images, seen: Images) -> list[Material]:
-        return image_materials(book.engines(seen.lacking), {node: wanted.tags(node) for node in seen.lacking})
+        return image_materials(book.engines(seen.missing), {node: wanted.tags(node) for node in seen.missing})
 
     def files(self, book: Book, wanted: Images) -> Mapping[str, str]:
         found: dict[str, str] = {}
-        for node in wanted.lacking:  # read each SBOM from the first node that has the image
+        for node in wanted.missing:  # read each SBOM from the first node that has the image
             if new := [tag for tag, name in wanted.names[node].items() if f"sbom/{name}.cdx.json" not in found]:
                 found |= image_sboms(book.engine(node), new)
         return found
 
     def assume(self, ahead: Forecast, params: Params, seen: Images | None) -> Images:
         known = seen or _required_images(params, lambda name: recipe_of(params, name).tag)
-        return replace(known, lacking={name: known.lacking.get(name, known.tags(name)) for name in params.nodes})
+        return replace(known, missing={name: known.missing.get(name, known.tags(name)) for name in params.nodes})
 
 
 deliver = Deliver()

@@ -17,7 +17,7 @@ from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.host.ownership import claim, record_new_swarm
 from swarmbook.components.swarm.autolock import lock
-from swarmbook.components.swarm.probe import LOCAL, Local
+from swarmbook.components.swarm.probe import LOCAL, LocalSwarmState
 from swarmbook.components.swarm.state import NEW_JOIN_TOKENS, Swarm, is_excluded, is_not_ready, observe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
@@ -103,9 +103,9 @@ class Form(Step[Swarm, Params]):
         if wanted.certificate_days > 365 and (has_default or not seen.id):
             changes.append(Change("cluster", Action.SWARM_CERTIFICATE_DAYS, (str(wanted.certificate_days),)))
         # Keep autolock on if an operator enabled it manually and holds the key.
-        if wanted.swarm_autolock and not (seen.autolock and seen.key_is_kept):
+        if wanted.swarm_autolock and not (seen.autolock and seen.unlock_key_saved):
             changes.append(Change("cluster", Action.AUTOLOCK, ("on",)))
-        elif not wanted.swarm_autolock and seen.autolock and seen.key_is_kept:
+        elif not wanted.swarm_autolock and seen.autolock and seen.unlock_key_saved:
             changes.append(Change("cluster", Action.AUTOLOCK, ("off",)))
         # A rebuilt machine joins as a new node. Its old entry would count as a lost manager forever, and Raft breaks
         # when two members share an address. The old entry is therefore removed first, even if it is not down yet.
@@ -178,7 +178,7 @@ class Form(Step[Swarm, Params]):
 
     def assume(self, ahead: Forecast, params: Params, seen: Swarm | None) -> Swarm:
         known = seen or Swarm({})
-        return replace(known, local={name: known.local.get(name, Local()) for name in params.nodes})
+        return replace(known, local={name: known.local.get(name, LocalSwarmState()) for name in params.nodes})
 
     def forecast(self, ahead: Forecast, seen: Swarm, changes: list[Change]) -> None:
         joining = [c for c in changes if c.action in (Action.INIT_SWARM, Action.JOIN_SWARM)]

@@ -11,7 +11,7 @@ from swarmbook.book.shared_probes import ask_cached
 from swarmbook.book.step import look
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.connectivity import port_checks
-from swarmbook.components.swarm.probe import LOCAL, Local
+from swarmbook.components.swarm.probe import LOCAL, LocalSwarmState
 from swarmbook.components.swarm.state import IN_RAFT, Swarm, is_excluded, read
 from swarmbook.docker.types import SwarmNode
 from swarmbook.model.checks import Check, CheckTable, equal
@@ -42,7 +42,7 @@ def swarm_checks(params: Params, swarm: Swarm) -> list[Check]:
     included = [node for node in swarm.nodes.values() if not is_excluded(params, node)]
     rows.append(equal("cluster", "nodes in the swarm", len(params.nodes), len(included)))
     if params.swarm_autolock:
-        key = "" if swarm.key_is_kept else ", but the unlock key is not in the cluster directory"
+        key = "" if swarm.unlock_key_saved else ", but the unlock key is not in the cluster directory"
         rows.append(equal("cluster", "autolock", "on", f"on{key}" if swarm.autolock else "off"))
     return rows
 
@@ -62,14 +62,19 @@ def _card(name: str, node: SwarmNode | None) -> Card:
     )
 
 
-def engine_checks(local: Mapping[str, Local]) -> list[Check]:
+def engine_checks(local: Mapping[str, LocalSwarmState]) -> list[Check]:
     """Check that Docker responds on every node.
 
     When Docker is stopped, the node's manager, Consul agent and member are down too.
     """
     return [
         Check(
-            name, "engine", "running", "running" if state.answers else state.silence, state.answers, Code.ENGINE_STOPPED
+            name,
+            "engine",
+            "running",
+            "running" if state.responds else state.engine_state,
+            state.responds,
+            Code.ENGINE_STOPPED,
         )
         for name, state in local.items()
     ]

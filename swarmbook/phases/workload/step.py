@@ -72,7 +72,7 @@ def work(book: Book) -> Table:
             ),
             stoppable=interactive,
         )
-    svg = draw_workload(ran.seen)
+    svg = draw_workload(ran.counters)
     live.show(svg, "the application's load") if interactive else show_picture(
         svg, "the application's load: the table below"
     )

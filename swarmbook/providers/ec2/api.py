@@ -19,7 +19,7 @@ from urllib.parse import urlsplit
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
 from swarmbook.base.secrets import mask
-from swarmbook.base.translate import foreign
+from swarmbook.base.translate import is_external
 from swarmbook.net.http import limit_responses
 from swarmbook.providers.ec2.credentials import credentials
 from swarmbook.providers.ec2.types import CLUSTER, Image, Instance, InstanceType, Rule, SecurityGroup, Spec, Subnet
@@ -354,7 +354,7 @@ class Ec2Api:
                 with self._driver() as driver:
                     return call(driver)
             except Exception as error:
-                if not foreign(error) and not isinstance(error, (ValueError, KeyError, TypeError, AttributeError)):
+                if not is_external(error) and not isinstance(error, (ValueError, KeyError, TypeError, AttributeError)):
                     raise
                 unanswered, limited = _outcome_unknown(error), _is_rate_limited(error)
                 if once and (unanswered or not _is_api_error(error)):

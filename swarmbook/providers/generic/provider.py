@@ -47,12 +47,12 @@ class HostInfo:
 
     Args:
         id: The machine ID, or empty if there is none.
-        has: The host's IPv4 addresses.
+        addresses: The host's IPv4 addresses.
         source: The source address of its default route.
     """
 
     id: str = ""
-    has: tuple[str, ...] = ()
+    addresses: tuple[str, ...] = ()
     source: tuple[str, ...] = ()
 
 
@@ -224,11 +224,13 @@ class GenericProvider(Provider):
         route = self._ssh_routes[name]
         login = route.login
         pinned = (
-            known is not None and (known.ssh, known.user) == (login.end, login.user) and self._book.cluster.pins(known)
+            known is not None
+            and (known.ssh, known.user) == (login.endpoint, login.user)
+            and self._book.cluster.pins(known)
         )
         with self._connect_jump_host(route.jump, known.jump if known is not None else None) as (jump, via):
             key = known.host_key if known is not None and pinned else self._scan_host_key(name, login, via)
-            node = Node(name, "", "", login.end.host, login.end, key, user=login.user, jump=jump, tunnel=True)
+            node = Node(name, "", "", login.endpoint.host, login.endpoint, key, user=login.user, jump=jump, tunnel=True)
             with self._connect(node, self._identities(route, name, known)) as host:
                 info = self._ask(host, login)
                 node = replace(node, identity=host.identity)
@@ -272,20 +274,22 @@ class GenericProvider(Provider):
         with self._connect_jump_host(route.jump, known.jump if known is not None else None) as (previous_jump, via):
             if (
                 known is not None
-                and (known.ssh, known.user) == (login.end, login.user)
+                and (known.ssh, known.user) == (login.endpoint, login.user)
                 and self._book.cluster.pins(known)
             ):
                 key = known.host_key
             else:
                 key = self._scan_host_key("the jump host", login, via)
-            node = Node("the jump host", "", "", login.end.host, login.end, key, user=login.user, jump=previous_jump)
+            node = Node(
+                "the jump host", "", "", login.endpoint.host, login.endpoint, key, user=login.user, jump=previous_jump
+            )
             with self._connect(node, self._identities(route, "the jump host", known)) as host:
                 transport = host.connection().transport
-                yield Jump(login.end, key, login.user, host.identity, previous_jump), transport
+                yield Jump(login.endpoint, key, login.user, host.identity, previous_jump), transport
 
     def _scan_host_key(self, name: str, login: Login, via: Any) -> str:
         try:
-            return scan_host_key(login.end, by=via)
+            return scan_host_key(login.endpoint, by=via)
         except LoginRefused:
             raise
         except HostUnreachable as error:
@@ -294,7 +298,7 @@ class GenericProvider(Provider):
                 error.code = Code.JUMP_OR_ADDRESS_WRONG
             error.where = f"{name} ({login})"
             error.next = (
-                f"test the connection: ssh -p {login.end.port} {login.user}@{login.end.host}; "
+                f"test the connection: ssh -p {login.endpoint.port} {login.user}@{login.endpoint.host}; "
                 "if the address is wrong, correct hosts or "
                 f"ssh_jump{', or the entry in ' + self._book.params.ssh_config if self._book.params.ssh_config else ''}"
             )
@@ -320,10 +324,10 @@ class GenericProvider(Provider):
         the default route.
         """
         configured = dict(entry.split("=") for entry in self._book.params.private_addresses)
-        addresses = info.has
+        addresses = info.addresses
         if name in configured:
             return str(configured[name])  # the preflight check reports an address that the host lacks
-        candidates = [known.private_address if known is not None else "", *_resolve(login.end.host), *info.source]
+        candidates = [known.private_address if known is not None else "", *_resolve(login.endpoint.host), *info.source]
         found = next((candidate for candidate in candidates if candidate in addresses), None)
         if found is None:
             raise WorldError(

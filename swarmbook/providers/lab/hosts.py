@@ -38,10 +38,10 @@ def _logins(params: Params) -> Mapping[str, Login]:
         )
     logins = logins_of(params.hosts)
     for name, login in logins.items():
-        if login.end.host != "127.0.0.1":
+        if login.endpoint.host != "127.0.0.1":
             raise UsageError(
                 f"the address of {name} is not on this computer", where=f"hosts: {name}={login}",
-                wanted="127.0.0.1 and a free port", seen=login.end.host,
+                wanted="127.0.0.1 and a free port", seen=login.endpoint.host,
                 next="remote hosts must already exist; to deploy to them: swarmbook run PARAMS",
             )  # fmt: skip
     return logins
@@ -72,7 +72,7 @@ def create_hosts(params: Params, root: Path) -> list[str]:
     def start_host(name: str) -> None:
         login = logins[name]
         if name in new:
-            machines.create(name, addresses[name], image, params.lab_disk_gb, public, {_SSH: login.end.port})
+            machines.create(name, addresses[name], image, params.lab_disk_gb, public, {_SSH: login.endpoint.port})
         else:
             machines.start(name, public)
         _create_sudo_user(machines, name, login.user, params.wait_timeout)

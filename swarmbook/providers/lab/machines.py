@@ -178,7 +178,7 @@ class Machines:
             address=address,
             publish=ports,
             tmpfs=("/run", "/run/lock", "/tmp"),  # noqa: S108 - a mount point in the machine
-            own_system=True,
+            runs_systemd=True,
             privileges=machine_privileges(),
         )
         files = tar_of(login.files()) if isinstance(login, CloudGuest) else _root_key(login)

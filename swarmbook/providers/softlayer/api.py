@@ -19,7 +19,7 @@ from urllib.parse import urlsplit
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
 from swarmbook.base.secrets import mask, register
-from swarmbook.base.translate import foreign
+from swarmbook.base.translate import is_external
 from swarmbook.net.http import limit_responses
 from swarmbook.providers.softlayer.simulator.auth import USERNAME
 from swarmbook.providers.softlayer.types import AccountKey, Instance, Offering, Price, Spec, parse_price, parse_text
@@ -289,7 +289,7 @@ def _is_call_error(error: Exception) -> bool:
 
     This includes exceptions from the client, from its dependencies, and from parsing a response that is not XML-RPC.
     """
-    return foreign(error) or isinstance(error, (ValueError, KeyError, TypeError))
+    return is_external(error) or isinstance(error, (ValueError, KeyError, TypeError))
 
 
 def _outcome_unknown(error: Exception) -> bool:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.base.calls import FILE, Kind, calling, note, read_calls
+from swarmbook.base.calls import FILE, Kind, note, read_calls, timed_call
 from swarmbook.base.wait import wait_for
 from swarmbook.ssh.fleet import fan_out
 
@@ -24,7 +24,7 @@ def test_concurrent_calls_are_all_logged(log_file: Path) -> None:
 
 
 def test_a_failed_call_is_logged_without_its_error_message(log_file: Path) -> None:
-    with pytest.raises(EOFError), calling(Kind.LOGIN, "sw1"):
+    with pytest.raises(EOFError), timed_call(Kind.LOGIN, "sw1"):
         raise EOFError("hunter2")
     assert [call.kind for call in read_calls(log_file.read_text())] == [Kind.LOGIN]
     assert "hunter2" not in log_file.read_text()

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.base.text import many, subject, truncate
+from swarmbook.base.text import join_with_verb, many, truncate
 
 
 def test_the_verb_agrees_with_the_number_of_names() -> None:
-    assert subject(["sw2"], "is", "are") == "sw2 is"
-    assert subject(iter(["sw2", "sw3"]), "is", "are") == "sw2, sw3 are"
+    assert join_with_verb(["sw2"], "is", "are") == "sw2 is"
+    assert join_with_verb(iter(["sw2", "sw3"]), "is", "are") == "sw2, sw3 are"
 
 
 def test_many_pluralizes_the_noun() -> None:

@@ -31,7 +31,14 @@ from click.testing import CliRunner
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError
 from swarmbook.base.secrets import Secret
-from swarmbook.base.translate import KINDS, describe_error, foreign, own_fault, to_swarmbook_error, translate_errors
+from swarmbook.base.translate import (
+    KINDS,
+    describe_error,
+    internal_error,
+    is_external,
+    to_swarmbook_error,
+    translate_errors,
+)
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.cli import main
@@ -589,12 +596,14 @@ def test_an_error_does_not_quote_unparsable_input() -> None:
         json.JSONDecodeError("Expecting value", "Hunter2Hunter2", 0),
         yaml.MarkedYAMLError(problem="found 'Hunter2Hunter2'", problem_mark=yaml.Mark("x", 0, 3, 0, None, None)),
     ):
-        assert foreign(error) and "Hunter" not in str(to_swarmbook_error(error)) and "€" not in describe_error(error)
+        assert (
+            is_external(error) and "Hunter" not in str(to_swarmbook_error(error)) and "€" not in describe_error(error)
+        )
 
 
 def test_a_swarmbook_error_passes_through_unchanged() -> None:
     failed = CheckFailed("no")
-    assert to_swarmbook_error(failed) is failed and named_by_the_runner(failed) is failed and not foreign(failed)
+    assert to_swarmbook_error(failed) is failed and named_by_the_runner(failed) is failed and not is_external(failed)
 
 
 # -- unusual local configuration ---
@@ -698,11 +707,11 @@ def test_a_file_that_shadows_the_standard_library_is_named(module: str, content:
 
 
 def test_an_internal_error_names_a_shadowing_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert own_fault(AttributeError("module 'secrets' has no attribute 'token_hex'")).code is Code.OWN_FAULT
+    assert internal_error(AttributeError("module 'secrets' has no attribute 'token_hex'")).code is Code.OWN_FAULT
     (tmp_path / "secrets.py").write_text("PASSWORD = 7\n")
     (tmp_path / "mine.py").write_text("")
     monkeypatch.syspath_prepend(str(tmp_path))
-    fault = own_fault(AttributeError("module 'secrets' has no attribute 'token_hex'"))
+    fault = internal_error(AttributeError("module 'secrets' has no attribute 'token_hex'"))
     assert fault.code is Code.MODULE_SHADOWED and fault.where == f"{tmp_path}/secrets.py"
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.costs import Counted, Work, critical_path, profile, svg, text
+from benchmarks.costs import Measurements, Work, critical_path, profile, svg, text
 from benchmarks.sampler import Sample, cpu_file, read_cpu, read_sent, read_usage
 from swarmbook.base.calls import Call, Kind
 from swarmbook.model.record import Record
@@ -51,7 +51,7 @@ CALLS = [
     Call(Kind.LAST_PAUSE, "", 104.0, 0.2),
     Call(Kind.DOCKER, "sw1", 106.5, 0.5),
 ]
-COUNTED = Counted(SAMPLES, {"sw1": [Sample(100.0, 50.0, 0), Sample(110.0, 55.0, 1000)]}, CALLS)
+COUNTED = Measurements(SAMPLES, {"sw1": [Sample(100.0, 50.0, 0), Sample(110.0, 55.0, 1000)]}, CALLS)
 
 
 def test_counters_are_attributed_to_each_step_and_host() -> None:

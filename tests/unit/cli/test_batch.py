@@ -32,10 +32,10 @@ def started(home: Path, root: Path, monkeypatch: pytest.MonkeyPatch) -> list[dic
 
     def run(jobs: Sequence[Job], at_once: int, tell: Any) -> list[Outcome]:
         for job in jobs:
-            options = dict(zip(job.words, job.words[1:]))
+            options = dict(zip(job.arguments, job.arguments[1:]))
             plan = read_plan(Path(options["--plan"])) if "--plan" in options else None
             recorded.append(
-                {"cluster": job.cluster, "words": job.words, "plan": plan, "approve": options.get("--approve")}
+                {"cluster": job.cluster, "words": job.arguments, "plan": plan, "approve": options.get("--approve")}
             )
         return [
             Outcome(job.cluster, 0, 1.0, json.dumps({"changes": 7, "folder": f"runs/{job.cluster}/x"})) for job in jobs
@@ -114,7 +114,7 @@ def test_the_run_command_accepts_the_arguments_of_a_job(
 
     def run(jobs: Sequence[Job], at_once: int, tell: Any) -> list[Outcome]:
         for job in jobs:
-            CliRunner().invoke(main, list(job.words))
+            CliRunner().invoke(main, list(job.arguments))
         return [Outcome(job.cluster, 0, 1.0) for job in jobs]
 
     monkeypatch.setattr(runner, "run_jobs", run)

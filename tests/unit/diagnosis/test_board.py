@@ -87,8 +87,8 @@ def test_probe_output_is_parsed_into_a_row_and_rendered_in_the_table() -> None:
         ["sw1", "ok", "inactive", "none", "none", "no member"],
         ["sw2", "HostUnreachable: timed out", "", "", "", ""],
     ]
-    assert HEALTHY.fine and not BARE.fine and not silent.reachable and not silent.fine
-    assert not replace(HEALTHY, component=Component.NON_PRIMARY).fine
+    assert HEALTHY.healthy and not BARE.healthy and not silent.reachable and not silent.healthy
+    assert not replace(HEALTHY, component=Component.NON_PRIMARY).healthy
 
 
 @pytest.mark.parametrize(

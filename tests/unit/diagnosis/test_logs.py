@@ -84,7 +84,7 @@ def test_reachable_unreachable_and_missing_nodes_each_get_a_file(
 
     mock_hosts(monkeypatch, run)
     found = logs.collect(book, tmp_path / "logs", phase="07")
-    assert [(n.node, n.answered, n.trouble) for n in found.nodes] == [
+    assert [(n.node, n.answered, n.error) for n in found.nodes] == [
         ("sw1", True, ""),
         ("sw2", False, "HostUnreachable: sw2 does not answer over SSH (timed out)"),
         ("sw3", False, "the node is not in the cluster's inventory, because notebook 01 has not created it"),
@@ -109,12 +109,12 @@ def test_a_node_that_hangs_is_abandoned(book: Book, tmp_path: Path, monkeypatch:
     monkeypatch.setattr(logs, "_TOTAL_TIMEOUT_S", 0.3)
     try:
         found = logs.collect(book, tmp_path, names=["sw1", "sw2"])
-        assert [(n.answered, n.trouble) for n in found.nodes] == [
+        assert [(n.answered, n.error) for n in found.nodes] == [
             (True, "the output was still incomplete after 30 s"),
             (False, "no answer within 0.3 s"),
         ]
         stopped = logs.collect(book, tmp_path, names=["sw2"], stopped=lambda: True)
-        assert stopped.nodes[0].trouble == "stopped by a signal"
+        assert stopped.nodes[0].error == "stopped by a signal"
     finally:
         release.set()
 

@@ -40,8 +40,8 @@ def test_a_recipe_has_a_stable_tag(name: str) -> None:
     recipe = Recipe(name, "debian:trixie-slim")
     assert recipe.tag == Recipe(name, "debian:trixie-slim").tag
     assert recipe.tag.startswith(f"localhost:1/swarmbook/{name}:"), "an engine contacts the registry in the name first"
-    assert recipe.made(f"{recipe.tag}-abababababab")
-    assert not recipe.made(recipe.tag), "the recipe's tag has no content hash"
+    assert recipe.produced(f"{recipe.tag}-abababababab")
+    assert not recipe.produced(recipe.tag), "the recipe's tag has no content hash"
 
 
 def test_the_tag_changes_with_base_source_content_and_file_names(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -30,7 +30,7 @@ def rewrite(tmp_path_factory):
     return call
 
 
-def squeezed(query):
+def normalize_whitespace(query):
     return " ".join(query.split())
 
 
@@ -56,7 +56,7 @@ def squeezed(query):
     ],
 )
 def test_unreplicated_engines_and_foreign_definers_are_removed(rewrite, query, expected):
-    assert squeezed(rewrite(query)) == expected
+    assert normalize_whitespace(rewrite(query)) == expected
 
 
 @pytest.mark.parametrize(

@@ -338,7 +338,7 @@ def test_a_table_report_is_parsed_and_lists_damaged_tables() -> None:
     output += "app.u\tcheck\terror\tCorrupt\napp.u\tcheck\tstatus\tOK\n"
     report = parse_table_report(facts(output, "app.t\t17\napp.u\tNULL\n"))
     assert report.tables == {"app.t": "OK", "mysql.log": "OK", "app.u": "error: Corrupt"}
-    assert report.problems == {"app.u": "error: Corrupt"} and report.sums == {"app.t": "17", "app.u": "NULL"}
+    assert report.problems == {"app.u": "error: Corrupt"} and report.checksums == {"app.t": "17", "app.u": "NULL"}
     assert list(parse_table_report(facts("app.t\tcheck\tstatus\tOK\nfailed", "app.t\tNULL")).problems) == [
         "app.t",
         "the remaining tables",
@@ -371,7 +371,7 @@ def planned(seen: RestoreState, **params: Any) -> list[Change]:
 
 
 def test_a_restore_plan_lists_all_the_data_that_it_replaces() -> None:
-    directories = {"sw1": DATA, "sw2": replace(DATA, founded=True, replaced=2), "sw3": EMPTY}
+    directories = {"sw1": DATA, "sw2": replace(DATA, bootstrapped=True, replaced=2), "sw3": EMPTY}
     changes = planned(RestoreState(directories, snapshot(7), 1, ("galera_sw1", "galera_sw2", "galera_sw3")))
     assert [(change.host, change.action.value, change.word) for change in changes] == [
         ("sw2", "fetch", None),
@@ -400,7 +400,7 @@ def test_a_restore_into_empty_nodes_needs_no_confirmation() -> None:
 
 
 def test_a_completed_restore_plans_no_changes() -> None:
-    installed = replace(DATA, founded=True, mark=snapshot(7).id)
+    installed = replace(DATA, bootstrapped=True, restore_marker=snapshot(7).id)
     assert planned(RestoreState({"sw1": installed, "sw2": EMPTY}, snapshot(7), 1)) == []
     assert planned(RestoreState({"sw1": installed, "sw2": DATA}, snapshot(7), 1)), (
         "after an interruption, another node still has its data"
@@ -430,7 +430,7 @@ def test_logs_are_replayed_before_any_member_is_stopped() -> None:
     segment = Segment("f" * 64, NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 1 << 20)
     replay_plan = RestorePlan(base, "7-7", (Part(segment, 10, 15),))
     seen = RestoreState(
-        {"sw1": replace(DATA, founded=True), "sw2": EMPTY}, base, 1, ("galera_sw1",), replay_plan=replay_plan
+        {"sw1": replace(DATA, bootstrapped=True), "sw2": EMPTY}, base, 1, ("galera_sw1",), replay_plan=replay_plan
     )
     changes = planned(seen, restore_to="7-7-15")
     assert [change.action.value for change in changes] == [
@@ -441,7 +441,7 @@ def test_logs_are_replayed_before_any_member_is_stopped() -> None:
         "put-in-place",
     ]
     assert sentence(changes[1]) == "binary logs replayed up to 7-7-15"
-    installed = replace(DATA, founded=True, mark=restore_marker(base, "7-7-15"))
+    installed = replace(DATA, bootstrapped=True, restore_marker=restore_marker(base, "7-7-15"))
     assert planned(replace(seen, directories={"sw1": installed}, services=()), restore_to="7-7-15") == []
     assert planned(replace(seen, directories={"sw1": installed}, services=()), restore_to="7-7-14"), (
         "the installed data has another target"
@@ -449,7 +449,7 @@ def test_logs_are_replayed_before_any_member_is_stopped() -> None:
     assert planned(replace(seen, directories={"sw1": installed}, services=(), replay_plan=None)), (
         "a restore without replay is requested"
     )
-    small = replace(DATA, founded=True, free=required_space(base) + (1 << 20))
+    small = replace(DATA, bootstrapped=True, free=required_space(base) + (1 << 20))
     with raises(Code.RESTORE_NO_ROOM, "sw1"):
         planned(replace(seen, directories={"sw1": small}), restore_to="7-7-15")
 

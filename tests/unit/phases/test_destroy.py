@@ -29,21 +29,21 @@ from tests.unit.doubles import Fleet, Host
 
 INSTALLED = Installation(
     services=("galera_sw1",),
-    up=True,
+    engine_running=True,
     swarm=True,
     containers=("galera_sw1.1.abc", "mine.2"),
     volumes=("galera-data",),
     images=("swarmbook/galera:1",),
     data="/srv/galera data",
     files=("/etc/docker/swarmbook", "/etc/swarmbook"),
-    before=EngineBefore.ABSENT,
+    engine_before=EngineBefore.ABSENT,
     disk="/dev/sdb",
     layers=("gpt:swarmbook-docker", "btrfs:docker"),
-    wall=True,
+    firewall=True,
     host_rules=("ufw allow from 10.0.0.2 comment 'swarmbook'",),
     packages=("docker.io", "lvm2"),
-    kept=("lvm2",),
-    lists=("/etc/apt/sources.list.d/docker.sources",),
+    keep_config_of=("lvm2",),
+    repository_files=("/etc/apt/sources.list.d/docker.sources",),
     family="debian",
 )
 
@@ -95,18 +95,18 @@ def test_the_plan_names_the_folders_to_be_emptied() -> None:
     assert sentence(change) == (
         "Docker Engine setup reverted (state afterwards: absent); /var/lib/docker, /var/lib/containerd, /opt/containerd emptied"
     )
-    held = replace(INSTALLED, before=EngineBefore.HELD)
+    held = replace(INSTALLED, engine_before=EngineBefore.HELD)
     (change,) = (c for c in plan_destroy({"sw1": held}) if c.action is Action.SET_BACK_ENGINE)
     assert sentence(change) == "Docker Engine setup reverted (state afterwards: stopped, data kept)"
 
 
 @pytest.mark.parametrize("before", [EngineBefore.RUNNING, EngineBefore.HELD, None])
 def test_a_stopped_engine_is_not_treated_as_empty(before: EngineBefore | None) -> None:
-    down = Installation(files=("/etc/docker/swarmbook", "/etc/swarmbook"), before=before)
+    down = Installation(files=("/etc/docker/swarmbook", "/etc/swarmbook"), engine_before=before)
     with raises(Code.UNEXPECTED, "swarmbook ssh sw1 systemctl start docker"):
         refuse_stopped_engine("sw1", down)
-    refuse_stopped_engine("sw1", replace(down, up=True))
-    refuse_stopped_engine("sw1", replace(down, before=EngineBefore.ABSENT))
+    refuse_stopped_engine("sw1", replace(down, engine_running=True))
+    refuse_stopped_engine("sw1", replace(down, engine_before=EngineBefore.ABSENT))
     refuse_stopped_engine("sw1", replace(down, files=("/etc/swarmbook",)))  # a run killed after the revert
     refuse_stopped_engine("sw1", Installation())
 
@@ -117,7 +117,7 @@ def test_nothing_is_emptied_across_a_mount() -> None:
         refuse_mounted("sw1", mounted)
     assert "umount /var/lib/docker/volumes/x/_data" in str(refused.value.next)
     refuse_mounted("sw1", INSTALLED)
-    refuse_mounted("sw1", replace(mounted, before=EngineBefore.HELD))  # nothing is emptied there
+    refuse_mounted("sw1", replace(mounted, engine_before=EngineBefore.HELD))  # nothing is emptied there
 
 
 def test_emptying_a_folder_leaves_what_is_mounted_below_it(tmp_path: Path) -> None:
@@ -179,8 +179,8 @@ def test_the_probe_succeeds_on_a_worker_that_cannot_list_services(run_probe: Cal
     # swarmbook has not configured this engine, so all its objects are foreign.
     assert (
         result.returncode == 0
-        and (installation.up, installation.services) == (True, ())
-        and "volume x" in installation.theirs
+        and (installation.engine_running, installation.services) == (True, ())
+        and "volume x" in installation.user_objects
     )
 
 
@@ -191,7 +191,9 @@ def test_only_what_was_planned_is_run(home: Path) -> None:
         Change("cluster", Action.REMOVE_SERVICES, ("galera_sw1",), Word.DESTROY),
         Change("sw1", Action.REMOVE_VOLUMES, ("galera-data",), Word.DESTROY),
     ]
-    destroy.apply(book, None, {"sw1": INSTALLED, "sw2": Installation(up=True), "sw3": Installation()}, changes)
+    destroy.apply(
+        book, None, {"sw1": INSTALLED, "sw2": Installation(engine_running=True), "sw3": Installation()}, changes
+    )
     service, volume = fleet["sw1"].ran
     assert service == "docker service rm galera_sw1 >/dev/null"
     assert volume == "docker volume rm -f galera-data >/dev/null"
@@ -240,7 +242,7 @@ def test_an_action_of_another_step_touches_nothing(home: Path) -> None:
 def test_a_layout_is_not_undone_if_something_else_is_mounted_in_its_place() -> None:
     refuse_taken("sw1", Disk("/dev/sdb"))
     with raises(Code.MOUNT_POINT_TAKEN, "sw1", "nfs files:/export", "undo_storage: false"):
-        refuse_taken("sw1", Disk("/dev/sdb", taken="nfs files:/export"))
+        refuse_taken("sw1", Disk("/dev/sdb", foreign_mount="nfs files:/export"))
 
 
 @pytest.mark.parametrize("before", EngineBefore)

@@ -71,9 +71,9 @@ def test_all_samples_after_the_recovery_time_are_healthy(states: list[tuple[str,
     found = recovery_time(samples, at)
     after = [sample for sample in samples["sw1"] if sample.at >= at]
     if found is None:
-        assert not after or not after[-1].is_whole(1)
+        assert not after or not after[-1].is_fully_synced(1)
     else:
-        assert all(sample.is_whole(1) for sample in after if sample.at >= at + found)
+        assert all(sample.is_fully_synced(1) for sample in after if sample.at >= at + found)
 
 
 def commits_by(member: str, *times: float) -> list[Commit]:
@@ -149,6 +149,6 @@ def test_the_page_matches_the_recorded_results() -> None:
     results = [Result(**{**one, "wrong": tuple(one["wrong"])}) for one in data["drills"]]
     assert (ROOT / "docs" / "failure-behaviour.md").read_text() == page(results, data["machine"], data["date"])
     assert {one.fault for one in results} <= set(FAULTS) and all(one.kept for one in results)
-    missing = {fault.what for name, fault in FAULTS.items() if name not in {one.fault for one in results}}
+    missing = {fault.description for name, fault in FAULTS.items() if name not in {one.fault for one in results}}
     assert all(f"- {what}. Not yet" in page(results, data["machine"], data["date"]) for what in missing)
     assert asdict(results[0]) == {**data["drills"][0], "wrong": tuple(data["drills"][0]["wrong"])}

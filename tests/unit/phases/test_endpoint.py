@@ -123,7 +123,7 @@ def test_a_run_ends_with_phase_20_if_the_endpoint_is_enabled() -> None:
     assert selected(wanted, "07", None, None) == ["07", "08", "20"]
     assert selected(wanted, None, "08", None)[-1] == "08"
     assert selected(Params(), None, None, "20") == ["20"]
-    assert "20" in PHASES["90"].takes_away
+    assert "20" in PHASES["90"].undoes
 
 
 @pytest.mark.parametrize(

@@ -94,9 +94,12 @@ def test_the_rules_of_another_database_are_kept() -> None:
 @pytest.mark.parametrize(
     ("firewall", "actual"),
     [
-        (FirewallState(loaded=True, intact=True, boots=True), "stands"),
+        (FirewallState(loaded=True, intact=True, enabled_at_boot=True), "stands"),
         (FirewallState(), "not loaded; to repair it: swarmbook run PARAMS --only 03"),
-        (FirewallState(loaded=True, boots=True), "modified manually; to repair it: swarmbook run PARAMS --only 03"),
+        (
+            FirewallState(loaded=True, enabled_at_boot=True),
+            "modified manually; to repair it: swarmbook run PARAMS --only 03",
+        ),
         (FirewallState(loaded=True, intact=True), "not loaded at boot; to repair it: swarmbook run PARAMS --only 03"),
     ],
 )

@@ -160,7 +160,7 @@ def test_with_watch_adds_notebook_24_to_a_run() -> None:
     assert selected(Params(with_watch=True), None, None, None)[-2:] == ["08", "24"]
     assert selected(Params(with_watch=True, with_endpoint=True), "07", None, None) == ["07", "08", "20", "24"]
     assert selected(Params(), None, None, "24") == ["24"]
-    assert {"24"} <= set(PHASES["90"].takes_away) & set(PHASES["91"].takes_away)
+    assert {"24"} <= set(PHASES["90"].undoes) & set(PHASES["91"].undoes)
 
 
 @pytest.mark.parametrize(
@@ -220,10 +220,10 @@ def row(node: str, **more: Any) -> Row:
 
 def test_the_prometheus_client_parses_the_status_metrics(tmp_path: Path) -> None:
     rows = [
-        row("n1", part="writer"),
+        row("n1", writer_role="writer"),
         row("n2", galera=GaleraState.NOT_WANTED),
         Row("n3", 'no answer: "x"\\'),
-        row("n4", part="fenced"),
+        row("n4", writer_role="fenced"),
     ]
     text = exposition(row_metrics(SHOP, rows), 'a"b\\c')
     found = {

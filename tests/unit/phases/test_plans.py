@@ -32,7 +32,7 @@ from swarmbook.components.galera.stack import GaleraStack
 from swarmbook.components.host.disk_probe import Disk
 from swarmbook.components.monitoring import services
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.probe import Local
+from swarmbook.components.swarm.probe import LocalSwarmState
 from swarmbook.components.swarm.state import Swarm
 from swarmbook.docker.types import SwarmNode
 from swarmbook.model.change import Change
@@ -131,7 +131,7 @@ def disk(raw: Mapping[str, Any]) -> Disk:
             "mounts": ["/var/lib/docker"],
             "options": f"rw,{options}",
             "fstab": f"{options},nofail,x-swarmbook",
-            "guard": True,
+            "has_mount_dependency": True,
             **raw,
         }
         fields.pop("done")
@@ -204,7 +204,7 @@ def test_engine_plans_match_their_cases(
             leaves[name] = (machine, leaf)
             certificates = {
                 None: "", "wanted": leaf.certificate.decode(), "nonsense": "nonsense",
-                "another ca": pki(machine, "theirs")[1].certificate.decode(), "near its end": pki(machine, days=9)[1].certificate.decode(),
+                "another ca": pki(machine, "other")[1].certificate.decode(), "near its end": pki(machine, days=9)[1].certificate.decode(),
                 "other names": pki(machine, names=["old"])[1].certificate.decode(),
             }  # fmt: skip
             nameservers = tuple(raw.get("nameservers", ("192.0.2.53",)))
@@ -261,13 +261,13 @@ def test_swarm_plans_match_their_cases(file: Path) -> None:
         }
         routes = {name: tuple(found) for name, found in observed.get("routes", {}).items()}
         local = {
-            name: Local(
+            name: LocalSwarmState(
                 SwarmState.read(state), id, routes=routes.get(name, ()), foreign=name in observed.get("foreign", ())
             )
             for name, (state, id) in observed["local"].items()
         }
         settings = {"heartbeat_s": 20.0} | {
-            key: observed[key] for key in ("autolock", "key_is_kept", "heartbeat_s") if key in observed
+            key: observed[key] for key in ("autolock", "unlock_key_saved", "heartbeat_s") if key in observed
         }
         return partial(swarm.form.plan, params, Swarm(local, nodes, observed.get("id", ""), **settings))
 
@@ -294,7 +294,7 @@ def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
         gossip = Secret("gossip", "the gossip key")
         secrets = {"consul-server-1": "-", "consul-client-1": "-"}
         accepted = params.consul_source == "debian"
-        options: dict[str, Any] = {"open_raft": accepted, "version_requested": bool(params.consul_version)}
+        options: dict[str, Any] = {"raft_risk_accepted": accepted, "version_requested": bool(params.consul_version)}
         desired = consul_config.DesiredConsul("lab", document, configs, private, secrets, tokens, gossip, **options)
         nodes = {}
         for name, state in observed["nodes"].items():
@@ -317,13 +317,13 @@ def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
         secret_names = secrets if observed.get("secrets") == "wanted" else observed.get("secrets", ())
         secret_names = [*secret_names, *observed.get("more_secrets", ())]
         known = tokens if observed.get("tokens") == "wanted" else observed.get("tokens", ())
-        marks = frozenset(tokens[name].mark if name in tokens else name for name in known)
+        marks = frozenset(tokens[name].fingerprint if name in tokens else name for name in known)
         keys = frozenset(
             key_fingerprint(gossip.reveal() if key == "wanted" else key) for key in observed.get("keys", ())
         )
         leader, let_in, version = (
             observed.get("leader", ""),
-            observed.get("let_in", True),
+            observed.get("token_accepted", True),
             tuple(observed.get("version", ())),
         )
         agents = consul.Agents(
@@ -372,7 +372,7 @@ def test_firewall_plans_match_their_cases(file: Path, node: MakeNode) -> None:
                     "rules": rules_hash(desired.rules[name]),
                     "loaded": True,
                     "intact": True,
-                    "boots": True,
+                    "enabled_at_boot": True,
                     "files": FILES,
                 }
                 state = {**fields, **state}
@@ -391,7 +391,7 @@ SYNCED = Wsrep("Synced", "Primary", ready=True)
 def test_galera_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = case["observed"]
-        services = {name: stack.stamp("lab", {"image": name}) for name in observed["members"]}
+        services = {name: stack.with_spec_labels("lab", {"image": name}) for name in observed["members"]}
         galera_stack = GaleraStack(
             params, "lab", services, {"galera-consul-token-1": b"-"}, {"galera-settings-1": ""}, {}
         )
@@ -399,7 +399,7 @@ def test_galera_plans_match_their_cases(file: Path) -> None:
         for name, raw in observed["members"].items():
             listed = sorted(f"galera-{each}" for each in (*observed["members"], *observed.get("left_out", ())))
             state = {"image": True, "folder": True, **(raw or {})}
-            state["listed"] = tuple(state.get("listed", listed if state["folder"] else ()))
+            state["member_list"] = tuple(state.get("member_list", listed if state["folder"] else ()))
             if state.pop("serves", False):
                 state = {
                     "data": True,
@@ -426,7 +426,7 @@ def test_galera_plans_match_their_cases(file: Path) -> None:
             frozenset(galera_stack.settings if deployed else ()),
             deployed,
             left_out=tuple(observed.get("left_out", ())),
-            served=observed.get("served", False),
+            has_served=observed.get("has_served", False),
         )
         return partial(galera.bootstrap.plan, galera_stack, galera_state)
 
@@ -483,7 +483,7 @@ def test_monitoring_plans_match_their_cases(file: Path) -> None:
             observed["specs"] = desired.specs
         nodes = {}
         for node, raw in observed["nodes"].items():
-            line = desired.identities[node] if raw.get("line") == "wanted" else raw.get("line", "")
+            line = desired.identities[node] if raw.get("identity") == "wanted" else raw.get("identity", "")
             nodes[node] = monitoring_step.NodeServices(
                 line, frozenset(raw.get("running", ())), raw.get("healthy", False)
             )
@@ -499,7 +499,11 @@ def test_destroy_plans_match_their_cases(file: Path) -> None:
         remains = {
             name: Installation(
                 **{
-                    key: tuple(value) if isinstance(value, list) else EngineBefore(value) if key == "before" else value
+                    key: tuple(value)
+                    if isinstance(value, list)
+                    else EngineBefore(value)
+                    if key == "engine_before"
+                    else value
                     for key, value in (raw or {}).items()
                 }
             )
@@ -523,9 +527,9 @@ def topology(raw: Mapping[str, Any]) -> Topology:
         members[name] = Member(running=True, healthy=state == "Synced", spec="s", wsrep=wsrep) if state else None
     peers = frozenset(raw.get("peers", [name for name, node in nodes.items() if node.labels.get("consul") == "server"]))
     return Topology(
-        tuple(raw.get("leaving", ())), nodes, members, raw.get("strangers", {}), peers,
-        tuple((name, thing) for name, things in raw.get("parts", {}).items() for thing in things),
-        tuple(raw.get("secrets", ())), tuple(raw.get("gone", ())),
+        tuple(raw.get("leaving", ())), nodes, members, raw.get("other_databases", {}), peers,
+        tuple((name, thing) for name, things in raw.get("resources", {}).items() for thing in things),
+        tuple(raw.get("secrets", ())), tuple(raw.get("missing_machines", ())),
     )  # fmt: skip
 
 

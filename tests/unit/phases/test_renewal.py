@@ -13,12 +13,12 @@ import pytest
 from swarmbook.agent.certificates import EXPIRING_S
 from swarmbook.book.book import Book
 from swarmbook.phases import renewal
-from swarmbook.phases.renewal import LATE, Holder, renew
+from swarmbook.phases.renewal import LATE, CertificateHolder, renew
 from swarmbook.ssh.probe import Refused
 from swarmbook.state.pki import KeyUsage, Purpose, expiry_of
 
 VOLUME = "/var/lib/docker/volumes/galera-data/_data"
-AGENT, MEMBER = Holder(renewal.AGENT), Holder(VOLUME, "galera")
+AGENT, MEMBER = CertificateHolder(renewal.AGENT), CertificateHolder(VOLUME, "galera")
 NOW = datetime.now(timezone.utc)
 
 
@@ -63,7 +63,7 @@ def test_valid_certificates_are_not_renewed(book: Book) -> None:
 @pytest.mark.parametrize("cluster", ["galera-b", "other"])
 def test_a_node_cannot_obtain_another_nodes_certificate(book: Book, cluster: str) -> None:
     """``galera-b`` on ``sw4`` would have the name of ``galera`` on ``b-sw4``."""
-    spoofed = Holder(f"/var/lib/docker/volumes/{cluster}-data/_data", cluster)
+    spoofed = CertificateHolder(f"/var/lib/docker/volumes/{cluster}-data/_data", cluster)
     assert renew.want(book, {"sw4": {spoofed: NOW - timedelta(days=1)}}).files == {"sw4": {}}
 
 
@@ -100,7 +100,7 @@ def test_unrelated_files_are_ignored(tmp_path: Path) -> None:
     probe = renewal._expiry_probe(str(tmp_path))
     output = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=True).stdout
     assert probe.answer(output, "sw1") == {
-        Holder(f"{tmp_path}/galera", "galera"): datetime.fromtimestamp(1700000000, timezone.utc)
+        CertificateHolder(f"{tmp_path}/galera", "galera"): datetime.fromtimestamp(1700000000, timezone.utc)
     }
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from swarmbook.api.selection import with_03
+from swarmbook.api.selection import adapt_to_skipped_nodes
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
@@ -101,7 +101,7 @@ def test_a_password_rotates_in_two_stages(open_cluster: Callable[..., Book]) -> 
     first = book.cluster.secret("galera-password").reveal()
     assert planned(book) == [(Action.ROTATE, "password")]
     second = book.cluster.secret("galera-password").reveal()
-    assert second != first and [each.reveal() for each in book.cluster.earlier("galera-password")] == [first]
+    assert second != first and [each.reveal() for each in book.cluster.previous_secret("galera-password")] == [first]
     assert [line.partition(":")[0] for line in two_stages(book)] == ["password"]
     assert planned(book) == [(Action.END_OVERLAP, "password")]
     assert book.cluster.secret("galera-password").reveal() == second and two_stages(book) == []
@@ -210,8 +210,8 @@ def test_excluding_the_last_member_is_refused() -> None:
 def test_excluding_a_node_runs_notebook_03_before_other_changes(
     numbers: list[str], run: list[str], tmp_path: Path
 ) -> None:
-    assert with_03(numbers, FIVE) == numbers
-    assert with_03(numbers, without_nodes(FIVE, ["sw5"])) == run
+    assert adapt_to_skipped_nodes(numbers, FIVE) == numbers
+    assert adapt_to_skipped_nodes(numbers, without_nodes(FIVE, ["sw5"])) == run
 
 
 def test_a_declared_users_password_rotates_alone_in_two_stages(open_cluster: Callable[..., Book]) -> None:

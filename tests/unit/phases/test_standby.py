@@ -76,7 +76,7 @@ def test_a_fresh_standby_begins_where_its_backup_ends() -> None:
         (pair(), "no backup with GTIDs of the source"),
         (pair(origin=f"{B}-{B}-5"), "no backup with GTIDs of the source"),
         (pair(origin=f"{A}-{A}-10"), "the source was restored after the backup"),
-        (pair(origin=f"{A}-{A}-5", row=replace(FOLLOWS, wanted=False)), "this cluster was promoted"),
+        (pair(origin=f"{A}-{A}-5", row=replace(FOLLOWS, enabled=False)), "this cluster was promoted"),
     ],
 )
 def test_a_standby_that_is_not_a_copy_of_its_source_is_refused(state: Pair, why: str) -> None:
@@ -85,7 +85,7 @@ def test_a_standby_that_is_not_a_copy_of_its_source_is_refused(state: Pair, why:
 
 
 def test_a_row_restored_from_the_sources_backup_is_ignored() -> None:
-    old = Row("near/galera", wanted=False)
+    old = Row("near/galera", enabled=False)
     assert start_position(pair(origin=f"{A}-{A}-5", row=old)).startswith(f"{A}-{A}-5")
 
 
@@ -163,11 +163,13 @@ def test_a_cluster_that_is_not_replicating_cannot_take_over() -> None:
     (change,) = TakeOver().plan(promotion("lost"), pair(row=Row(OWNER), upstream=None))
     assert change.word is Word.PROMOTE, "a fenced source may take over again if its standby is lost"
     assert TakeOver().plan(promotion("no"), pair(row=ROW)) == []
-    assert TakeOver().plan(promotion("switch"), pair(row=replace(ROW, wanted=False))) == [], "it has already taken over"
+    assert TakeOver().plan(promotion("switch"), pair(row=replace(ROW, enabled=False))) == [], (
+        "it has already taken over"
+    )
 
 
 def test_verify_fails_if_the_old_source_still_accepts_writes_after_a_takeover() -> None:
-    state = pair(row=replace(ROW, wanted=False))
+    state = pair(row=replace(ROW, enabled=False))
     promoted = replace(state, standby=replace(state.standby, agents={"n1": agent_status(writer=True, read_only=False)}))
     checks = {check.name: check.ok for check in TakeOver().verify(promotion("switch"), promoted)}
     assert checks == {"takes writes": True, f"{OWNER} takes writes": False}

@@ -63,7 +63,7 @@ def test_use_without_a_cluster_suggests_swarmbook_run(home: Path) -> None:
 def test_the_progress_line_shows_throughput_latency_and_the_writer() -> None:
     assert progress_line(Counters(0.0)) == "0 s · 0 commits · 0 per second · writer none"
     assert progress_line(COUNTERS) == "10 s · 70 commits · 10 per second · p95 latency 20 ms · writer galera-sw2"
-    assert progress_line(Counters(12.0, COUNTERS.commits, (), COUNTERS.met)).endswith(
+    assert progress_line(Counters(12.0, COUNTERS.commits, (), COUNTERS.writer_sessions)).endswith(
         "writer galera-sw2 · no commit for 2.1 s"
     )
 

@@ -140,7 +140,7 @@ def test_the_cluster_key_is_created_once(cluster: Cluster, home: Path) -> None:
     signature.write_bytes(own.sign(b"message"))
     allowed = cluster.folder / "allowed_signers"
     assert allowed.read_text() == f'swarmbook@lab namespaces="swarmbook-run" {" ".join(first.split()[:2])}\n'
-    assert verify(b"message", signature, [allowed]).who == "swarmbook@lab"
+    assert verify(b"message", signature, [allowed]).principal == "swarmbook@lab"
     own.sign(b"again")
     assert len(allowed.read_text().splitlines()) == 1
 
@@ -251,8 +251,8 @@ def test_a_key_is_trusted_only_within_its_validity_period(cluster: Cluster, home
     (home / "s").write_bytes(Signing(cluster).sign(b"m"))
     allowed = cluster.folder / "allowed_signers"
     allowed.write_text(allowed.read_text().replace("namespaces=", 'valid-before="20200101",namespaces='))
-    assert verify(b"m", home / "s", [allowed], datetime(2019, 6, 1, tzinfo=timezone.utc)).who == "swarmbook@lab"
-    assert verify(b"m", home / "s", [allowed]).who == ""
+    assert verify(b"m", home / "s", [allowed], datetime(2019, 6, 1, tzinfo=timezone.utc)).principal == "swarmbook@lab"
+    assert verify(b"m", home / "s", [allowed]).principal == ""
 
 
 # -- unsigned --------------------------------------------------------------------------------------------------------

@@ -41,19 +41,19 @@ def utc(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 def test_a_key_is_trusted_only_for_its_allowed_namespaces(cluster: Cluster, signature: Path) -> None:
     allowed = cluster.folder / "allowed_signers"
     text = allowed.read_text()
-    assert 'namespaces="swarmbook-run"' in text and verify(b"m", signature, [allowed]).who == "swarmbook@lab"
+    assert 'namespaces="swarmbook-run"' in text and verify(b"m", signature, [allowed]).principal == "swarmbook@lab"
     for other in ("git", "swarmbook", "file,git"):
         allowed.write_text(text.replace("swarmbook-run", other))
-        assert verify(b"m", signature, [allowed]).who == "", other
+        assert verify(b"m", signature, [allowed]).principal == "", other
     allowed.write_text(text.replace("swarmbook-run", "git,swarmbook-run"))
-    assert verify(b"m", signature, [allowed]).who == "swarmbook@lab"
+    assert verify(b"m", signature, [allowed]).principal == "swarmbook@lab"
 
 
 def test_a_key_is_looked_up_in_every_allowed_signers_file(cluster: Cluster, signature: Path, home: Path) -> None:
     other = home / "other"
     other.write_text("# no one\n")
     verdict = verify(b"m", signature, [other, cluster.folder / "allowed_signers"])
-    assert (verdict.who, verdict.file) == ("swarmbook@lab", str(cluster.folder / "allowed_signers"))
+    assert (verdict.principal, verdict.file) == ("swarmbook@lab", str(cluster.folder / "allowed_signers"))
     assert verdict.key == Signing(cluster).fingerprint()
 
 
@@ -161,5 +161,5 @@ def test_verification_fails_without_ssh_keygen(
 def test_validity_is_checked_with_timezone_aware_times(cluster: Cluster, signature: Path) -> None:
     allowed = cluster.folder / "allowed_signers"
     allowed.write_text(allowed.read_text().replace("namespaces=", 'valid-after="20200601",namespaces='))
-    assert verify(b"m", signature, [allowed], datetime(2020, 6, 3, tzinfo=timezone.utc)).who
-    assert not verify(b"m", signature, [allowed], datetime(2020, 5, 30, tzinfo=timezone.utc)).who
+    assert verify(b"m", signature, [allowed], datetime(2020, 6, 3, tzinfo=timezone.utc)).principal
+    assert not verify(b"m", signature, [allowed], datetime(2020, 5, 30, tzinfo=timezone.utc)).principal

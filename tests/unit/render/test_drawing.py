@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.render.curves import Curve, curves
-from swarmbook.render.drawing import SIGNS, Card, Part, as_image, busy, states, timeline, topology, with_here
+from swarmbook.render.drawing import SIGNS, Card, Part, as_image, busy, states, timeline, topology, with_control_host
 from swarmbook.render.load import load
 
 WORDS = st.text(st.characters(codec="utf-8", exclude_categories=["Cc", "Cs"]), max_size=30)
@@ -38,7 +38,7 @@ def test_any_topology_fits_and_is_summarized(cards: list[Card]) -> None:
     svg = topology(cards)
     assert inside(svg) and svg == topology(cards) and "id=" not in svg
     reported = ET.fromstring(svg).attrib["aria-label"]
-    assert all(card.name in reported and all(part.word.rstrip() in reported for part in card.parts) for card in cards)
+    assert all(card.name in reported and all(part.state.rstrip() in reported for part in card.parts) for card in cards)
 
 
 def test_a_broken_component_has_a_symbol_and_a_label() -> None:
@@ -105,7 +105,7 @@ def test_overlapping_spans_count_once() -> None:
 
 def test_local_work_has_its_own_lane() -> None:
     """Building images takes half of a first run, and no host runs a command during that time."""
-    work = with_here([(0, 5), (7, 9)], [("sw10", 2, 3), ("sw9", 2.5, 4)])
+    work = with_control_host([(0, 5), (7, 9)], [("sw10", 2, 3), ("sw9", 2.5, 4)])
     assert work[:3] == [("this computer", 0, 2), ("this computer", 4, 5), ("this computer", 7, 9)]
     assert "this computer 5.0 s, sw9 1.5 s, sw10 1.0 s" in timeline(work)
 

@@ -117,7 +117,7 @@ def test_the_result_matches_ssh_dash_g(config: Path, name: str) -> None:
     pairs = [line.partition(" ")[::2] for line in result.stdout.splitlines()]
     effective = dict(reversed(pairs))
     route = settings_for(config).route(name)
-    assert (route.login.end.host.lower(), str(route.login.end.port), route.login.user) == (
+    assert (route.login.endpoint.host.lower(), str(route.login.endpoint.port), route.login.user) == (
         effective["hostname"],
         effective["port"],
         effective["user"],
@@ -125,7 +125,7 @@ def test_the_result_matches_ssh_dash_g(config: Path, name: str) -> None:
     real = str(Path(f"~{getpass.getuser()}").expanduser())
     named = [v.replace("~", real).replace("%d", real).replace("%n", name) for k, v in pairs if k == "identityfile"]
     assert [each.value.replace(str(config.parents[1]), real) for each in route.files] == named
-    assert route.only == (effective.get("identitiesonly") == "yes")
+    assert route.identities_only == (effective.get("identitiesonly") == "yes")
     jumps = effective.get("proxyjump", "none")
     if name == "db3":
         jumps = "ops@bastion"

@@ -114,7 +114,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
 }  # fmt: skip
 
 
-def _places() -> Iterator[tuple[str, str, int]]:
+def _probe_locations() -> Iterator[tuple[str, str, int]]:
     """Where the library builds a probe: the module, the enclosing constant or function, and the line."""
     for file in sorted((ROOT / "swarmbook").rglob("*.py")):
         module = ".".join(file.relative_to(ROOT).with_suffix("").parts)
@@ -132,7 +132,7 @@ def _places() -> Iterator[tuple[str, str, int]]:
 
 
 def _probes() -> Iterator[tuple[str, Probe[Any]]]:
-    for module, name, _ in _places():
+    for module, name, _ in _probe_locations():
         found = getattr(importlib.import_module(module), name) if name else None
         if isinstance(found, Probe):
             yield f"{module}:{name}", found
@@ -149,11 +149,11 @@ NO_FACTS = "swarmbook.phases.provision.links:_clear"
 def test_every_probe_is_covered() -> None:
     missed = [
         f"{module}:{name}, line {line}: give it arguments in ARGUMENTS, or build it in a function of its module"
-        for module, name, line in _places()
+        for module, name, line in _probe_locations()
         if not any(id.split("-")[0] == f"{module}:{name}" for id in PROBES)
     ]
     assert not missed, "\n".join(missed)
-    stale = ARGUMENTS.keys() - {f"{module}:{name}" for module, name, _ in _places()}
+    stale = ARGUMENTS.keys() - {f"{module}:{name}" for module, name, _ in _probe_locations()}
     assert not stale, f"no probe is built there: {stale}"
 
 
@@ -232,14 +232,14 @@ def test_a_malicious_value_in_any_fact_is_harmless(id: str, tmp_path: Path) -> N
     assert_not_executed(strings, marker)
 
 
-def _good() -> Iterator[tuple[str, Probe[Any], str]]:
+def _valid_answer() -> Iterator[tuple[str, Probe[Any], str]]:
     for file in sorted(ANSWERS.rglob("*.yaml")):
         case = yaml.safe_load(file.read_text(encoding="utf-8"))
         if not case.get("refused"):
             yield f"{file.parent.name}-{file.stem}", probe_of(case), case["answer"]
 
 
-GOOD = {id: (probe, good) for id, probe, good in _good()}
+GOOD = {id: (probe, good) for id, probe, good in _valid_answer()}
 
 
 def put_into(line: str, payload: str) -> Iterator[str]:

@@ -165,7 +165,7 @@ def test_no_acknowledged_transfer_is_lost_under_any_faults(
     assert verdict.total == TOTAL
     known = sum(len(journal.acknowledged | journal.undone | journal.unknown) for journal in all_journals)
     assert known == 20, "each transfer has an outcome"
-    assert len(bank.transfers) == verdict.acknowledged + verdict.unknown_there
+    assert len(bank.transfers) == verdict.acknowledged + verdict.unknown_present
 
 
 def test_one_retry_recovers_from_a_single_commit_failure(tmp_path: Path) -> None:
@@ -179,7 +179,7 @@ def test_an_ambiguous_commit_is_recorded_as_unknown(tmp_path: Path) -> None:
     all_journals, bank = run_writers(tmp_path, FakeDatabase(commits=["1180", "1213"]), 3)
     assert all_journals[0].unknown == {1}, "the first attempt may have committed"
     verdict = judge(all_journals, bank)
-    assert verdict.passed and (verdict.unknown_there, verdict.unknown_not) == (0, 1)
+    assert verdict.passed and (verdict.unknown_present, verdict.unknown_absent) == (0, 1)
     all_journals, _ = run_writers(tmp_path, FakeDatabase(commits=["1213", "1290"]), 3)
     assert all_journals[0].undone == {1} and not all_journals[0].unknown
 
@@ -214,7 +214,7 @@ def test_the_oracle_detects_a_lost_transfer(
 def test_the_oracle_detects_a_duplicate_transfer(at: int, tmp_path_factory: pytest.TempPathFactory) -> None:
     all_journals, bank = run_writers(tmp_path_factory.mktemp("w"), FakeDatabase(), 20)
     verdict = judge(all_journals, replace(bank, transfers=(*bank.transfers, bank.transfers[at])))
-    assert not verdict.passed and verdict.twice == (bank.transfers[at][:2],)
+    assert not verdict.passed and verdict.duplicated == (bank.transfers[at][:2],)
 
 
 @given(account=st.integers(0, ACCOUNTS - 1), delta=st.integers(-500, 500).filter(bool))

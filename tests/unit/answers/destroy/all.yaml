@@ -34,7 +34,7 @@ answer: |
   engine
    absent
 gives:
-  up: true
+  engine_running: true
   services: [consul_server, galera_sw1]
   swarm: true
   containers: [consul_server.abc.def, galera_sw1.1.xyz, probe]
@@ -42,8 +42,8 @@ gives:
   images: ['swarmbook/consul:1', 'swarmbook/galera:1']
   data: /srv/galera
   files: [/etc/docker/swarmbook, /etc/swarmbook]
-  before: absent
-  theirs: []
+  engine_before: absent
+  user_objects: []
   running: false
   mounts: []
-  wall: true
+  firewall: true

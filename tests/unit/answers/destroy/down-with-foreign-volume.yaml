@@ -25,6 +25,6 @@ answer: |
   engine
    absent
 gives:
-  up: false
-  theirs: [blog in /var/lib/docker]
+  engine_running: false
+  user_objects: [blog in /var/lib/docker]
   running: false

@@ -25,11 +25,11 @@ answer: |
   engine
    held
 gives:
-  up: false
+  engine_running: false
   services: []
   swarm: false
   containers: []
   volumes: []
   images: []
   files: [/etc/docker/swarmbook, /etc/swarmbook]
-  before: held
+  engine_before: held

@@ -33,6 +33,6 @@ answer: |
 gives:
   containers: [galera_sw1.1.x, probe]
   volumes: [data]
-  theirs: [container blog]
+  user_objects: [container blog]
   running: false
   mounts: [/var/lib/containerd/mine]

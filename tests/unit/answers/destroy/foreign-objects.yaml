@@ -35,6 +35,6 @@ gives:
   containers: []
   volumes: [consul_data]
   images: ['swarmbook/galera:1']
-  theirs: [container blog, container other, image wordpress:6, volume blog, volume other, volume web_data]
+  user_objects: [container blog, container other, image wordpress:6, volume blog, volume other, volume web_data]
   running: true
   mounts: [/var/lib/docker/volumes/blog/_data]

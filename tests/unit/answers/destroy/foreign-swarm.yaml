@@ -40,5 +40,5 @@ gives:
   swarm: false
   containers: [probe]
   volumes: [galera-data]
-  theirs: [container consul_server.abc.def, container galera_sw1.1.xyz, swarm, volume consul_data]
+  user_objects: [container consul_server.abc.def, container galera_sw1.1.xyz, swarm, volume consul_data]
   running: true

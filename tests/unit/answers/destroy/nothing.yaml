@@ -18,7 +18,7 @@ answer: |
   wall
   engine
 gives:
-  up: true
+  engine_running: true
   services: []
   swarm: false
   containers: []
@@ -26,4 +26,4 @@ gives:
   images: []
   data: ''
   files: []
-  before: null
+  engine_before: null

@@ -35,4 +35,4 @@ answer: |
    shop
   engine
    absent
-gives: {other_cluster: shop, services: [], swarm: false, volumes: [], files: [], wall: false}
+gives: {other_cluster: shop, services: [], swarm: false, volumes: [], files: [], firewall: false}

@@ -24,6 +24,6 @@ gives:
   packages: {docker-ce: purge, 'libc6:i386': purge, lvm2: remove}
   files: [/etc/apt/sources.list.d/docker.sources]
   changed: {lvm2: /etc/lvm/lvm.conf}
-  claimed: ['libc6:i386']
-  uses: {ext4: [/dev/sda], LVM2_member: [/dev/sdb, /dev/sdc]}
-  undone: /dev/sdb
+  manually_installed: ['libc6:i386']
+  disks_by_type: {ext4: [/dev/sda], LVM2_member: [/dev/sdb, /dev/sdc]}
+  removed_disk: /dev/sdb

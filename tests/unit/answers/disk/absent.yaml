@@ -22,11 +22,11 @@ gives:
   size: 0
   content: []
   unfinished: false
-  bare: false
+  ignores_partitions: false
   mounts: []
   options: ''
   fstab: ''
-  guard: false
-  occupied: false
+  has_mount_dependency: false
+  mount_point_has_files: false
   system: false
   shared: ''

@@ -58,12 +58,12 @@ gives:
   size: 10737418240
   content: ['gpt:swarmbook-docker', 'btrfs:docker']
   unfinished: false
-  bare: false
+  ignores_partitions: false
   mounts: [/var/lib/docker]
   options: rw,noatime,autodefrag
   fstab: noatime,autodefrag,nofail,x-swarmbook
-  guard: true
-  occupied: false
+  has_mount_dependency: true
+  mount_point_has_files: false
   system: false
   shared: ''
   uuid: u-7

@@ -39,12 +39,12 @@ gives:
   size: 10737418240
   content: [ext4 photos u-9]
   unfinished: false
-  bare: false
+  ignores_partitions: false
   mounts: [/photos]
   options: ''
   fstab: ''
-  guard: false
-  occupied: false
+  has_mount_dependency: false
+  mount_point_has_files: false
   system: false
   shared: ''
   uuid: u-9

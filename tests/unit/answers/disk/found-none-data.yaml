@@ -60,5 +60,5 @@ answer: |
 gives:
   device: ''
   size: 0
-  others: ['/dev/sda (20 GiB, system disk)', '/dev/sdb (10 GiB, ext4 photos)']
+  candidates: ['/dev/sda (20 GiB, system disk)', '/dev/sdb (10 GiB, ext4 photos)']
   dispensable: true

@@ -50,8 +50,8 @@ gives:
   device: /dev/disk/by-id/lab-second-disk
   size: 10737418240
   content: ['btrfs:docker']
-  bare: true
+  ignores_partitions: true
   mounts: [/var/lib/docker]
-  guard: true
+  has_mount_dependency: true
   system: false
   kernel: [btrfs, xfs]

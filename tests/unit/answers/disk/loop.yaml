@@ -7,11 +7,11 @@ gives:
   size: 10737418240
   content: []
   unfinished: false
-  bare: true
+  ignores_partitions: true
   mounts: []
   options: ''
   fstab: ''
-  guard: false
-  occupied: false
+  has_mount_dependency: false
+  mount_point_has_files: false
   system: false
   shared: ''

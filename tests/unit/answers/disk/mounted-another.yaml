@@ -55,14 +55,14 @@ gives:
   size: 10737418240
   content: ['gpt:swarmbook-docker', 'btrfs:docker']
   unfinished: false
-  bare: false
+  ignores_partitions: false
   mounts: []
   options: ''
   fstab: ''
-  guard: false
-  occupied: false
+  has_mount_dependency: false
+  mount_point_has_files: false
   system: false
   shared: ''
   uuid: u-7
-  entered: UUID=u-8 defaults
-  taken: ext4 /dev/sda1
+  foreign_fstab_entry: UUID=u-8 defaults
+  foreign_mount: ext4 /dev/sda1

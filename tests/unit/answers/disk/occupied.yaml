@@ -7,11 +7,11 @@ gives:
   size: 10737418240
   content: []
   unfinished: false
-  bare: false
+  ignores_partitions: false
   mounts: []
   options: ''
   fstab: ''
-  guard: false
-  occupied: true
+  has_mount_dependency: false
+  mount_point_has_files: true
   system: false
   shared: ''

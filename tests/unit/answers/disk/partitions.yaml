@@ -63,11 +63,11 @@ gives:
   size: 10737418240
   content: ['gpt (2 partitions: vfat, ext4 home)']
   unfinished: false
-  bare: false
+  ignores_partitions: false
   mounts: [/home]
   options: ''
   fstab: ''
-  guard: false
-  occupied: false
+  has_mount_dependency: false
+  mount_point_has_files: false
   system: false
   shared: ''

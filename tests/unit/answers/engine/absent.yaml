@@ -30,4 +30,4 @@ gives:
   settings: ''
   driver: ''
   labels: []
-  under: [ext4]
+  data_filesystem: [ext4]

@@ -26,4 +26,4 @@ gives:
   active: true
   enabled: true
   driver: overlay2
-  under: [btrfs]
+  data_filesystem: [btrfs]

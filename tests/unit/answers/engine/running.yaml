@@ -42,6 +42,6 @@ gives:
   nameservers: [127.0.0.11]
   driver: overlay2
   labels: [dc=lab1]
-  under: [btrfs]
-  unread: [/etc/docker/swarmbook/cert.pem]
+  data_filesystem: [btrfs]
+  unloaded_changes: [/etc/docker/swarmbook/cert.pem]
   release: {ID: debian, VERSION_ID: '13', PRETTY_NAME: Debian GNU/Linux 13 (trixie)}

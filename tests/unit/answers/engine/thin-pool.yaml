@@ -31,4 +31,4 @@ answer: |
    ftype=0
    pool
 gives:
-  under: [xfs, ftype=0, pool]
+  data_filesystem: [xfs, ftype=0, pool]

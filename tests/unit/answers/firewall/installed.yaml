@@ -25,9 +25,9 @@ gives:
   rules: 562cc5c4182e52a8cc911dec1640a1910397a1c8bdd7e92b4e172e7fde4c21c2
   loaded: true
   intact: true
-  boots: true
+  enabled_at_boot: true
   files: [/etc/swarmbook-wall, /etc/systemd/system/swarmbook-wall.service]
-  admits: [10.0.0.1, 10.0.0.2]
-  trouble: ''
+  allowed_addresses: [10.0.0.1, 10.0.0.2]
+  error: ''
   tool: true
   databases: {3306: [10.0.0.0/8, 192.168.0.0/16], 3307: []}

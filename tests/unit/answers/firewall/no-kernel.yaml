@@ -12,4 +12,4 @@ answer: |
   boots
   files
   admits
-gives: {loaded: false, tool: true, trouble: "netlink: Error: cache initialization failed: Operation not supported"}
+gives: {loaded: false, tool: true, error: "netlink: Error: cache initialization failed: Operation not supported"}

@@ -10,4 +10,4 @@ answer: |
   boots
   files
   admits
-gives: {rules: '', loaded: false, intact: false, boots: false, files: [], admits: [], trouble: '', tool: false, databases: {}}
+gives: {rules: '', loaded: false, intact: false, enabled_at_boot: false, files: [], allowed_addresses: [], error: '', tool: false, databases: {}}

@@ -25,4 +25,4 @@ answer: |
    2026-12-23T22:17:48.403617828Z 2026-12-23 22:17:48 2 [Note] WSREP: Synchronized with group, ready for connections
   wsrep
    {"state_comment": "Synced", "state": 4, "cluster_size": 3, "cluster_status": "Primary", "cluster_state_uuid": "88c364e2-e9fd-11f1-b7bc-325049d6a10c", "ready": true, "connected": true, "last_committed": 18, "local_index": 1, "node_name": "galera-sw2", "provider_version": "4.23(rXXXX)", "version": "11.8.9-MariaDB-0+deb13u1 from Debian"}
-gives: {folder: true, data: true, mark: false, used: true, bootstrapped: true, running: true, healthy: true, transfer: 'bootstrap, 4.5 s'}
+gives: {folder: true, data: true, has_marker: false, marker_consumed: true, bootstrapped: true, running: true, healthy: true, transfer: 'bootstrap, 4.5 s'}

@@ -11,8 +11,8 @@ answer: |
 gives:
   folder: true
   data: false
-  mark: false
-  used: false
+  has_marker: false
+  marker_consumed: false
   bootstrapped: false
   running: false
   healthy: false
@@ -20,4 +20,4 @@ gives:
   port_taken: ''
   wsrep: null
   transfer: ''
-  ended: []
+  exited_containers: []

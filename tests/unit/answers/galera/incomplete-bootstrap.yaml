@@ -13,8 +13,8 @@ answer: |
 gives:
   folder: true
   data: true
-  mark: false
-  used: true
+  has_marker: false
+  marker_consumed: true
   bootstrapped: false
   running: false
   healthy: false
@@ -22,4 +22,4 @@ gives:
   port_taken: ''
   wsrep: null
   transfer: ''
-  ended: []
+  exited_containers: []

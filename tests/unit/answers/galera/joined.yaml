@@ -25,13 +25,13 @@ answer: |
 gives:
   folder: true
   data: true
-  mark: false
-  used: false
+  has_marker: false
+  marker_consumed: false
   bootstrapped: false
   running: true
   healthy: true
   position: {uuid: 88c364e2-e9fd-11f1-b7bc-325049d6a10c, seqno: -1}
-  ended: [abababababababababababababababababababababababababababababababab]
+  exited_containers: [abababababababababababababababababababababababababababababababab]
   port_taken: ''
   wsrep: {state: Synced, component: Primary, ready: true, size: 3, uuid: 88c364e2-e9fd-11f1-b7bc-325049d6a10c, series: "11.8", writer: false, paused: 0.25}
   transfer: SST by mariadb-backup, 4.1 s

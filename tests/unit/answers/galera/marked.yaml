@@ -12,8 +12,8 @@ answer: |
 gives:
   folder: true
   data: false
-  mark: true
-  used: false
+  has_marker: true
+  marker_consumed: false
   bootstrapped: false
   running: false
   healthy: false
@@ -21,4 +21,4 @@ gives:
   port_taken: ''
   wsrep: null
   transfer: ''
-  ended: []
+  exited_containers: []

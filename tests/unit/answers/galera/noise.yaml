@@ -12,8 +12,8 @@ answer: |
 gives:
   folder: false
   data: false
-  mark: false
-  used: false
+  has_marker: false
+  marker_consumed: false
   bootstrapped: false
   running: false
   healthy: false
@@ -21,4 +21,4 @@ gives:
   port_taken: ''
   wsrep: null
   transfer: ''
-  ended: []
+  exited_containers: []

@@ -10,8 +10,8 @@ answer: |
 gives:
   folder: false
   data: false
-  mark: false
-  used: false
+  has_marker: false
+  marker_consumed: false
   bootstrapped: false
   running: false
   healthy: false
@@ -19,4 +19,4 @@ gives:
   port_taken: ''
   wsrep: null
   transfer: ''
-  ended: []
+  exited_containers: []

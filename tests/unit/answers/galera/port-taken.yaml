@@ -11,8 +11,8 @@ answer: |
 gives:
   folder: false
   data: false
-  mark: false
-  used: false
+  has_marker: false
+  marker_consumed: false
   bootstrapped: false
   running: false
   healthy: false
@@ -20,4 +20,4 @@ gives:
   port_taken: LISTEN 0 80 0.0.0.0:3306 0.0.0.0:* users:(("mysqld",pid=9,fd=4))
   wsrep: null
   transfer: ''
-  ended: []
+  exited_containers: []

@@ -15,8 +15,8 @@ answer: |
 gives:
   folder: true
   data: true
-  mark: false
-  used: false
+  has_marker: false
+  marker_consumed: false
   bootstrapped: false
   running: false
   healthy: false
@@ -24,4 +24,4 @@ gives:
   port_taken: ''
   wsrep: null
   transfer: ''
-  ended: []
+  exited_containers: []

@@ -6,4 +6,4 @@ answer: |
    ["app", "m", "MyISAM", true]
    ["app", "it's \"x\"", "InnoDB", true]
    whole
-gives: [{database: app, table: m, engine: MyISAM, plain: true}, {database: app, table: "it's \"x\"", engine: InnoDB, plain: true}]
+gives: [{database: app, table: m, engine: MyISAM, convertible: true}, {database: app, table: "it's \"x\"", engine: InnoDB, convertible: true}]

@@ -16,8 +16,8 @@ answer: |
 gives:
   folder: true
   data: true
-  mark: false
-  used: false
+  has_marker: false
+  marker_consumed: false
   bootstrapped: false
   running: true
   healthy: false
@@ -25,4 +25,4 @@ gives:
   port_taken: ''
   wsrep: null
   transfer: ''
-  ended: []
+  exited_containers: []

@@ -5,4 +5,4 @@ arguments:
 answer: |
   line
   running
-gives: {line: "", running: [], healthy: false}
+gives: {identity: "", running: [], healthy: false}

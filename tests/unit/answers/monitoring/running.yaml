@@ -10,4 +10,4 @@ answer: |
    galera-watch_prometheus
   health
    healthy
-gives: {line: "sw1 10.0.0.1:8501 manager\n", running: [node-exporter, prometheus], healthy: true}
+gives: {identity: "sw1 10.0.0.1:8501 manager\n", running: [node-exporter, prometheus], healthy: true}

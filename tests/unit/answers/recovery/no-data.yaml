@@ -7,4 +7,4 @@ answer: |-
   there
   state
   view
-gives: {data: false, position: null, broken_off: false, reached: true}
+gives: {data: false, position: null, transfer_interrupted: false, reachable: true}

@@ -11,4 +11,4 @@ answer: |-
    seqno -1
   view
    0
-gives: {data: true, position: null, broken_off: true}
+gives: {data: true, position: null, transfer_interrupted: true}

@@ -10,4 +10,4 @@ answer: |-
    uuid 11111111-2222-3333-4444-555555555555
    seqno 41
   view
-gives: {data: true, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 41}, clean: true, broken_off: false, serves: false, survives: false, view: 0, reached: true}
+gives: {data: true, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 41}, clean: true, transfer_interrupted: false, serves: false, running_non_primary: false, view: 0, reachable: true}

@@ -17,4 +17,4 @@ answer: |-
    11111111-2222-3333-4444-555555555555:40 clean
   wsrep
    {"state_comment": "Initialized", "state": 0, "cluster_size": 1, "cluster_status": "non-Primary", "cluster_state_uuid": "11111111-2222-3333-4444-555555555555", "ready": false, "connected": true, "last_committed": 77}
-gives: {survives: true, serves: false, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 77}}
+gives: {running_non_primary: true, serves: false, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 77}}

@@ -12,4 +12,4 @@ answer: |-
    seqno 12
   view
    0
-gives: {data: true, position: null, broken_off: true}
+gives: {data: true, position: null, transfer_interrupted: true}

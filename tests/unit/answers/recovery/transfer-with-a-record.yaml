@@ -9,4 +9,4 @@ answer: |-
   view
   before
    11111111-2222-3333-4444-555555555555:40
-gives: {data: false, position: null, broken_off: true, before: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 40}}
+gives: {data: false, position: null, transfer_interrupted: true, position_before_transfer: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 40}}

@@ -13,4 +13,4 @@ answer: |-
    3
   report
    {"state": "waiting", "condition": "unsafe", "position": "11111111-2222-3333-4444-555555555555:57", "why": "swarmbook recover is comparing the members"}
-gives: {data: true, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 57}, unsafe: true, held: true, supervised: true, broken_off: false}
+gives: {data: true, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 57}, unsafe: true, held: true, supervised: true, transfer_interrupted: false}

@@ -12,4 +12,4 @@ answer: |-
    aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
   position
   wsrep
-gives: {data: false, position: null, broken_off: true, view: 3}
+gives: {data: false, position: null, transfer_interrupted: true, view: 3}

@@ -11,4 +11,4 @@ answer: |-
   free
    1000000
   running
-gives: {folder: false, data: false, founded: false, mark: "", databases: [], replaced: 0, free: 1000000, running: false, reached: ""}
+gives: {folder: false, data: false, bootstrapped: false, restore_marker: "", databases: [], replaced: 0, free: 1000000, running: false, replayed_to: ""}

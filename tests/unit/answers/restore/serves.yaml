@@ -19,4 +19,4 @@ answer: |-
    1000000
   running
    aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
-gives: {folder: true, data: true, founded: true, mark: "", databases: [app, mysql], replaced: 11, free: 1000000, running: true, reached: ""}
+gives: {folder: true, data: true, bootstrapped: true, restore_marker: "", databases: [app, mysql], replaced: 11, free: 1000000, running: true, replayed_to: ""}

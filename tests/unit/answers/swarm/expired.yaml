@@ -6,4 +6,4 @@ answer: |
   routes
    172.17.0.0/16
    172.18.0.0/16
-gives: {state: error, error: 'error while loading TLS certificate: certificate has expired', answers: true}
+gives: {state: error, error: 'error while loading TLS certificate: certificate has expired', responds: true}

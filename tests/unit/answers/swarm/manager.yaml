@@ -12,5 +12,5 @@ gives:
   manager: true
   swarm: 03oom5dl21sc9fq6vso3361ea
   error: ''
-  answers: true
+  responds: true
   routes: [172.17.0.0/16, 172.18.0.0/16]

@@ -7,4 +7,4 @@ answer: |
    LoadState=not-found
    ActiveState=inactive
   routes
-gives: {answers: false, state: none, silence: not installed}
+gives: {responds: false, state: none, engine_state: not installed}

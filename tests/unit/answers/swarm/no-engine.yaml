@@ -7,4 +7,4 @@ answer: |
    LoadState=loaded
    ActiveState=inactive
   routes
-gives: {answers: false, state: none, silence: stopped}
+gives: {responds: false, state: none, engine_state: stopped}

@@ -6,4 +6,4 @@ answer: |
   routes
    172.17.0.0/16
    172.18.0.0/16
-gives: {state: inactive, id: '', manager: false, answers: true}
+gives: {state: inactive, id: '', manager: false, responds: true}

@@ -81,7 +81,7 @@ def test_only_the_difference_is_granted_and_revoked(declare: Declare) -> None:
 
 
 def test_other_privileges_are_reset_and_the_declared_ones_granted_again(declare: Declare) -> None:
-    drifted = replace(UP_TO_DATE, other={"report": frozenset({"roles"})})
+    drifted = replace(UP_TO_DATE, other_privileges={"report": frozenset({"roles"})})
     assert sql(declare(), drifted) == [
         "REVOKE ALL PRIVILEGES, GRANT OPTION FROM 'report'@'%';",
         "GRANT SHOW VIEW ON `swarmbook\\_declared`.* TO 'report'@'%';",
@@ -92,7 +92,7 @@ def test_other_privileges_are_reset_and_the_declared_ones_granted_again(declare:
 
 def test_a_changed_application_database_is_created_and_the_old_grants_stay(declare: Declare) -> None:
     declared = declare(mariadb_database="next")
-    catalog = replace(UP_TO_DATE, other={"app": frozenset({"global privileges"})})
+    catalog = replace(UP_TO_DATE, other_privileges={"app": frozenset({"global privileges"})})
     assert sql(declared, catalog) == ["CREATE DATABASE IF NOT EXISTS `next`;", "GRANT ALL ON `next`.* TO 'app'@'%';"]
 
 

@@ -110,8 +110,8 @@ def test_no_member_replaces_a_bootstrap_node_that_has_left() -> None:
     """Otherwise that member's specification would change, and it would be restarted unnecessarily."""
     serving = Member(data=True, running=True, healthy=True, spec="s", wsrep=Wsrep("Synced", "Primary", True, 2, "u"))
     down = Member(data=True, spec="s")
-    assert Galera({"sw2": serving, "sw3": serving}).founder == ""
-    assert Galera({"sw2": down, "sw3": serving}).founder == ""
-    assert Galera({"sw2": down, "sw3": down}).founder == "sw2"
-    assert Galera({"sw2": down, "sw3": replace(serving, used=True)}).founder == "sw3"
-    assert Galera({"sw2": Member(), "sw3": Member()}).founder == "sw2"
+    assert Galera({"sw2": serving, "sw3": serving}).bootstrap_node == ""
+    assert Galera({"sw2": down, "sw3": serving}).bootstrap_node == ""
+    assert Galera({"sw2": down, "sw3": down}).bootstrap_node == "sw2"
+    assert Galera({"sw2": down, "sw3": replace(serving, marker_consumed=True)}).bootstrap_node == "sw3"
+    assert Galera({"sw2": Member(), "sw3": Member()}).bootstrap_node == "sw2"

@@ -39,7 +39,9 @@ def test_an_interrupted_conversion_fails_the_check():
     assert (check.ok, check.seen) == (False, "app.m (conversion not finished)")
 
 
-@pytest.mark.parametrize("table", [Table("app", "audited", "MyISAM", plain=False), Table("app", "t" * 51, "Aria")])
+@pytest.mark.parametrize(
+    "table", [Table("app", "audited", "MyISAM", convertible=False), Table("app", "t" * 51, "Aria")]
+)
 def test_nothing_is_converted_if_one_table_cannot_be(table):
     with raises(Code.TABLES_NOT_REPLICATED, table.name):
         convert.plan(Params(), Unconverted({M.name: M, table.name: table}, "sw1"))

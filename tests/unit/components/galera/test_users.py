@@ -185,7 +185,7 @@ def test_a_replaced_password_stays_valid_alongside_the_new_one(open_book: Callab
     sql = account_statements({"app": login}, [])
     earlier = password_hash(ED25519, Secret("p", "the one before"))
     assert sql.splitlines()[1].count(f"{ED25519} USING '") == 2
-    assert f"{ED25519} USING '{earlier}' OR {ED25519} USING '{login.last}' REQUIRE SSL" in sql, (
+    assert f"{ED25519} USING '{earlier}' OR {ED25519} USING '{login.last_hash}' REQUIRE SSL" in sql, (
         "some clients try only the first hash"
     )
 

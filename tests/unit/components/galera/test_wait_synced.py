@@ -83,7 +83,7 @@ def test_members_are_probed_if_consul_does_not_respond(cluster: FakeCluster) -> 
 
 def test_a_failed_task_triggers_a_probe_that_detects_a_failed_bootstrap(cluster: FakeCluster) -> None:
     wait = sync_wait(cluster, founder="sw1")
-    cluster.members = {"sw1": Member(ended=frozenset({"c1"})), "sw2": Member(running=True)}
+    cluster.members = {"sw1": Member(exited_containers=frozenset({"c1"})), "sw2": Member(running=True)}
     assert not wait._poll()[0]
     cluster.failed = frozenset({"task"})
     with raises(Code.FOUNDING_FAILED, "galera_sw1") as failure:
@@ -94,10 +94,10 @@ def test_a_failed_task_triggers_a_probe_that_detects_a_failed_bootstrap(cluster:
 def test_a_joiner_fails_only_after_four_exits(cluster: FakeCluster) -> None:
     wait = sync_wait(cluster)
     cluster.failed = frozenset({"task"})
-    cluster.members = {"sw1": Member(ended=frozenset({"c1"})), "sw2": Member(running=True)}
+    cluster.members = {"sw1": Member(exited_containers=frozenset({"c1"})), "sw2": Member(running=True)}
     assert not wait._poll()[0]
     cluster.failed = frozenset({"task", "another"})
-    cluster.members = {"sw1": Member(ended=frozenset(f"c{number}" for number in range(4)))}
+    cluster.members = {"sw1": Member(exited_containers=frozenset(f"c{number}" for number in range(4)))}
     with raises(Code.UNEXPECTED, "galera_sw1", "no space left on device"):
         wait._poll()
 

@@ -70,7 +70,7 @@ def test_apply_runs_only_the_planned_changes_on_the_planned_hosts() -> None:
     foreign = Disk("/dev/b", 2**34, content=("ext4 photos",), kernel=("btrfs",))
     prepared = Disk(
         "/dev/b", 2**34, content=BTRFS.layers, kernel=("btrfs",), options="noatime",
-        fstab="noatime,nofail,x-swarmbook", guard=True, uuid="u",
+        fstab="noatime,nofail,x-swarmbook", has_mount_dependency=True, uuid="u",
     )  # fmt: skip
     disks = {"sw1": foreign, "sw2": prepared}
     targets = desired_disks(params, disks)

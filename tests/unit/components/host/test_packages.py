@@ -107,7 +107,9 @@ def test_only_newly_installed_packages_are_recorded(
     (tmp_path / "manual").write_text("runc\nlvm2\n")
     found = probe_added(host)
     assert (
-        found.claimed == ("runc",) and found.packages["lvm2"] == "remove" and found.files == (str(tmp_path / "absent"),)
+        found.manually_installed == ("runc",)
+        and found.packages["lvm2"] == "remove"
+        and found.files == (str(tmp_path / "absent"),)
     )
 
 
@@ -178,7 +180,9 @@ def test_packages_in_use_are_held_back() -> None:
         "nftables": "/etc/nftables.conf was changed",
         "runc": "because it was later installed explicitly",
     }
-    kept = packages_to_keep(replace(found, undone=""), ["docker.io", "iptables"], "because it contains other objects")
+    kept = packages_to_keep(
+        replace(found, removed_disk=""), ["docker.io", "iptables"], "because it contains other objects"
+    )
     assert (
         kept["docker.io"] == kept["iptables"] == "because it contains other objects"
         and kept["btrfs-progs"] == "for /dev/sdb"

@@ -63,10 +63,10 @@ def book(open_book: Callable[..., Book], swarm: Swarm, monkeypatch: pytest.Monke
 
 def test_toggling_autolock_changes_no_other_setting(book: Book, swarm: Swarm) -> None:
     before = swarm.spec["Orchestration"]
-    assert not autolock.key_is_kept(book, "sw1")
+    assert not autolock.is_unlock_key_saved(book, "sw1")
     autolock.lock(book, "sw1", True)
     assert swarm.spec == {"Orchestration": before, "EncryptionConfig": {"AutoLockManagers": True}}
-    assert autolock.key_is_kept(book, "sw1") and book.cluster.secret(autolock.KEY).reveal() == OLD
+    assert autolock.is_unlock_key_saved(book, "sw1") and book.cluster.secret(autolock.KEY).reveal() == OLD
     autolock.lock(book, "sw1", False)
     assert swarm.spec["EncryptionConfig"] == {"AutoLockManagers": False}
     assert list(book.cluster.secrets_folder.iterdir()) == []
@@ -76,9 +76,9 @@ def test_a_stale_key_is_detected_and_replaced(book: Book, swarm: Swarm) -> None:
     """A rotation was killed before it saved the new key, or the user rotated the key manually."""
     autolock.lock(book, "sw1", True)
     swarm.key = NEW
-    assert not autolock.key_is_kept(book, "sw1")
+    assert not autolock.is_unlock_key_saved(book, "sw1")
     autolock.lock(book, "sw1", True)
-    assert autolock.key_is_kept(book, "sw1")
+    assert autolock.is_unlock_key_saved(book, "sw1")
 
 
 def test_a_manager_is_unlocked_by_the_current_or_previous_key(book: Book, swarm: Swarm) -> None:

@@ -185,11 +185,12 @@ def test_two_galera_clusters_share_nothing_but_the_network(open_book: Callable[.
 
 
 def test_the_stamp_depends_on_content_and_not_on_key_order() -> None:
-    one = stack.stamp("lab", {"image": "a", "deploy": {"mode": "global", "replicas": 1}})
-    same = stack.stamp("lab", {"deploy": {"replicas": 1, "mode": "global"}, "image": "a"})
+    one = stack.with_spec_labels("lab", {"image": "a", "deploy": {"mode": "global", "replicas": 1}})
+    same = stack.with_spec_labels("lab", {"deploy": {"replicas": 1, "mode": "global"}, "image": "a"})
     assert one["deploy"]["labels"] == same["deploy"]["labels"]
     assert (
-        stack.stamp("lab", {"image": "b"})["deploy"]["labels"] != stack.stamp("lab", {"image": "a"})["deploy"]["labels"]
+        stack.with_spec_labels("lab", {"image": "b"})["deploy"]["labels"]
+        != stack.with_spec_labels("lab", {"image": "a"})["deploy"]["labels"]
     )
     assert one["deploy"]["mode"] == "global"
 

@@ -11,7 +11,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, OutOfOrder
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import state
-from swarmbook.components.swarm.probe import NOT_INSTALLED, Local
+from swarmbook.components.swarm.probe import NOT_INSTALLED, LocalSwarmState
 from swarmbook.components.swarm.state import list_nodes, observe
 from swarmbook.docker.types import SwarmNode
 from swarmbook.model.health import Role, SwarmState
@@ -23,15 +23,17 @@ from swarmbook.phases.swarm.step import form
 from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
 
-UP = Local(SwarmState.ACTIVE, "a" * 25, manager=True)
+UP = LocalSwarmState(SwarmState.ACTIVE, "a" * 25, manager=True)
 ACTIVE_MANAGER = (SwarmState.ACTIVE, True)
 
 
-def without_engine(reason: str) -> Local:
-    return Local(SwarmState.NONE, error="Cannot connect to the Docker daemon", answers=False, silence=reason)
+def without_engine(reason: str) -> LocalSwarmState:
+    return LocalSwarmState(
+        SwarmState.NONE, error="Cannot connect to the Docker daemon", responds=False, engine_state=reason
+    )
 
 
-def book(third: Local, *before: Any) -> Any:
+def book(third: LocalSwarmState, *before: Any) -> Any:
     """Return a three-node book in which sw3 reports `third`, and sw1 first returns the answers in `before`."""
     fleet = Fleet(sw1=Host("sw1", *before, UP), sw2=Host("sw2", UP), sw3=Host("sw3", third))
     return SimpleNamespace(fleet=fleet, params=Params(), ready=lambda: list(fleet))
@@ -72,8 +74,8 @@ def test_listing_nodes_waits_until_a_new_leader_knows_their_state() -> None:
 
 
 def test_a_swarm_in_an_election_is_not_initialized_again() -> None:
-    electing = Local(SwarmState.PENDING, "id-sw1", manager=True, error="The swarm does not have a leader.")
-    elected = Local(SwarmState.ACTIVE, "id-sw1", manager=True, swarm="s" * 25, heartbeat_s=20)
+    electing = LocalSwarmState(SwarmState.PENDING, "id-sw1", manager=True, error="The swarm does not have a leader.")
+    elected = LocalSwarmState(SwarmState.ACTIVE, "id-sw1", manager=True, swarm="s" * 25, heartbeat_s=20)
     fake_book: Any = SimpleNamespace(
         fleet=Fleet(sw1=Host("sw1", (node("sw1"),), electing, elected)), params=Params(), ready=lambda: ["sw1"]
     )
@@ -131,8 +133,8 @@ def test_a_worker_that_claims_to_be_a_manager_receives_no_secret(reachable: list
 
 
 def test_a_new_machine_does_not_join_the_swarm_of_a_worker() -> None:
-    impostor = Local(SwarmState.ACTIVE, "id-sw2", manager=True, swarm="s" * 25)
+    impostor = LocalSwarmState(SwarmState.ACTIVE, "id-sw2", manager=True, swarm="s" * 25)
     fleet = Fleet(sw2=Host("sw2", (node("sw2"),)))
     fake_book: Any = SimpleNamespace(fleet=fleet, params=Params(nodes=["sw1", "sw2"], swarm_managers=1), ready=list)
     with raises(Code.UNEXPECTED, "sw2", "swarm_managers"):
-        state.read(fake_book, {"sw1": Local(), "sw2": impostor})
+        state.read(fake_book, {"sw1": LocalSwarmState(), "sw2": impostor})

@@ -22,7 +22,7 @@ DEPLOYED = AnchorState(DESIRED.spec, frozenset(NODES))
     [
         (DEPLOYED, [], False),
         (AnchorState(), NODES, True),
-        (replace(DEPLOYED, prepared=frozenset(["sw1"])), ["sw2"], False),  # a node that was added later
+        (replace(DEPLOYED, labelled_nodes=frozenset(["sw1"])), ["sw2"], False),  # a node that was added later
         (replace(DEPLOYED, spec="of another image"), [], True),
     ],
 )

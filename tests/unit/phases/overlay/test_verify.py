@@ -32,7 +32,7 @@ def test_ping_results_are_parsed() -> None:
         (PingResult(), None, True),  # the node has not discovered its peer yet
         (PingResult(small=True), 100.0, True),  # the large packet may have been lost
         (PingResult(small=True), 80.0, False),  # only small packets for a long time: an MTU problem
-        (PingResult(full=True), None, False),
+        (PingResult(full_size=True), None, False),
         (PingResult(True, True, True), 100.0, False),
     ],
 )

@@ -61,7 +61,7 @@ def run_probe(probe: Any) -> Any:
 def test_a_port_is_open_or_refused(listening: int, refusing: int) -> None:
     tests = [LinkTest("sw2", "tcp", listening), LinkTest("sw2", "tcp", refusing)]
     answers = run_probe(_run_tests("sw1", tests, {"sw2": "127.0.0.1"}, 1500))
-    assert (answers.through, answers.refused) == (frozenset(tests[:1]), frozenset(tests[1:]))
+    assert (answers.reached, answers.refused) == (frozenset(tests[:1]), frozenset(tests[1:]))
 
 
 def test_an_unroutable_address_gives_no_result() -> None:
@@ -74,7 +74,7 @@ def test_many_connections_are_tested_at_once(listening: int) -> None:
     """This is more tests than fifty nodes need. The wait continues as long as tests keep finishing."""
     tests = [LinkTest(f"sw{n}", "tcp", listening) for n in range(400)]
     answers = run_probe(_run_tests("sw1", tests, {test.to: "127.0.0.1" for test in tests}, 1500))
-    assert answers.through == frozenset(tests)
+    assert answers.reached == frozenset(tests)
 
 
 def test_listeners_accept_traffic_and_are_cleaned_up() -> None:
@@ -86,11 +86,11 @@ def test_listeners_accept_traffic_and_are_cleaned_up() -> None:
         ports = [Port("tcp", tcp, "x"), Port("udp", udp, "x"), Port("udp", held, "x")]
         listener = run_probe(_listen("127.0.0.1", ports))
     try:
-        assert {("tcp", tcp), ("udp", udp)} <= listener.ends
+        assert {("tcp", tcp), ("udp", udp)} <= listener.ports
         answers = run_probe(
             _run_tests("sw1", [LinkTest("sw2", "tcp", tcp), LinkTest("sw2", "udp", udp)], {"sw2": "127.0.0.1"}, 1500)
         )
-        assert answers.through == {LinkTest("sw2", "tcp", tcp)}
+        assert answers.reached == {LinkTest("sw2", "tcp", tcp)}
         with contextlib.closing(socket.create_connection(("127.0.0.1", tcp), 60)):
             pass
         for _ in range(600):
@@ -124,7 +124,7 @@ def test_successful_tests_count_as_reached() -> None:
     found.take({"sw1": RoundResults(frozenset({TCP, FULL}))}, {"sw2": {("sw1", 4789)}})
     assert found.over and str(found) == "4 of 4 connection tests succeeded"
     results = found.results_of("sw1", [SQL, VXLAN], 1500)
-    assert (results.closed, results.full, results.tried) == ({}, {"sw2": True}, {"sw2": 2})
+    assert (results.closed, results.full_size_arrived, results.tried) == ({}, {"sw2": True}, {"sw2": 2})
 
 
 def test_rounds_continue_while_they_make_progress() -> None:
@@ -166,17 +166,17 @@ def test_a_refused_connection_to_a_test_listener_is_closed() -> None:
 
 def test_a_full_size_ping_that_fails_once_is_retried() -> None:
     found = links()
-    found.take({"sw1": RoundResults(frozenset({TCP}), split=frozenset({FULL}))}, {"sw2": {("sw1", 4789)}})
-    assert not found.over and found.results_of("sw1", [SQL], 1500).full == {"sw2": False}
+    found.take({"sw1": RoundResults(frozenset({TCP}), too_large=frozenset({FULL}))}, {"sw2": {("sw1", 4789)}})
+    assert not found.over and found.results_of("sw1", [SQL], 1500).full_size_arrived == {"sw2": False}
     found.take({"sw1": RoundResults(frozenset({FULL}))}, {})
-    assert found.over and found.results_of("sw1", [SQL], 1500).full == {"sw2": True}
+    assert found.over and found.results_of("sw1", [SQL], 1500).full_size_arrived == {"sw2": True}
 
 
 def test_a_node_without_ping_gives_no_mtu_result() -> None:
     found = links()
     for _ in range(3):
         found.take({"sw1": RoundResults(frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
-    assert found.over and found.results_of("sw1", [SQL, VXLAN], 1500).full == {}
+    assert found.over and found.results_of("sw1", [SQL, VXLAN], 1500).full_size_arrived == {}
 
 
 def test_nodes_that_share_a_kernel_are_tested_in_groups() -> None:

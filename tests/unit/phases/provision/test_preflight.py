@@ -104,7 +104,7 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
         "2376/tcp (the engine's API) by dockerd",
     ),
     "a foreign listener on a configured node": (
-        {"ours": True, "listeners": (Listener("tcp", "::", 2376, "nginx"),)},
+        {"set_up_before": True, "listeners": (Listener("tcp", "::", 2376, "nginx"),)},
         "ports",
         "by nginx",
     ),
@@ -118,7 +118,7 @@ def test_a_fault_is_reported_with_its_fix(changes: dict[str, Any], name: str, wo
 
 
 HARMLESS_CASES: dict[str, dict[str, Any]] = {
-    "swarmbook's listeners": {"ours": True, "listeners": (Listener("tcp", "*", 2376, "dockerd"), Listener("udp", "0.0.0.0", 4789, ""), Listener("tcp", "10.0.0.1", 8501, "consul"))},
+    "swarmbook's listeners": {"set_up_before": True, "listeners": (Listener("tcp", "*", 2376, "dockerd"), Listener("udp", "0.0.0.0", 4789, ""), Listener("tcp", "10.0.0.1", 8501, "consul"))},
     "Ubuntu's lists before their first update": {"release": {"ID": "ubuntu", "VERSION_ID": "22.04"}, "candidate": "20.10.12-0ubuntu4"},
     "Debian 12 with a newer engine": {"release": {"ID": "debian", "VERSION_ID": "12"}, "engine": "28.5.2"},
     "no inet tables, and no firewall": {"netfilter": frozenset({"nftables"})},
@@ -127,7 +127,7 @@ HARMLESS_CASES: dict[str, dict[str, Any]] = {
     "another node's name as its hostname": {"hostname": "s2"},
     "a node's name that belongs to another host": {"names": {"s2": "10.9.9.9"}},
     "a route for the company's network": {"networks": Networks(("10.0.0.0/24",), ("10.0.0.0/8",))},
-    "a conflict in a cluster that exists": {"ours": True, "networks": Networks(remote=("10.200.0.53",))},
+    "a conflict in a cluster that exists": {"set_up_before": True, "networks": Networks(remote=("10.200.0.53",))},
     "systemd-resolved": {"listeners": (Listener("udp", "127.0.0.53", 53, "systemd-resolve"),)},
     "another address of the node": {"listeners": (Listener("tcp", "10.8.0.1", 2377, "vpn"),)},
     "an imprecise clock reading": {"clock": (2.6, 1.0)},
@@ -160,7 +160,7 @@ def test_forwarding_is_checked_only_for_tunnelled_nodes() -> None:
         return next(check for check in found if (check.host, check.name) == ("s1", "SSH forwards connections"))
 
     assert row().ok
-    barred = row(barred=((2376, "Administratively prohibited"),))
+    barred = row(forwarding_refused=((2376, "Administratively prohibited"),))
     assert not barred.ok and barred.code is Code.FORWARDING_REFUSED
     assert "not to 2376 (Administratively prohibited); set AllowTcpForwarding local" in barred.seen
     assert not any(check.name == "SSH forwards connections" for check in run_checks())
@@ -207,7 +207,7 @@ def test_a_firewall_that_does_not_admit_a_new_node_yet_is_not_a_failure() -> Non
     blocked = {**LINKS, "s1": LinkResults({"s2": (Port("tcp", 2377, "swarm"),)}, {}, 1500, {"s2": PORT_COUNT})}
 
     def row(admits: set[str]) -> Check:
-        facts = {**FACTS, "s2": replace(FACTS["s2"], admits=frozenset(admits))}
+        facts = {**FACTS, "s2": replace(FACTS["s2"], allowed_addresses=frozenset(admits))}
         found = preflight_checks(PARAMS.view("01"), NODES, facts, blocked)
         return next(check for check in found if (check.host, check.name) == ("s1", "ports of the others"))
 
@@ -240,7 +240,9 @@ def test_ports_follow_the_parameters() -> None:
 
 def test_probe_output_is_parsed() -> None:
     facts = read_facts(parse_sections(ANSWER), 1000.0, 1000.5)
-    assert facts.clock == (5.0 - 0.25, 0.25) and facts.init == "systemd" and facts.hostname == "s1" and facts.ours
+    assert (
+        facts.clock == (5.0 - 0.25, 0.25) and facts.init == "systemd" and facts.hostname == "s1" and facts.set_up_before
+    )
     assert facts.addresses == {"10.0.0.1": "eth0", "172.17.0.1": "docker0"} and facts.mtu["eth0"] == 1500
     assert facts.kernel == {"overlay", "device-mapper"} and facts.free == 123456 and facts.names == {"s2": "10.0.0.2"}
     assert facts.listeners[:2] == (
@@ -248,7 +250,7 @@ def test_probe_output_is_parsed() -> None:
         Listener("tcp", "::", 22, "sshd"),
     )
     assert facts.listeners[2] == Listener("udp", "0.0.0.0", 4789, "") and facts.release["ID"] == "ubuntu"
-    assert facts.admits == {"10.0.0.1", "10.0.0.2"} and facts.unanswered == ("s3",)
+    assert facts.allowed_addresses == {"10.0.0.1", "10.0.0.2"} and facts.unanswered == ("s3",)
     assert facts.networks == Networks(("10.0.0.0/24",), ("10.0.0.0/8", "10.0.0.254", "10.0.80.11"))
     assert facts.packages == "unattended-upgr (process 431)"
     assert (facts.netfilter, facts.architecture, facts.host_firewall) == ({"nftables"}, "arm64", "ufw")

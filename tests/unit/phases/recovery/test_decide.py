@@ -29,10 +29,10 @@ def stopped(seqno: int, uuid: str = A) -> MemberState:
     return MemberState(data=True, position=Position(uuid, seqno), clean=True)
 
 
-UNREACHED = MemberState(reached=False)
+UNREACHED = MemberState(reachable=False)
 EMPTY = MemberState()
-INCOMPLETE_TRANSFER = MemberState(data=True, broken_off=True)
-WAS_AT_30 = replace(INCOMPLETE_TRANSFER, before=Position(A, 30))
+INCOMPLETE_TRANSFER = MemberState(data=True, transfer_interrupted=True)
+WAS_AT_30 = replace(INCOMPLETE_TRANSFER, position_before_transfer=Position(A, 30))
 UNKNOWN_POSITION = MemberState(data=True, view=3)
 
 
@@ -70,8 +70,8 @@ def every_member() -> Iterator[MemberState]:
         member = MemberState(data=True, position=Position(uuid, seqno))
         yield member
         yield replace(member, unsafe=True)
-        yield replace(member, survives=True)
-        yield replace(INCOMPLETE_TRANSFER, before=member.position)
+        yield replace(member, running_non_primary=True)
+        yield replace(INCOMPLETE_TRANSFER, position_before_transfer=member.position)
         yield replace(member, serves=True)
 
 
@@ -91,7 +91,7 @@ def unsafe_reason(members: Mapping[str, MemberState], known: Mapping[str, Positi
     if chosen_position is None or members[chosen].unsafe:
         return "it holds nothing that is safe"
     for name, each in members.items():
-        position = each.position or each.before
+        position = each.position or each.position_before_transfer
         if position is None:
             return f"{name} may have anything"
         if position.uuid != chosen_position.uuid or position.seqno > chosen_position.seqno:
@@ -119,7 +119,7 @@ def test_no_state_of_three_members_is_decided_wrongly() -> None:
                 assert (
                     verdict.refused
                     or any(each.serves for each in states)
-                    or not any(each.data or not each.reached for each in states)
+                    or not any(each.data or not each.reachable for each in states)
                 ), (members, known, verdict)
                 assert not safe, f"refused although a safe choice exists: {members}, {known}, {verdict}"
     assert tried >= 100_000 and decided > 1_000, (tried, decided)
@@ -156,7 +156,7 @@ INCIDENTS = [
     ("an empty disk that no run has seen", {"sw1": crashed(5), "sw2": EMPTY}, {"sw1": Position(A, 5)}, ""),
     (
         "a new member's first transfer",
-        {"sw1": crashed(5), "sw2": replace(INCOMPLETE_TRANSFER, before=NOTHING)},
+        {"sw1": crashed(5), "sw2": replace(INCOMPLETE_TRANSFER, position_before_transfer=NOTHING)},
         {},
         "sw1",
     ),
@@ -212,7 +212,7 @@ def test_a_forced_choice_never_bootstraps_unsafely_or_understates_the_loss(
     if any(each.serves for each in states):
         assert not verdict.chosen
     if verdict.chosen:
-        assert verdict.chosen == name and members[name].position is not None and not members[name].broken_off
+        assert verdict.chosen == name and members[name].position is not None and not members[name].transfer_interrupted
         if unsafe_reason(members, known, name):
             assert verdict.loss is not None
         if verdict.loss is not None and verdict.loss.transactions is not None:
@@ -245,7 +245,7 @@ def test_the_plan_bootstraps_the_chosen_member_and_rejoins_the_others() -> None:
     assert sentence(changes[0]).startswith(
         f"cluster bootstrapped at {A}:40; lost: 17 transactions (chosen by the operator"
     )
-    equal = {"sw1": crashed(40), "sw2": replace(crashed(40), survives=True)}
+    equal = {"sw1": crashed(40), "sw2": replace(crashed(40), running_non_primary=True)}
     assert STEP.plan(decide(equal, {}), Outage(equal)) == [
         Change("sw2", Action.RECOVER, (f"{A}:40", "living")),
         Change("sw1", Action.REJOIN, ("0",)),
@@ -254,7 +254,7 @@ def test_the_plan_bootstraps_the_chosen_member_and_rejoins_the_others() -> None:
     joining = {
         "sw1": MemberState(serves=True),
         "sw2": MemberState(data=True),
-        "sw3": MemberState(reached=False),
+        "sw3": MemberState(reachable=False),
         "sw4": MemberState(),
     }
     (only,) = STEP.plan(Verdict(why="sw1 serves"), Outage(joining))

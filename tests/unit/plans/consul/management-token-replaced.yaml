@@ -5,7 +5,7 @@ observed:
     sw4: {role: client, config: wanted, files: wanted, label: client, image: true, running: consul_client}
   specs: wanted
   secrets: wanted
-  let_in: false
+  token_accepted: false
   leader: "10.9.0.1:8300"
 changes:
   - {host: cluster, action: token, things: [management]}

@@ -1,6 +1,6 @@
 case: a complete installation
 observed:
-  sw1: {services: [consul_server, galera_sw1], swarm: true, containers: [c1], volumes: [galera-data], images: ["swarmbook/galera:1"], data: /srv/galera, files: [/etc/swarmbook], before: absent}
+  sw1: {services: [consul_server, galera_sw1], swarm: true, containers: [c1], volumes: [galera-data], images: ["swarmbook/galera:1"], data: /srv/galera, files: [/etc/swarmbook], engine_before: absent}
   sw2: {swarm: true}
 changes:
   - {host: cluster, action: remove-services, things: [consul_server, galera_sw1], word: DESTROY}

@@ -1,9 +1,9 @@
 case: an engine that ran before swarmbook, or has no record, keeps running; a stopped engine keeps its data
 observed:
-  sw1: {files: [/etc/swarmbook], before: running}
+  sw1: {files: [/etc/swarmbook], engine_before: running}
   sw2: {files: [/etc/swarmbook]}
-  sw3: {files: [/etc/swarmbook], before: stopped}
-  sw4: {files: [/etc/swarmbook], before: held}
+  sw3: {files: [/etc/swarmbook], engine_before: stopped}
+  sw4: {files: [/etc/swarmbook], engine_before: held}
 changes:
   - {host: sw1, action: set-back-engine, things: [running], word: DESTROY}
   - {host: sw1, action: remove-files, things: [/etc/swarmbook], word: DESTROY}

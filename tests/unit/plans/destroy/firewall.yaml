@@ -1,7 +1,7 @@
 case: the firewall is removed after everything that it protects
 observed:
-  sw1: {wall: true, swarm: true, files: [/etc/swarmbook], before: absent}
-  sw2: {wall: true}
+  sw1: {firewall: true, swarm: true, files: [/etc/swarmbook], engine_before: absent}
+  sw2: {firewall: true}
 changes:
   - {host: sw1, action: leave-swarm, word: DESTROY}
   - {host: sw1, action: set-back-engine, things: [absent, /var/lib/docker, /var/lib/containerd, /opt/containerd], word: DESTROY}

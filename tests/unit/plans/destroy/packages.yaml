@@ -1,7 +1,7 @@
 case: the packages that swarmbook added are removed last; kept packages are listed with the reason
 observed:
-  sw1: {disk: /dev/sdb, layers: [btrfs:docker], family: debian, packages: [containerd, docker.io], lists: [/etc/apt/sources.list.d/docker.sources]}
-  sw2: {family: debian, packages: [docker.io], needed: [[lvm2, for /dev/sdb], [nftables, needed by web]]}
+  sw1: {disk: /dev/sdb, layers: [btrfs:docker], family: debian, packages: [containerd, docker.io], repository_files: [/etc/apt/sources.list.d/docker.sources]}
+  sw2: {family: debian, packages: [docker.io], retained_packages: [[lvm2, for /dev/sdb], [nftables, needed by web]]}
   sw3: {family: rhel}
 changes:
   - {host: sw1, action: undo-layout, things: [/dev/sdb, 'btrfs:docker'], word: DESTROY}

@@ -1,4 +1,4 @@
 case: a lab gets no firewall by default
 params: {nodes: [sw1, sw2]}
-observed: {sw1: {}, sw2: {tool: false, trouble: "no nf_tables"}}
+observed: {sw1: {}, sw2: {tool: false, error: "no nf_tables"}}
 changes: []

@@ -1,5 +1,5 @@
 case: a kernel without nf_tables
 params: {firewall: always, nodes: [sw1]}
-observed: {sw1: {trouble: "netlink: Error: cache initialization failed: Operation not supported"}}
+observed: {sw1: {error: "netlink: Error: cache initialization failed: Operation not supported"}}
 error: WorldError
 says: ["the kernel of sw1 does not accept nftables rules", "Operation not supported", "firewall: never"]

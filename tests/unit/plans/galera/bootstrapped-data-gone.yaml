@@ -1,5 +1,5 @@
 case: the bootstrap record exists, but the data is missing
 observed:
-  members: {sw1: {bootstrapped: true, used: true}, sw2: {}}
+  members: {sw1: {bootstrapped: true, marker_consumed: true}, sw2: {}}
 error: WorldError
 says: ["a new cluster was not bootstrapped"]

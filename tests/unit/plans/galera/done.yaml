@@ -1,4 +1,4 @@
 case: a second run
 observed:
-  members: {sw1: {serves: true, used: true}, sw2: {serves: true}, sw3: {serves: true}}
+  members: {sw1: {serves: true, marker_consumed: true}, sw2: {serves: true}, sw3: {serves: true}}
 changes: []

@@ -1,7 +1,7 @@
 case: only the first member is back after a restart
 observed:
   members:
-    sw1: {data: true, used: true, bootstrapped: true, spec: wanted, running: true}
+    sw1: {data: true, marker_consumed: true, bootstrapped: true, spec: wanted, running: true}
     sw2:
 changes:
   - {host: sw1, action: await-first}

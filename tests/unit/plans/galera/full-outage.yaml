@@ -1,7 +1,7 @@
 case: all members are down and have data; the plan does not choose between them
 observed:
   members:
-    sw1: {data: true, used: true, bootstrapped: true, position: "u1:41", spec: wanted}
+    sw1: {data: true, marker_consumed: true, bootstrapped: true, position: "u1:41", spec: wanted}
     sw2: {data: true, position: "u1:57", spec: wanted}
     sw3: {data: true, position: "u1:-1", spec: wanted}
 error: WorldError

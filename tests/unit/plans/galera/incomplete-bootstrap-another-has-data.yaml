@@ -1,5 +1,5 @@
 case: an incomplete bootstrap is not repeated if another member has data
 observed:
-  members: {sw1: {data: true, used: true}, sw2: {data: true, position: "u1:57"}}
+  members: {sw1: {data: true, marker_consumed: true}, sw2: {data: true, position: "u1:57"}}
 error: WorldError
 says: ["a new cluster was not bootstrapped"]

@@ -1,7 +1,7 @@
 case: killed while the first member was bootstrapping; the bootstrap continues
 observed:
   members:
-    sw1: {data: true, used: true, spec: wanted, running: true}
+    sw1: {data: true, marker_consumed: true, spec: wanted, running: true}
     sw2:
 changes:
   - {host: sw1, action: await-first, because: its bootstrap is in progress}

@@ -3,7 +3,7 @@ params: {galera_nodes: [sw2, sw1]}
 observed:
   members:
     sw2:
-    sw1: {data: true, used: true}
+    sw1: {data: true, marker_consumed: true}
 changes:
   - {host: sw1, action: set-aside, things: [/var/lib/docker/volumes/galera-data/_data]}
   - {host: sw1, action: bootstrap}

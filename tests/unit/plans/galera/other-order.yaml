@@ -3,5 +3,5 @@ params: {galera_nodes: [sw2, sw1]}
 observed:
   members:
     sw2: {serves: true, bootstrapped: false}
-    sw1: {serves: true, bootstrapped: true, used: true}
+    sw1: {serves: true, bootstrapped: true, marker_consumed: true}
 changes: []

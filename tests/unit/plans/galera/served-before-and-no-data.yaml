@@ -1,6 +1,6 @@
 case: the disks of a database that has served are not mounted; no empty database replaces it
 observed:
-  served: true
+  has_served: true
   members: {sw1: {folder: false}, sw2: {folder: false}, sw3: {folder: false}}
 error: WorldError
 says: ["has served before, but no member has any data now", "swarmbook restore PARAMS", "positions.json"]

@@ -6,7 +6,7 @@ observed:
   swarm: {sw1: manager server, sw2: manager server, sw3: manager server, sw4: worker client}
   members: {sw1: Synced, sw2: Synced, sw3: Synced, sw4: Synced}
   leaving: [sw1]
-  parts:
+  resources:
     sw1: [machine sw1]
 changes:
 - {host: sw4, action: promote}

@@ -6,7 +6,7 @@ observed:
   swarm: {sw1: manager server, sw2: manager server, sw3: manager server, sw4: worker client, sw5: worker client}
   members: {sw1: Synced, sw2: Synced, sw3: Synced, sw4: Synced, sw5: Synced}
   leaving: [sw4, sw5]
-  strangers:
+  other_databases:
     sw5: [orders]
 error: WorldError
 says: [sw5 also runs a member of orders, orders_sw5, remove sw5 from galera_nodes]

@@ -6,7 +6,7 @@ observed:
   swarm: {sw1: manager server, sw2: manager server, sw3: manager server, sw4: worker client, sw5: worker client}
   members: {sw1: Synced, sw2: Synced, sw3: Synced, sw4: Synced, sw5: Synced}
   leaving: [sw4, sw5]
-  parts:
+  resources:
     sw4: [machine sw4, disk d4]
     sw5: [machine sw5]
   secrets: [galera-sw4-key-pem-0123456789]

@@ -6,7 +6,7 @@ observed:
   swarm: {sw1: manager server, sw2: manager server, sw3: manager server, sw4: worker client}
   members: {sw1: Synced, sw2: Synced, sw3: Synced, sw4: ''}
   leaving: [sw4]
-  gone: [sw4]
+  missing_machines: [sw4]
 changes:
 - host: sw4
   action: remove-member

@@ -6,7 +6,7 @@ observed:
   swarm: {sw1: manager server, sw2: manager server, sw3: manager server}
   members: {sw1: Synced, sw2: Synced, sw3: Synced}
   leaving: [sw4]
-  parts:
+  resources:
     sw4: [machine sw4]
 changes:
 - host: sw4

@@ -3,7 +3,7 @@ params: {nodes: [sw1], swarm_managers: 1}
 observed:
   id: swarm1
   autolock: true
-  key_is_kept: true
+  unlock_key_saved: true
   local: {sw1: [active, a]}
   members:
     a: {hostname: sw1, role: manager, manager: leader, labels: {name: sw1}}
