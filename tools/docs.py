@@ -48,7 +48,7 @@ def troubleshooting() -> str:
     head = (
         "<!-- Generated from swarmbook/base/failures.yaml by tools/docs.py. -->\n# Troubleshooting\n\n"
         "Search this page for your error, or run the `swarmbook explain` command that the error prints.\n"
-        "`PARAMS` stands for your parameter file.\n\n"
+        "After a fix, repeat the command that failed. `PARAMS` stands for your parameter file.\n\n"
     )
     parts = []
     for failure in known():

@@ -9,7 +9,7 @@
 parameters-wrong:
   title: The parameter file has errors
   codes: [parameters-wrong]
-  means: A parameter name is unknown or duplicated, a value has the wrong type, or two values conflict. Every error is listed with its line number. Nothing was changed.
+  means: A parameter name is unknown or duplicated, a value has the wrong type, or two values conflict. Nothing was changed.
   fix: |
     Correct the listed lines. `swarmbook params` lists every parameter with its default and description.
   test: tests/live/test_no_lab.py::test_all_parameter_mistakes_are_reported_at_once
@@ -33,7 +33,7 @@ book-not-here:
 notebook-invalid:
   title: One of your own notebooks is missing or contains a mistake
   codes: [notebook-invalid]
-  means: swarmbook checks your notebook before it runs it. The error names the file, and the cell and line if they are known.
+  means: swarmbook checks your notebook before it runs it.
   fix: |
     Correct the notebook and repeat the command. To see a working notebook, run `swarmbook new NAME`.
   test: tests/runbook/test_runbook_own_notebooks.py::test_a_mistake_gets_one_message
@@ -93,7 +93,7 @@ change-put-back:
   codes: [change-put-back]
   means: The new image is broken, or a new setting such as `innodb_page_size` does not match the existing data. The member was rolled back and is running again. The remaining members were not changed.
   fix: |
-    Read the member's log lines in the error message, correct the parameters, and run the command again.
+    Read the member's log lines in the error message, and correct the parameters.
   test: tests/live/test_book.py::test_a_setting_that_prevents_startup_is_rolled_back
 
 no-downgrade:
@@ -109,7 +109,7 @@ not-confirmed:
   codes: [not-confirmed]
   means: Before it orders machines, deletes or replaces data, or promotes a standby, swarmbook asks you to type a confirmation word. The word was wrong, or there was no terminal to prompt on.
   fix: |
-    Run the command in a terminal and type the word shown: ORDER, DESTROY, CANCEL, RESTORE, PROMOTE, or LOSE followed by the number of transactions. In a notebook, set `confirm` to that word in the parameters cell.
+    Run the command in a terminal and type the word shown. In a notebook, set `confirm` to that word in the parameters cell.
 
     In a script, pass `--yes`, or review the plan with `swarmbook plan PARAMS --for COMMAND` and pass `--approve DIGEST`. `--yes` cannot replace the LOSE confirmation.
   test: tests/live/test_book.py::test_destructive_commands_require_confirmation
@@ -139,7 +139,7 @@ approval-missing:
   codes: [approval-missing]
   means: The run's plan has no signature from a trusted person other than the operator.
   fix: |
-    A finished run cannot be approved afterwards. For future runs, save the plan with `swarmbook plan PARAMS --out plan.json`. Have a colleague run `swarmbook approve plan.json --signing-key KEY`. Then run `swarmbook run --plan plan.json --signing-key KEY` with your own key.
+    A finished run cannot be approved afterwards. For future runs, have a colleague run `swarmbook approve plan.json --signing-key KEY`, as `docs/plans.md` describes.
   test: tests/runbook/test_runbook_own_notebooks.py::test_a_second_person_approves_a_destructive_plan
 
 plan-no-longer-holds:
@@ -177,7 +177,7 @@ mount-point-taken:
 engine-in-a-swarm:
   title: A host already belongs to another swarm
   codes: [engine-in-a-swarm]
-  means: The host's Docker Engine is in a swarm that swarmbook did not create. swarmbook cannot use an existing swarm.
+  means: The host's Docker Engine is in a swarm that swarmbook did not create.
   fix: |
     If you no longer need that swarm, run `swarmbook ssh NODE docker swarm leave --force`. Otherwise, use a different host.
   test: tests/live/test_attacks.py::test_existing_mounts_and_swarms_are_refused_and_left_unchanged
@@ -241,9 +241,9 @@ nobody-serves:
 recovery-undecided:
   title: Recovery cannot safely choose a member to bootstrap from
   codes: [recovery-undecided]
-  means: To recover without loss, every member must report its position (cluster UUID and seqno). Recovery also stops if the members have diverged, or if Galera marked the newest data as unsafe, for example after a crash during a schema change. The error shows what bootstrapping from each member would lose.
+  means: To recover without loss, every member must report its position (cluster UUID and seqno). Recovery also stops if the members have diverged, or if Galera marked the newest data as unsafe, for example after a crash during a schema change.
   fix: |
-    Start any members that are down, and run the command again. If a member is permanently lost, choose the bootstrap member yourself: `swarmbook recover PARAMS --member NODE`. The command shows what will be lost and asks you to type LOSE followed by the number of lost transactions.
+    Start any members that are down, and run the command again. If a member is permanently lost, run `swarmbook recover PARAMS --member NODE`, as `docs/recovery.md` describes.
 
     If a member cannot report its position, a power failure may have damaged its data. Check `docker logs` on its node. If the log shows a temporary problem, such as a lack of memory, kill the member's container. Swarm then starts a new container, which reads the position again.
 
@@ -255,7 +255,7 @@ drill-needs-lab:
   codes: [drill-needs-lab]
   means: "Drills and challenges kill members, cut network links and fill disks, so they require `provider: lab`. A challenge also requires exactly three members."
   fix: |
-    Build a lab with `swarmbook run params/lab.yaml`. Then run `swarmbook drill params/lab.yaml` or `swarmbook challenge params/lab.yaml`.
+    Build a lab with `swarmbook run params/lab.yaml`. Then pass that file to the command.
   test: tests/live/test_no_lab.py::test_a_drill_is_for_labs_only
 
 rolling-under-way:
@@ -305,7 +305,7 @@ host-off:
   codes: [host-off]
   means: The host was reachable earlier but does not respond now. swarmbook cannot power on your own hosts.
   fix: |
-    Start the host and run the command again.
+    Start the host.
   test: tests/live/test_generic.py::test_a_stopped_host_is_awaited_and_not_started
 
 host-key-changed:
@@ -441,7 +441,7 @@ image-self-test-failed:
   codes: [image-self-test-failed]
   means: This Consul release rejected swarmbook's configuration, or gave an unexpected response to the request that the error names. The image was not deployed.
   fix: |
-    Set `consul_version` to another release. For a new cluster, you can instead set `consul_source: debian` to use the tested Consul 1.8.7, which receives no security updates.
+    Set `consul_version` to another release. For a new cluster, you can instead set `consul_source: debian` to use the tested but unmaintained Consul 1.8.7.
   test: tests/live/test_image_self_tests.py::test_a_changed_reply_stops_the_run_before_anything_is_ordered
 
 clocks-differ:
@@ -449,7 +449,7 @@ clocks-differ:
   codes: [clocks-differ]
   means: The clock differs too much from that of another node or the control host. A node whose clock is behind rejects new TLS certificates as not yet valid, and log timestamps cannot be compared.
   fix: |
-    On the affected machine, run `timedatectl set-ntp true` or install chrony. Then run the command again.
+    On the affected machine, run `timedatectl set-ntp true` or install chrony.
   test: tests/live/test_preflight.py::test_clock_skew_is_reported
 
 port-held:
@@ -499,7 +499,7 @@ engine-settings-not-read:
   codes: [engine-settings-not-read]
   means: swarmbook merges its settings into `/etc/docker/daemon.json`, but cannot parse the existing file on this node. The file was not changed.
   fix: |
-    Log in with `swarmbook ssh NODE`, correct or move the file, and run the command again.
+    Log in with `swarmbook ssh NODE`, and correct or move the file.
   test: tests/live/test_hardship.py::test_an_invalid_daemon_json_is_refused_and_left_unchanged
 
 engine-does-not-start:
@@ -549,7 +549,7 @@ subnet-taken:
   title: The overlay subnet is in use
   codes: [subnet-taken]
   foreign: ['pool overlaps with', 'networks have overlapping IPv[46]']
-  means: The subnet overlaps a node's own network, or contains a route, gateway, name server or client network. Containers could not reach those addresses. A wider route, such as 10.0.0.0/8, is not a conflict.
+  means: The subnet overlaps a node's own network, or contains a route, gateway, name server or client network. Containers could not reach those addresses.
   fix: |
     Set `overlay_subnet` or `swarm_address_pool` to the free range that the error names. To list a node's routes, run `swarmbook ssh NODE ip route`.
   test: tests/live/test_hardship.py::test_an_overlay_subnet_that_overlaps_the_node_network_is_refused
@@ -590,7 +590,7 @@ member-down:
 members-differ:
   title: The members have different schemas or rows
   codes: [members-differ]
-  means: A table or other database object is not the same on all members. The error lists the members that differ from the majority, or all members if there is no majority. Typically, a statement was run with `wsrep_on=OFF`, or a schema change failed on one member under swarmbook 0.1.0.
+  means: A table or other database object is not the same on all members. Typically, a statement was run with `wsrep_on=OFF`, or a schema change failed on one member under swarmbook 0.1.0.
   fix: |
     Compare the object on the members, and decide which version is correct. Save any rows that exist only on the incorrect member.
 
@@ -602,9 +602,7 @@ diverged-data:
   codes: [diverged-data]
   means: A member had transactions that the cluster lacks, so it moved its data to a directory named `forked-TIME` and rejoined with a full state transfer. The cluster is consistent, but that directory may hold the only copy of acknowledged commits.
   fix: |
-    Run `swarmbook verify PARAMS` to see the directory's node and path. Recover the transactions that you need, as `docs/divergence.md` describes.
-
-    Then move the `forked-TIME` directory elsewhere with `swarmbook ssh NODE mv PATH /var/tmp/`, or delete it with `swarmbook ssh NODE rm -r PATH`.
+    Run `swarmbook verify PARAMS` to see the directory's node and path. Recover the transactions that you need, and remove the directory, as `docs/divergence.md` describes.
   test: tests/live/test_divergence.py::test_a_diverged_data_directory_fails_verify_until_it_is_moved
 
 tables-not-replicated:
@@ -612,7 +610,7 @@ tables-not-replicated:
   codes: [tables-not-replicated]
   means: Galera replicates only InnoDB tables, so the rows of any other table can differ between members. A table without a primary key is safe only if one member accepts all writes.
   fix: |
-    To convert MyISAM and Aria tables, set `mariadb_convert_tables: true`. Preview the conversion with `swarmbook plan PARAMS --only 07`, and apply it with `swarmbook run PARAMS --only 07`.
+    Convert MyISAM and Aria tables with `mariadb_convert_tables: true`, as `docs/schema.md` describes.
 
     For tables without a primary key, add one, or route all writes to one member with `swarmbook run PARAMS --only 20`. To exempt a table from these checks, list it in `mariadb_unreplicated`.
   test: tests/live/test_schema_objects.py::test_existing_tables_are_converted_with_the_writers_rows
@@ -620,7 +618,7 @@ tables-not-replicated:
 events-not-running:
   title: A scheduled event runs on no member, or on several
   codes: [events-not-running]
-  means: With the HAProxy endpoint, events run only on the member that accepts writes (the writer). An event stays disabled if swarmbook cannot tell whether you enabled it. The event may have been created under swarmbook 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. In a cluster without the endpoint, a state transfer can enable an event on a second member.
+  means: With the HAProxy endpoint, events run only on the writer. An event stays disabled if swarmbook cannot tell whether you enabled it. The event may have been created under swarmbook 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. In a cluster without the endpoint, a state transfer can enable an event on a second member.
   fix: |
     Deploy the endpoint if you have not done so: `swarmbook run PARAMS --only 20`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
   test: tests/live/test_schema_objects.py::test_an_event_with_an_unknown_status_fails_verify
@@ -712,7 +710,7 @@ switchover-blocked:
 no-writer:
   title: The cluster has no writer to switch from
   codes: [no-writer]
-  means: No member currently reports that it is the writer (the member that accepts writes). If the writer has just failed, the other members elect a new writer within seconds. Alternatively, the writer is still running, but its agent (the program that reports its role) has stopped. The agent then restarts automatically, without an election. A standby cluster never has a writer.
+  means: No member currently reports that it is the writer. If the writer has just failed, the other members elect a new writer within seconds. Alternatively, the writer is still running, but its agent has stopped. The agent then restarts automatically, without an election. A standby cluster never has a writer.
   fix: |
     Check `swarmbook status PARAMS` and repeat the command. If there is still no writer, read the agent's log with `swarmbook logs PARAMS NODE`. To force an election, restart the old writer's container.
   test: tests/live/test_endpoint.py::test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer
@@ -724,7 +722,7 @@ restic-not-here:
   codes: [restic-not-here]
   means: swarmbook uses restic to encrypt and store backups, but restic is not installed on the control host.
   fix: |
-    Install restic 0.14 or later, for example with `sudo apt-get install restic`, and repeat the command.
+    Install restic 0.14 or later, for example with `sudo apt-get install restic`.
   test: tests/live/test_backup.py::test_backup_is_refused_without_machines_or_without_restic
 
 backup-failed:
@@ -732,7 +730,7 @@ backup-failed:
   codes: [backup-failed]
   means: mariadb-backup did not report `completed OK!`, or the backup or binary log stream was incomplete. No snapshot was created, and earlier snapshots are unaffected.
   fix: |
-    Read the output quoted in the error. If a data file was unreadable, check the node's disk with `swarmbook logs PARAMS NODE`. Then repeat the command.
+    Read the output quoted in the error. If a data file was unreadable, check the node's disk with `swarmbook logs PARAMS NODE`.
   test: tests/live/test_backup.py::test_a_backup_that_fails_leaves_no_snapshot
 
 repository-not-there:
@@ -748,7 +746,7 @@ repository-locked:
   codes: [repository-locked]
   means: Another restic or `swarmbook archive` process held its lock past the timeout. If restic was killed on another computer, its lock remains for 30 minutes.
   fix: |
-    Wait for the other process. If you are sure that no restic process is running, run `restic -r REPOSITORY unlock --remove-all`. Then repeat the command.
+    Wait for the other process. If you are sure that no restic process is running, run `restic -r REPOSITORY unlock --remove-all`.
   test: tests/live/test_backup.py::test_backup_reports_a_repository_that_another_restic_has_locked
 
 repository-password:
@@ -770,7 +768,7 @@ repository-failed:
 standby-of-nothing:
   title: The standby has no usable source cluster
   codes: [standby-of-nothing]
-  means: "`standby_of` is empty, or the source cluster is not set up for replication. The source needs binary logs, a published MariaDB port, and the endpoint (a proxy that sends all writes to one member). It must also have been built from this project directory."
+  means: "`standby_of` is empty, or the source cluster is not set up for replication. The source must have been built from this project directory."
   fix: |
     Set `standby_of` to the source cluster's parameter file. In that file, set `mariadb_binlog_days`, `mariadb_port` and `with_endpoint: true`. Then apply the changes with `swarmbook run SOURCE_PARAMS`.
   test: tests/live/test_standby.py::test_standby_is_refused_without_a_usable_source_or_backup
@@ -780,7 +778,7 @@ standby-not-seeded:
   codes: [standby-not-seeded]
   means: Replication continues from the standby's last transaction, so the standby must start as a copy of the source. This standby has none of the source's transactions, or it accepted writes of its own after a promotion.
   fix: |
-    Back up the source cluster, then restore that backup on the standby: `swarmbook restore PARAMS --of SOURCE_NAME`. The command asks for confirmation and moves the standby's current data aside.
+    Back up the source cluster, then restore that backup on the standby: `swarmbook restore PARAMS --of SOURCE_NAME`.
   test: tests/live/test_standby.py::test_standby_is_refused_without_a_usable_source_or_backup
 
 standby-cannot-read:
@@ -800,11 +798,11 @@ standby-cannot-read:
 standby-diverged:
   title: The standby's source was restored or lost commits
   codes: [standby-diverged]
-  means: The source cluster was restored, was rebuilt, or lost commits in a recovery. It now assigns previously used GTIDs to new transactions. The standby may have transactions that the source has discarded, so it has stopped replicating. It still serves reads.
+  means: The source cluster was restored, was rebuilt, or lost commits in a recovery. The standby may have transactions that the source has discarded, so it has stopped replicating. It still serves reads.
   fix: |
     The standby may hold the only copy of the discarded transactions, so first save any data that you need from it.
 
-    Next, take a new backup of the source with `swarmbook backup SOURCE_PARAMS`. Do not use an older backup, which may contain the discarded transactions. Then, for the standby, run `swarmbook restore PARAMS --of SOURCE_NAME` and `swarmbook standby PARAMS`.
+    Then run `swarmbook backup SOURCE_PARAMS`, and restore that new backup on the standby, as `docs/standby.md` describes.
   test: tests/unit/phases/test_standby.py::test_a_source_with_a_new_history_is_refused
 
 standby-lags:
@@ -850,15 +848,15 @@ snapshot-damaged:
 moment-outside:
   title: The point in time is outside the archive
   codes: [moment-outside]
-  means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. The backup or the logs may be missing. The restore also fails if swarmbook cannot map the requested time to a GTID, or if the cluster was a standby at any time after the backup. Nothing was changed.
+  means: No backup and archived binary logs cover the requested time, the time cannot be mapped to a GTID, or the cluster was a standby after the backup. See `docs/backup.md`. Nothing was changed.
   fix: |
-    The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. After every restore, run `swarmbook backup PARAMS`, because commits made after a restore cannot be replayed on an earlier backup.
+    The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. Take a new backup after every restore.
   test: tests/live/test_backup.py::test_an_unreachable_point_in_time_is_refused_without_changes
 
 moment-behind-gap:
   title: The point in time is after a gap in the archive
   codes: [moment-behind-gap]
-  means: Some transactions between the preceding backup and the requested time cannot be replayed. They were never archived, were received while this cluster was a standby, or were discarded in a recovery. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
+  means: Some transactions between the preceding backup and the requested time cannot be replayed. They were never archived, were received while this cluster was a standby, or were discarded in a recovery. Nothing was changed.
   fix: |
     Restore to a point before the gap. If a backup was taken after the gap, you can also restore to a point after that backup. Then take a new backup with `swarmbook backup PARAMS`. To prevent gaps, archive binary logs before they expire (`mariadb_binlog_days`).
   test: tests/live/test_backup.py::test_an_unreachable_point_in_time_is_refused_without_changes
@@ -868,7 +866,7 @@ restore-no-room:
   codes: [restore-no-room]
   means: A restore keeps the old data until you delete it, so each member needs free space for a full copy of the database. Nothing was changed.
   fix: |
-    Delete the data left by earlier restores (`replaced-1`, `replaced-2` and so on, next to the data directory), or give the node a larger disk. Then repeat the command.
+    Delete the data left by earlier restores (`replaced-1`, `replaced-2` and so on, next to the data directory), or give the node a larger disk.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 interrupted:
