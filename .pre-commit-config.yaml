@@ -1,4 +1,4 @@
-# What `make check` runs, before every commit; needs .venv (make check sets it up). CONTRIBUTING.md says how to switch it on.
+# Runs the checks of `make check` before each commit, using its .venv. See CONTRIBUTING.md.
 repos:
   - repo: local
     hooks:

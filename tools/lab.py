@@ -1,4 +1,4 @@
-"""A lab of a tool's own: the real command line on a cluster with a name and a folder of its own, which goes away at the end, come what may."""
+"""Temporary labs for benchmarks and drills, driven through the command line and always removed afterwards."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ from swarmbook.record.notebooks import step_titles
 ROOT = Path(__file__).resolve().parents[1]
 _PACKAGES = ("swarmbook", "papermill", "nbclient", "ipykernel", "docker", "fabric")
 _TAIL = 25
-#: What a run may take to finish up after Ctrl-C before it is killed.
+#: Seconds that a run gets to clean up after Ctrl-C before it is killed.
 _FINISH_UP_S = 60
 
 
 def managers_for(nodes: int) -> int:
-    """Choose five managers from 15 nodes on, three from three on, else one."""
+    """Return the number of swarm managers for a cluster of this size."""
     return 5 if nodes >= 15 else 3 if nodes >= 3 else 1
 
 
@@ -45,12 +45,12 @@ def columns(rows: Sequence[Sequence[str]], left: Sequence[int] = (0,)) -> str:
 
 
 class Failed(Exception):
-    """A command ended non-zero; carries its exit code, its error, and the end of what it printed."""
+    """A command failed. The message has its exit code, its error and the last lines of its output."""
 
     def __init__(self, command: str, code: int, output: str) -> None:
         lines = output.rstrip().splitlines()
         tail = lines[-_TAIL:]
-        # The error may be far above what the nodes were asked after it.
+        # The nodes' logs follow the error, and may push it out of the last lines.
         first = next((number for number, line in enumerate(lines) if line.lstrip().startswith("where: ")), 0)
         error = lines[max(first - 1, 0) : first + 4] if 0 < first < len(lines) - len(tail) else []
         said = "\n".join(f"  {line}" for line in [*error, *(["..."] if error else []), *tail])
@@ -60,9 +60,9 @@ class Failed(Exception):
 
 @contextlib.contextmanager
 def _ignore_interrupts(doing: str) -> Iterator[None]:
-    """Let no signal break what has to be done.
+    """Ignore SIGINT and SIGTERM within the context.
 
-    It sets handlers, since a signal that is ignored would stay ignored in children.
+    Handlers are used instead of SIG_IGN, which child processes would inherit.
     """
     wait = f"{doing}; please wait"
     before = {
@@ -76,7 +76,7 @@ def _ignore_interrupts(doing: str) -> Iterator[None]:
 
 
 class Lab:
-    """A lab of the benchmark's own: a name, a folder, and the command line of the checkout ``source`` on it."""
+    """A lab with a unique name and project directory, which runs swarmbook from the checkout ``source``."""
 
     def __init__(self, nodes: int, source: Path = ROOT) -> None:
         self.nodes, self.managers, self._source = nodes, managers_for(nodes), source
@@ -89,7 +89,7 @@ class Lab:
         self.calls = self.home / "calls.jsonl"
         base = yaml.safe_load((source / "params" / "lab.yaml").read_text("utf-8"))
         names = [f"sw{i}" for i in range(1, nodes + 1)]
-        # The same Consul on every computer; with client agents, Debian's has to be asked for by name.
+        # Use the same Consul on every computer. A swarm with workers must select Debian's version explicitly.
         own = {"cluster": self.name, "nodes": names, "swarm_managers": self.managers, "consul_source": "debian"}
         self.params.write_text(yaml.safe_dump({**base, **own}, sort_keys=False), "utf-8")
 
@@ -97,7 +97,7 @@ class Lab:
         """Run ``swarmbook VERB``; return the wall time.
 
         Raises:
-            Failed: It ended non-zero.
+            Failed: The exit code was not 0.
         """
         program = Path(sys.executable).with_name("swarmbook")
         environment = {key: value for key, value in os.environ.items() if not key.startswith("SWARMBOOK_")}
@@ -106,7 +106,7 @@ class Lab:
         self.calls.write_text("")
         began = time.monotonic()
         with log.open("wb") as stream:
-            # In a session of its own: Ctrl-C comes to us alone, and we pass it on once.
+            # A new session keeps the terminal's Ctrl-C from the child, which then receives only the forwarded signal.
             child = subprocess.Popen(
                 [str(program), verb, str(self.params), *options],
                 cwd=self.home,
@@ -132,11 +132,11 @@ class Lab:
         return time.monotonic() - began
 
     def run(self) -> float:
-        """Run the whole book; return the wall time."""
+        """Build the cluster, and return the wall time."""
         return self.command("run")
 
     def run_without_steps(self) -> float:
-        """Run the same notebooks with their parameters and their first cell alone; return the wall time. No run of them can take less."""
+        """Run the notebooks without their steps, and return the wall time, which is the runner's overhead."""
         shown = self.home / "notebooks"
         source = shown.resolve()
         shown.unlink()
@@ -157,7 +157,7 @@ class Lab:
         return max((self.home / "runs" / self.name).glob("*/summary.json")).parent
 
     def end(self) -> None:
-        """Take it all away; if that fails, what is left stays where it can be found."""
+        """Remove the lab. If that fails, keep its directory and print the command to retry."""
         try:
             self.command("cancel", "--yes")
         except Failed as error:
@@ -171,7 +171,7 @@ class Lab:
 
 @contextlib.contextmanager
 def new_lab(nodes: int, source: Path = ROOT) -> Iterator[Lab]:
-    """Yield a lab, and take it away at the end, come what may; a second Ctrl-C does not stop that."""
+    """Yield a new lab, and remove it afterwards. A second Ctrl-C does not interrupt the removal."""
     lab = Lab(nodes, source)
     try:
         yield lab
@@ -206,7 +206,7 @@ def _engine() -> str:
 
 
 def warm_images() -> float:
-    """Have the images built, which a first lab does, and packed, which a second one does; return the seconds."""
+    """Create two labs, so that the images are built and then cached for preloading. Return the seconds taken."""
     seconds = 0.0
     for _ in range(2):
         with new_lab(1) as lab:
@@ -215,7 +215,7 @@ def warm_images() -> float:
 
 
 def machine() -> dict[str, Any]:
-    """Describe the machine that it ran on."""
+    """Describe this computer's hardware and software versions."""
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
     cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
     return {

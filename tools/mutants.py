@@ -152,7 +152,7 @@ def mutants(file: str, source: bytes) -> Iterator[Mutant]:
     for mutant in walk(ast.parse(source)):
         try:
             compile(mutant.applied(source), file, "exec")
-        except (SyntaxError, ValueError):  # such as a keyword's own name, or a pattern of a match
+        except (SyntaxError, ValueError):  # the mutation is invalid here, for example in a match pattern
             continue
         yield mutant
 

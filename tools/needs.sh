@@ -1,30 +1,30 @@
 #!/bin/sh
-# What the tests need of the system, in one place.
+# Checks for the system programs that the tests require.
 # Usage: tools/needs.sh [root] PROGRAM...
-# As root with apt it installs what is missing; otherwise it prints what to type (exit 2).
+# As root with apt, installs the missing packages. Otherwise prints the installation command and exits with 2.
 set -eu
 PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin"
 
 package() {
     case $1 in
-        sshd) echo openssh-server ;;             # on the loopback, for what is said over SSH
-        restic | rclone) echo "$1" ;;            # the repository of the backups, and a server of restic's own protocol
+        sshd) echo openssh-server ;;             # a local server for the SSH tests
+        restic | rclone) echo "$1" ;;            # the backup client, and a REST server for it
         age) echo age ;;                         # encrypts recovery kits
-        ssh) echo openssh-client ;;              # what a person types, and an agent of the operator's
-        asciinema | fish | tcsh | zsh) echo "$1" ;;                # login shells that quote in their own way
-        mmdebstrap) echo mmdebstrap ;;           # the base of the lab's images where none can be pulled
-        linux.uml) echo user-mode-linux ;;       # machines with a kernel of their own, for the layouts of the disks
-        mkfs.ext4) echo e2fsprogs ;;             # ... and their file system
+        ssh) echo openssh-client ;;              # the ssh client and ssh-agent
+        asciinema | fish | tcsh | zsh) echo "$1" ;;                # terminal recordings, and shells with other quoting rules
+        mmdebstrap) echo mmdebstrap ;;           # builds the base image if it cannot be pulled
+        linux.uml) echo user-mode-linux ;;       # virtual machines for the disk layout tests
+        mkfs.ext4) echo e2fsprogs ;;             # creates the virtual machines' root file system
         cc) echo gcc libc6-dev ;;                # compiles the MariaDB plugin, and a shim for User-Mode Linux
-        chromium) echo chromium ;;               # a reader of the notebooks
-        docker) echo docker.io ;;                # its client; the lab starts the engine
+        chromium) echo chromium ;;               # runs the browser tests
+        docker) echo docker.io ;;                # the Docker client; the lab starts the engine
         ps) echo procps ;;
         qemu-aarch64-static) echo qemu-user-static ;;  # builds images for another CPU architecture
         update-binfmts) echo binfmt-support ;;
         ip) echo iproute2 ;;
         nft) echo nftables ;;                    # enforces the security groups of simulated EC2 instances
         patchelf) echo patchelf ;;               # runs Debian 13's User-Mode Linux kernel on another release
-        systemd-analyze) echo systemd ;;         # reads the units that are written; runs nothing
+        systemd-analyze) echo systemd ;;         # validates the generated systemd units
         sysbench | mydumper) echo "$1" ;;        # third-party clients of the endpoint
         npm) echo npm ;;                         # installs a third-party client, and the terminal player of the site
         php) echo php-cli php-mysql php-gd php-intl php-mbstring php-xml ;;  # runs WordPress and MediaWiki
@@ -62,7 +62,7 @@ fi
 echo "installing$packages, which the tests need"
 export DEBIAN_FRONTEND=noninteractive
 log=$(mktemp)
-# Another process may hold apt's locks: unattended-upgrades, or a second `make`. It is waited for, ten minutes at most.
+# Wait up to ten minutes for apt's locks, which unattended-upgrades or another `make` may hold.
 until=$(($(date +%s) + 600))
 # shellcheck disable=SC2086  # several words on purpose
 until { apt-get update -q && apt-get install -q -y --no-install-recommends $packages; } > "$log" 2>&1; do

@@ -15,7 +15,7 @@ class Code(str, Enum):
     made.
     """
 
-    # By class.
+    # The default code of each error class.
     FAILED = "failed"
     CHECK_FAILED = "check-failed"
     USAGE = "usage"
@@ -36,7 +36,7 @@ class Code(str, Enum):
     WAIT_TIMEOUT = "wait-timeout"
     INTERRUPTED = "interrupted"
 
-    # Before anything is touched.
+    # Refusals before any change is made.
     APPROVED_ANOTHER_PLAN = "approved-another-plan"
     APPROVAL_MISSING = "approval-missing"
     BOOK_NOT_HERE = "book-not-here"
@@ -62,7 +62,7 @@ class Code(str, Enum):
     SECRET_NOT_THERE = "secret-not-there"  # noqa: S105 - a code, not a secret
     SECRET_UNFIT = "secret-unfit"  # noqa: S105 - likewise
 
-    # This computer, and what libraries say there.
+    # Failures on the control host, including library errors.
     DATABASE_FAILED = "database-failed"
     FILE_FAILED = "file-failed"
     MODULE_SHADOWED = "module-shadowed"
@@ -75,7 +75,7 @@ class Code(str, Enum):
     PROGRAM_FAILED = "program-failed"
     TOO_MANY_FILES = "too-many-files"
 
-    # What a record is worth.
+    # Audit findings about run records.
     ENVELOPE_WRONG = "envelope-wrong"
     RECORD_CHANGED = "record-changed"
     RECORD_FOREIGN_KEY = "record-foreign-key"
@@ -88,7 +88,7 @@ class Code(str, Enum):
     RUN_BEFORE_DIFFERS = "run-before-differs"
     RUN_BEFORE_MISSING = "run-before-missing"
 
-    # What a host says.
+    # Invalid output from a host.
     ANSWER_REFUSED = "answer-refused"
     OUTPUT_TOO_LONG = "output-too-long"
 
@@ -129,7 +129,7 @@ class Code(str, Enum):
     SUDO_ASKS = "sudo-asks"
     WALL_TAKEN_BACK = "wall-taken-back"
 
-    # Rows of the preflight.
+    # Preflight checks.
     CLOCKS_DIFFER = "clocks-differ"
     NAME_DIFFERS = "name-differs"
     PACKETS_TOO_LARGE = "packets-too-large"

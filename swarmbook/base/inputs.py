@@ -26,7 +26,7 @@ _ENCODINGS = {
 
 @dataclass(frozen=True, order=True)
 class Problem:
-    """What is wrong with a line, and how to correct it. Line 0 stands for the whole file."""
+    """An error in a line of a file, and its fix. Line 0 means the whole file."""
 
     line: int
     what: str

@@ -58,7 +58,7 @@ class NamedAdapter(HTTPAdapter):
         super().__init__()
 
     def init_poolmanager(self, *args: Any, **kwargs: Any) -> None:
-        """Give the pool the context and the name."""
+        """Configure the connection pool with the TLS context and the expected host name."""
         expected = self._context.expected
         super().init_poolmanager(
             *args, **kwargs, ssl_context=self._context, server_hostname=expected, assert_hostname=expected

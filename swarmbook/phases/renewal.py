@@ -147,7 +147,7 @@ def _expiry_probe(data_path: str) -> Probe[Expiries]:
     script = sh(
         """cat @{agent}/cert.pem 2>/dev/null | base64 -w0 | as agent
 for folder in @{volumes}/*-data/_data @!{own}; do
-  # By its words: other people's volumes may hold a file of that name.
+  # Match the metric name, because an unrelated volume may have a file with the same name.
   end=$(sed -n 's/^swarmbook_certificate_end_seconds{.*} \\([0-9]*\\)$/\\1/p' "$folder/certificates" 2>/dev/null | sort -n | head -n 1)
   [ -z "$end" ] || echo "$folder $end $(base64 -w0 "$folder/renewed/cert.pem" 2>/dev/null)"
 done | as members""",

@@ -32,7 +32,7 @@ class Schedule:
     Args:
         cluster: The cluster's name.
         params: The absolute path of the parameter file.
-        home: The absolute path of the book's folder.
+        home: The absolute path of the project directory.
         program: The absolute path of the swarmbook command.
         every: One of :data:`EVERY`.
         what: One of :data:`COMMANDS`.

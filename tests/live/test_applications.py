@@ -74,22 +74,22 @@ def run(lab, folder):
 CIPHER = "SHOW STATUS LIKE 'Ssl_version'"
 
 
-def test_php(run):
+def test_php_connects_with_the_documented_settings(run):
     assert run("php", "-r", example("PHP") + f'echo $db->query("{CIPHER}")->fetchColumn(1);') == "TLSv1.3"
 
 
-def test_python(run):
+def test_python_connects_with_the_documented_settings(run):
     code = example("Python") + f'cursor = db.cursor(); cursor.execute("{CIPHER}"); print(cursor.fetchone()[1])'
     assert run(sys.executable, "-c", code) == "TLSv1.3\n"
 
 
-def test_node(run):
+def test_nodejs_connects_with_the_documented_settings(run):
     run("npm", "install", "--silent", "--no-audit", "--no-fund", "mysql2")
     code = example("Node") + f'db.query("{CIPHER}").then(([rows]) => {{ console.log(rows[0].Value); db.end(); }});'
     assert run("node", "-e", code) == "TLSv1.3\n"
 
 
-def test_jdbc(run, folder):
+def test_jdbc_connects_with_the_documented_settings(run, folder):
     query = (
         f'var rows = db.createStatement().executeQuery("{CIPHER}"); rows.next(); System.out.print(rows.getString(2));'
     )

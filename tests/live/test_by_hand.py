@@ -20,7 +20,7 @@ from .kernel import Result, opened
 ROOT = Path(__file__).parents[2]
 NODES = ["sw1", "sw2", "sw3"]
 
-#: In CI, the notebooks themselves run in a browser.
+#: CI runs the notebooks in test_browser.py instead.
 pytestmark = pytest.mark.long
 
 

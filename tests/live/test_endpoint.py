@@ -412,7 +412,7 @@ def test_a_frozen_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[
 
 
 @pytest.mark.long
-def test_a_donor_hands_over(lab: Lab, load: Callable[[], Load]) -> None:
+def test_a_writer_that_becomes_a_donor_hands_over_its_role(lab: Lab, load: Callable[[], Load]) -> None:
     lab.need()
     first = writer(lab)
     with load() as running:

@@ -47,7 +47,7 @@ def test_host_problems_are_reported_before_anything_is_changed(lab: Lab) -> None
         3, "deploy", "h2", "NOPASSWD", "visudo", "password", "swarmbook explain sudo-asks"
     )
     lab.host("h2").sh("mv /root/50-host /etc/sudoers.d/")
-    assert not (lab.folder / "cluster.json").exists(), "an inventory of hosts of which one cannot be used"
+    assert not (lab.folder / "cluster.json").exists(), "an inventory was written although a host is unusable"
 
 
 @pytest.fixture
@@ -109,7 +109,7 @@ def test_hosts_from_an_ssh_config_work_with_a_key_in_an_agent(lab: Lab, agent: P
     assert lab.call([*program("swarmbook"), "ssh", "h2", "hostname"], env=env).expect(0).out == "h2\n"
     lab.book("run", "--only", "01", env=env, **overrides).expect(0)
     assert sum(chapter["changes"] for chapter in lab.summary()["chapters"]) == 0
-    assert not (lab.folder / "id_ed25519").exists(), "no key of the cluster's own where none is needed"
+    assert not (lab.folder / "id_ed25519").exists(), "an unnecessary cluster key was generated"
     lab.call(["ssh-add", "-q", "-D"], env=env).expect(0)
     lab.book("status", env=env, **overrides).expect(3, "the agent has only")
     lab.call(
@@ -350,6 +350,4 @@ def test_hosts_are_reached_through_a_jump_host(lab: Lab) -> None:
     notes = lab.home / "hosts" / "notes.txt"
     notes.write_text("someone's")
     lab.swarmbook("lab-hosts", lab.file(), "--down").expect(0, "machine h1", "key hosts/id_ed25519")
-    assert notes.exists() and not (lab.home / "hosts" / "id_ed25519").exists(), (
-        "only the key that was made for them goes"
-    )
+    assert notes.exists() and not (lab.home / "hosts" / "id_ed25519").exists(), "only the generated key is removed"

@@ -50,7 +50,7 @@ def mark_reached(lab: Lab, last: str) -> None:
 
 def kill_run(lab: Lab, run: Running) -> None:
     """Kill a run with SIGKILL, and check that its kernels exit soon afterwards."""
-    assert lab.kernels(), "the test does not see this run's kernels, so it could not miss them"
+    assert lab.kernels(), "the run's kernels were not found"
     run.process.send_signal(signal.SIGKILL)
     assert run.wait().code == -signal.SIGKILL
     until(lambda: not lab.kernels(), timeout=SOON_S, why=lambda: f"kernels left behind: {lab.kernels()}")
@@ -117,7 +117,7 @@ def test_a_disk_with_foreign_data_is_wiped_only_with_approval(lab: Lab) -> None:
         2, "ConfirmationMissing", f"n2: {DISK} wiped (dos)"
     )
     assert "n1" not in done.said, done
-    assert n2.sh(f"blkid -p -o value -s PTTYPE $(readlink -f {DISK})") == "dos", "no one said yes"
+    assert n2.sh(f"blkid -p -o value -s PTTYPE $(readlink -f {DISK})") == "dos", "the wipe was not confirmed"
     lab.book("run", "--only", "02", "--yes", wipe_disks=["n2"]).expect(0)
     approvals = [event for event in read_run(lab.runs[-1]).events if event["event"] == "approval"]
     assert [(event["word"], event["how"], event["what"]) for event in approvals] == [
@@ -375,7 +375,7 @@ def test_a_run_killed_while_a_member_joins_resumes_without_a_second_bootstrap(la
         0, "swarmbook env ", f"resuming {killed_run.name} (running)"
     )
     assert [chapter["number"] for chapter in lab.summary()["chapters"]] == ["07", "08"], (
-        "what the killed run was to run"
+        "the notebooks of the killed run"
     )
     lab.book("plan", "--check").expect(0)
     mark_reached(lab, "08")
@@ -615,7 +615,7 @@ def test_destroy_leaves_the_machines_and_nothing_else(lab: Lab) -> None:
         )  # an empty folder that belongs to its package
         assert not new, f"on {node}: {sorted(new)}"
         assert machine.sh("ls -A /var/lib/docker") == ""
-        assert machine.sh("findmnt -n -o FSTYPE /var/lib/docker") == "btrfs", "02's work stays"
+        assert machine.sh("findmnt -n -o FSTYPE /var/lib/docker") == "btrfs", "the changes of phase 02 remain"
         running = machine.sh("ps -eo comm").split()
         assert not {"dockerd", "containerd", "mariadbd", "consul"} & set(running), running
         assert not {"docker0", "docker_gwbridge"} & {link["ifname"] for link in json.loads(machine.sh("ip -j link"))}

@@ -88,7 +88,7 @@ def builds_a_verified_cluster(lab):
 ENGINE = "docker info -f '{{.ServerVersion}} {{.Driver}}' | sed 's/[.].* / /'"
 
 
-def test_debian_13(hosts):
+def test_a_cluster_builds_on_debian_13_without_docker_installed(hosts):
     lab = hosts(f"{APT} purge docker.io docker-cli containerd runc")
     builds_a_verified_cluster(lab)
     assert on_all(lab, ENGINE) == ["26 overlay2"] * 2
@@ -119,7 +119,7 @@ def test_the_traits_of_ubuntu(hosts):
     assert on_all(lab, "ufw show added") == rules
 
 
-def test_firewalld(hosts):
+def test_a_cluster_builds_on_hosts_with_firewalld(hosts):
     lab = hosts(FIREWALLD)
     listing = "firewall-cmd --list-all; firewall-cmd --permanent --list-all"
     rules = on_all(lab, listing)

@@ -51,7 +51,7 @@ def first_database_unaffected(lab: Lab) -> Iterator[None]:
     assert containers(lab, "galera") == before
 
 
-def test_each_has_an_endpoint_of_its_own(lab: Lab) -> None:
+def test_each_database_has_its_own_endpoint(lab: Lab) -> None:
     ensure_both(lab)
     endpoints = {
         name: lab.book("endpoint", "--json", **params).expect(0).json
@@ -74,7 +74,7 @@ def test_each_database_has_its_own_monitoring(lab: Lab) -> None:
     assert {"galera-watch_prometheus", "shop-watch_prometheus"} <= set(names)
 
 
-def test_the_second_is_switched_restarted_and_scaled(lab: Lab) -> None:
+def test_the_second_database_supports_switchover_restart_and_scaling(lab: Lab) -> None:
     ensure_both(lab)
     shop_sql(lab, "t1", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY); REPLACE INTO kept VALUES (42)")
     progress_file = lab.folder / "rolling.json"  # simulates an interrupted roll
@@ -104,7 +104,7 @@ def test_rolling_the_engines_waits_for_the_members_of_both_databases(lab: Lab) -
     lab.book("run", "--from", "07", **SHOP).expect(0)
 
 
-def test_the_second_is_restored_and_recovered(lab: Lab) -> None:
+def test_the_second_database_is_restored_and_recovered(lab: Lab) -> None:
     ensure_both(lab)
     shop_sql(lab, "t1", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY); REPLACE INTO kept VALUES (42)")
     with first_database_unaffected(lab):
@@ -121,7 +121,7 @@ def test_the_second_is_restored_and_recovered(lab: Lab) -> None:
     assert {shop_sql(lab, node, "SELECT id FROM kept") for node in NODES} == {"42"}
 
 
-def test_a_node_that_carries_both_is_replaced(lab: Lab) -> None:
+def test_a_node_with_members_of_both_databases_is_replaced(lab: Lab) -> None:
     ensure_both(lab)
     shop_sql(lab, "t1", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY); REPLACE INTO kept VALUES (42)")
     with written(lab, NODES, ["t1", "t2"]):

@@ -115,7 +115,7 @@ def test_a_lost_request_or_reply_fails_the_cell(
     ]
 
 
-def test_a_long_cell_is_not_lost(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_watchdog_does_not_abort_a_slow_cell(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(watchdog, "EVERY_S", 0.2)
     monkeypatch.setattr(watchdog, "GRACE_S", 0.2)
     out = tmp_path / "out.ipynb"
@@ -239,7 +239,7 @@ def test_a_full_disk_keeps_the_last_saved_notebook(book: Any, tmp_path: Path) ->
         assert [p.name for p in disk.iterdir()] == ["out.ipynb"]
 
 
-def test_a_device_is_not_replaced(tmp_path: Path) -> None:
+def test_saving_a_notebook_to_a_pipe_keeps_the_pipe(tmp_path: Path) -> None:
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
     reader = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)

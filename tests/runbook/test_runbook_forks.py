@@ -74,7 +74,7 @@ def test_a_kernel_that_closes_its_pipe_does_not_block_others(book: Any, gone: An
         assert pool.run(second.alive()) and second.km.provisioner.pid != first.km.provisioner.pid
 
 
-def test_a_server_that_was_started_ahead_serves_the_first_pool(book: Any) -> None:
+def test_the_first_kernel_pool_uses_a_prestarted_fork_server(book: Any) -> None:
     forks.start_ahead()
     assert forks._ahead is not None and forks._ahead._process is not None
     ahead = forks._ahead._process.pid

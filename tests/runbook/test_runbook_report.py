@@ -201,7 +201,7 @@ def test_identical_changes_on_several_hosts_share_one_row(tmp_path: Path) -> Non
     assert page.count("66 GiB (ok") == 1 and '<td data-c="hosts">sw1, sw2, sw3</td>' in page
 
 
-def test_a_long_value_breaks_between_its_parts() -> None:
+def test_a_long_value_wraps_at_its_separators() -> None:
     assert code("rw,noatime,discard=async") == "<code>rw,<wbr>noatime,<wbr>discard=<wbr>async</code>"
     assert code("10.200.0.0/24 <b>") == "<code>10.200.0.0/24 &lt;b&gt;</code>", "a short value needs no breaks"
 

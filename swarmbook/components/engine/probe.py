@@ -84,7 +84,7 @@ done <<_
 $(systemctl show -p FragmentPath -p DropInPaths -p MainPID -p ActiveState -p UnitFileState docker.service 2>/dev/null)
 _
 [ "$active" != active ] || info=$(docker info --format '{{json .}}' 2>/dev/null)
-# The installed engine takes a tenth of a second to say its version; where it is the one that runs, that one has said it.
+# dockerd --version takes 0.1 s. If the installed binary is running, docker info already has the version.
 if [ -n "$info" ] && [ "$(readlink -f "$(command -v dockerd)")" = "$(readlink "/proc/$pid/exe")" ]; then
   echo runs
 else

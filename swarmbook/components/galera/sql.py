@@ -128,7 +128,7 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
     host, phase = book.fleet[name], PhaseId.ENDPOINT if endpoint else PhaseId.GALERA
     service = endpoint_service(book.params, endpoint) if endpoint else service_name(book.params, name)
     container = ask_cached(book, host, container_address_probe(service))
-    # The swarm removes the container of a service that is scaled down, so the node alone cannot tell.
+    # Scaling a service to zero removes its container, so only a manager can tell whether the service exists.
     if container.ended or (not container.address and _service_exists(book, service)):
         raise WorldError(
             f"the {'member' if phase == '07' else 'endpoint'} on {host.name} is not running",

@@ -196,7 +196,7 @@ def _service(
             if params.mariadb_data_path
             else {"type": "volume", "source": "data", "target": _DATA},
             *({"type": "tmpfs", "target": target} for target in ("/run/galera", "/run/mysqld", "/tmp")),  # noqa: S108
-            # The announcer reads it for each call, so a member need not restart when Consul's CA is replaced.
+            # The CA file is read for each Consul request, so a member need not restart when the CA is rotated.
             {"type": "bind", "source": _CONSUL_CA, "target": "/etc/swarmbook/consul-ca", "read_only": True},
         ],
         # The entrypoint runs as root to read secrets and switch users. The server keeps none of these capabilities.

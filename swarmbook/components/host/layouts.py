@@ -264,7 +264,7 @@ def undo_commands(disk: str) -> list[Script]:
 disk=$(readlink -f @{disk})
 ours() {
   source=$(findmnt -n -v -o SOURCE --mountpoint @{at} | tail -n 1)
-  # Without udev, the kernel's name for it is the only one.
+  # Without udev, a device has only its kernel name.
   lsblk -nrpo NAME,KNAME "$disk" | tr ' ' '\\n' | grep -qxF -e "$source" -e "$(readlink -f "$source")" || { echo "another file system is mounted at "@{at}": $source" >&2; exit 1; }
 }
 ! mountpoint -q @{at} || ours
@@ -306,7 +306,7 @@ def wipe_commands(disk: str) -> list[Script]:
         sh(
             """set -e
 disk=$(readlink -f @{disk})
-# Of what is wiped, the line of the mount point goes too: an earlier version did not mark it.
+# Also remove the wiped file systems from fstab by UUID, because earlier versions did not mark their entry.
 for node in $(lsblk -nrpo NAME "$disk"); do
   uuid=$(blkid -p -o value -s UUID "$node" 2>/dev/null) || continue
   sed -i "\\|^UUID=$uuid[[:space:]]*"@{at}"[[:space:]]|d" /etc/fstab

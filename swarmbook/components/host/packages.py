@@ -171,7 +171,7 @@ if [ -d @{folder} ] && cd @{folder} && [ -n "$family" ]; then
     while read -r package; do rpm -Vc "$package" | sed -n "s|^..5.* c |$package |p"; done < "$aside/packages"
   fi | as changed
   for disk in $(lsblk -dnpo NAME 2>/dev/null); do lsblk -rnpo FSTYPE "$disk" | sed -n "s|^.|$disk &|p"; done > "$aside/uses"
-  # Without udev lsblk knows no file system; what is mounted says it as well.
+  # Without udev, lsblk reports no file system types, so also read them from the mounts.
   { lsblk -rnpo NAME,TYPE 2>/dev/null | sed -n 's/ lvm$/ LVM2_member/p'; findmnt -rn -o SOURCE,FSTYPE -t btrfs,xfs; } | while read -r source kind; do
     source=${source%%\\[*}
     disk=$(lsblk -rsnpo NAME "$source" 2>/dev/null | tail -n 1)

@@ -56,7 +56,7 @@ def _listen(address: str, free: Sequence[Port]) -> Probe[Listening]:
         sh(
             """dir=$(mktemp -d /run/swarmbook-preflight-XXXXXX) || exit 1
 listen() { setsid systemd-socket-activate "$@" </dev/null >/dev/null 2>&1 & echo $! >> $dir/pids; }
-# It is up, or has ended: another process has taken its port.
+# Wait until the listener is up, or has exited because its port is in use.
 up() { while kill -0 $3 2>/dev/null; do ss -H -ln$1 "sport = :$2" | grep -q . && echo "$4/$2" && return; sleep 0.05; done; }
 setsid sh -c 'while sleep 5; [ -d "$0" ]; do
   [ $(($(date +%s) - $(stat -c %Y "$0"))) -lt "$1" ] || { for pid in $(cat "$0/pids"); do kill -- -$pid; done; rm -rf "$0"; }

@@ -30,7 +30,7 @@ _SECONDS = re.compile(r"[0-9]{1,12}(\.[0-9]{1,9})?")
 DNS_TIMEOUT_S = 12
 #: The clock is read first, because the other commands can be slow.
 _SCRIPT = """date +%s.%N | as now
-# Listeners that a killed preflight left would be taken for someone's.
+# Stop the listeners of a killed preflight run, which would look like port conflicts.
 for dir in /run/swarmbook-preflight-*; do [ ! -d "$dir" ] || { @!{clear}
 }; done
 cat /proc/1/comm | as init
@@ -42,7 +42,7 @@ ip -o -4 address show | awk '{ split($4, a, "/"); print $2, a[1] }' | as address
 for link in /sys/class/net/*; do echo "${link##*/} $(cat "$link/mtu")"; done | as mtu
 modules=/lib/modules/$(uname -r)
 loads() { [ -d "$modules" ] && modprobe -n -q "$1" 2>/dev/null; }
-# A kernel without modules to look at is asked for a link; it goes at once.
+# If no module shows VXLAN support, try to create and delete a VXLAN link.
 { { grep -qw overlay /proc/filesystems || loads overlay; } && echo overlay
 { [ -d /sys/module/vxlan ] || loads vxlan || { ip link add swbprobe type vxlan id 42 dstport 0 2>/dev/null && ip link delete swbprobe; }; } && echo VXLAN
 { [ -e /proc/net/ip_vs ] || loads ip_vs; } && echo IPVS

@@ -139,7 +139,7 @@ class Key(Step[KeyFile, str]):
 
 
 def _key_to_import(book: Book) -> Path | None:
-    """Return the path of the key to import, relative to the book's folder instead of the kernel's directory.
+    """Return the path of the key to import, relative to the project directory instead of the kernel's directory.
 
     Return None for a key that is only usable through an ssh-agent.
     """

@@ -69,7 +69,7 @@ class Form:
 
     Args:
         path: The file, which is created on the first save. Changing the cluster's name saves a new file beside it.
-        root: The book's folder. Its notebooks use the file once it is saved.
+        root: The project directory. Its notebooks use the file once it is saved.
     """
 
     def __init__(self, path: Path, root: Path) -> None:

@@ -40,7 +40,7 @@ def test_incoming_and_outgoing_connections_both_count() -> None:
     assert connected(TABLE) == {B: "socket:[6054168]", C: "socket:[6047077]"}
 
 
-def test_the_table_is_read_again_only_when_a_file_is_closed(links: Links, tmp_path: Path) -> None:
+def test_the_tcp_table_is_reread_only_after_a_socket_is_closed(links: Links, tmp_path: Path) -> None:
     table, file = tmp_path / "net" / "tcp", tmp_path / "90" / "fd" / "2"
     assert not links.broken([B, C])
     table.write_text(TABLE.replace("1000C80A:11D7 01", "1000C80A:11D7 02"))

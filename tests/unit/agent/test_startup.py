@@ -122,7 +122,7 @@ def test_a_torn_line_in_the_list_of_forks_is_skipped():
         ("hold", "1\n", Orders()),
     ],
 )
-def test_orders_expire(tmp_path, monkeypatch, name, text, expected):
+def test_recovery_instructions_expire(tmp_path, monkeypatch, name, text, expected):
     monkeypatch.setattr(datadir, "ROOT", tmp_path)
     (tmp_path / name).write_text(text)
     assert datadir.orders("a") == expected

@@ -41,7 +41,7 @@ def test_all_error_classes_are_exported() -> None:
 @pytest.mark.parametrize(
     ("name", "code"), [("CheckFailed", 1), ("ParameterError", 2), ("OutOfOrder", 2), ("LockHeld", 3), ("Interrupted", 130), ("ZeroDivisionError", 3), ("exit_code_for", 3)]
 )  # fmt: skip
-def test_exit_codes_by_name(name: str, code: int) -> None:
+def test_an_error_class_name_maps_to_its_exit_code(name: str, code: int) -> None:
     assert exit_code_for(name) == code
 
 

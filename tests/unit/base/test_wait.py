@@ -50,7 +50,7 @@ def test_a_met_condition_is_noticed_promptly(ready_at: float) -> None:
 
 
 @pytest.mark.parametrize(("rest_s", "pauses"), [(3.0, [0.05, 0.075, 3.0, 2.0]), (0, [0.05, 0.075, 0.1125, 0.16875])])
-def test_a_slow_host_gets_a_rest_only_after_the_first_20_seconds(rest_s: float, pauses: list[float]) -> None:
+def test_slow_probes_lengthen_the_pause_only_after_20_seconds(rest_s: float, pauses: list[float]) -> None:
     clock, took = Clock(), iter([0.5, 12.0, 9.0, 2.0, 0.0])
 
     def probe() -> tuple[bool, float]:

@@ -29,7 +29,7 @@ def apt(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_locks_are_waited_for(apt: Path) -> None:
+def test_installation_waits_for_the_apt_lock(apt: Path) -> None:
     (apt / "says").write_text(_LOCKED)
     install_packages(["docker.io"])
     assert (apt / "asked").read_text().splitlines() == [
@@ -47,7 +47,7 @@ def test_a_lock_timeout_names_the_holder(apt: Path) -> None:
     assert caught.value.code is Code.PACKAGES_LOCKED and "process 7 (unattended-upgr)" in str(caught.value.seen)
 
 
-def test_other_failures_are_not_waited_for(apt: Path) -> None:
+def test_other_apt_failures_are_not_retried(apt: Path) -> None:
     (apt / "says").write_text("E: Unable to locate package docker.io")
     with raises(Code.ENGINE_UNAVAILABLE, "docker.io", "apt-get update") as caught:
         install_packages(["docker.io"])

@@ -40,7 +40,7 @@ def test_existing_files_are_counted_once_under_their_package() -> None:
     assert sum(size for _, size in found) == sum(map(len, files.values()))
 
 
-def test_a_full_temporary_folder_is_named_and_no_container_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_temporary_folder_is_reported_and_leaves_no_container(monkeypatch: pytest.MonkeyPatch) -> None:
     client = Mock()
     client.api.create_container.return_value = {"Id": READER}
     client.api.export.return_value = [bytes(MIB)] * 2

@@ -100,7 +100,7 @@ def test_a_partial_plan_covers_only_the_steps_that_need_approval() -> None:
         )
 
 
-def test_less_than_what_was_approved_may_be_done_but_never_more() -> None:
+def test_an_approval_covers_fewer_changes_but_never_more() -> None:
     """Observed in kill tests: containers that a killed destroy had started to stop were gone when it was resumed."""
     gone = (
         Change("sw1", Action.REMOVE_CONTAINERS, ("a", "b"), Word.DESTROY),

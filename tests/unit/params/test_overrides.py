@@ -34,7 +34,7 @@ def cli(*arguments: str) -> tuple[int, str]:
     return result.exit_code, result.output
 
 
-def test_each_type_is_read_from_its_text(file: Path) -> None:
+def test_an_override_is_parsed_as_its_parameters_type(file: Path) -> None:
     given = {
         "wait_timeout=90": ("wait_timeout", 90),
         "lab_hourly_cost=0.5": ("lab_hourly_cost", 0.5),

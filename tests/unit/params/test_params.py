@@ -45,7 +45,7 @@ def test_a_leading_zero_is_accepted_only_if_it_does_not_change_the_number(tmp_pa
         load_params(file, given=["archive_days=010"])
 
 
-def test_values_are_read(tmp_path: Path) -> None:
+def test_a_parameter_file_is_loaded(tmp_path: Path) -> None:
     file = tmp_path / "p.yaml"
     file.write_text("cluster: shop\nnodes: [a1, b1, c1]\nwipe_disks:\n  - b1\nmariadb_password: env:PW\n")
     params = load_params(file)

@@ -111,7 +111,7 @@ def test_a_stopped_engine_is_not_treated_as_empty(before: EngineBefore | None) -
     refuse_stopped_engine("sw1", Installation())
 
 
-def test_nothing_is_emptied_across_a_mount() -> None:
+def test_deletion_does_not_cross_a_mount_point() -> None:
     mounted = replace(INSTALLED, mounts=("/var/lib/docker/volumes/x/_data",))
     with raises(Code.UNEXPECTED, "sw1") as refused:
         refuse_mounted("sw1", mounted)

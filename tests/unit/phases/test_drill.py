@@ -115,7 +115,7 @@ def test_the_page_counts_drills_that_never_recovered() -> None:
     assert "10.0 / 11.0 s, 1 never" in row and "2.1 / 2.1 s" in row
 
 
-def test_the_schema_knows_each_fault() -> None:
+def test_the_parameter_schema_lists_every_fault() -> None:
     assert set(get_args(Params.model_fields["drill_fault"].annotation)) == set(FAULTS)
 
 

@@ -1,4 +1,4 @@
-"""The form for a parameter file: what it finds wrong, and what of the file it changes."""
+"""The parameter form: validation, and saving the file."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ wipe_disks:      # none, since spring
 """
 
 
-def test_only_what_differs_is_written_anew() -> None:
+def test_rewrite_changes_only_the_values_that_differ() -> None:
     assert rewrite(FILE, {"cluster": "shop", "wipe_disks": ["sw1", "sw2"]}) == FILE
     changed = rewrite(
         FILE, {"cluster": "bar", "nodes": ["a1"], "swarm_managers": 1, "wipe_disks": [], "mariadb_port": 3306}
@@ -43,7 +43,7 @@ def test_only_what_differs_is_written_anew() -> None:
     )
 
 
-def test_a_file_that_is_not_there_yet() -> None:
+def test_rewrite_appends_missing_parameters() -> None:
     assert rewrite("", {"cluster": "bar", "nodes": ["a1", "b1"]}) == "cluster: bar\nnodes: [a1, b1]\n"
     assert rewrite("cluster: x1", {"cluster": "x1", "datacenter": "dc2"}) == "cluster: x1\ndatacenter: dc2\n"
 
@@ -59,7 +59,7 @@ VALUES = st.fixed_dictionaries(
 
 
 @given(VALUES, st.sampled_from([FILE, "", "# nothing\n", "nodes:\n- a1\n- b1\nswarm_managers: 1\n"]))
-def test_what_was_written_is_read(values: dict[str, Any], text: str) -> None:
+def test_rewritten_parameters_load_with_the_same_values(values: dict[str, Any], text: str) -> None:
     read = yaml.safe_load(rewrite(text, values)) or {}
     for name in {*values, *(yaml.safe_load(text) or {})}:
         default = Params.model_fields[name].default
@@ -74,7 +74,7 @@ def form(tmp_path: Path) -> Form:
     return Form(path, tmp_path)
 
 
-def test_it_says_what_is_wrong_as_one_types(form: Form) -> None:
+def test_the_form_validates_each_edit(form: Form) -> None:
     assert form.check() and not form.save.disabled and "swarmbook run" in form.status.value
     form.fields["swarm_managers"].value = "4"
     assert (
@@ -93,7 +93,7 @@ def test_it_says_what_is_wrong_as_one_types(form: Form) -> None:
     assert form.path.read_text() == FILE, "what is wrong is not written"
 
 
-def test_it_writes_what_is_right(form: Form) -> None:
+def test_the_form_saves_valid_parameters(form: Form) -> None:
     form.fields["mariadb_port"].value = "3306"
     form.fields["nodes"].value = "sw1, sw2, sw3, sw4"
     form.fields["system_update"].value = True
@@ -109,7 +109,7 @@ def test_it_writes_what_is_right(form: Form) -> None:
     )
 
 
-def test_another_cluster_gets_a_file_of_its_own_which_the_notebooks_follow(form: Form, tmp_path: Path) -> None:
+def test_a_new_cluster_name_saves_and_activates_a_new_file(form: Form, tmp_path: Path) -> None:
     (tmp_path / "taken.yaml").write_text("cluster: taken\n")
     form.fields["cluster"].value = "taken"
     assert form.save.disabled and "taken.yaml already exists" in form.notes["cluster"].value
@@ -129,7 +129,7 @@ def test_every_parameter_has_a_field_that_takes_its_default(tmp_path: Path) -> N
     assert load_params(tmp_path / "new.yaml") == Params()
 
 
-def test_where_nobody_could_click_it_is_a_table(home: Path) -> None:
+def test_a_headless_run_shows_a_table_instead_of_the_form(home: Path) -> None:
     (home / "params").mkdir()
     (home / "params" / "shop.yaml").write_text(FILE)
     result = edit(Book("00", Params(cluster="shop"), cluster=Cluster("shop")))

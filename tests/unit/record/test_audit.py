@@ -122,7 +122,7 @@ def test_a_rewritten_ledger_is_detected(run: Path) -> None:
     assert_finding(run, FILE, "rewritten")
 
 
-def test_an_edited_line_is_named(run: Path) -> None:
+def test_the_audit_identifies_an_edited_ledger_line(run: Path) -> None:
     text = (run / FILE).read_text()
     assert '"seen":"yes"' in text
     (run / FILE).write_text(text.replace('"seen":"yes"', '"seen":"no."', 1))

@@ -96,7 +96,7 @@ CHECKS = st.lists(
 
 @settings(max_examples=15)  # each example writes and signs two runs
 @given(CHECKS, CHECKS)
-def test_the_counts_add_up(
+def test_the_diff_counts_every_check_of_both_runs(
     tmp_path_factory: pytest.TempPathFactory, recorded: Recorded, old: list[Check], new: list[Check]
 ) -> None:
     root = tmp_path_factory.mktemp("home")

@@ -68,7 +68,7 @@ def test_a_file_larger_than_a_block_is_hashed_whole(tmp_path: Path) -> None:
     assert hash_of(tmp_path / "large") == (hashlib.sha256(content).hexdigest(), len(content))
 
 
-def test_links_are_files_and_folders_are_not(tmp_path: Path) -> None:
+def test_the_manifest_lists_symlinks_but_not_directories(tmp_path: Path) -> None:
     (tmp_path / "deep" / "empty").mkdir(parents=True)
     (tmp_path / "deep" / "file").touch()
     (tmp_path / "folder").symlink_to("/usr")

@@ -27,7 +27,7 @@ def test_inserted_values_are_quoted(words: list[str]) -> None:
 
 
 @given(values)
-def test_a_script_in_a_script_is_one_word(value: str) -> None:
+def test_a_nested_script_is_quoted_as_one_argument(value: str) -> None:
     inner = sh("printf %s @{value}", value=value)
     assert run(sh("sh -c @{inner}", inner=inner)) == value
     assert run(sh("for i in 1; do @!{inner}; done", inner=inner)) == value

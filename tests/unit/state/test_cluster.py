@@ -33,7 +33,7 @@ with Cluster("lab").lock("07: bootstrap"):
 
 @pytest.fixture
 def holder(home: Path, root: Path) -> Iterator[subprocess.Popen[str]]:
-    """Another process that holds the lock until a line comes, or it is killed."""
+    """A process that holds the lock until it reads a line or is killed."""
     environment = {**os.environ, "PYTHONPATH": str(root)}
     process = subprocess.Popen(
         [sys.executable, "-c", HOLDER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment
@@ -45,7 +45,7 @@ def holder(home: Path, root: Path) -> Iterator[subprocess.Popen[str]]:
     process.communicate()
 
 
-def test_nodes_survive_the_disk(node: MakeNode) -> None:
+def test_saved_nodes_load_unchanged(node: MakeNode) -> None:
     cluster = Cluster("lab")
     nodes = [node("sw1", ports={2376: Endpoint("127.0.0.1", 49001)}), node("sw2", user="admin")]
     cluster.save_nodes(nodes, "lab")
@@ -57,13 +57,13 @@ def test_nodes_survive_the_disk(node: MakeNode) -> None:
     ]
 
 
-def test_how_a_port_is_reached(node: MakeNode) -> None:
+def test_a_port_is_reached_at_its_mapped_or_public_address(node: MakeNode) -> None:
     machine = node("sw1", ports={2376: Endpoint("127.0.0.1", 49001)})
     assert str(machine.reach(2376)) == "127.0.0.1:49001"
     assert str(machine.reach(8501)) == "192.0.2.1:8501"
 
 
-def test_nothing_there_yet() -> None:
+def test_a_new_cluster_has_no_nodes() -> None:
     cluster = Cluster("lab")
     assert not cluster.exists()
     assert cluster.nodes == []
@@ -83,7 +83,7 @@ def test_a_newer_format_is_refused(node: MakeNode) -> None:
 @pytest.mark.parametrize(
     "text", ["{", "", "[]", '{"format": "x"}', '{"format": 1}', '{"format": 1, "nodes": [{"name": "sw1"}]}']
 )
-def test_an_inventory_that_is_not_readable(text: str) -> None:
+def test_an_unreadable_inventory_is_reported(text: str) -> None:
     cluster = Cluster("lab")
     cluster.folder.mkdir(parents=True)
     cluster.file.write_text(text)
@@ -92,7 +92,7 @@ def test_an_inventory_that_is_not_readable(text: str) -> None:
     assert str(cluster.file) in str(caught.value)
 
 
-def test_nodes_that_were_not_provisioned(node: MakeNode) -> None:
+def test_unprovisioned_nodes_are_reported(node: MakeNode) -> None:
     cluster = Cluster("lab")
     cluster.save_nodes([node("sw1")], "lab")
     with raises(Code.OUT_OF_ORDER, "run notebook 01 first", "sw2, sw3") as caught:
@@ -100,7 +100,7 @@ def test_nodes_that_were_not_provisioned(node: MakeNode) -> None:
     assert "swarmbook run PARAMS --only 01" in str(caught.value)
 
 
-def test_taking_a_node_out_is_refused(node: MakeNode) -> None:
+def test_omitting_an_existing_node_is_refused(node: MakeNode) -> None:
     cluster = Cluster("lab")
     cluster.save_nodes([node("sw1"), node("sw2"), node("sw3")], "lab")
     with raises(Code.NODE_TAKEN_OUT, "sw2") as caught:
@@ -109,7 +109,7 @@ def test_taking_a_node_out_is_refused(node: MakeNode) -> None:
     assert [n.name for n in cluster.require_nodes(["sw3", "sw2", "sw1"], "02")] == ["sw3", "sw2", "sw1"]
 
 
-def test_a_lock_that_another_process_holds(holder: subprocess.Popen[str]) -> None:
+def test_a_lock_held_by_another_process_is_refused(holder: subprocess.Popen[str]) -> None:
     with pytest.raises(LockHeld) as caught, Cluster("lab").lock("mine"):
         pytest.fail("two at once")
     message = str(caught.value)
@@ -118,7 +118,7 @@ def test_a_lock_that_another_process_holds(holder: subprocess.Popen[str]) -> Non
     assert f"ps -fwwp {holder.pid}" in message
 
 
-def test_a_lock_that_was_given_back(holder: subprocess.Popen[str]) -> None:
+def test_a_released_lock_can_be_acquired(holder: subprocess.Popen[str]) -> None:
     holder.communicate("\n", timeout=10)
     with Cluster("lab").lock("mine"):
         pass
@@ -133,7 +133,7 @@ def test_the_lock_of_a_killed_process_is_free(holder: subprocess.Popen[str]) -> 
         assert json.loads((cluster.folder / "lock.json").read_text())["pid"] == os.getpid()
 
 
-def test_a_lock_within_a_lock() -> None:
+def test_the_lock_is_reentrant() -> None:
     cluster = Cluster("lab")
     with cluster.lock("a"), cluster.lock("b"):
         assert json.loads((cluster.folder / "lock.json").read_text())["what"] == "a"
@@ -167,7 +167,7 @@ def test_a_kernel_works_under_the_lock_of_its_run(root: Path) -> None:
         assert "LockHeld" in other.stderr
 
 
-def test_an_environment_left_over_from_a_run_that_is_gone(
+def test_a_stale_owner_variable_does_not_bypass_the_lock(
     monkeypatch: pytest.MonkeyPatch, holder: subprocess.Popen[str]
 ) -> None:
     monkeypatch.setenv("SWARMBOOK_LOCK_OWNER", "lab:999999999")
@@ -186,7 +186,7 @@ def test_the_lock_leaves_nothing_behind(home: Path) -> None:
     assert not cluster.folder.exists()
 
 
-def test_the_lock_goes_when_its_block_fails() -> None:
+def test_the_lock_is_released_after_an_exception() -> None:
     cluster = Cluster("lab")
     with pytest.raises(ZeroDivisionError), cluster.lock("a"):
         _ = 1 / 0
@@ -194,7 +194,9 @@ def test_the_lock_goes_when_its_block_fails() -> None:
         pass
 
 
-def test_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_project_directory_is_found_from_the_environment_or_a_subfolder(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     assert home() == tmp_path
     monkeypatch.delenv("SWARMBOOK_HOME")
     book = tmp_path / "book"
@@ -206,8 +208,8 @@ def test_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert home() == tmp_path
 
 
-def test_host_keys_are_pinned_as_ssh_looks_for_them(tmp_path: Path) -> None:
-    """No client finds a name in brackets for port 22."""
+def test_host_keys_are_pinned_in_known_hosts_format(tmp_path: Path) -> None:
+    """SSH clients look up port 22 without brackets."""
     import paramiko
 
     key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJm5hn7tLcyTyPHwZ1cWu9oTqGQ2nXm3Qd0p0r3m1cPZ"
@@ -222,7 +224,7 @@ def test_host_keys_are_pinned_as_ssh_looks_for_them(tmp_path: Path) -> None:
     assert known.lookup("192.0.2.1") and known.lookup("[127.0.0.1]:2201")
 
 
-def test_a_node_names_its_cluster_where_only_one_has_it(node: MakeNode) -> None:
+def test_a_unique_node_name_selects_its_cluster(node: MakeNode) -> None:
     Cluster("lab").save_nodes([node("sw1"), node("sw2")], "lab")
     assert select_cluster(None).name == "lab"
     Cluster("away").save_nodes([node("sw2"), node("sw3")], "lab")

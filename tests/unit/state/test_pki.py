@@ -106,7 +106,7 @@ def test_a_key_may_be_used_for_its_purpose_and_nothing_else(authority: Certifica
         assert parsed(pem).extensions.get_extension_for_class(x509.BasicConstraints).critical
 
 
-def test_a_leaf_does_not_show_its_key(authority: CertificateAuthority) -> None:
+def test_the_repr_of_a_certificate_omits_its_private_key(authority: CertificateAuthority) -> None:
     assert "PRIVATE KEY" not in repr(leaf_of(authority, "sw1", ["sw1"], days=9, renew_days=0))
 
 

@@ -446,7 +446,7 @@ INDEXED = [
 ]
 
 
-def test_a_time_is_converted_by_the_index() -> None:
+def test_the_commit_index_converts_a_time_to_a_gtid() -> None:
     def planned(second: int) -> RestorePlan | Refusal:
         return plan_to(second, [base(10)], INDEXED, index=INDEX)
 

@@ -64,7 +64,7 @@ def test_name_servers_default_to_those_of_the_node(node: MakeNode) -> None:
 
 
 @given(daemon)
-def test_foreign_keys_survive(managed: dict[str, Any], existing: dict[str, Any]) -> None:
+def test_unmanaged_daemon_settings_are_kept(managed: dict[str, Any], existing: dict[str, Any]) -> None:
     merged = json.loads(merge_settings("sw1", json.dumps(existing), managed))
     assert {k: v for k, v in merged.items() if k not in managed} == {
         k: v for k, v in existing.items() if k not in managed

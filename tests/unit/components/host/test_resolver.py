@@ -63,6 +63,6 @@ def test_addresses_that_a_container_cannot_reach_are_dropped() -> None:
 
 
 @given(st.text(max_size=80))
-def test_any_file_gives_addresses_or_nothing(text: str) -> None:
+def test_any_resolv_conf_parses_to_valid_addresses_or_none(text: str) -> None:
     for found in (read(text), read(f"nameserver {text}"), read(f"nameserver\t{text}")):
         assert json.loads(json.dumps(for_containers(found))) == for_containers(found)

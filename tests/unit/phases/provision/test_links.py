@@ -58,7 +58,7 @@ def run_probe(probe: Any) -> Any:
     return probe.answer(result.stdout.replace(f"{_RUN}/swarmbook-", "/run/swarmbook-"), "sw1")
 
 
-def test_a_port_is_open_or_refused(listening: int, refusing: int) -> None:
+def test_the_probe_distinguishes_open_and_refused_ports(listening: int, refusing: int) -> None:
     tests = [LinkTest("sw2", "tcp", listening), LinkTest("sw2", "tcp", refusing)]
     answers = run_probe(_run_tests("sw1", tests, {"sw2": "127.0.0.1"}, 1500))
     assert (answers.reached, answers.refused) == (frozenset(tests[:1]), frozenset(tests[1:]))

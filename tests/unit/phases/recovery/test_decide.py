@@ -103,7 +103,7 @@ def unsafe_reason(members: Mapping[str, MemberState], known: Mapping[str, Positi
     return ""
 
 
-def test_no_state_of_three_members_is_decided_wrongly() -> None:
+def test_recovery_decides_correctly_for_every_state_of_three_members() -> None:
     tried = decided = 0
     for known in KNOWN:
         for states in itertools.product(list(every_member()), repeat=3):
