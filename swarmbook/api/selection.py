@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from swarmbook import __version__
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.base.text import shell_quoted, subject
+from swarmbook.base.text import join_with_verb, shell_quoted
 from swarmbook.model.notebooks import Notebooks, reference, references
 from swarmbook.model.phases import PHASES, ROTATIONS, Kind, PhaseId, numbers_of, rotation_phases
 from swarmbook.model.plan import Plan, read_plan

@@ -45,7 +45,7 @@ def topology(record: Record) -> Markup:
     ]
     frame = tag("div", tag("b", " · ".join(filter(None, names))), tag("div", *cards, class_="nodes"), class_="frame")
     reached = {step.number for step in record.steps if step.status == states.COMPLETED}
-    if {phase.number for phase in PHASES.values() if phase.builds} <= reached:
+    if {phase.number for phase in PHASES.values() if phase.component} <= reached:
         return frame
     return joined((frame, muted("Drawn from the parameters. This run did not build or check every component.")))
 
