@@ -164,6 +164,7 @@ class Code(str, Enum):
     SOURCE_UNAVAILABLE = "source-unavailable"
     SOURCE_WRITABLE = "source-writable"
     SQL_FAILED = "sql-failed"
+    NO_ROOM_FOR_TABLES = "no-room-for-tables"
     UNSAFE_DEFINER = "unsafe-definer"
     DIVERGED_DATA = "diverged-data"
     FOUNDING_FAILED = "founding-failed"

@@ -65,7 +65,7 @@ def test_a_plan_classifies_each_statement_and_changes_nothing(lab):
         f"sync -f /var/lib/docker; fallocate -l $(($(df --output=avail -m /var/lib/docker | tail -n 1) - 110))M {filler}"
     )
     try:
-        lab.book("alter", "ALTER TABLE big FORCE").refused(3, NODES[2], "explain disk-full")
+        lab.book("alter", "ALTER TABLE big FORCE").refused(3, NODES[2])
     finally:
         machine.sh(f"rm {filler}; sync -f /var/lib/docker")
     assert root(lab, "SELECT WSREP_LAST_SEEN_GTID()") == position

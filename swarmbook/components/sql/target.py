@@ -93,7 +93,7 @@ class Target:
                 wanted=f"{required / 1e6:,.0f} MB free on each member",
                 seen="; ".join(f"{node}: {free[node] / 1e6:,.0f} MB" for node in short),
                 next=f"free some space, or enlarge the disk: swarmbook ssh {short[0]} df -h",
-                code=Code.DISK_FULL,
+                code=Code.NO_ROOM_FOR_TABLES,
             )
 
 
