@@ -345,7 +345,7 @@ def _log_collector(params: Params, folder: Path, console: Console) -> OnFailure:
         from swarmbook.diagnosis.logs import collect
 
         book, code = Book("", params), (record.error or {}).get("code")
-        if not book.cluster.exists() or code in _SELF_EXPLANATORY or record.number not in PHASES:
+        if not book.cluster.exists() or code in _SELF_EXPLANATORY or not phase_of(record.number).log_sources:
             return []
         console.note(f"collecting logs from {', '.join(book.params.nodes)} (at most 45 s)")
         found = collect(book, folder / "logs", phase=record.number, fresh=began, stopped=stopped)

@@ -219,11 +219,11 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             StepEntry("migrate.assess", "Assess the source"),
             StepEntry("migrate.import_dump", "Import a dump"),
             StepEntry("migrate.move", "Copy, replicate or cut over"),
-        ), _GALERA_LOGS, prints_results=True, replaces_data=True, promotes=True),
+        ), prints_results=True, replaces_data=True, promotes=True),
         Phase(PhaseId.ALTER, "alter", Kind.CARE, (
             StepEntry("alter.try_on_backup", "Try the change on a backup"),
             StepEntry("alter.change", "Change the schema"),
-        ), _GALERA_LOGS, prints_results=True, replaces_data=True),
+        ), prints_results=True, replaces_data=True),
         Phase(PhaseId.ENDPOINT, "endpoint", Kind.CARE, (
             StepEntry("endpoint.elect", "Elect a writer", in_plan=("election", "writer election")),
             StepEntry("endpoint.deploy", "Deploy HAProxy", id="Put HAProxy in front"),

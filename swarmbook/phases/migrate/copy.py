@@ -40,7 +40,8 @@ def _exact_values(server: Server, table: Object) -> dict[str, str]:
 def _inserts(server: Server, table: Object) -> Statements:
     values = _exact_values(server, table)
     head = f"INSERT INTO {table.quoted} ({', '.join(values)}) VALUES ".encode()  # noqa: S608 - quoted
-    row = ", ',', ".join(f"QUOTE({value})" for value in values.values())
+    # MySQL 8 would convert a binary string to UTF-8. In latin1, every byte is valid.
+    row = ", ',', ".join(f"QUOTE(CONVERT({value} USING latin1))" for value in values.values())
     batch = bytearray()
     with server.errors():
         # Closing this cursor early would read the rest of the table. After an error, the connection is closed instead.
@@ -86,8 +87,8 @@ def copy(source: Source, target: Target, replaced: Iterable[Object], *, live: bo
         yield from _create(source, definitions, "SEQUENCE", "TABLE")
         yield from _sql("", SESSION, "SET NAMES binary")
         with snapshot(source, live=live) as (position, tables):
-            for table in tables:
-                yield from _inserts(server, table)
+            for reader, table in tables:
+                yield from _inserts(reader, table)
         yield from _create(source, definitions, "PACKAGE", "PACKAGE BODY", "FUNCTION", "PROCEDURE", "VIEW", "TRIGGER")
         for sequence in (item.quoted for item in definitions if item.kind == "SEQUENCE"):
             value = int(server.value(f"SELECT next_not_cached_value FROM {sequence}"))  # noqa: S608 - quoted
@@ -104,11 +105,10 @@ def copy_events(source: Source, target: Target) -> None:
         load(target, itertools.chain(drop_statements(events), _create(source, definitions, "EVENT")), 0)
 
 
-def checksums(server: Server, tables: Iterable[Object]) -> dict[Object, object]:
+def checksums(tables: Iterable[tuple[Server, Object]]) -> dict[Object, object]:
     """Return the columns, the number of rows and a checksum for each table, or None if the table does not exist."""
-    server.rows(SESSION)
     found: dict[Object, object] = {}
-    for table in tables:
+    for server, table in tables:
         values = _exact_values(server, table)
         row = ", ".join(f"IFNULL(MD5({value}), '-')" for value in values.values())
         query = (
@@ -119,8 +119,10 @@ def checksums(server: Server, tables: Iterable[Object]) -> dict[Object, object]:
     return found
 
 
-def require_equal(expected: Mapping[Object, object], actual: Mapping[Object, object], next: str) -> None:
+def require_equal(expected: Mapping[Object, object], target: Target, next: str) -> None:
     """Raise WorldError unless the cluster's tables have the source's checksums."""
+    target.server.rows(SESSION)
+    actual = checksums((target.server, table) for table in expected)
     if different := [str(table) for table in expected if expected[table] != actual[table]]:
         raise WorldError(
             "the cluster's rows differ from the source's; the source was not changed",

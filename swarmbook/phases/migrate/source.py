@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import re
 import ssl
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -149,29 +149,29 @@ def open_source(book: Book) -> Iterator[Source]:
         yield source
 
 
-def _unlocked_after(locked: list[Object], unlock: Callable[[], object], others: list[Object]) -> Iterator[Object]:
-    yield from locked
-    unlock()
-    yield from others
-
-
 @contextlib.contextmanager
-def snapshot(source: Source, *, live: bool) -> Iterator[tuple[str, Iterator[Object]]]:
-    """Open a consistent snapshot. Yield its GTID position if ``live``, and the tables in the order in which to read them.
+def snapshot(source: Source, *, live: bool) -> Iterator[tuple[str, Iterator[tuple[Server, Object]]]]:
+    """Open a consistent snapshot. Yield its GTID position if ``live``, and each table with the session that reads it.
 
     Only InnoDB has snapshots. On a live source, the other tables come first, and are locked until they have been read.
     """
     locked, others = (source.tables(f"TABLE_TYPE = 'BASE TABLE' AND ENGINE {test} 'InnoDB'") for test in ("<>", "="))
-    server, position = source.server, ""
+    server, locker, position = source.server, source.server, ""
     with contextlib.ExitStack() as locks:
         if live and locked:
-            second = locks.enter_context(connect(source.book, source.address))
-            second.server.rows("LOCK TABLES " + ", ".join(f"{table.quoted} READ" for table in locked))
+            locker = locks.enter_context(connect(source.book, source.address)).server
+            locker.rows("LOCK TABLES " + ", ".join(f"{table.quoted} READ" for table in locked))
         server.rows("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
         server.rows("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY")
         if live:
             status = dict(server.rows("SHOW STATUS LIKE 'Binlog_snapshot%'"))
             at = status["Binlog_snapshot_file"], int(status["Binlog_snapshot_position"])
             position = highest_gtids(server.value("SELECT BINLOG_GTID_POS(%s, %s)", *at))
-        yield position, _unlocked_after(locked, locks.close, others)
+
+        def tables() -> Iterator[tuple[Server, Object]]:
+            yield from ((locker, table) for table in locked)
+            locks.close()
+            yield from ((server, table) for table in others)
+
+        yield position, tables()
         server.rows("COMMIT")

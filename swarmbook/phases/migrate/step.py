@@ -243,10 +243,8 @@ def _copy(source: Source, target: Target, seen: Migration, *, live: bool) -> Pro
         return _save(target, replace(progress, stage="replicate"))
     copy(source, target, seen.replaced, live=False)
     with snapshot(source, live=False) as (_, tables):  # a new snapshot also reveals writes during the copy
-        expected = checksums(source.server, tables)
-    require_equal(
-        expected, checksums(target.server, expected), "stop all writes to both servers, and repeat the command"
-    )
+        expected = checksums(tables)
+    require_equal(expected, target, "stop all writes to both servers, and repeat the command")
     copy_events(source, target)
     return _save(target, replace(progress, stage="copy", compared=len(expected)))
 
