@@ -77,11 +77,11 @@ class KillSequence:
 
 
 def traced_cells(nb: Any) -> list[int]:
-    """Indices of the code cells that are traced: all but the parameters."""
+    """Return the indices of the code cells, except the parameters and the inspection cells, which a run skips."""
     return [
         i
         for i, cell in enumerate(nb.cells)
-        if cell.cell_type == "code" and "parameters" not in cell.metadata.get("tags", [])
+        if cell.cell_type == "code" and not {"parameters", "inspect"} & set(cell.metadata.get("tags", []))
     ]
 
 
@@ -140,7 +140,7 @@ def _order(kill: Kill) -> tuple[int, int, int, int, int]:
 
 
 def kill_sequences(seed: int) -> list[KillSequence]:
-    """Divide all kills of a seed into journeys that can run in sequence on one lab."""
+    """Divide all kills of a seed into sequences that can each run on one lab."""
     rng = random.Random(seed + 1)
     pools: dict[str, list[Kill]] = {}
     for kill in kills(seed):

@@ -41,7 +41,7 @@ def test_the_kill_list_covers_every_notebook_cell_and_kind(seed: int) -> None:
         assert not [kill for kill in mine if kill.victim == fire.HELPER and kill.moment != "inside"], path.name
     assert {kill.moment for kill in found} == set(fire.MOMENTS)
     assert (
-        sorted((kill for journey in fire.journeys(seed) for kill in journey.kills), key=lambda kill: kill.number)
+        sorted((kill for journey in fire.kill_sequences(seed) for kill in journey.kills), key=lambda kill: kill.number)
         == found
     )
 
