@@ -58,6 +58,20 @@ def test_a_converted_table_keeps_its_rows(lab):
     assert ask(lab, "x1", "SELECT * FROM old ORDER BY id") == [(1, "one"), (2, "two")]
 
 
+def test_an_import_and_a_dropped_column_need_confirmation(lab):
+    (lab.home / "dump.sql").write_text("CREATE TABLE old (id INT PRIMARY KEY, v TEXT); INSERT INTO old VALUES (3, '');")
+    for command, rows in (
+        (["migrate", "--dump", "dump.sql"], [(3, "")]),
+        (["alter", "ALTER TABLE old DROP v"], [(3,)]),
+    ):
+        before = ask(lab, "x1", "SELECT * FROM old")
+        lab.book(*command).expect(2, "DESTROY")
+        assert ask(lab, "x1", "SELECT * FROM old") == before
+        lab.book(*command, "--yes").expect(0)
+        assert ask(lab, "x1", "SELECT * FROM old") == rows
+    assert stored_ids(lab, "x1") == [1, 2]
+
+
 def test_retention_deletes_only_the_oldest_backup(lab):
     lab.params |= {"backup_repository": str(lab.home / "backups"), "backup_keep": "1 last"}
     taken = []
