@@ -138,9 +138,9 @@ class Agent:
             poll = self._poll(causal=False)
             if decision.action is Action.CLAIM and poll.is_writer:
                 return self._step()  # clients are waiting, so open without a pause
-        self._replication.reconcile(
-            poll.following, poll.serves, was_writer and not self._memory.stopping, time.monotonic()
-        )
+        # A member that has just handed over must not start its replica again, because the new writer runs one.
+        keeps_role = was_writer and poll.is_writer and not self._memory.stopping
+        self._replication.reconcile(poll.following, poll.serves, keeps_role, time.monotonic())
         self._publish_status(poll)
         if poll.scheduler_on and poll.row is not None and not self.writer_tasks.elected.is_set():
             self._server.query("SET GLOBAL event_scheduler = OFF;")

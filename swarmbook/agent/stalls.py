@@ -22,7 +22,7 @@ SUSPEND_LOCKED_S, SUSPEND_BUSY_S = 4.0, 10.0
 #: Seconds for which writes may queue behind a request for the global read lock.
 MAX_LOCK_REQUEST_S = 7.0
 
-_COMMITTING = re.compile(r"commit|query end|binlog|certification|flow control|isolation|TOI DDL|free space", re.I)
+_COMMITTING = re.compile(r"commit|query end|binlog|certification|flow control|isolation| DDL|free space", re.I)
 _LEADING_COMMENTS = r"(?:\s|/\*M?![0-9]*|/\*[^!].*?\*/)*"
 _LOCK_REQUEST = re.compile(rf"{_LEADING_COMMENTS}(FLUSH|BACKUP|SET\b.*read_only)\b", re.I)
 _WRITE = re.compile(rf"{_LEADING_COMMENTS}(INSERT|UPDATE|DELETE|REPLACE|LOAD|CALL|COMMIT)\b", re.I)
