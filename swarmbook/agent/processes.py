@@ -134,12 +134,13 @@ class Processes:
 
     def shut_down(self) -> int | None:
         """Deregister from Consul, hand over the writer role, then stop the server and return its exit code, if any."""
-        for process, *_ in self._services.values():
+        services, self._services = self._services, {}
+        for process, *_ in services.values():
             process.terminate()
         if self.server is None:
             return None
         if self.server.poll() is None:
-            for name, (process, *_) in self._services.items():
+            for name, (process, *_) in services.items():
                 self._wait_for_exit(process, _STOP_TIMEOUTS_S[name])
         return self.stop_server()
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 import subprocess
@@ -23,6 +24,7 @@ _HIDDEN_S = 3.0
 _FAST_POLL_S = 30.0
 #: Consecutive timeouts after which the agent is restarted. Counting them, instead of seconds, ignores a frozen container.
 MAX_AGENT_TIMEOUTS = 3
+_DISK_FULL = "No space left on the data disk, or the disk is read-only"
 
 
 def _new_uuid() -> str:
@@ -287,15 +289,34 @@ class Supervisor:
         self._has_time_zones = self._has_time_zones or time_zones.update(self._processes, self._settings.timeout_s)
 
 
+def _disk_is_full() -> bool:
+    with as_mysql():
+        return not vitals.is_writable(ROOT / "tmp")
+
+
+def _wait_for_disk_space(processes: Processes) -> None:
+    """Delay the container's exit while the disk is full.
+
+    Docker may use the same disk. It would then keep listing the container as running, and a swarm manager would stop
+    when it fails to record the next task.
+    """
+    STARTING.write_text(f"{_DISK_FULL}\n")
+    VISIBLE.touch()
+    READY.unlink(missing_ok=True)
+    log(f"ERROR: {_DISK_FULL}; this member restarts when the disk has space")
+    with contextlib.suppress(Stopped):
+        while _disk_is_full():
+            processes.sleep(2)
+
+
 def main() -> None:
     """Run the member of this container."""
     os.umask(0o027)
     processes, failed = Processes(), False
     try:
         datadir.prepare()
-        with as_mysql():
-            if not vitals.is_writable(ROOT / "tmp"):  # the member would stop all commits again
-                raise Failure("No space left on the data disk, or the disk is read-only")
+        if _disk_is_full():  # the member would stop all commits again
+            raise Failure(_DISK_FULL)
         STARTING.write_text("reading the data\n")
         Supervisor(read_settings(os.environ, certificates.install()), processes).run()
     except Stopped:
@@ -312,4 +333,6 @@ def main() -> None:
     code = processes.shut_down()
     if code is not None:
         log(f"mariadbd ended with exit code {code}")
+    if code and _disk_is_full():
+        _wait_for_disk_space(processes)
     sys.exit(1 if failed else 143 if code is None else code)

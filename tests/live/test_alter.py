@@ -58,7 +58,7 @@ def test_a_plan_classifies_each_statement_and_changes_nothing(lab):
         "CREATE TABLE child (id INT PRIMARY KEY REFERENCES big (id)); ALTER TABLE big FORCE",
         "CREATE TRIGGER t AFTER DELETE ON big FOR EACH ROW DO 1; ALTER TABLE big FORCE",
     ):
-        lab.book("alter", sql).refused(2, "explain alter-refused")
+        lab.book("alter", sql).refused(2, "swarmbook explain alter-refused")
     lab.book("alter", "ALTER TABLE big DROP n").refused(2, "DESTROY")
     machine, filler = lab.machine(NODES[2]), "/var/lib/docker/filler"
     machine.sh(

@@ -170,7 +170,7 @@ def test_an_import_is_complete_only_after_its_last_statement(lab, empty, address
         )
         dump, file = source.dump("--master-data", "--gtid", "app"), tmp_path / "app.sql"
         file.write_bytes(dump[: dump.index(b"UNLOCK TABLES")])
-        lab.book("migrate", "--dump", str(file)).refused(2, "explain dump-invalid")
+        lab.book("migrate", "--dump", str(file)).refused(2, "swarmbook explain dump-invalid")
         assert app(lab, "SHOW TABLES") == []
         file.write_bytes(dump)
         running = lab.start("migrate", "--dump", str(file))
@@ -234,9 +234,9 @@ def test_a_cutover_from_11_8_is_refused_until_it_is_safe(lab, empty, address, tm
         with ordering(lab, source):
             migrate(lab, source, "replicate", "--yes").expect(0)
             source.root("SET sql_log_bin = 0; UPDATE app.`o``dd é` SET f = f + 1")
-            migrate(lab, source, "cutover", "--yes").refused(3, "app.o`dd é", "explain copy-differs")
+            migrate(lab, source, "cutover", "--yes").refused(3, "app.o`dd é", "swarmbook explain copy-differs")
             source.root("SET sql_log_bin = 0; UPDATE app.`o``dd é` SET f = f - 1; GRANT READ_ONLY ADMIN ON *.* TO app")
-            migrate(lab, source, "cutover", "--yes").refused(3, "app@%", "explain source-writable")
+            migrate(lab, source, "cutover", "--yes").refused(3, "app@%", "swarmbook explain source-writable")
             source.root("SET sql_log_bin = 0; REVOKE READ_ONLY ADMIN ON *.* FROM app")
             assert source.root("SELECT @@read_only") == [(0,)]
             migrate(lab, source, "cutover", "--yes").expect(0)

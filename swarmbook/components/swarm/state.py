@@ -195,7 +195,8 @@ def _inactive_error(names: list[str], local: Mapping[str, LocalSwarmState]) -> W
         seen=_describe_states(names, local),
         next="unlock it: swarmbook run PARAMS --from 03"
         if locked
-        else f"see Docker's error above, and read its log: swarmbook ssh {names[0]} journalctl -u docker -n 50",
+        else f"see Docker's error above, and read its log: swarmbook ssh {names[0]} journalctl -u docker -n 50; "
+        f"if its disk was full, free some space, then: swarmbook ssh {names[0]} systemctl restart docker",
         code=Code.SWARM_LOCKED if locked else None,
     )
 

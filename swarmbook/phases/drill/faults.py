@@ -292,7 +292,7 @@ FAULTS: Mapping[str, Fault] = {
         "The writer's data disk is full for 25 s", partial(stalls.fill_disk, "writer"), 90,
         "Writes pause until a new writer is elected.",
         "The member leaves the cluster, and rejoins when its disk has space.",
-        "Free some disk space.",
+        "Free some disk space. If `swarmbook status` then shows a swarm error, restart Docker on that node.",
     ),
     "disk-reader": Fault(
         "A reader's data disk is full for 25 s", partial(stalls.fill_disk, "reader"), 90,

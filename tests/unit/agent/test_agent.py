@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 
 import pytest
 
@@ -138,3 +139,14 @@ def test_readers_avoid_the_writer_and_stay_on_a_donor(writer, synced, others_rea
     subject._publish_status(Poll(A, True, synced, not synced, writer != A, (A, B), Row(1, writer), True))
     assert subject.publisher.answer("/reader", "galera")[0] == code
     assert subject.publisher.answer("/reader")[0] == (200 if synced else 503), "other agents ask whether it is Synced"
+
+
+def test_a_member_that_has_just_handed_over_runs_no_replica(monkeypatch):
+    subject, roles = agent(), []
+    polls = iter([poll(asked=B.name), replace(poll(), row=Row(2, B), read_only=True)])
+    monkeypatch.setattr("swarmbook.agent.agent.is_synced", lambda address: True)
+    monkeypatch.setattr(subject, "_poll", lambda causal: next(polls))
+    monkeypatch.setattr(subject, "_hand_over", lambda *_: None)
+    monkeypatch.setattr(subject._replication, "reconcile", lambda source, serves, writer, now: roles.append(writer))
+    subject._step()
+    assert roles == [False]
