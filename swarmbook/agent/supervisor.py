@@ -333,6 +333,6 @@ def main() -> None:
     code = processes.shut_down()
     if code is not None:
         log(f"mariadbd ended with exit code {code}")
-    if code and _disk_is_full():
+    if code is not None and _disk_is_full():
         _wait_for_disk_space(processes)
     sys.exit(1 if failed else 143 if code is None else code)

@@ -116,13 +116,21 @@ def test_status_names_the_session_that_holds_up_commits(lab):
     ("fault", "repair", "named"),
     [
         *(
-            (f"iptables -w -I {rule} -j DROP", f"iptables -w -D {rule} -j DROP", [port, "swarmbook explain ports-closed"])
+            (
+                f"iptables -w -I {rule} -j DROP",
+                f"iptables -w -D {rule} -j DROP",
+                [port, "swarmbook explain ports-closed"],
+            )
             for rule, port in [
                 ("INPUT -p tcp --syn --dport 2377", "2377/tcp"),
                 ("INPUT -p udp --dport 4789", "4789/udp"),
             ]
         ),
-        ("ip link set eth0 mtu 1300", "ip link set eth0 mtu {mtu}", ["MTU 1300", "swarmbook explain packets-too-large"]),
+        (
+            "ip link set eth0 mtu 1300",
+            "ip link set eth0 mtu {mtu}",
+            ["MTU 1300", "swarmbook explain packets-too-large"],
+        ),
     ],
     ids=["swarm port", "overlay port", "MTU"],
 )

@@ -82,8 +82,7 @@ class Target:
                 "a member is not Synced; nothing was changed", where=", ".join(absent),
                 next="swarmbook status PARAMS", code=Code.MEMBERS_NOT_SYNCED,
             )  # fmt: skip
-        script = sh("df --output=avail -B1 @{folder} | tail -n 1 | as free", folder=data_folder(params))
-        probe = Probe(script, lambda facts: number("".join(facts["free"]).strip()))
+        probe = _free_space_probe(data_folder(params))
         free = self.book.fleet.each(lambda host: host.ask(probe, quiet=True), params.members())
         required = required_space(size, params.mariadb_binlog_days)
         if short := [node for node in free if free[node] < required]:
@@ -95,6 +94,11 @@ class Target:
                 next=f"free some space, or enlarge the disk: swarmbook ssh {short[0]} df -h",
                 code=Code.NO_ROOM_FOR_TABLES,
             )
+
+
+def _free_space_probe(folder: str) -> Probe[int]:
+    script = sh("df --output=avail -B1 @{folder} | tail -n 1 | as free", folder=folder)
+    return Probe(script, lambda facts: number("".join(facts["free"]).strip()))
 
 
 def required_space(size: int, binlog_days: int) -> int:

@@ -39,26 +39,26 @@ class _Interface:
     link_mtu: int
 
 
-def _failures(host: Host, tests: Mapping[tuple[str, int], Script]) -> list[tuple[str, int]]:
-    """Run commands concurrently, and return the keys of those that did not succeed."""
+def _failures_probe(tests: Mapping[tuple[str, int], Script]) -> Probe[list[tuple[str, int]]]:
+    """Build a probe that runs commands concurrently, and gives the keys of those that did not succeed."""
     started = (
         sh("(@!{test} >/dev/null 2>&1 && echo @{index}) &", test=test, index=index)
         for index, test in enumerate(tests.values())
     )
     script = sh("{\n@!{tests}\nwait; } | as passed", tests=lines(*started))
-    passed = host.ask(Probe(script, lambda facts: {number(each) for each in facts["passed"] if each}), quiet=True)
-    return [key for index, key in enumerate(tests) if index not in passed]
+    return Probe(script, lambda facts: [key for index, key in enumerate(tests) if str(index) not in facts["passed"]])
 
 
-def _parse_listening(facts: Facts) -> list[int]:
-    return [port for port in _PORTS if any(each.endswith(f":{port}") for each in facts["listening"])]
+_LISTENING: Probe[list[int]] = Probe(
+    sh("ss -Hltn | awk '{ print $4 }' | as listening"),
+    lambda facts: [port for port in _PORTS if any(each.endswith(f":{port}") for each in facts["listening"])],
+)
 
 
 def port_checks(book: Book) -> list[Check]:
     """Check that every node can connect to the ports on which the other nodes' swarm and Consul listen."""
     addresses = {node.name: node.private_address for node in book.nodes}
-    probe = Probe(sh("ss -Hltn | awk '{ print $4 }' | as listening"), _parse_listening)
-    listening = book.fleet.each(lambda host: host.ask(probe, quiet=True))
+    listening = book.fleet.each(lambda host: host.ask(_LISTENING, quiet=True))
     seconds = int(scaled(_TIMEOUT_S, book.params.wait_timeout))
 
     def check(host: Host) -> Check:
@@ -68,7 +68,7 @@ def port_checks(book: Book) -> list[Check]:
             for port in ports
             if name != host.name
         }
-        blocked = ", ".join(f"{port}/tcp of {name}" for name, port in _failures(host, tests))
+        blocked = ", ".join(f"{port}/tcp of {name}" for name, port in host.ask(_failures_probe(tests), quiet=True))
         return Check(host.name, "blocked ports", "none", blocked or "none", not blocked, Code.PORTS_CLOSED)
 
     return list(book.fleet.each(check).values()) if len(listening) > 1 else []
@@ -81,6 +81,10 @@ def _parse_interface(facts: Facts) -> _Interface | None:
     return None
 
 
+def _interface_probe(running: Script, subnet: str, address: str) -> Probe[_Interface | None]:
+    return Probe(sh(_INTERFACE, running=running, subnet=subnet, address=address), _parse_interface)
+
+
 def overlay_checks(book: Book, containers: Mapping[str, Script]) -> list[Check]:
     """Check that small and full-sized packets pass between containers on the overlay network.
 
@@ -91,9 +95,8 @@ def overlay_checks(book: Book, containers: Mapping[str, Script]) -> list[Check]:
     seconds = int(scaled(_TIMEOUT_S, book.params.wait_timeout))
 
     def locate(host: Host) -> _Interface | None:
-        subnet, address = book.params.overlay_subnet, addresses[host.name]
-        script = sh(_INTERFACE, running=containers[host.name], subnet=subnet, address=address)
-        return host.ask(Probe(script, _parse_interface), quiet=True)
+        probe = _interface_probe(containers[host.name], book.params.overlay_subnet, addresses[host.name])
+        return host.ask(probe, quiet=True)
 
     found = {name: each for name, each in book.fleet.each(locate, containers).items() if each}
 
@@ -105,7 +108,7 @@ def overlay_checks(book: Book, containers: Mapping[str, Script]) -> list[Check]:
             for size in (0, own.mtu - _HEADERS)
             if name != host.name
         }
-        lost = _failures(host, tests)
+        lost = host.ask(_failures_probe(tests), quiet=True)
         if blocked := ", ".join(name for name, size in lost if not size):
             actual = f"none reach {blocked}; check that 4789/udp, 7946/udp and, with encryption, ESP are not blocked"
             return Check(host.name, title, "delivered", actual, False, Code.PORTS_CLOSED)

@@ -212,6 +212,10 @@ ADAPTERS = {
 #: Modules that use a library only on local files and values. Their exceptions are converted by the caller (a step,
 #: open_book, the notebook runner or a command), which is also tested with every exception.
 WITHIN = {
+    "swarmbook.components.sql.server": "Server.errors converts the driver's exceptions",
+    "swarmbook.phases.migrate.source": "uses Server.errors",
+    "swarmbook.phases.migrate.copy": "uses Server.errors",
+    "swarmbook.phases.migrate.dump": "decompresses a dump, and reports a damaged file",
     "swarmbook.components.consul.container": "the transport of consul.api, which converts its exceptions",
     "swarmbook.net.http": "called by the adapters",
     "swarmbook.net.tls": "called by the adapters",

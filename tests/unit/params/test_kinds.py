@@ -35,6 +35,8 @@ VALID: dict[str, str] = {
     "wipe_disks": "sw1", "datacenter": "dc1", "instance_type": "big", "dns_primary": "9.9.9.9", "dns_secondary": "2620:fe::9",
     "dns_search_domain": "service.consul", "log_max_size": "10m", "swarm_address_pool": "10.201.0.0/16", "consul_gossip_key": "env:GOSSIP", "consul_version": "2.0.4",
     "consul_management_token": "file:~/tokens/my token", "overlay_network": "backend", "overlay_subnet": "10.200.0.0/24", "mariadb_clients": "10.1.0.0/16",
+    "migrate_dump": "shop.sql", "migrate_from": "me@old.example:3306", "migrate_password": "env:OLD", "migrate_ca": "ca.pem", "migrate_databases": "shop",
+    "alter_sql": "DROP TABLE t", "alter_file": "change.sql", "alter_database": "shop",
     "alert_ca_file": "~/ca.pem", "backup_ca_file": "ca.crt", "ec2_ssh_from": "203.0.113.7/32",
     "mariadb_cluster_name": "galera", "galera_nodes": "sw1", "mariadb_data_path": "/srv/mariadb", "mariadb_init_scripts": "init/scripts",
     "mariadb_buffer_pool": "128M", "mariadb_settings": "max_connections=500", "mariadb_unreplicated": "app.cache", "mariadb_database": "app", "mariadb_user": "app", "mariadb_password": "generate",
@@ -103,7 +105,9 @@ def accepted(name: str, value: str) -> bool:
 
 
 def check(name: str, value: str) -> None:
-    if accepted(name, value):
+    if name == "alter_sql":  # SQL needs quotes, but no terminal control codes
+        assert not (accepted(name, value) and set(value) & set("\x00\x1b\x9b\r\u202e"))
+    elif accepted(name, value):
         assert not _SPECIAL & set(value), f"{name} takes {value!r}"
         assert not value.startswith("-"), f"{name} takes an option: {value!r}"
         assert plain(value) == value and len(value.splitlines()) <= 1, f"{name} takes {value!r}"

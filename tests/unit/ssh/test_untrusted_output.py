@@ -56,6 +56,9 @@ PORTS = [Port("tcp", 2377, "swarm"), Port("udp", 4789, "VXLAN")]
 
 #: The arguments for each function that builds a probe. The first test fails if a function is missing here.
 ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
+    "swarmbook.components.sql.target:_free_space_probe": [("/srv/mariadb",)],
+    "swarmbook.components.swarm.connectivity:_failures_probe": [({("sw2", 2377): sh("true")},)],
+    "swarmbook.components.swarm.connectivity:_interface_probe": [(sh("docker ps"), "10.200.0.0/24", "10.0.0.1")],
     "swarmbook.diagnosis.status:row_of": [("sw1",)],
     "swarmbook.book.shared_probes:_capturing": [(LOCAL, [])],
     "swarmbook.components.monitoring.alertmanager:deliveries": [("galera-watch_prometheus",)],
