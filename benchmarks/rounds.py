@@ -43,11 +43,11 @@ BACKUP = snapshots.Snapshot("", datetime.min, "lab", "galera", "galera-a", f"{_H
 class IdleScheduler(scheduler.Scheduler):
     """A scheduler whose member commits nothing."""
 
-    def __init__(self, address: str) -> None:
+    def __init__(self, address: str, **changes: Any) -> None:
         schedule = scheduler.Schedule(
             "lab", "galera", "a", address, "localhost", ["localhost"], 86400, 60, 7, 3600, 3600
         )
-        super().__init__(schedule, Secret("login", "nodes:unused"), Secret("password", PASSWORD))
+        super().__init__(replace(schedule, **changes), Secret("login", "nodes:unused"), Secret("password", PASSWORD))
 
     def ask(self, node: str, probe: Any) -> Any:
         return [["0", _HISTORY], ["0", "Synced"]]

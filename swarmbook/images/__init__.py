@@ -36,7 +36,7 @@ _SCHEDULER = (
     "base/translate", "base/wait", "components/backup/append_only", "components/backup/archiver",
     "components/backup/binlog", "components/backup/logs", "components/backup/mbstream", "components/backup/restic",
     "components/backup/scheduler", "model/archive", "model/gtids", "model/pitr", "model/snapshots", "ssh/commands",
-    "ssh/probe", "components/backup/shards",
+    "ssh/probe", "components/backup/shards", "components/backup/local_restore", "components/backup/table_checks",
 )  # fmt: skip
 
 

@@ -276,7 +276,7 @@ class Params(BaseModel):
     mariadb_buffer_pool: Size = _p("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _p(
         [],
-        "07 12 15 25 26 27 28",
+        "07 11 12 15 25 26 27 28",
         "additional server settings, each as NAME=VALUE or file:my.cnf; settings that would break the cluster are refused",
     )
     mariadb_binlog_days: int = _p(
@@ -371,6 +371,7 @@ class Params(BaseModel):
         "the nodes' login for the backup repository: env:NAME or file:PATH, containing USER:PASSWORD or KEY_ID:SECRET_KEY",
     )
     backup_hours: int = _p(24, "11 24 26", "hours between scheduled backups", ge=1, le=168)
+    backup_test_restores: bool = _p(True, "11", "let the backup schedulers run a test restore every week")
     archive_seconds: int = _p(60, "11", "seconds between scheduled uploads of binary logs", ge=5, le=120)
     backup_days: int = _p(
         30,
@@ -438,7 +439,7 @@ class Params(BaseModel):
     galera_gcache_mb: int = _p(128, "07", "size of the Galera write-set cache (gcache), in MiB", ge=16, le=99999)
     with_endpoint: bool = _p(
         False,
-        "20",
+        "11 20",
         "deploy the writer and reader endpoints (adds notebook 20 to every run)",
     )
     with_notebooks: list[Annotated[int, Field(ge=40, le=89)]] = _p(

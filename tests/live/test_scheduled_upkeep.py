@@ -133,3 +133,19 @@ def test_the_schedule_follows_the_nodes(lab):
     assert_restorable(lab)
     lab.book("run").expect(0)
     assert lab.summary()["changes"] == 0
+
+
+def test_a_scheduler_restores_a_backup_in_its_container(lab):
+    """A scheduler would wait half an hour for its first test restore, so this test calls it."""
+    lab.need()
+    program = """
+from swarmbook.components.backup.scheduler import *
+schedule = Schedule(**json.loads(os.environ["SCHEDULE"]))
+login, password = (Secret(name, Path("/run/secrets", name).read_text()) for name in ("login", "password"))
+os.environ.update(environment(schedule.repository, login.reveal()))
+scheduler = Scheduler(schedule, login, password)
+scheduler._test_restore([each for each in scheduler._restic.contents().snapshots if each.complete][-1])
+"""
+    lab.machine("u2").sh(f"docker exec $(docker ps -q --filter name=galera_backup_u2) python3 -c '{program}'")
+    assert repository(lab).contents().tested
+    until(lambda: "BackupAge" not in {alert["name"] for alert in lab.book("alerts", "--json").json}, pause=2)

@@ -10,7 +10,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.backup import binlog
-from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader
+from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, prepare_command, required_space
 from swarmbook.components.backup.pipes import MYSQL, stream_into_pipe
 from swarmbook.components.backup.repository import FILE, LOGS
 from swarmbook.components.backup.restic import Restic
@@ -40,14 +40,7 @@ __all__ = [
 MOUNT_POINT = "/restore"
 #: The settings that determine the format of a backup's data.
 BACKUP_SETTINGS = f"{MOUNT_POINT}/backup-my.cnf"
-#: Space that a server needs in addition to its data, for the redo log and temporary files.
-_OVERHEAD_BYTES = 256 << 20
 _MAX_OUTPUT_CHARS = 2000
-
-
-def required_space(snapshot: Snapshot) -> int:
-    """Return the free bytes that a node needs to restore a snapshot. The replaced data is kept, and frees no space."""
-    return snapshot.size + snapshot.size // 10 + _OVERHEAD_BYTES
 
 
 def require_room(free: dict[str, int], snapshot: Snapshot, replaced: dict[str, int]) -> None:
@@ -152,7 +145,7 @@ def fetch(book: Book, restic: Restic, node: str, snapshot: Snapshot, image: str,
         )
         if not result.ok:
             raise _prepare_error(node, snapshot, result.stderr)
-        prepare = container_command(name, folder, image, "mariadb-backup", ["--prepare", f"--target-dir={MOUNT_POINT}"])
+        prepare = container_command(name, folder, image, "sh", ["-c", prepare_command(MOUNT_POINT)])
         result = host.run(prepare, check=False, timeout_s=timeout_s)
         if not result.ok or "completed OK!" not in result.stderr:
             raise _prepare_error(node, snapshot, result.stderr)

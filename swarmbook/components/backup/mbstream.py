@@ -12,7 +12,14 @@ import zlib
 from dataclasses import dataclass, replace
 
 from swarmbook.model.snapshots import Snapshot
+from swarmbook.ssh.commands import Script, sh
 
+#: mariadb-backup keeps every table open, and Docker 29's soft limit is 1,024 files. The server raises its own limit only
+#: if the hard limit allows all that it requests.
+RAISE_FILE_LIMIT = sh('ulimit -n "$(ulimit -Hn)"')
+_MARIADB_BACKUP = sh("@!{limit}; exec mariadb-backup", limit=RAISE_FILE_LIMIT)
+#: Space that a server needs in addition to its data, for the redo log and temporary files.
+_OVERHEAD_BYTES = 256 << 20
 _MAGIC = b"XBSTCK01"
 #: Magic number, flags, type, length of the path.
 _HEAD = struct.Struct("<8sBcI")
@@ -68,6 +75,21 @@ class BackupInfo:
             template, position=self.position, gtid=self.gtid, server=self.server, size=self.size, complete=True,
             seconds=seconds, source=source, followed=followed,
         )  # fmt: skip
+
+
+def backup_command(options: Script) -> Script:
+    """Build the command that writes a stream. ``options`` give the login and a target directory, which stays empty."""
+    return sh("(@!{run} @!{options} --backup --stream=mbstream --galera-info)", run=_MARIADB_BACKUP, options=options)
+
+
+def prepare_command(folder: str) -> Script:
+    """Build the command that makes an extracted backup consistent. It replaces the shell."""
+    return sh("@!{run} --prepare --target-dir=@{folder}", run=_MARIADB_BACKUP, folder=folder)
+
+
+def required_space(snapshot: Snapshot) -> int:
+    """Return the free bytes that a node needs to restore a snapshot. The replaced data is kept, and frees no space."""
+    return snapshot.size + snapshot.size // 10 + _OVERHEAD_BYTES
 
 
 class Reader:

@@ -31,13 +31,15 @@ from swarmbook.base.translate import translate_errors
 from swarmbook.base.wait import wait_for
 from swarmbook.model import archive
 from swarmbook.model.archive import Segment, read_segments
-from swarmbook.model.snapshots import MARK, OLD_MARK, Snapshot, read_snapshots, tags_of
+from swarmbook.model.snapshots import MARK, OLD_MARK, Snapshot, read_snapshots, tagged, tags_of
 
 T = TypeVar("T")
 
 #: The only file of a backup, and of an archive segment.
 FILE, LOGS = "galera.mbstream", "binlogs.tar"
-MARKS = (MARK, OLD_MARK, archive.MARK)
+#: The tag of the snapshot with which a scheduler records a successful test restore.
+TESTED_MARK = "swarmbook-tested"
+MARKS = (MARK, OLD_MARK, archive.MARK, TESTED_MARK)
 #: Environment variables that would override the configured repository or password.
 _IGNORED_VARIABLES = (
     "RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE", "RESTIC_REPOSITORY", "RESTIC_REPOSITORY_FILE"
@@ -87,17 +89,21 @@ class Contents:
 
     snapshots: list[Snapshot] = field(default_factory=list)
     pieces: list[Segment] = field(default_factory=list)
+    #: The times of the schedulers' successful test restores.
+    tested: list[datetime] = field(default_factory=list)
 
     def until(self, now: datetime) -> Contents:
         """Leave out entries that are dated in the future, which would otherwise count as the latest until then."""
         return Contents(
-            [each for each in self.snapshots if each.time <= now], [each for each in self.pieces if each.time <= now]
+            [each for each in self.snapshots if each.time <= now],
+            [each for each in self.pieces if each.time <= now],
+            [each for each in self.tested if each <= now],
         )
 
 
 def read_contents(rows: Any) -> Contents:
     """Parse the output of ``restic snapshots --json``."""
-    return Contents(read_snapshots(rows), read_segments(rows))
+    return Contents(read_snapshots(rows), read_segments(rows), sorted(time for _, time, _ in tagged(rows, TESTED_MARK)))
 
 
 class Restic:
@@ -232,8 +238,11 @@ class Restic:
         Without that call, restic is stopped before it sees the end of its input, so it saves nothing.
         """
         arguments = ["backup", "--stdin", "--stdin-filename", file, "--host", cluster, "--json", "--quiet"]
-        tagged = [argument for tag in tags for argument in ("--tag", tag)]
-        with self._run([*arguments, *tagged], stdin=subprocess.PIPE) as (process, out, err), _guarded(process) as guard:
+        tag_options = [argument for tag in tags for argument in ("--tag", tag)]
+        with (
+            self._run([*arguments, *tag_options], stdin=subprocess.PIPE) as (process, out, err),
+            _guarded(process) as guard,
+        ):
             backup_stream = BackupStream(
                 process, guard,
                 lambda: self._error("restic stopped accepting the backup data", process.poll() or 1, _read(err)),

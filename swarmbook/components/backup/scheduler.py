@@ -1,4 +1,4 @@
-"""Take backups and archive binary logs on a schedule, in a container beside each member.
+"""Take backups, test them and archive binary logs on a schedule, in a container beside each member.
 
 The schedulers elect no leader. Each one reads the repository and does the work that is overdue, after a delay that
 depends on its rank. If two act at once, the repository only holds a duplicate.
@@ -28,8 +28,10 @@ from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.components.backup.append_only import APPEND_ONLY, environment, protection
 from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
+from swarmbook.components.backup.local_restore import restore_and_check
 from swarmbook.components.backup.logs import SCHEDULER_LOGIN, BinlogPosition, Member, followed_by_any, position_probe
-from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader
+from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, backup_command
+from swarmbook.components.backup.restic import FILE, TESTED_MARK
 from swarmbook.components.backup.shards import ShardedRepository
 from swarmbook.model.archive import Segment
 from swarmbook.model.pitr import coverage_of
@@ -41,12 +43,9 @@ T = TypeVar("T")
 
 #: The scheduler's report, and the folder that the node's exporter reads.
 STATUS, METRICS = "/run/backup/status.json", "/metrics"
-#: A scheduler listens on this port only while it takes a backup, so that the others do not start a second one.
+#: A scheduler listens on this port only during a backup or a test restore, so that the others do not start one too.
 _BUSY_PORT = 9300
-_BACKUP = sh(
-    'mariadb-backup --defaults-file=@{login} --backup --stream=mbstream --galera-info --target-dir="$TMPDIR/backup"',
-    login=SCHEDULER_LOGIN,
-)
+_BACKUP = backup_command(sh('--defaults-file=@{login} --target-dir="$TMPDIR/backup"', login=SCHEDULER_LOGIN))
 _STATE = Probe(
     sh(
         "mariadb --defaults-file=@{login} -BN -e @{sql} 2>&1 | as state",
@@ -75,6 +74,9 @@ class Schedule:
         timeout_s: The parameter ``backup_timeout``.
         wait_s: The parameter ``wait_timeout``.
         ca: The certificates in ``backup_ca_file``.
+        tests: The parameter ``backup_test_restores``.
+        has_readers: The cluster has read-only members, so its writer runs no test restore.
+        settings: The operator's server settings that a test restore needs.
     """
 
     cluster: str
@@ -89,6 +91,9 @@ class Schedule:
     timeout_s: int
     wait_s: int
     ca: str = ""
+    tests: bool = False
+    has_readers: bool = False
+    settings: Sequence[str] = ()
 
     @property
     def member(self) -> str:
@@ -113,6 +118,11 @@ def backup_due(schedule: Schedule, overdue_rounds: int, *, writable: bool) -> bo
     return overdue_rounds > schedule.services.index(schedule.service) + rounds_of_writer
 
 
+def restore_due(backup: Snapshot, tested: Sequence[datetime], now: datetime) -> bool:
+    """Tell whether the weekly test restore is due. The first one waits, so that it does not slow down a deployment."""
+    return now - tested[-1] >= timedelta(days=7) if tested else now - backup.time >= timedelta(minutes=30)
+
+
 def retry_delay_s(schedule: Schedule, failures: int, took_s: float) -> float:
     """Return the pause after a failed task. Together, the schedulers spend about half of their time on it at most."""
     return min(schedule.archive_s << failures, 3600) + (2 * len(schedule.services) - 1) * took_s
@@ -130,8 +140,9 @@ class Scheduler:
         self._listing = ShardedRepository(schedule.repository, password, schedule.wait_s / 3, ca=schedule.ca)
         self._cleaned_for = ""
         #: By task: the number of consecutive failures, and the time of the next attempt.
-        self._failures = dict.fromkeys(("backup", "shard"), (0, 0.0))
-        self._backup = threading.Thread()
+        self._failures = dict.fromkeys(("backup", "shard", *(["restore"] if schedule.tests else [])), (0, 0.0))
+        self._restoring_at = 0.0
+        self._worker = threading.Thread()
         self._overdue = 0
         self._status: dict[str, str] = {"protection": "", "error": "", "backup_error": "", "backup": "", "archive": ""}
 
@@ -168,6 +179,8 @@ class Scheduler:
             self._failures[task] = failures, now + retry_delay_s(self.schedule, failures, now - started)
 
     def _may_start(self, task: str, *, needed: bool) -> bool:
+        if task not in self._failures:
+            return False
         if not needed:  # another scheduler may have succeeded
             self._failures[task] = 0, 0.0
         return needed and time.monotonic() >= self._failures[task][1]
@@ -175,7 +188,7 @@ class Scheduler:
     def run_round(self) -> None:
         """Read the repository, and do the work that is due."""
         schedule, now = self.schedule, datetime.now(timezone.utc)
-        busy = self._backup.is_alive()  # a backup that ends during the listing may be missing from it
+        busy = self._worker.is_alive()  # a backup that ends during the listing may be missing from it
         since = now - timedelta(days=schedule.archive_days)
         contents = self._listing.contents(since)
         if contents is None:
@@ -204,29 +217,52 @@ class Scheduler:
         reaches = base_backups(coverages, log, schedule.archive_days) if log.on else []
         last = backups[-1] if backups and (reaches or not log.on) else None
         segments = reaches[-1].pieces if reaches else ()
-        self._publish(last, segments[-1] if segments else None)
+        self._publish(last, segments[-1] if segments else None, contents.tested)
         stored = segments[-1] if segments else last
         gap = reaches[-1].gap if reaches else None
         needed = last is None or gap is not None or (now - last.time).total_seconds() >= schedule.backup_s
-        ready = self._may_start("backup", needed=needed) and not busy and not self._anyone_busy()
-        self._overdue = self._overdue + 1 if ready else 0
+        untested = last if last and restore_due(last, contents.tested, now) else None
+        self._start_worker(needed, untested, busy=busy, writable=writable == "1")
         add_shard = self._may_start("shard", needed=self._listing.is_full)
-        if backup_due(schedule, self._overdue, writable=writable == "1"):
-            self._overdue = 0
-            self._backup = threading.Thread(target=self._run_task, args=("backup", self._back_up), daemon=True)
-            self._backup.start()
+        self._publish_tasks()
         if reaches and (archive_due(schedule, stored or reaches[-1].base, now) or (gap and log.oldest < gap[0])):
             template = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
             shard = self._restic.shard(self._listing.open_shard)
             run = ArchiveRun(self, shard, template, {schedule.node: Member("", log)}, reaches, log)
             run.archive()
-            self._publish(last, run.new[-1])
+            self._publish(last, run.new[-1], contents.tested)
             run.merge(all_members=False)
             if add_shard:
                 self._run_task("shard", lambda: self._listing.add_shard(schedule.cluster))
         if self._cleaned_for != self._listing.open_shard:
             self._cleaned_for = self._listing.open_shard
             self._listing.clean_cache()
+
+    def _start_worker(self, needs_backup: bool, untested: Snapshot | None, *, busy: bool, writable: bool) -> None:
+        """Start a backup, or else a test restore, if it is this scheduler's turn."""
+        tasks: list[tuple[str, Callable[[], None]]] = []
+        if self._may_start("backup", needed=needs_backup):
+            tasks.append(("backup", self._back_up))
+        may_restore = self._may_start("restore", needed=untested is not None)
+        if untested and may_restore and not needs_backup and not (writable and self.schedule.has_readers):
+            tasks.append(("restore", lambda: self._test_restore(untested)))
+        self._overdue = self._overdue + 1 if tasks and not busy and not self._anyone_busy() else 0
+        if backup_due(self.schedule, self._overdue, writable=writable):
+            self._overdue, busy = 0, True
+            self._worker = threading.Thread(target=self._run_task, name=tasks[0][0], args=tasks[0], daemon=True)
+            self._worker.start()
+        if busy and self._worker.name == "restore":
+            self._restoring_at = time.time()
+
+    def _test_restore(self, backup: Snapshot) -> None:
+        schedule = self.schedule
+        with _announce_busy():
+            report = restore_and_check(
+                backup, self._restic.stream(backup.id, FILE), schedule.settings, schedule.timeout_s
+            )
+            tags, sums = [TESTED_MARK, f"backup={backup.short}"], json.dumps(report.checksums).encode()
+            self._restic.save(schedule.cluster, tags, "checksums.json", lambda write: write(sums))
+        logging.info("test restore of %s complete: %d tables", backup.short, len(report.tables))
 
     def _position(self) -> BinlogPosition | None:
         return self.ask(self.schedule.node, position_probe("", wait=True))
@@ -257,26 +293,30 @@ class Scheduler:
             followed = followed_by_any({"": Member("", log)})
             return reader.end().to_snapshot(template, time.monotonic() - started, log.source, followed)
 
-        # Connections are never accepted, so the backlog must hold every test of the port during one backup.
-        with socket.create_server(("", _BUSY_PORT), backlog=4096):
+        with _announce_busy():
             result = self._restic.back_up(template, copy)
         logging.info("backup complete at %s: %d bytes", result.position, result.size)
 
-    def _publish(self, backup: Snapshot | None, segment: Segment | None) -> None:
-        """Report the latest backup and segment, regardless of which scheduler stored them."""
-        text = ""
+    def _publish(self, backup: Snapshot | None, segment: Segment | None, tested: Sequence[datetime]) -> None:
+        """Report the latest backup, segment and test restore, regardless of which scheduler stored them."""
+        times = {"backup_last_verified": tested[-1]} if tested else {}
         for key, metric, each in (("backup", "backup_last_scheduled", backup), ("archive", "archive_last", segment)):
             self._status[key] = f"{each.time:%F %T} UTC from {each.member}" if each else ""
             if each:
-                labels = f'database="{self.schedule.database}",source="schedule"'
-                text += f"swarmbook_{metric}_seconds{{{labels}}} {each.time.timestamp():.0f}\n"
-        if text:  # after a restore, the previous times remain until a new backup succeeds
-            _write_report(Path(METRICS, "schedule.prom"), text)
-        failures = (
-            f'swarmbook_backup_failures{{database="{self.schedule.database}",task="{task}"}} {count}\n'
-            for task, (count, _) in self._failures.items()
-        )
-        _write_report(Path(METRICS, "failures.prom"), "".join(failures))
+                times[metric] = each.time
+        if backup or segment:  # after a restore, the previous times remain until a new backup succeeds
+            lines = (self._metric(f"{name}_seconds", at.timestamp()) for name, at in times.items())
+            _write_report(Path(METRICS, "schedule.prom"), "".join(lines))
+
+    def _publish_tasks(self) -> None:
+        lines = [
+            self._metric("backup_failures", count, f'task="{task}"') for task, (count, _) in self._failures.items()
+        ]
+        lines.append(self._metric("backup_last_restoring_seconds", self._restoring_at))
+        _write_report(Path(METRICS, "tasks.prom"), "".join(lines))
+
+    def _metric(self, name: str, value: float, label: str = 'source="schedule"') -> str:
+        return f'swarmbook_{name}{{database="{self.schedule.database}",{label}}} {value:.0f}\n'
 
     def ask(self, node: str, probe: Probe[T]) -> T:
         result = subprocess.run(
@@ -304,6 +344,11 @@ class Scheduler:
                     raise
             errors.seek(0)
             return process.returncode == 0, errors.read().decode(errors="replace").strip()
+
+
+def _announce_busy() -> socket.socket:
+    # Connections are never accepted, so the backlog must hold every test of the port during one task.
+    return socket.create_server(("", _BUSY_PORT), backlog=4096)
 
 
 def _write_report(path: Path, text: str) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import PurePosixPath
@@ -12,10 +13,14 @@ from swarmbook.agent.paths import ROOT
 from swarmbook.components.backup.pipes import MYSQL
 from swarmbook.components.backup.scheduler import METRICS, STATUS, Schedule
 from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.option_files import custom_settings
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import labelled_placement
 from swarmbook.params import Params
 from swarmbook.state.ca_files import read_ca_file
+
+#: The server settings that are needed to open the tables, and that mariadb-backup does not record.
+_OPENS_DATA = re.compile(r"plugin_(load_add|maturity)|lower_case_table_names|aria_block_size|ft_.*_word_len")
 
 
 def backup_stack(params: Params) -> str:
@@ -38,11 +43,13 @@ def document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]
     name, services = backup_stack(params), {}
     # Applications tend to use the first members, so the last member has the first rank.
     ranks = [f"{name}_{node}" for node in reversed(params.members())]
+    settings = [line for key, line in custom_settings(params).items() if _OPENS_DATA.fullmatch(key)]
     for node in params.members():
         schedule = Schedule(
             params.cluster, params.mariadb_cluster_name, node, node_repository(params), f"{name}_{node}", ranks,
             params.backup_hours * 3600, params.archive_seconds, params.archive_days, params.backup_timeout,
-            params.wait_timeout, read_ca_file(params, "backup_ca_file"),
+            params.wait_timeout, read_ca_file(params, "backup_ca_file"), params.backup_test_restores,
+            params.with_endpoint and len(ranks) > 1, settings,
         )  # fmt: skip
         service = {
             "image": image,

@@ -84,7 +84,7 @@ class ShardedRepository(Restic):
             elif pointer.time <= now:
                 open_shard, size = pointer.name, len(own)
         self.open_shard, self.is_full = open_shard, size >= SHARD_SEGMENTS
-        return Contents(main.snapshots, sorted(segments, key=lambda each: (each.time, each.id)))
+        return replace(main, pieces=sorted(segments, key=lambda each: (each.time, each.id)))
 
     def add_shard(self, cluster: str) -> None:
         """Create the next shard. Its name is random, because two clients must never initialize the same repository."""

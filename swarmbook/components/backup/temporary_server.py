@@ -8,6 +8,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.backup.fetch import BACKUP_SETTINGS, MOUNT_POINT, SMALL_ADDRESS_SPACE, container_command
+from swarmbook.components.backup.mbstream import RAISE_FILE_LIMIT
 from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
@@ -41,12 +42,13 @@ def start_server(book: Book, host: Host, name: str, image: str, folder: str, opt
         f"--datadir={MOUNT_POINT}", f"--socket={SOCKET}", "--pid-file=/tmp/trial.pid", "--skip-networking", "--wsrep-on=OFF",
         "--innodb-buffer-pool-size=128M", "--event-scheduler=OFF", "--max-statement-time=0", SMALL_ADDRESS_SPACE,
     ]  # fmt: skip
+    server = temporary_server_script(book.params, [*common, *options], BACKUP_SETTINGS)
     run = container_command(
         name,
         folder,
         image,
         "sh",
-        ["-c", temporary_server_script(book.params, [*common, *options], BACKUP_SETTINGS)],
+        ["-c", sh("@!{limit}; @!{server}", limit=RAISE_FILE_LIMIT, server=server)],
         detach=True,
     )
     host.run(sh("@!{run} >/dev/null", run=run))

@@ -144,11 +144,13 @@ groups:
     rules:
       # A full disk stops the engine, raft and the database at once. A tenth left, or full within four hours at the pace of the last one;
       # by less than that no pace is known: a minute of imports, drawn out to hours, would wake someone for nothing.
+      # A test restore would distort the prediction, and stops by itself at 15% free.
       - alert: DiskFilling
         expr: >-
           (node_filesystem_avail_bytes{fstype!~"tmpfs|ramfs|overlay|squashfs|nsfs"} / node_filesystem_size_bytes < 0.1)
           or (predict_linear(node_filesystem_avail_bytes{fstype!~"tmpfs|ramfs|overlay|squashfs|nsfs"}[1h], 4 * 3600) < 0
-          and node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.4 and node_filesystem_avail_bytes offset 50m)
+          and node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.4 and node_filesystem_avail_bytes offset 50m
+          unless on (node) time() - swarmbook_backup_last_restoring_seconds < 3600)
         for: "@{for}"
         labels: {severity: page}
         annotations:
@@ -278,6 +280,27 @@ groups:
         annotations:
           what: 'The scheduled task "{{ $labels.task }}" keeps failing.'
           next: "swarmbook ssh {{ $labels.node }} 'docker logs --tail 20 $(docker ps -qf name=@{database}_backup_)'"
+
+      # One failure may be an outage of the repository. A manual test restore clears this alert and the next one.
+      - alert: TestRestoreFailed
+        expr: >-
+          sum(swarmbook_backup_failures{database="@{database}",task="restore"}) >= 2
+          unless time() - max(swarmbook_backup_last_verified_seconds{database="@{database}"}) < 7 * 86400
+        for: "@{for}"
+        labels: {severity: page}
+        annotations:
+          what: "The scheduled test restore of the latest backup has failed. The schedulers' logs give the reason."
+          next: "swarmbook backup PARAMS --maintain --verify"
+
+      - alert: TestRestoreOverdue
+        expr: >-
+          count(swarmbook_backup_failures{database="@{database}",task="restore"})
+          unless time() - max(swarmbook_backup_last_verified_seconds{database="@{database}"}) < 7 * 86400
+        for: 1d
+        labels: {severity: page}
+        annotations:
+          what: "The weekly test restore is a day overdue."
+          next: "swarmbook backup PARAMS --maintain --verify"
 
       - alert: ScheduledBackupAge
         expr: time() - max(swarmbook_backup_last_scheduled_seconds{database="@{database}"}) > @{scheduled} * 3600

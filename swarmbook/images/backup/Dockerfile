@@ -8,7 +8,14 @@ RUN set -eu; \
     groupadd --system --gid 999 mysql; \
     useradd --system --uid 999 --gid mysql --home-dir /var/cache/backup --no-create-home --shell /usr/sbin/nologin mysql; \
     apt-get update -q; \
-    apt-get install -q -y --no-install-recommends mariadb-backup mariadb-client-core restic curl ca-certificates python3; \
+    apt-get install -q -y --no-install-recommends mariadb-backup mariadb-client-core mariadb-server-core restic curl ca-certificates python3; \
+    # Test restores need the server's plugins, but not the dependencies of their package.
+    version="$(dpkg-query -W -f '${Version}' mariadb-server-core)"; \
+    cd /tmp; \
+    apt-get download -q "mariadb-server=${version}"; \
+    dpkg-deb --fsys-tarfile mariadb-server_*.deb | tar -x -C / --no-same-owner --wildcards './usr/lib/mysql/plugin/*.so'; \
+    mkdir -p /usr/share/swarmbook; \
+    echo "pkg:deb/debian/mariadb-server@$version" > /usr/share/swarmbook/also; \
     apt-get clean; \
     find / -xdev -type f -perm /6000 -exec chmod a-s {} +; \
     rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /var/lib/dpkg/*-old; \

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
@@ -16,90 +15,20 @@ from swarmbook.components.backup.metrics import BackupMetric, publish_metric
 from swarmbook.components.backup.repository import contents_of, describe_snapshot, owner_of, repository_of
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.source import choose_backup_source
+from swarmbook.components.backup.table_checks import TableReport, table_report_probe
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.images.delivery import deployed_image
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.snapshots import Snapshot, select_snapshot
-from swarmbook.ssh.commands import Script, sh
+from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
-from swarmbook.ssh.probe import Facts, Probe, line, number
+from swarmbook.ssh.probe import Facts, Probe, number
 
 _CONTAINER, _FOLDER = "swarmbook-trial", "trial"
 #: Schemas that are not compared, because their contents differ between servers or change constantly.
 _SYSTEM_SCHEMAS = ("mysql.", "sys.", "swarmbook.", "swarmbook_verify.")
-_MAX_TABLES = 100_000
-_FAILED = "failed"
-
-#: Generates a ``CHECK TABLE`` or ``CHECKSUM TABLE`` statement for each table.
-_PER_TABLE_SQL = (
-    "SELECT CONCAT('{verb} TABLE `', REPLACE(table_schema, '`', '``'), '`.`', REPLACE(table_name, '`', '``'), '`;') FROM information_schema.tables "
-    "WHERE table_type NOT IN ({skipped}) AND table_schema NOT IN ('information_schema', 'performance_schema', 'sys') ORDER BY table_schema, table_name"
-)
-#: Views hold no rows. Each member caches its own values of a sequence, so sequences are checked but have no checksum.
-_SKIPPED = {"CHECK": "'VIEW'", "CHECKSUM": "'VIEW', 'SEQUENCE'"}
-
-
-@dataclass(frozen=True)
-class TableReport:
-    """The ``CHECK TABLE`` results (``OK`` for a healthy table) and the checksums, by table name."""
-
-    tables: Mapping[str, str]
-    checksums: Mapping[str, str]
-
-    @property
-    def problems(self) -> dict[str, str]:
-        """The damaged or unreadable tables, each with the reason."""
-        unread = {name: "it could not be read" for name, value in self.checksums.items() if value == "NULL"}
-        return unread | {name: message for name, message in self.tables.items() if message != "OK"}
-
-
-def _per_table_command(name: str, login: Sequence[str], verb: str) -> Script:
-    """Build the command that runs ``CHECK`` or ``CHECKSUM`` on every table."""
-    client = ["mariadb", *login, "--batch", "--skip-column-names", "--default-character-set=utf8mb4"]
-    sql = _PER_TABLE_SQL.format(verb=verb, skipped=_SKIPPED[verb])
-    # A statement that fails prints no row, so its table would otherwise go unnoticed.
-    each = sh(
-        "set -o pipefail; @{client} --raw -e @{sql} | @{client} || echo @{failed}",
-        client=client,
-        sql=sql,
-        failed=_FAILED,
-    )
-    return sh("docker exec @{name} bash -c @{each}", name=name, each=each)
-
-
-def table_report_probe(name: str, login: Sequence[str], *, check: bool = True) -> Probe[TableReport]:
-    """Build a probe that checks and checksums all tables in a container. With ``check=False``, it only checksums."""
-    checked = _per_table_command(name, login, "CHECK") if check else sh(":")
-    return Probe(
-        sh(
-            "@!{check} | as checked\n@!{sums} | as sums",
-            check=checked,
-            sums=_per_table_command(name, login, "CHECKSUM"),
-        ),
-        parse_table_report,
-    )
-
-
-def parse_table_report(facts: Facts) -> TableReport:
-    """Parse the output of :func:`table_report_probe`, or raise ValueError if it is malformed."""
-    if max(len(facts["checked"]), len(facts["sums"])) > _MAX_TABLES:
-        raise ValueError("too many tables")
-    failed = _FAILED in (*facts["checked"], *facts["sums"])
-    tables = {"the remaining tables": "a statement failed before they were read"} if failed else {}
-    checked, summed = ([each for each in facts[key] if each not in ("", _FAILED)] for key in ("checked", "sums"))
-    for each in checked:
-        name, _, kind, message = (line(part) for part in each.split("\t", 3))
-        # Accept the note that an engine does not support checks. Any other message takes priority over a final OK.
-        good = kind in ("status", "note") and (message == "OK" or "doesn't support check" in message)
-        if tables.get(name, "OK") == "OK":
-            tables[name] = "OK" if good else f"{kind}: {message}"
-    sums = {}
-    for each in summed:
-        name, value = (line(part) for part in each.split("\t", 1))
-        sums[name] = value if value == "NULL" else str(number(value, 1 << 64))
-    return TableReport(tables, sums)
 
 
 def compare_checksums(restored: TableReport, live: TableReport) -> tuple[int, list[str]]:

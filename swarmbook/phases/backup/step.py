@@ -15,7 +15,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
 from swarmbook.components.backup.logs import BinlogPosition, Member, followed_by_any
-from swarmbook.components.backup.mbstream import BackupInfo, InvalidBackupStream, Reader
+from swarmbook.components.backup.mbstream import BackupInfo, InvalidBackupStream, Reader, backup_command
 from swarmbook.components.backup.metrics import BackupMetric, publish_metric
 from swarmbook.components.backup.pipes import stream_from_pipe
 from swarmbook.components.backup.repository import (
@@ -260,12 +260,8 @@ def _size_and_speed(snapshot: Snapshot) -> str:
     return f"{snapshot.size / 1e6:,.1f} MB in {snapshot.seconds:.1f} s, {rate:,.0f} MB/s"
 
 
-#: Runs as the mysql user, which authenticates through the Unix socket. With --stream, nothing is written to the target
-#: directory.
-BACKUP = sh(
-    "mariadb-backup --defaults-file=/run/galera/my.cnf --backup --stream=mbstream --galera-info --user=mysql "
-    "--target-dir=/var/lib/galera/tmp/backup"
-)
+#: Runs as the mysql user, which authenticates through the Unix socket.
+BACKUP = backup_command(sh("--defaults-file=/run/galera/my.cnf --user=mysql --target-dir=/var/lib/galera/tmp/backup"))
 
 
 def command(container: str, folder: str) -> Script:

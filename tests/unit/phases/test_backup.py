@@ -30,6 +30,7 @@ from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader
 from swarmbook.components.backup.repository import PASSWORD, contents_of, record_repository_use, repository_address
 from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.backup.source import choose_backup_source
+from swarmbook.components.backup.table_checks import TableReport, parse_table_report
 from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.model.archive import Segment
 from swarmbook.model.archive import tags_of as segment_tags
@@ -37,7 +38,7 @@ from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.pitr import Obstacle, Part, Refusal, RestorePlan
 from swarmbook.model.snapshots import Snapshot, kept_by, read_snapshots, select_snapshot, tags_of
 from swarmbook.params import Params
-from swarmbook.phases.backup.restore_test import TableReport, compare_checksums, parse_table_report
+from swarmbook.phases.backup.restore_test import compare_checksums
 from swarmbook.phases.backup.step import Backups, TakeBackup
 from swarmbook.phases.provision.step import _describe_folder
 from swarmbook.phases.restore.install import restore_marker

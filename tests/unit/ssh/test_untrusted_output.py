@@ -83,7 +83,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.galera.members:running_containers_probe": [("galera_sw1",)],
     "swarmbook.phases.recovery.innodb:innodb_position_probe": [(Params(), "sw1", "swarmbook/galera:1")],
     "swarmbook.phases.recovery.probe:member_state_probe": [(Params(), "sw1")],
-    "swarmbook.phases.backup.restore_test:table_report_probe": [("swarmbook-trial", ["--user=mysql"])],
+    "swarmbook.components.backup.table_checks:table_report_probe": [("swarmbook-trial", ["--user=mysql"])],
     "swarmbook.phases.backup.restore_test:member_position_probe": [("a" * 12, "/x")],
     "swarmbook.components.backup.logs:position_probe": [("a" * 12,)],
     "swarmbook.components.backup.logs:binlogs_probe": [("a" * 12, 41234, 812)],

@@ -12,7 +12,7 @@ import pytest
 from swarmbook.components.backup.archiver import base_backups
 from swarmbook.components.backup.logs import BinlogPosition
 from swarmbook.components.backup.restic import Contents
-from swarmbook.components.backup.scheduler import Schedule, archive_due, backup_due, retry_delay_s
+from swarmbook.components.backup.scheduler import Schedule, archive_due, backup_due, restore_due, retry_delay_s
 from swarmbook.images import _context
 from swarmbook.model.archive import Segment
 from swarmbook.model.change import Action
@@ -111,3 +111,8 @@ def test_the_image_has_every_module_that_the_scheduler_imports(tmp_path):
 def test_the_pause_after_a_failure_grows_with_the_failures_and_their_duration():
     assert [retry_delay_s(schedule("sw1"), failures, 0) for failures in (1, 2, 5000)] == [120, 240, 3600]
     assert retry_delay_s(schedule("sw1"), 1, 1000) == 5120
+
+
+def test_a_test_restore_is_due_soon_after_the_first_backup_and_then_weekly():
+    assert [restore_due(backup("a", days), [], NOW) for days in (0, 0.03)] == [False, True]
+    assert [restore_due(backup("a", 0), [NOW - timedelta(days=days)], NOW) for days in (6, 7)] == [False, True]

@@ -68,7 +68,7 @@ def test_archiving_continues_while_maintenance_locks_the_main_repository(home, r
         assert len(repository.contents().pieces) == 9 and repository.is_full
         holder.communicate(PASSWORD.encode())
     archiver.run_round()
-    assert 'task="shard"} 1' in (home / "failures.prom").read_text()
+    assert 'task="shard"} 1' in (home / "tasks.prom").read_text()
     assert len(repository.contents().pieces) == 10 and not repository.is_full
     assert len(list(home.glob("db/archive-*"))) == 2
 
@@ -90,8 +90,8 @@ def test_a_failed_backup_is_counted_and_not_repeated_at_once(home, repository, a
     monkeypatch.setattr(archiver, "_back_up", lambda: 1 / 0)
     for _ in range(3):
         archiver.run_round()
-        archiver._backup.join()
-    assert 'task="backup"} 1' in (home / "failures.prom").read_text()
+        archiver._worker.join()
+    assert 'task="backup"} 1' in (home / "tasks.prom").read_text()
 
 
 def test_a_restore_lists_old_shards_only_if_its_target_needs_them(home, repository, open_book, monkeypatch):

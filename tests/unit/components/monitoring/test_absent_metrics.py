@@ -22,7 +22,7 @@ HEALTHY = {
 }
 #: A healthy cluster may lack these. Each comes from the same source as a required metric.
 OPTIONAL = re.compile(
-    r"swarmbook_member_(waiting_for|follows|replica_.*|stalled_seconds)|swarmbook_(backup_last_taken|silence_end)_seconds|alertmanager_.*"
+    r"swarmbook_member_(waiting_for|follows|replica_.*|stalled_seconds)|swarmbook_(backup_last_(taken|restoring)|silence_end)_seconds|alertmanager_.*"
 )
 
 

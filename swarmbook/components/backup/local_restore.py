@@ -1,0 +1,116 @@
+"""Run a test restore in a scheduler's own container."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
+
+from swarmbook.base.wait import wait_for
+from swarmbook.components.backup.mbstream import RAISE_FILE_LIMIT, Reader, prepare_command, required_space
+from swarmbook.components.backup.table_checks import TableReport, table_report_probe
+from swarmbook.model.snapshots import Snapshot
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import read_facts
+
+#: The part of the disk that must stay free. DiskFilling pages at 10%.
+_RESERVE = 0.15
+_SERVER_OPTIONS = (
+    "--skip-networking", "--skip-grant-tables", "--skip-slave-start", "--wsrep-on=OFF",
+    "--innodb-buffer-pool-size=128M", "--loose-innodb-buffer-pool-size-max=128M",
+)  # fmt: skip
+
+
+class RestoreFailed(Exception):
+    """The backup could not be restored and read."""
+
+
+def restore_and_check(
+    snapshot: Snapshot, stream: Iterable[bytes], settings: Sequence[str], timeout_s: int
+) -> TableReport:
+    """Restore a backup into a temporary directory, start a server on it, and read every table.
+
+    Args:
+        settings: Lines for the server's option file.
+        timeout_s: The limit for each stage.
+
+    Raises:
+        RestoreFailed: The disk is too full, a program failed, or a table is damaged.
+        InvalidBackupStream: The stream is damaged or truncated.
+    """
+    with tempfile.TemporaryDirectory() as name:
+        data = Path(name, "data")
+        data.mkdir()
+        _require_room(data, required_space(snapshot))
+        _extract(stream, data, timeout_s)
+        with _running(["sh", "-c", prepare_command(str(data))]) as prepare:
+            if prepare.wait(timeout_s):
+                raise RestoreFailed("the backup cannot be prepared")
+        return _read_tables(data, settings, timeout_s)
+
+
+def _require_room(folder: Path, size: int) -> None:
+    disk = shutil.disk_usage(folder)
+    if disk.free < (required := size + _RESERVE * disk.total):
+        raise RestoreFailed(
+            f"a test restore requires {required / 1e6:,.0f} MB free on Docker's disk, which has {disk.free / 1e6:,.0f} MB. "
+            "Add space, or set backup_test_restores: false"
+        )
+
+
+def _extract(stream: Iterable[bytes], data: Path, timeout_s: int) -> None:
+    reader = Reader()
+    with _running(["mbstream", "-x", "-C", str(data)]) as process:
+        assert process.stdin is not None
+        for chunk in stream:
+            _require_room(data, 0)  # the member writes to the same disk meanwhile
+            reader.feed(chunk)
+            process.stdin.write(chunk)
+        reader.end()
+        process.stdin.close()
+        if process.wait(timeout_s):
+            raise RestoreFailed("the backup cannot be extracted")
+
+
+def _read_tables(data: Path, settings: Sequence[str], timeout_s: int) -> TableReport:
+    config, login = data.with_name("my.cnf"), [f"--socket={data.with_name('socket')}"]
+    config.write_text("\n".join(["[mariadbd]", *settings, f"!include {data}/backup-my.cnf", ""]), "utf-8")
+    files = [f"--defaults-file={config}", f"--datadir={data}", f"--tmpdir={data.parent}", *login]
+    start = sh("@!{limit}; exec mariadbd @{options}", limit=RAISE_FILE_LIMIT, options=[*files, *_SERVER_OPTIONS])
+    with _running(["sh", "-c", start]) as server:
+
+        def responds() -> tuple[bool, str]:
+            if server.poll() is not None:
+                raise RestoreFailed("the server does not start on the restored data")
+            query = subprocess.run(
+                ["mariadb", *login, "-e", "DO 1"], capture_output=True, timeout=timeout_s, check=False
+            )
+            return not query.returncode, query.stderr.decode(errors="replace")
+
+        wait_for("a server has started on the restored data", responds, timeout_s=timeout_s, first_s=0.5)
+        probe = table_report_probe("", login)
+        output = subprocess.check_output(["sh", "-c", probe.command], stdin=subprocess.DEVNULL, timeout=timeout_s)
+        report = probe.read(read_facts(output.decode(errors="replace")))
+        if report.problems or not report.tables:
+            problems = "; ".join(f"{name}: {message}" for name, message in report.problems.items())
+            raise RestoreFailed(problems[:1000] or "no table was read")
+        return report
+
+
+@contextlib.contextmanager
+def _running(command: Sequence[str]) -> Iterator[subprocess.Popen[bytes]]:
+    """Run a program until the context ends. Add its last output to a failure."""
+    with (
+        tempfile.TemporaryFile() as log,
+        subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log) as process,
+    ):
+        try:
+            yield process
+        except (RestoreFailed, BrokenPipeError) as error:
+            log.seek(max(log.tell() - 600, 0))
+            raise RestoreFailed(f"{error}; last output: {log.read().decode(errors='replace')}") from None
+        finally:
+            process.kill()
