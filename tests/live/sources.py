@@ -53,7 +53,9 @@ class Source:
         self.root(f"CREATE USER IF NOT EXISTS {user} IDENTIFIED BY '{password}'; GRANT {privileges} TO {user}")
 
     def dump(self, *options):
-        return subprocess.check_output([*self.dumper, "--user=root", "--routines", "--events", *options])
+        return subprocess.check_output(
+            [*self.dumper, "--user=root", "--routines", "--events", "--default-character-set=utf8mb4", *options]
+        )
 
 
 def galera_image(series):
