@@ -9,7 +9,7 @@
 parameters-wrong:
   title: The parameter file has errors
   codes: [parameters-wrong]
-  means: A parameter name is unknown or duplicated, a value has the wrong type, or two values conflict. Nothing was changed.
+  means: A name is unknown or duplicated, a value has the wrong type, or two values conflict. Nothing was changed.
   fix: |
     Correct the listed lines. `swarmbook params` lists every parameter with its default and description.
   test: tests/live/test_no_lab.py::test_all_parameter_mistakes_are_reported_at_once
@@ -19,7 +19,7 @@ parameters-not-read:
   codes: [parameters-not-read]
   means: The file does not exist, is unreadable or too large, or is not Unicode text. Paths are relative to the current directory.
   fix: |
-    Check the path: `ls params/`. To create a project with sample parameter files, run `swarmbook init mybook`.
+    Check the path: `ls params/`. For sample files, run `swarmbook init mybook`.
   test: tests/live/test_no_lab.py::test_a_missing_parameter_file_is_reported
 
 book-not-here:
@@ -35,7 +35,7 @@ notebook-invalid:
   codes: [notebook-invalid]
   means: swarmbook checks your notebook before it runs it.
   fix: |
-    Correct the notebook and repeat the command. To see a working notebook, run `swarmbook new NAME`.
+    Correct the notebook. To see a working notebook, run `swarmbook new NAME`.
   test: tests/runbook/test_runbook_own_notebooks.py::test_a_mistake_gets_one_message
 
 secret-not-there:
@@ -49,11 +49,11 @@ secret-not-there:
 secret-lost:
   title: A generated CA or secret is missing
   codes: [secret-lost]
-  means: A file that swarmbook generated for this cluster is no longer in the cluster directory. swarmbook does not replace it automatically, because applications and running services still use the old value.
+  means: A generated file is missing from the cluster directory. swarmbook does not replace it automatically, because applications and running services still use the old value.
   fix: |
     Restore the file from a copy of `clusters/NAME/`, or import a recovery kit into a new project directory.
 
-    If there is no copy, edit `clusters/NAME/generated` and delete the line that names the missing file. If the file belongs to a CA, also delete the CA's directory under `clusters/NAME/pki/`. Then run `swarmbook run PARAMS`, which generates and deploys a replacement. Expect an outage, and give your applications the new password or CA certificate.
+    If there is no copy, delete the file's line from `clusters/NAME/generated`. If the file belongs to a CA, also delete the CA's directory under `clusters/NAME/pki/`. Then run `swarmbook run PARAMS`, which generates and deploys a replacement. Expect an outage, and give your applications the new password or CA certificate.
   test: tests/unit/state/test_lost_files.py::test_a_lost_secret_is_not_replaced
 
 secret-unfit:
@@ -75,7 +75,7 @@ init-scripts-not-there:
 init-scripts-refused:
   title: An initialization script cannot be loaded
   codes: [init-scripts-refused]
-  means: The scripts in `mariadb_init_scripts` run only once, when the cluster is bootstrapped. swarmbook refuses to bootstrap if any file in the directory is unreadable or is not a supported type of script.
+  means: The scripts in `mariadb_init_scripts` run only once, when the cluster is bootstrapped. An unreadable or unsupported file in that directory therefore stops the bootstrap.
   fix: |
     Unpack archives, give SQL files the extension `.sql`, and move unrelated files out of the directory. A helper file may stay if an SQL script reads it with `source FILE`, or a `.sh` script mentions its name.
   test: tests/live/test_no_lab.py::test_init_scripts_that_cannot_be_loaded_are_refused
@@ -93,7 +93,7 @@ change-put-back:
   codes: [change-put-back]
   means: The new image is broken, or a new setting such as `innodb_page_size` does not match the existing data. The member was rolled back and is running again. The remaining members were not changed.
   fix: |
-    Read the member's log lines in the error message, and correct the parameters.
+    Read the log in the error, and correct the parameters.
   test: tests/live/test_book.py::test_a_setting_that_prevents_startup_is_rolled_back
 
 no-downgrade:
@@ -107,7 +107,7 @@ no-downgrade:
 not-confirmed:
   title: A costly or destructive change was not confirmed
   codes: [not-confirmed]
-  means: Before it orders machines, deletes or replaces data, or promotes a standby, swarmbook asks you to type a confirmation word. The word was wrong, or there was no terminal to prompt on.
+  means: The confirmation word was wrong, or there was no terminal to prompt on.
   fix: |
     Run the command in a terminal and type the word shown. In a notebook, set `confirm` to that word in the parameters cell.
 
@@ -131,7 +131,7 @@ approved-another-plan:
   codes: [approved-another-plan]
   means: The checksum given with `--approve` does not match the current plan. Usually the parameters or the cluster changed after the plan was approved.
   fix: |
-    Repeat your `swarmbook plan` command, review the new plan, and pass its checksum (digest) to `--approve`.
+    Repeat `swarmbook plan`, review the plan, and pass its checksum to `--approve`.
   test: tests/live/test_hardship.py::test_a_rebuild_follows_an_approved_plan
 
 approval-missing:
@@ -145,15 +145,15 @@ approval-missing:
 plan-no-longer-holds:
   title: The cluster changed after the plan was created
   codes: [plan-mismatch]
-  means: The cluster now needs a change that is not in the plan. The run stopped before making that change.
+  means: The run stopped before making a change that is not in the plan.
   fix: |
-    Create a new plan with `swarmbook plan PARAMS --out plan.json`, review it, and apply it with `swarmbook run PARAMS --plan plan.json`.
+    Run `swarmbook plan PARAMS --out plan.json`, review the plan, and apply it with `swarmbook run PARAMS --plan plan.json`.
   test: tests/live/test_book.py::test_drift_invalidates_a_saved_plan_and_is_repaired_by_a_resume
 
 cluster-not-there:
   title: The cluster does not exist
   codes: [cluster-not-there]
-  means: The `clusters/` directory of this project contains no cluster with that name.
+  means: This project's `clusters/` directory has no such cluster.
   fix: |
     Build the cluster with `swarmbook run PARAMS`. If you built it from a different project directory, change to that directory or set `SWARMBOOK_HOME`.
   test: tests/live/test_no_lab.py::test_commands_without_a_cluster_suggest_run
@@ -217,9 +217,9 @@ node-unknown:
 node-taken-out:
   title: A node was removed from the parameters but is still in the cluster
   codes: [node-taken-out]
-  means: You deleted a name from `nodes` or `galera_nodes`, but the node or its Galera member is still part of the cluster. The command that you ran cannot remove it.
+  means: You deleted a name from `nodes` or `galera_nodes`, but this command cannot remove nodes or members.
   fix: |
-    To remove the node or member, run `swarmbook scale PARAMS`, which asks for confirmation before it deletes a machine. To keep the node or member, put the name back.
+    To remove the node or member, run `swarmbook scale PARAMS`, which asks for confirmation before it deletes a machine. Otherwise, put the name back.
   test: tests/live/test_scale.py::test_a_node_removed_from_the_parameters_is_reported
 
 gate-closed:
@@ -227,13 +227,13 @@ gate-closed:
   codes: [gate-closed]
   means: Before each node is changed, all nodes and services must be ready, all members must be Synced without flow control, and the swarm managers and Consul servers must be healthy. These conditions were not met within `wait_timeout`. The next node was not changed.
   fix: |
-    Find the problem with `swarmbook status PARAMS` and fix it. Then repeat the command, which resumes where it stopped.
+    Fix the problem that `swarmbook status PARAMS` shows. Then repeat the command, which resumes where it stopped.
   test: tests/live/test_rolling.py::test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it
 
 nobody-serves:
   title: All members are down
   codes: [nobody-serves]
-  means: No Galera member is serving clients. swarmbook did not bootstrap the cluster, because starting from the wrong member's data would lose transactions.
+  means: swarmbook did not bootstrap the cluster, because starting from the wrong member's data would lose transactions.
   fix: |
     Start all machines (in a lab, with `swarmbook run PARAMS --only 01`). The cluster normally resumes by itself once every member is running. If `swarmbook status PARAMS` shows that it has not resumed, run `swarmbook recover PARAMS` to bootstrap from the most advanced member. If the error says that no member has any data, check that the data disks are mounted.
   test: tests/live/test_recovery.py::test_recover_continues_without_loss_and_can_be_repeated_after_a_kill
@@ -243,7 +243,7 @@ recovery-undecided:
   codes: [recovery-undecided]
   means: To recover without loss, every member must report its position (cluster UUID and seqno). Recovery also stops if the members have diverged, or if Galera marked the newest data as unsafe, for example after a crash during a schema change.
   fix: |
-    Start any members that are down, and run the command again. If a member is permanently lost, run `swarmbook recover PARAMS --member NODE`, as `docs/recovery.md` describes.
+    Start any members that are down. If a member is permanently lost, run `swarmbook recover PARAMS --member NODE`, as `docs/recovery.md` describes.
 
     If a member cannot report its position, a power failure may have damaged its data. Check `docker logs` on its node. If the log shows a temporary problem, such as a lack of memory, kill the member's container. Swarm then starts a new container, which reads the position again.
 
@@ -261,9 +261,9 @@ drill-needs-lab:
 rolling-under-way:
   title: An earlier rolling change has not finished
   codes: [rolling-under-way]
-  means: An earlier command stopped partway through changing the nodes one at a time. Starting a different change now could take two nodes down at the same time.
+  means: Starting a different change now could take two nodes down at the same time.
   fix: |
-    Finish the earlier change first. The error shows the command to run.
+    Finish the earlier change with the command in the error.
   test: tests/live/test_rolling.py::test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it
 
 members-not-synced:
@@ -271,7 +271,7 @@ members-not-synced:
   codes: [members-not-synced]
   means: Scaling down requires all remaining members to be Synced. Replacing a node requires a Synced member on another node. A backup requires a Synced member other than the one that accepts writes, unless the cluster has only one member.
   fix: |
-    Check the members with `swarmbook status PARAMS`. To restart members that are down, run `swarmbook run PARAMS`. If you were scaling down, temporarily put the removed nodes back in PARAMS for that run. Then repeat the command that failed.
+    Check the members with `swarmbook status PARAMS`. To restart members that are down, run `swarmbook run PARAMS`. If you were scaling down, temporarily put the removed nodes back in PARAMS for that run.
   test: tests/live/test_scale.py::test_no_member_leaves_while_another_is_down
 
 # -- machines ----------------------------------------------------------------------------------------------------------
@@ -303,7 +303,7 @@ host-unreachable:
 host-off:
   title: One of your hosts has stopped responding
   codes: [host-off]
-  means: The host was reachable earlier but does not respond now. swarmbook cannot power on your own hosts.
+  means: swarmbook cannot power on your own hosts.
   fix: |
     Start the host.
   test: tests/live/test_generic.py::test_a_stopped_host_is_awaited_and_not_started
@@ -376,7 +376,7 @@ key-gone:
   codes: [key-gone]
   means: The private key file was moved or deleted, so swarmbook cannot log in to the nodes.
   fix: |
-    Restore the key file from a copy, or from a recovery kit written by `swarmbook export-kit`. As a last resort, you can delete the cluster and all its data with `swarmbook cancel PARAMS`, and build a new cluster.
+    Restore the key file from a copy, or from a recovery kit (`swarmbook export-kit`). As a last resort, delete the cluster and all its data with `swarmbook cancel PARAMS`, and build a new cluster.
   test: tests/live/test_hardship.py::test_a_missing_ssh_key_is_reported
 
 sudo-asks:
@@ -390,9 +390,9 @@ sudo-asks:
 starts-yet:
   title: A machine has not finished its first boot
   codes: [starts-yet]
-  means: cloud-init is still running. It did not finish within `wait_timeout` seconds.
+  means: cloud-init did not finish within `wait_timeout` seconds.
   fix: |
-    Check cloud-init's progress with `swarmbook ssh NODE cloud-init status --long`, or read `/var/log/cloud-init-output.log` on the node. Run the command again when cloud-init has finished, or increase `wait_timeout`.
+    Check cloud-init's progress with `swarmbook ssh NODE cloud-init status --long`, or read `/var/log/cloud-init-output.log` on the node. Wait, or increase `wait_timeout`.
   test: tests/live/test_preflight.py::test_an_unfinished_first_boot_is_awaited
 
 packages-locked:
@@ -401,7 +401,7 @@ packages-locked:
   foreign: ['Could not get lock', 'Unable to (lock|acquire) (the )?(dpkg|directory|the administration)', 'is another process using it']
   means: Another process holds the apt or dpkg lock. On a new machine this is usually unattended-upgrades, which takes a few minutes. swarmbook waits up to `wait_timeout` on a node, and up to ten minutes on the control host.
   fix: |
-    Wait for the process named in the error and run the command again, or increase `wait_timeout`. Do not delete the lock files.
+    Wait for the process named in the error, or increase `wait_timeout`. Do not delete the lock files.
   test: tests/live/test_preflight.py::test_a_busy_package_manager_is_awaited
 
 inventory-not-read:
@@ -457,7 +457,7 @@ port-held:
   codes: [port-held]
   means: Another program is using the port, or an earlier cluster was not removed. Nothing was installed.
   fix: |
-    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. Alternatively, if a parameter sets the port, choose a different port.
+    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. Alternatively, change the port's parameter, if any.
   test: tests/live/test_preflight.py::test_a_port_in_use_is_reported_with_its_owner
 
 ports-closed:
@@ -471,7 +471,7 @@ ports-closed:
 wall-taken-back:
   title: The firewall blocked required traffic and was rolled back
   codes: [wall-taken-back]
-  means: After the firewall rules were loaded, an SSH login or a connection between two nodes failed. The rules were rolled back. If swarmbook cannot reach a node, that node rolls back its own rules within `wait_timeout` seconds.
+  means: With the new rules, an SSH login or a connection between two nodes failed. If swarmbook cannot reach a node, that node rolls back its own rules within `wait_timeout` seconds.
   fix: |
     `swarmbook ls` lists the node addresses that the firewall allows. If a node sends traffic from a different address, set that address in `private_addresses`. You can also set `firewall: never` and protect the cluster's ports with an external firewall.
   test: tests/live/test_attacks.py::test_a_firewall_that_blocks_ssh_is_rolled_back_automatically
@@ -491,7 +491,7 @@ disk-not-empty:
   codes: [disk-not-empty]
   means: The disk has a partition table, file system or volume group that swarmbook did not create. No disk was changed on any node.
   fix: |
-    Inspect the disk with `swarmbook ssh NODE lsblk -f`. If it is the wrong disk, set `docker_disk` to the correct device. If it is the right disk and you do not need its data, set `wipe_disks: [NODE]`, run the command again, and type DESTROY at the prompt.
+    Inspect the disk with `swarmbook ssh NODE lsblk -f`. If it is the wrong disk, set `docker_disk`. To erase the disk and all its data, set `wipe_disks: [NODE]`, run the command again, and type DESTROY at the prompt.
   test: tests/live/test_hardship.py::test_a_disk_with_foreign_data_is_wiped_only_with_approval
 
 engine-settings-not-read:
@@ -540,9 +540,9 @@ images-do-not-fit:
 consul-port-taken:
   title: A port that Consul needs is in use
   codes: [consul-port-taken]
-  means: Another program is listening on the port. This is often a DNS server on port 53 or another Consul agent.
+  means: The usual cause is a DNS server on port 53 or another Consul agent.
   fix: |
-    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. If the conflict is on Consul's API port, you can change `consul_https_port` instead. Consul always needs port 53 on the node's private address.
+    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. For the API port, you can change `consul_https_port` instead. Consul always needs port 53 on the node's private address.
   test: tests/live/test_hardship.py::test_a_consul_port_in_use_is_reported
 
 subnet-taken:
