@@ -11,7 +11,7 @@ parameters-wrong:
   codes: [parameters-wrong]
   means: A name is unknown or duplicated, a value has the wrong type, or two values conflict. Nothing was changed.
   fix: |
-    Correct the listed lines. `swarmbook params` lists every parameter with its default and description.
+    Correct the listed lines. `swarmbook params` describes every parameter.
   test: tests/live/test_no_lab.py::test_all_parameter_mistakes_are_reported_at_once
 
 parameters-not-read:
@@ -41,9 +41,9 @@ notebook-invalid:
 secret-not-there:
   title: A secret was not found
   codes: [secret-not-there]
-  means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. swarmbook cannot mask a secret that it cannot read, so it refuses to start a run or collect logs.
+  means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. swarmbook cannot mask a secret that it cannot read, so it starts no run and collects no logs.
   fix: |
-    Set the variable with `export NAME=...`, or create the file with mode 0600. If the parameter accepts `generate`, that value creates a secret in the cluster directory.
+    Set the variable with `export NAME=...`, or create the file with mode 0600. Some parameters also accept `generate`.
   test: tests/live/test_canaries.py::test_logs_is_refused_if_a_secret_to_mask_is_missing
 
 secret-lost:
@@ -59,7 +59,7 @@ secret-lost:
 secret-unfit:
   title: A secret is too weak or has the wrong format
   codes: [secret-unfit]
-  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Words that swarmbook prints, such as `galera` or a node name, are also refused. swarmbook masks secrets in its output, and the surrounding text would reveal which word was masked. Nothing was changed.
+  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Words that swarmbook prints, such as `galera` or a node name, are also refused, because the surrounding text would reveal the masked word. Nothing was changed.
   fix: |
     Choose a different value, or set the parameter to `generate`.
   test: tests/live/test_no_lab.py::test_an_unsuitable_secret_is_refused
@@ -129,7 +129,7 @@ record-not-believed:
 approved-another-plan:
   title: The approval is for a different plan
   codes: [approved-another-plan]
-  means: The checksum given with `--approve` does not match the current plan. Usually the parameters or the cluster changed after the plan was approved.
+  means: Usually the parameters or the cluster changed after the plan was approved.
   fix: |
     Repeat `swarmbook plan`, review the plan, and pass its checksum to `--approve`.
   test: tests/live/test_hardship.py::test_a_rebuild_follows_an_approved_plan
@@ -155,7 +155,7 @@ cluster-not-there:
   codes: [cluster-not-there]
   means: This project's `clusters/` directory has no such cluster.
   fix: |
-    Build the cluster with `swarmbook run PARAMS`. If you built it from a different project directory, change to that directory or set `SWARMBOOK_HOME`.
+    Build the cluster with `swarmbook run PARAMS`. If another project has it, change to that directory or set `SWARMBOOK_HOME`.
   test: tests/live/test_no_lab.py::test_commands_without_a_cluster_suggest_run
 
 out-of-order:
@@ -177,7 +177,7 @@ mount-point-taken:
 engine-in-a-swarm:
   title: A host already belongs to another swarm
   codes: [engine-in-a-swarm]
-  means: The host's Docker Engine is in a swarm that swarmbook did not create.
+  means: swarmbook did not create this host's swarm.
   fix: |
     If you no longer need that swarm, run `swarmbook ssh NODE docker swarm leave --force`. Otherwise, use a different host.
   test: tests/live/test_attacks.py::test_existing_mounts_and_swarms_are_refused_and_left_unchanged
@@ -185,7 +185,7 @@ engine-in-a-swarm:
 swarm-locked:
   title: A swarm manager is locked
   codes: [swarm-locked]
-  means: With autolock enabled, a manager requires the unlock key every time Docker starts. Notebook 03 unlocks managers with the key stored in the cluster directory.
+  means: With autolock enabled, a manager requires the unlock key every time Docker starts. Notebook 03 uses the key in the cluster directory.
   fix: |
     Run `swarmbook run PARAMS --from 03`. If the stored key is missing or outdated, get the current key from an unlocked manager with `swarmbook ssh NODE docker swarm unlock-key`, and save it in the file named in the error.
   test: tests/live/test_attacks.py::test_destroy_removes_only_what_swarmbook_created
@@ -235,7 +235,7 @@ nobody-serves:
   codes: [nobody-serves]
   means: swarmbook did not bootstrap the cluster, because starting from the wrong member's data would lose transactions.
   fix: |
-    Start all machines (in a lab, with `swarmbook run PARAMS --only 01`). The cluster normally resumes by itself once every member is running. If `swarmbook status PARAMS` shows that it has not resumed, run `swarmbook recover PARAMS` to bootstrap from the most advanced member. If the error says that no member has any data, check that the data disks are mounted.
+    Start all machines (in a lab, with `swarmbook run PARAMS --only 01`). If the cluster does not then resume (`swarmbook status PARAMS`), run `swarmbook recover PARAMS` to bootstrap from the most advanced member. If no member has any data, check that the data disks are mounted.
   test: tests/live/test_recovery.py::test_recover_continues_without_loss_and_can_be_repeated_after_a_kill
 
 recovery-undecided:
@@ -245,7 +245,7 @@ recovery-undecided:
   fix: |
     Start any members that are down. If a member is permanently lost, run `swarmbook recover PARAMS --member NODE`, as `docs/recovery.md` describes.
 
-    If a member cannot report its position, a power failure may have damaged its data. Check `docker logs` on its node. If the log shows a temporary problem, such as a lack of memory, kill the member's container. Swarm then starts a new container, which reads the position again.
+    If a member cannot report its position, a power failure may have damaged its data. Check `docker logs` on its node. If the log shows a temporary problem, such as a lack of memory, kill the member's container. Its replacement reads the position again.
 
     A member with an unknown position may have commits that the others lack. Copy its data directory before you choose a different member, because a full state transfer (SST) will replace its data.
   test: tests/live/test_recovery.py::test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside
@@ -255,7 +255,7 @@ drill-needs-lab:
   codes: [drill-needs-lab]
   means: "Drills and challenges kill members, cut network links and fill disks, so they require `provider: lab`. A challenge also requires exactly three members."
   fix: |
-    Build a lab with `swarmbook run params/lab.yaml`. Then pass that file to the command.
+    Use a lab, such as `params/lab.yaml`.
   test: tests/live/test_no_lab.py::test_a_drill_is_for_labs_only
 
 rolling-under-way:
@@ -269,7 +269,7 @@ rolling-under-way:
 members-not-synced:
   title: Not enough members are Synced
   codes: [members-not-synced]
-  means: Scaling down requires all remaining members to be Synced. Replacing a node requires a Synced member on another node. A backup requires a Synced member other than the one that accepts writes, unless the cluster has only one member.
+  means: Scaling down requires all remaining members to be Synced. Replacing a node requires a Synced member on another node. A backup requires a Synced member other than the writer, unless the cluster has only one member.
   fix: |
     Check the members with `swarmbook status PARAMS`. To restart members that are down, run `swarmbook run PARAMS`. If you were scaling down, temporarily put the removed nodes back in PARAMS for that run.
   test: tests/live/test_scale.py::test_no_member_leaves_while_another_is_down
@@ -334,15 +334,15 @@ login-refused:
 ssh-agent-lacks-key:
   title: The SSH agent is unavailable or does not have the key
   codes: [ssh-agent-lacks-key]
-  means: The agent set in `ssh_agent` does not respond, or the required key is not loaded. Nothing was changed.
+  means: The `ssh_agent` does not respond, or the key is not loaded. Nothing was changed.
   fix: |
-    List the loaded keys with `ssh-add -l` and compare their fingerprints with those in the error. Load a key with `ssh-add FILE`, or start an agent with `eval "$(ssh-agent)" && ssh-add`. Under cron or sudo, set `ssh_agent` to the path of the agent's socket.
+    Compare the fingerprints from `ssh-add -l` with those in the error. Load a key with `ssh-add FILE`, or start an agent with `eval "$(ssh-agent)" && ssh-add`. Under cron or sudo, set `ssh_agent` to the path of the agent's socket.
   test: tests/live/test_generic.py::test_hosts_from_an_ssh_config_work_with_a_key_in_an_agent
 
 ssh-config-unclear:
   title: A host cannot be resolved from the SSH configuration
   codes: [ssh-config-unclear]
-  means: "The file set in `ssh_config` has no address for the host, or uses a feature that swarmbook does not support: `Match exec`, a `ProxyCommand` other than `ssh -W`, or a token that is expanded at connection time. Nothing was changed."
+  means: "The file set in `ssh_config` has no address for the host, or uses an unsupported feature: `Match exec`, a `ProxyCommand` other than `ssh -W`, or a token that is expanded at connection time. Nothing was changed."
   fix: |
     Print the effective settings with `ssh -G -F FILE HOST`. Copy `HostName`, `User`, `Port`, `IdentityFile` and `ProxyJump` into a `Host HOST` block above the reported line. Alternatively, put the address in `hosts`.
   test: tests/live/test_generic.py::test_hosts_from_an_ssh_config_work_with_a_key_in_an_agent
@@ -374,7 +374,7 @@ forwarding-refused:
 key-gone:
   title: The cluster's SSH key is missing
   codes: [key-gone]
-  means: The private key file was moved or deleted, so swarmbook cannot log in to the nodes.
+  means: The private key file was moved or deleted.
   fix: |
     Restore the key file from a copy, or from a recovery kit (`swarmbook export-kit`). As a last resort, delete the cluster and all its data with `swarmbook cancel PARAMS`, and build a new cluster.
   test: tests/live/test_hardship.py::test_a_missing_ssh_key_is_reported
@@ -399,7 +399,7 @@ packages-locked:
   title: The package manager is locked by another process
   codes: [packages-locked]
   foreign: ['Could not get lock', 'Unable to (lock|acquire) (the )?(dpkg|directory|the administration)', 'is another process using it']
-  means: Another process holds the apt or dpkg lock. On a new machine this is usually unattended-upgrades, which takes a few minutes. swarmbook waits up to `wait_timeout` on a node, and up to ten minutes on the control host.
+  means: On a new machine, unattended-upgrades often holds the apt or dpkg lock for a few minutes. swarmbook waits up to `wait_timeout` on a node, and up to ten minutes on the control host.
   fix: |
     Wait for the process named in the error, or increase `wait_timeout`. Do not delete the lock files.
   test: tests/live/test_preflight.py::test_a_busy_package_manager_is_awaited
@@ -423,7 +423,7 @@ provider-says-no:
 name-differs:
   title: A machine's hostname does not match its node name
   codes: [name-differs]
-  means: The run was made by release 0.2.0 or earlier, which required each hostname to match the name in `nodes`.
+  means: Releases up to 0.2.0 required each hostname to match the name in `nodes`.
   fix: |
     Run the command again with this release, which accepts any hostname.
   test: tests/unit/base/test_catalog.py::test_the_code_of_an_earlier_release_is_still_explained
@@ -463,9 +463,9 @@ port-held:
 ports-closed:
   title: The nodes cannot reach each other
   codes: [ports-closed]
-  means: TCP or UDP traffic between two nodes is blocked on a port that the cluster needs. The usual cause is a host firewall, a security group or a wrong private address.
+  means: A cluster port is blocked, usually by a host firewall, a security group or a wrong private address.
   fix: |
-    Allow traffic between the nodes on the ports that the failed check lists, such as 2377/tcp, 7946/tcp, 7946/udp and 4789/udp. If an address is wrong, correct it in `private_addresses`.
+    Open the listed ports between the nodes, such as 2377/tcp, 7946/tcp, 7946/udp and 4789/udp. If an address is wrong, correct it in `private_addresses`.
   test: tests/live/test_preflight.py::test_closed_ports_are_reported
 
 wall-taken-back:
@@ -497,7 +497,7 @@ disk-not-empty:
 engine-settings-not-read:
   title: Docker's daemon.json is not valid JSON
   codes: [engine-settings-not-read]
-  means: swarmbook merges its settings into `/etc/docker/daemon.json`, but cannot parse the existing file on this node. The file was not changed.
+  means: swarmbook merges its settings into `/etc/docker/daemon.json`, but leaves an invalid file unchanged.
   fix: |
     Log in with `swarmbook ssh NODE`, and correct or move the file.
   test: tests/live/test_hardship.py::test_an_invalid_daemon_json_is_refused_and_left_unchanged
@@ -513,7 +513,7 @@ engine-does-not-start:
 engine-stopped:
   title: Docker is not running on a node
   codes: [engine-stopped]
-  means: The machine is reachable, but Docker was stopped or has crashed. The node's swarm manager, Consul agent and Galera member are also down. The other nodes keep working as long as they form a majority.
+  means: Docker was stopped or has crashed, so all of the node's services are down. A majority of nodes keeps working.
   fix: |
     Run `swarmbook run PARAMS --from 03` to start Docker and wait for the node's services. If Docker stops again, read its log with `swarmbook ssh NODE journalctl -u docker -n 50`.
   test: tests/live/test_by_hand.py::test_the_break_it_exercise_is_detected_and_repaired
@@ -530,7 +530,7 @@ images-do-not-fit:
   title: A node's disk is full
   codes: [disk-full, image-not-taken]
   foreign: ['no space left on device']
-  means: The file system that Docker writes to, usually `/var/lib/docker`, is full or nearly full.
+  means: Docker's file system, usually `/var/lib/docker`, is full or nearly full.
   fix: |
     Check the free space with `swarmbook ssh NODE df -h /var/lib/docker`. Free some space, for example with `docker image prune` on the node, or give the node a larger disk.
   test: tests/live/test_hardship.py::test_a_full_disk_is_reported_for_the_affected_node
@@ -558,7 +558,7 @@ lab-port-taken:
   title: A lab machine's published port is in use
   codes: [lab-port-taken]
   foreign: ['port is already allocated', 'failed to bind (host )?port', 'Bind for [0-9.:]+ failed']
-  means: A lab machine keeps the same published ports across restarts, so that its addresses stay valid. Another program on the control host is now using one of those ports.
+  means: A lab machine keeps its ports across restarts, so that its addresses stay valid. Another local program has taken one.
   fix: |
     Find the program with `ss -ltnp` and stop it. Alternatively, recreate the machine with `swarmbook replace PARAMS NODE`, which requires a Synced member on another node.
   test: tests/unit/providers/lab/test_machines.py::test_a_port_conflict_is_retried_only_for_random_ports
@@ -568,7 +568,7 @@ member-port-taken:
   codes: [member-port-taken]
   means: Another program on the node is listening on `mariadb_port`, `endpoint_writer_port` or `endpoint_reader_port`. The service was not started.
   fix: |
-    Find the program with `swarmbook ssh NODE ss -lntp` and stop it, or choose a different port. If you do not need the port to be published, set its parameter to 0.
+    Find the program with `swarmbook ssh NODE ss -lntp` and stop it, or choose a different port. Port 0 publishes nothing.
   test: tests/live/test_hardship.py::test_a_database_port_in_use_is_reported_with_its_owner
 
 founding-failed:
@@ -576,13 +576,13 @@ founding-failed:
   codes: [founding-failed]
   means: An initialization script failed, or MariaDB could not start with the given settings. The incomplete data was moved aside, and no Galera cluster was created.
   fix: |
-    Fix the problem shown in the member's log lines in the error. Then run the command again to restart the bootstrap from the beginning.
+    Fix the problem in the quoted log. The next run bootstraps from the beginning.
   test: tests/live/test_canaries.py::test_secrets_are_masked_everywhere_and_found_without_masking
 
 member-down:
   title: A member is not running
   codes: [member-down]
-  means: Docker Engine is stopped on the member's node, the node is drained, the member's service was scaled down, or MariaDB exits right after starting. The other members keep working as long as they form a majority.
+  means: Docker Engine is stopped on the member's node, the node is drained, the member's service was scaled down, or MariaDB exits right after starting. A majority of members keeps working.
   fix: |
     Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS` to restart Docker and the member. This command does not overwrite the member's data with an empty database.
   test: tests/live/test_hardship.py::test_a_stopped_member_is_reported_and_started_again
@@ -590,9 +590,9 @@ member-down:
 members-differ:
   title: The members have different schemas or rows
   codes: [members-differ]
-  means: A table or other database object is not the same on all members. Typically, a statement was run with `wsrep_on=OFF`, or a schema change failed on one member under swarmbook 0.1.0.
+  means: Typically, a statement was run with `wsrep_on=OFF`, or a schema change failed on one member under swarmbook 0.1.0.
   fix: |
-    Compare the object on the members, and decide which version is correct. Save any rows that exist only on the incorrect member.
+    Decide which member's version is correct. Save any rows that exist only on the incorrect member.
 
     Then replace that member's data with a full state transfer, as `docs/divergence.md` describes, and run `swarmbook verify PARAMS --deep`.
   test: tests/live/test_divergence.py::test_verify_names_the_member_and_the_object_that_differ
@@ -600,9 +600,9 @@ members-differ:
 diverged-data:
   title: A member has set aside diverged data
   codes: [diverged-data]
-  means: A member had transactions that the cluster lacks, so it moved its data to a directory named `forked-TIME` and rejoined with a full state transfer. The cluster is consistent, but that directory may hold the only copy of acknowledged commits.
+  means: A member had transactions that the cluster lacks, so it moved its data to `forked-TIME` and rejoined with a full state transfer. The cluster is consistent, but that directory may hold the only copy of acknowledged commits.
   fix: |
-    Run `swarmbook verify PARAMS` to see the directory's node and path. Recover the transactions that you need, and remove the directory, as `docs/divergence.md` describes.
+    Locate the directory with `swarmbook verify PARAMS`. Recover the transactions that you need, and remove the directory, as `docs/divergence.md` describes.
   test: tests/live/test_divergence.py::test_a_diverged_data_directory_fails_verify_until_it_is_moved
 
 tables-not-replicated:
@@ -618,9 +618,9 @@ tables-not-replicated:
 events-not-running:
   title: A scheduled event runs on no member, or on several
   codes: [events-not-running]
-  means: With the HAProxy endpoint, events run only on the writer. An event stays disabled if swarmbook cannot tell whether you enabled it. The event may have been created under swarmbook 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. In a cluster without the endpoint, a state transfer can enable an event on a second member.
+  means: With the HAProxy endpoint, events run only on the writer. An event stays disabled if swarmbook cannot tell whether you enabled it. The event may have been created under swarmbook 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. Without the endpoint, a state transfer can enable an event on a second member.
   fix: |
-    Deploy the endpoint if you have not done so: `swarmbook run PARAMS --only 20`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
+    Deploy the endpoint: `swarmbook run PARAMS --only 20`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
   test: tests/live/test_schema_objects.py::test_an_event_with_an_unknown_status_fails_verify
 
 too-many-connections:
@@ -628,7 +628,7 @@ too-many-connections:
   codes: [too-many-connections]
   means: The member is healthy, but refuses new clients with error 1040. swarmbook does not fail over, because the same clients would use up the next member's connections.
   fix: |
-    Run `SHOW PROCESSLIST` as root on the member to find the clients, and reduce the size of their connection pools.
+    Run `SHOW PROCESSLIST` as root on the member to find the clients, and shrink their connection pools.
 
     Alternatively, raise `max_connections` in `mariadb_settings`, and run `swarmbook run PARAMS --only 07`.
   test: tests/live/test_schema_objects.py::test_a_writer_without_free_connections_shows_in_status
@@ -636,7 +636,7 @@ too-many-connections:
 writer-not-synced:
   title: The new writer is not Synced
   codes: [writer-not-synced]
-  means: Only a Synced member can become the writer. The member you chose is joining, is an SST donor, is disconnected, or did not catch up within 10 seconds. The writer has not changed.
+  means: The chosen member is joining, is an SST donor, is disconnected, or did not catch up within 10 seconds. The writer has not changed.
   fix: |
     Wait until `swarmbook status PARAMS` shows the member as Synced, or choose a different member.
   test: tests/live/test_endpoint.py::test_a_member_that_is_not_synced_does_not_become_the_writer
@@ -704,13 +704,13 @@ switchover-blocked:
   codes: [switchover-blocked]
   means: An administrator's session is changing data or holds a table lock, so the writer could not become read-only. swarmbook does not end such a session while the writer can still commit. The writer has not changed.
   fix: |
-    Wait until the session that the error names has finished, or end it with `KILL ID` on the writer. Then repeat the switchover.
+    Wait for the named session, or end it with `KILL ID` on the writer.
   test: tests/live/test_stalls.py::test_a_blocked_switchover_is_withdrawn
 
 no-writer:
   title: The cluster has no writer to switch from
   codes: [no-writer]
-  means: No member currently reports that it is the writer. If the writer has just failed, the other members elect a new writer within seconds. Alternatively, the writer is still running, but its agent has stopped. The agent then restarts automatically, without an election. A standby cluster never has a writer.
+  means: If the writer has just failed, another is elected within seconds. If only its agent has stopped, the agent restarts without an election. A standby cluster never has a writer.
   fix: |
     Check `swarmbook status PARAMS` and repeat the command. If there is still no writer, read the agent's log with `swarmbook logs PARAMS NODE`. To force an election, restart the old writer's container.
   test: tests/live/test_endpoint.py::test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer
@@ -720,7 +720,7 @@ no-writer:
 restic-not-here:
   title: Backups require restic on the control host
   codes: [restic-not-here]
-  means: swarmbook uses restic to encrypt and store backups, but restic is not installed on the control host.
+  means: restic, which encrypts and stores the backups, is not installed.
   fix: |
     Install restic 0.14 or later, for example with `sudo apt-get install restic`.
   test: tests/live/test_backup.py::test_backup_is_refused_without_machines_or_without_restic
@@ -736,9 +736,9 @@ backup-failed:
 repository-not-there:
   title: The backup repository was not found
   codes: [repository-not-there]
-  means: The location in `backup_repository` is unreachable or contains no restic repository. A repository does not exist until you take the first backup.
+  means: The location in `backup_repository` is unreachable or contains no restic repository. The first backup creates the repository.
   fix: |
-    Correct `backup_repository`, or mount or start the storage that it refers to. The default is `backups/CLUSTER` in the project directory.
+    Correct `backup_repository`, or mount or start its storage. The default is `backups/CLUSTER` in the project directory.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 repository-locked:
@@ -754,7 +754,7 @@ repository-password:
   codes: [repository-password]
   means: A repository cannot be read without its password. A generated password is stored in the cluster directory, which `swarmbook cancel` deletes.
   fix: |
-    Save the correct password in a file with mode 0600 and set `backup_password: file:PATH`. If the password is lost, the existing backups cannot be recovered. In that case, choose a new `backup_repository`.
+    Save the correct password in a file with mode 0600 and set `backup_password: file:PATH`. If the password is lost, the backups cannot be recovered, so choose a new `backup_repository`.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 repository-failed:
@@ -770,7 +770,7 @@ standby-of-nothing:
   codes: [standby-of-nothing]
   means: "`standby_of` is empty, or the source cluster is not set up for replication. The source must have been built from this project directory."
   fix: |
-    Set `standby_of` to the source cluster's parameter file. In that file, set `mariadb_binlog_days`, `mariadb_port` and `with_endpoint: true`. Then apply the changes with `swarmbook run SOURCE_PARAMS`.
+    Set `standby_of` to the source cluster's parameter file. In that file, set `mariadb_binlog_days`, `mariadb_port` and `with_endpoint: true`. Then run `swarmbook run SOURCE_PARAMS`.
   test: tests/live/test_standby.py::test_standby_is_refused_without_a_usable_source_or_backup
 
 standby-not-seeded:
@@ -786,9 +786,9 @@ standby-cannot-read:
   codes: [standby-cannot-read]
   means: The source cluster is unreachable, rejects the standby's login, or has purged binary logs that the standby needs. The first step of notebook 28 shows the replication error.
   fix: |
-    Check the source with `swarmbook status SOURCE_PARAMS`, then go through this list:
+    Check the source with `swarmbook status SOURCE_PARAMS`:
 
-    - The standby's nodes must be able to reach `mariadb_port` on the source's nodes. If the source has a firewall, add the standby's network to `mariadb_clients` in the source's parameter file.
+    - The standby's nodes must reach `mariadb_port` on the source's nodes. If the source has a firewall, add the standby's network to the source's `mariadb_clients`.
     - If the error is "Could not find GTID state requested", the standby was disconnected for longer than `mariadb_binlog_days`. Restore a new backup of the source on the standby, then run `swarmbook standby PARAMS`.
     - If the error mentions a "new history", the source was restored or lost commits. See `swarmbook explain standby-diverged`.
     - If the source's CA was rotated, run `swarmbook standby PARAMS`.
@@ -798,9 +798,9 @@ standby-cannot-read:
 standby-diverged:
   title: The standby's source was restored or lost commits
   codes: [standby-diverged]
-  means: The source cluster was restored, was rebuilt, or lost commits in a recovery. The standby may have transactions that the source has discarded, so it has stopped replicating. It still serves reads.
+  means: After a restore, rebuild or forced recovery of the source, the standby may have transactions that the source has discarded, so it has stopped replicating. It still serves reads.
   fix: |
-    The standby may hold the only copy of the discarded transactions, so first save any data that you need from it.
+    The standby may hold the only copy of the discarded transactions, so first save the data that you need.
 
     Then run `swarmbook backup SOURCE_PARAMS`, and restore that new backup on the standby, as `docs/standby.md` describes.
   test: tests/unit/phases/test_standby.py::test_a_source_with_a_new_history_is_refused
@@ -824,9 +824,9 @@ snapshot-unknown:
 snapshot-of-another:
   title: The snapshot belongs to a different cluster
   codes: [snapshot-of-another]
-  means: The snapshot comes from a cluster whose `cluster` or `mariadb_cluster_name` parameter differs from yours. Nothing was changed.
+  means: The snapshot's `cluster` or `mariadb_cluster_name` differs from yours. Nothing was changed.
   fix: |
-    To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`. If this error occurred while you were enabling scheduled backups, set `backup_repository` to a repository that no other cluster uses.
+    To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`. For scheduled backups, set `backup_repository` to a repository that no other cluster uses.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 snapshot-of-another-series:
@@ -858,7 +858,7 @@ moment-behind-gap:
   codes: [moment-behind-gap]
   means: Some transactions between the preceding backup and the requested time cannot be replayed. They were never archived, were received while this cluster was a standby, or were discarded in a recovery. Nothing was changed.
   fix: |
-    Restore to a point before the gap. If a backup was taken after the gap, you can also restore to a point after that backup. Then take a new backup with `swarmbook backup PARAMS`. To prevent gaps, archive binary logs before they expire (`mariadb_binlog_days`).
+    Restore to a point before the gap, or after a later backup. Then take a new backup with `swarmbook backup PARAMS`. To prevent gaps, archive binary logs before they expire (`mariadb_binlog_days`).
   test: tests/live/test_backup.py::test_an_unreachable_point_in_time_is_refused_without_changes
 
 restore-no-room:
@@ -872,7 +872,7 @@ restore-no-room:
 interrupted:
   title: The run was interrupted
   codes: [interrupted]
-  means: Ctrl-C or a signal stopped the run. The current step was aborted.
+  means: Ctrl-C or a signal aborted the current step.
   fix: |
-    Repeat the command to continue from the cluster's current state. You can also use `swarmbook run --resume RUN_DIRECTORY`.
+    Repeat the command to continue from the cluster's current state, or use `swarmbook run --resume RUN_DIRECTORY`.
   test: tests/live/test_hardship.py::test_an_interrupted_run_records_where_it_stopped
