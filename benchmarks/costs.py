@@ -17,7 +17,7 @@ from typing import Any
 from benchmarks.sampler import Sample
 from swarmbook.base.calls import Call, Kind
 from swarmbook.base.markup import Markup, tag
-from swarmbook.base.text import by_number, truncate
+from swarmbook.base.text import natural_sort_key, truncate
 from swarmbook.model.phases import step_title
 from swarmbook.model.record import Record
 from swarmbook.render.drawing import busy, merge_spans, picture, text_at
@@ -170,7 +170,7 @@ def _cost(what: str, begin: float, end: float, counted: Measurements) -> Cost:
             counted.machines.get(host, ()),
             host_calls[host],
         )
-        for host in sorted({*host_calls, *counted.machines}, key=by_number)
+        for host in sorted({*host_calls, *counted.machines}, key=natural_sort_key)
     }
     return Cost(what, work(end - begin, counted.samples, calls), hosts)
 

@@ -186,7 +186,7 @@ class BaselineCluster:
 
 
 @contextlib.contextmanager
-def a_floor(nodes: int) -> Iterator[BaselineCluster]:
+def baseline_cluster(nodes: int) -> Iterator[BaselineCluster]:
     """Yield a :class:`BaselineCluster`, and always remove its machines afterwards."""
     floor = BaselineCluster(nodes)
     try:
@@ -197,7 +197,7 @@ def a_floor(nodes: int) -> Iterator[BaselineCluster]:
 
 def measure(nodes: int) -> Mapping[str, float]:
     """Build the cluster once, and return the seconds of each stage, in order."""
-    with a_floor(nodes) as floor:
+    with baseline_cluster(nodes) as floor:
         took = {}
         for part in (floor.boot, floor.images, floor.swarm, floor.registry, floor.database):
             began = time.monotonic()

@@ -58,7 +58,7 @@ class IdleScheduler(scheduler.Scheduler):
     def _position(self) -> BinlogPosition:
         return BinlogPosition(True, _HISTORY, "7-7", 1, now=int(time.time()))
 
-    def _anyone_busy(self) -> bool:
+    def _any_scheduler_busy(self) -> bool:
         return False
 
 

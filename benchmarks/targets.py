@@ -46,7 +46,7 @@ class Target:
         return "not measured" if self.met is None else "met" if self.met else "missed"
 
 
-def obstacle(wall_s: float, least_s: float, most_s: float) -> str:
+def describe_bottleneck(wall_s: float, least_s: float, most_s: float) -> str:
     """Describe the bottleneck of a run that missed its target; empty if it met the target.
 
     Args:
@@ -96,7 +96,7 @@ def _cold_start(run: Measured | None) -> Target:
     what, expected = "3 nodes without images (make prune bench)", f"at most {COLD_S:.0f} s"
     if run is None:
         return Target(what, expected, "", None)
-    why = obstacle(run.wall_seconds, run.bound_seconds, COLD_S)
+    why = describe_bottleneck(run.wall_seconds, run.bound_seconds, COLD_S)
     if why:
         why += f"; notebook 01, which builds the images, takes {next(iter(run.phases.values())):.1f} s"
     return Target(what, expected, f"{run.wall_seconds:.1f} s", not why, why)
@@ -108,12 +108,15 @@ def _three_nodes(size: Size | None) -> list[Target]:
     if size is None:
         return [Target(*first, "", None), Target(*floor, "", None)]
     wall, least = size.fresh.wall_seconds, size.fresh.bound_seconds
-    results = [Target(*first, f"{wall:.1f} s", wall <= THREE_NODES_S, obstacle(wall, least, THREE_NODES_S))]
+    results = [Target(*first, f"{wall:.1f} s", wall <= THREE_NODES_S, describe_bottleneck(wall, least, THREE_NODES_S))]
     if not size.floor_walls:
         return [*results, Target(*floor, "", None)]
     raw = statistics.median(size.floor_walls)
     limit = TO_FLOOR * raw
-    return [*results, Target(*floor, f"{wall / raw:.2f} ({raw:.1f} s)", wall <= limit, obstacle(wall, least, limit))]
+    return [
+        *results,
+        Target(*floor, f"{wall / raw:.2f} ({raw:.1f} s)", wall <= limit, describe_bottleneck(wall, least, limit)),
+    ]
 
 
 def _larger_lab(nodes: int, times: float, by_nodes: Mapping[int, Size]) -> Target:
@@ -123,13 +126,13 @@ def _larger_lab(nodes: int, times: float, by_nodes: Mapping[int, Size]) -> Targe
     three, run = by_nodes[3].fresh.wall_seconds, by_nodes[nodes].fresh
     wall, limit = run.wall_seconds, times * three
     actual = f"{wall / three:.2f} times ({wall:.1f} s)"
-    return Target(what, expected, actual, wall <= limit, obstacle(wall, run.bound_seconds, limit))
+    return Target(what, expected, actual, wall <= limit, describe_bottleneck(wall, run.bound_seconds, limit))
 
 
 def _second_run(size: Size) -> Target:
     run, limit = size.again, SECOND_RUN_S.get(size.nodes, float("inf"))
     expected = "0 changes" if limit == float("inf") else f"at most {limit:g} s, 0 changes"
-    why = obstacle(run.wall_seconds, run.bound_seconds, limit)
+    why = describe_bottleneck(run.wall_seconds, run.bound_seconds, limit)
     if why and size.empty_walls:
         why += f"; the notebooks without any step take {statistics.median(size.empty_walls):.1f} s"
     return Target(

@@ -15,7 +15,7 @@ while sleep 1; do mariadb --ssl -h "$$DB_HOST" -u "$$DB_NAME" "$$DB_NAME" -e 'RE
 
 @dataclass(frozen=True)
 class State:
-    """What exists of the application."""
+    """The observed state of the application."""
 
     version: str  # the label on its service; empty if there is no service
     running: bool

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.files import read_settled
+from swarmbook.base.files import read_when_saved
 from swarmbook.base.hints import use_file, use_provider
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import register_references
@@ -223,7 +223,7 @@ def _commands(notebook: Path, params: Params, file: str) -> list[str]:
     if not notebook.is_file():
         return []
     try:
-        cells = json.loads(read_settled(notebook))["cells"]
+        cells = json.loads(read_when_saved(notebook))["cells"]
     except (OSError, ValueError, LookupError):  # the commands are optional, so do not fail
         return []
     text = "\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")

@@ -40,7 +40,7 @@ def busy(cores: int) -> Iterator[None]:
         load.wait()
 
 
-def round_of(nodes: int, managers: int) -> tuple[float | None, str]:
+def time_one_build(nodes: int, managers: int) -> tuple[float | None, str]:
     """Build and remove one lab, and return the seconds or the reason for the failure."""
     with new_lab(nodes) as lab:
         given = yaml.safe_load(lab.params.read_text("utf-8"))
@@ -65,7 +65,7 @@ def main(arguments: Sequence[str]) -> int:
     try:
         with busy(options.busy):
             for number in range(1, options.runs + 1):
-                seconds, reason = round_of(options.nodes, managers)
+                seconds, reason = time_one_build(options.nodes, managers)
                 if seconds is None:
                     failed += 1
                     print(reason, file=sys.stderr)

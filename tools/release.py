@@ -152,7 +152,7 @@ def index(dist: Path, folder: Path) -> Iterator[tuple[str, list[str]]]:
         server.shutdown()
 
 
-def try_out(dist: Path, version: str, workspace: Path) -> None:
+def check_installation(dist: Path, version: str, workspace: Path) -> None:
     """Install the release from an index as users do, and check its version.
 
     Raises:
@@ -210,7 +210,7 @@ def release(root: Path, requested: str, named_key: str) -> str:
             run("git", "commit", "--quiet", "--all", "--message", f"Release {version}", cwd=tree)
             commit = run("git", "rev-parse", "HEAD", cwd=tree)
             build(tree, dist, version, root)
-            try_out(dist, version, workspace)
+            check_installation(dist, version, workspace)
         finally:
             git("worktree", "remove", "--force", str(tree))
         sign(dist, key)

@@ -145,7 +145,7 @@ class Session:
         return Run(result.folder, result.exit_code)
 
     @cached_property
-    def _own(self) -> dict[str, OwnNotebook]:
+    def _user_notebooks(self) -> dict[str, OwnNotebook]:
         return {number: own_notebook(number) for number in self.numbers if number not in PHASES}
 
     @cached_property
@@ -157,13 +157,15 @@ class Session:
         from swarmbook.record.signing import Signing
 
         approvers = approvers_file(cluster.root)
-        if approvers is None or (self.checks_only and not any(each.unknown_cells for each in self._own.values())):
+        if approvers is None or (
+            self.checks_only and not any(each.unknown_cells for each in self._user_notebooks.values())
+        ):
             return
         reason = missing_approval(self.plan_file, self.plan, Signing(cluster, self.signing_key), approvers)
         if not reason:
             return
         file, first, digest = self.plan_file, "", ""
-        if file is None and self._own:  # planning would execute a runbook's cells
+        if file is None and self._user_notebooks:  # planning would execute a runbook's cells
             file, first = Path("plan.json"), "repeat the command as swarmbook plan, with --out plan.json; "
         elif file is None:  # most commands have no other way to save their plan
             plan = planned(self.params, self.numbers, cluster)
@@ -181,7 +183,7 @@ class Session:
     def _describe_target(self) -> str:
         if not self._standalone:
             return f"cluster {self.params.cluster}, {many(len(self.params.nodes), 'node')}"
-        hosts = [] if all(each.plain for each in self._own.values()) else host_names(self.params)
+        hosts = [] if all(each.plain for each in self._user_notebooks.values()) else host_names(self.params)
         return self.params.cluster + (f", {many(len(hosts), 'host')}" if hosts else "")
 
     @property
@@ -191,12 +193,12 @@ class Session:
     def _chapter(self, number: str, cluster: Cluster) -> Chapter:
         from swarmbook.model.results import Chapter
 
-        own = list(self._own.values())
+        own = list(self._user_notebooks.values())
         values = stored_values(self.params, own, defaults=not self._standalone) | {"confirm": ""}
         if number in PHASES:
             chapter = Chapter(notebook_path(number, cluster.root), values, number, PHASES[number].name)
         else:
-            notebook = self._own[number]
+            notebook = self._user_notebooks[number]
             chapter = Chapter.of(notebook, values)
             if not chapter.name and [each.path.stem for each in own].count(notebook.path.stem) > 1:
                 chapter = replace(chapter, number=f"{chapter.number}-{own.index(notebook) + 1}")
@@ -233,10 +235,10 @@ class Session:
                 say(f"\n{CheckTable(checks)}")
         elif result.exit_code == 0 and phase_of(self.numbers[-1]).database_available and cluster.exists():
             from swarmbook.book.book import Book
-            from swarmbook.diagnosis.status import how_to_reach
+            from swarmbook.diagnosis.status import connection_instructions
 
             with Book("", self.params) as book:
-                say("\nHow to connect:\n" + how_to_reach(book))
+                say("\nHow to connect:\n" + connection_instructions(book))
 
     def _execute(
         self,
@@ -250,14 +252,14 @@ class Session:
         from swarmbook.record.runs import new_folder
         from swarmbook.record.signing import Signing
         from swarmbook.runner.console import Console
-        from swarmbook.runner.run import run_chapters
+        from swarmbook.runner.run import run_notebooks
 
         signing = Signing(cluster, self.signing_key)
         console = Console(io.StringIO() if self.quiet else sys.stderr if self.as_json else sys.stdout, quiet=self.quiet)
         like_papermill = (
             self._standalone
             and "cluster" not in self.params.model_fields_set
-            and all(n.plain for n in self._own.values())
+            and all(n.plain for n in self._user_notebooks.values())
         )
         with cluster.lock(self.what):
             folder = new_folder(cluster.root / "runs" / self.params.cluster)
@@ -273,7 +275,7 @@ class Session:
             console.line(f"{self.what}: {self._describe_target()}, run {os.path.relpath(folder)}{resumes}")
             if plan is not None and not plan.partial:
                 console.line(f"applying the plan {plan.digest}: {summary(plan)}")
-            result = run_chapters(
+            result = run_notebooks(
                 chapters,
                 folder,
                 env=env,
@@ -311,8 +313,8 @@ def needs_approval(params: Params, numbers: Sequence[str]) -> bool:
 
         if costs_money(params):
             return True
-    # Planning executes a user's notebook, so only one that may destroy is planned. A step that this misses still
-    # refuses.
+    # Planning executes a user's notebook, so only notebooks that appear destructive are planned. A destructive step in
+    # any other notebook still requires confirmation when it runs.
     own = any(
         own_notebook(number).mentions(r"destructive|\bWord\b|swarmbook\.phases")
         for number in numbers
@@ -356,7 +358,7 @@ def _log_collector(params: Params, folder: Path, console: Console) -> OnFailure:
     return ask
 
 
-def _referring_to(cluster: Cluster) -> list[str]:
+def _files_using_secrets_of(cluster: Cluster) -> list[str]:
     """List the project's parameter files that read a secret from the cluster's directory, as a standby may."""
     reference = re.compile(rf"^[^#\n]*file:\S*clusters/{re.escape(cluster.name)}/", re.MULTILINE)
     files = sorted(file for file in (cluster.root / "params").glob("*.y*ml") if file.is_file())
@@ -387,7 +389,7 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
         initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())
     if phase_of(numbers[-1]).kind is not Kind.TAKE_AWAY:
         cluster.refuse_missing_secrets()
-    if PhaseId.CANCEL in numbers and (files := _referring_to(cluster)):
+    if PhaseId.CANCEL in numbers and (files := _files_using_secrets_of(cluster)):
         say(
             f"warning: files in {cluster.folder} will be deleted, but are used by {', '.join(files)}. "
             "Copy them elsewhere and update those parameters first.",

@@ -8,7 +8,7 @@ __all__ = ["Code"]
 
 
 class Code(str, Enum):
-    """What went wrong, as data.
+    """Stable error codes.
 
     The first group is what each class of error carries by default (:mod:`swarmbook.base.errors`); the others are given
     where an error is raised (``code=Code.DISK_NOT_EMPTY``). A misspelt one is refused by mypy, and when the error is

@@ -248,7 +248,7 @@ recovery-undecided:
     If a member cannot report its position, a power failure may have damaged its data. Check `docker logs` on its node. If the log shows a temporary problem, such as a lack of memory, kill the member's container. Its replacement reads the position again.
 
     A member with an unknown position may have commits that the others lack. Copy its data directory before you choose a different member, because a full state transfer (SST) will replace its data.
-  test: tests/live/test_recovery.py::test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside
+  test: tests/live/test_recovery.py::test_a_member_sets_aside_commits_that_a_forced_recovery_discarded
 
 drill-needs-lab:
   title: Drills and challenges run only on lab clusters
@@ -442,7 +442,7 @@ image-self-test-failed:
   means: This Consul release rejected swarmbook's configuration, or gave an unexpected response to the request that the error names. The image was not deployed.
   fix: |
     Set `consul_version` to another release. For a new cluster, you can instead set `consul_source: debian` to use the tested but unmaintained Consul 1.8.7.
-  test: tests/live/test_image_self_tests.py::test_a_changed_reply_stops_the_run_before_anything_is_ordered
+  test: tests/live/test_image_self_tests.py::test_an_unexpected_consul_response_stops_the_run_before_ordering
 
 clocks-differ:
   title: A node's clock is wrong

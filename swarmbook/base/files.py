@@ -26,7 +26,7 @@ def is_private(folder: Path) -> bool:
     return stat.st_uid == os.getuid() and not stat.st_mode & 0o022
 
 
-def read_settled(path: Path) -> str:
+def read_when_saved(path: Path) -> str:
     """Read a JSON file that an editor may be saving.
 
     Jupyter truncates a notebook before writing it, so a concurrent read can find it incomplete. After 2 s, the text is

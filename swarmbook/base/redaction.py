@@ -200,7 +200,7 @@ class Finder:
             done = end
         return ("".join([*parts, text[done:at]]), text[at:]) if parts or at < len(text) else (text, "")
 
-    def open_end(self, text: str) -> int:
+    def partial_match_length(self, text: str) -> int:
         """Return the length of the longest suffix that could be the start of a match."""
         if not self._sorted:
             self._sorted = sorted(self._needles)

@@ -244,7 +244,7 @@ class StreamMask:
             if finder is None:
                 self._buffer = ""
                 return text
-            shown, self._buffer = finder.cut(text, finder.open_end(text), _structure)
+            shown, self._buffer = finder.cut(text, finder.partial_match_length(text), _structure)
             return shown
 
     def flush(self) -> str:

@@ -38,7 +38,7 @@ def format_hosts(hosts: Iterable[str]) -> str:
         ('sw1, sw2, sw3', 'db8.example to db11.example, web')
     """
     runs: list[list[str]] = []
-    for host in sorted(set(hosts), key=by_number):
+    for host in sorted(set(hosts), key=natural_sort_key):
         if runs and host == _successor(runs[-1][-1]):
             runs[-1].append(host)
         else:
@@ -46,7 +46,7 @@ def format_hosts(hosts: Iterable[str]) -> str:
     return ", ".join(f"{run[0]} to {run[-1]}" if len(run) > 3 else ", ".join(run) for run in runs)
 
 
-def by_number(name: str) -> list[str | int]:
+def natural_sort_key(name: str) -> list[str | int]:
     """Return a natural sort key, so that ``sw10`` comes after ``sw9``."""
     return [int(part) if at % 2 else part for at, part in enumerate(re.split("([0-9]+)", name))]
 

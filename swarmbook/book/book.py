@@ -211,7 +211,7 @@ class Book:
         return fan_out(self.engine, {name: name for name in self.ready(names)}, HOSTS_AT_ONCE)
 
     def grants(self, word: str, things: list[str]) -> bool:
-        """Tell whether the word was typed into the notebook's prompt for exactly these items.
+        """Tell whether the user has typed the confirmation word for exactly these items.
 
         If it was not, show the prompt in an interactive notebook. Each confirmation can be used once.
 
@@ -338,7 +338,7 @@ class Book:
         return self.cluster.secret(f"notebook-{name}", getattr(self.params, name))
 
     def plans(self, step: Any) -> StepResult | None:
-        """Return None, so that a step runs. While a plan is made, the book plans the step and returns its result."""
+        """Return None, which lets the step run. ``PlannedBook`` overrides this to plan the step instead."""
         return None
 
     def __enter__(self) -> Book:

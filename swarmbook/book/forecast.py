@@ -54,7 +54,7 @@ class PlannedBook(Book):
         self.observing = self.incomplete = False
 
     def plans(self, step: Step[Any, Any] | None) -> StepResult:
-        """Plan a step that a user's cell calls, and return an empty result. None stands for a step that only checks."""
+        """Plan a user's step instead of running it, and return an empty result. ``step`` is None for a check."""
         if step is not None:
             if self.notebook and any((each.phase, each.step) == (self.phase, step.name) for each in self.ahead.steps):
                 raise self.notebook.mistake(f"two steps are named {step.name}", next="give each step its own name")

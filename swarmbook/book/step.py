@@ -329,13 +329,13 @@ class _Execution:
             if commands:
                 table = Table(["step"], [["stopped: " + error.what]])
                 display(StepResult((), table, commands, len(self._book.params.nodes), 0.0, stopped=True))
-            self._account_for_orders(failed=True)
+            self._report_machine_costs(failed=True)
         if raw is not None:
             assert error is not None
             raise error from raw
 
-    def _account_for_orders(self, *, failed: bool) -> None:
-        """State the cost of new machines after a failure, until the database serves. A run does this at its end."""
+    def _report_machine_costs(self, *, failed: bool) -> None:
+        """After a failure outside a run, print the cost of the new machines, unless the database is serving."""
         book = self._book
         if RunFolder.of_this_process() is not None:
             return
@@ -365,7 +365,7 @@ class _Execution:
         seconds = time.monotonic() - self._started
         picture = timeline(with_control_host([(0.0, seconds)], work), "Timeline of this step") if work else ""
         result = StepResult(tuple(changes), shown, commands, hosts, seconds, looked, picture, traces=traces, said=said)
-        self._account_for_orders(failed=bool(result.failed))
+        self._report_machine_costs(failed=bool(result.failed))
         if result.failed:
             display(result)
             assert isinstance(shown, CheckTable)

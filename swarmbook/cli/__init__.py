@@ -21,7 +21,7 @@ from swarmbook.base.process import handle_signals
 from swarmbook.base.terminal import say
 from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.model.rundir import home
-from swarmbook.runner.forks import start_ahead
+from swarmbook.runner.forks import prestart_server
 
 __all__ = ["main"]
 
@@ -69,8 +69,8 @@ _SYNONYMS = {
     **dict.fromkeys(("apply", "build", "create", "deploy", "up"), "'run'"),
 }
 
-#: The commands that always run notebooks. Their kernel parent process is started early, so that its imports overlap
-#: with theirs.
+#: The commands that always run notebooks. They start the fork server early, so that both processes import their modules
+#: in parallel.
 _NOTEBOOK_COMMANDS = ("rebuild", "replace", "restore", "run", "scale", "verify")
 
 
@@ -110,7 +110,7 @@ class _Group(click.Group):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Find the command. If it will need notebook kernels, start their parent process first."""
         if args[0] in _NOTEBOOK_COMMANDS and not ctx.resilient_parsing and not {"-h", "--help"} & set(args):
-            start_ahead(preload=not any(word.endswith(".ipynb") for word in args))
+            prestart_server(preload=not any(word.endswith(".ipynb") for word in args))
         if args[0] in _SYNONYMS and not ctx.resilient_parsing:
             ctx.fail(f"No such command {args[0]!r}. Did you mean {_SYNONYMS[args[0]]}?")
         return super().resolve_command(ctx, args)

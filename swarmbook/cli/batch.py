@@ -89,7 +89,7 @@ def batch(
             plans = {}
             for name, (_, params) in clusters.items():
                 try:
-                    plans.update(_to_approve(params, only))
+                    plans.update(_plan_needing_approval(params, only))
                 except SwarmbookError as error:  # one unreachable cluster must not stop the others
                     refused[name] = Outcome(name, error.exit_code, 0.1, err=f"{type(error).__name__}: {error}")
             for name, refusal in _collect_approvals(plans, each=each, yes=yes, digests=digests, err=as_json).items():
@@ -145,7 +145,7 @@ def _load_files(
     return clusters
 
 
-def _to_approve(params: Params, only: tuple[str, ...] | None) -> dict[str, Plan]:
+def _plan_needing_approval(params: Params, only: tuple[str, ...] | None) -> dict[str, Plan]:
     """Return a cluster's plan by its name if the plan needs approval; otherwise an empty mapping."""
     numbers = selected(params, None, None, only) if only is not None else default_notebooks(params)
     if not needs_approval(params, numbers):

@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from swarmbook.api.results import Run
 
 __all__ = [
-    "can_leave_out",
     "example",
     "finish",
     "given_option",
@@ -35,6 +34,7 @@ __all__ = [
     "with_json",
     "with_named_cluster",
     "with_parameters",
+    "with_skip_nodes_option",
     "without_option",
 ]
 
@@ -117,7 +117,7 @@ def require_machines(params: Params, verb: str) -> None:
         )
 
 
-def can_leave_out(command: Callable[..., Any]) -> Callable[..., Any]:
+def with_skip_nodes_option(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add ``--without`` to a command that has parameters."""
 
     @without_option

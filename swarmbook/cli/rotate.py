@@ -10,7 +10,6 @@ from swarmbook.api.selection import for_command
 from swarmbook.api.session import Session
 from swarmbook.base.errors import UsageError
 from swarmbook.cli.common import (
-    can_leave_out,
     example,
     finish,
     open_book,
@@ -18,6 +17,7 @@ from swarmbook.cli.common import (
     say,
     with_json,
     with_parameters,
+    with_skip_nodes_option,
 )
 from swarmbook.cli.run import approvals, record_options
 from swarmbook.model.phases import ROTATIONS
@@ -26,7 +26,7 @@ from swarmbook.params import Params
 
 @click.command(epilog=example("swarmbook rotate params/lab.yaml consul gossip-key"))
 @with_parameters
-@can_leave_out
+@with_skip_nodes_option
 @click.argument("what", nargs=-1, type=click.Choice(["all", *ROTATIONS]), metavar="WHAT...", required=True)
 @click.option(
     "--user",

@@ -22,7 +22,6 @@ from swarmbook.api.selection import (
 from swarmbook.api.session import Session
 from swarmbook.base.errors import ConfirmationMissing, SwarmbookError, UsageError
 from swarmbook.cli.common import (
-    can_leave_out,
     example,
     finish,
     given_option,
@@ -32,6 +31,7 @@ from swarmbook.cli.common import (
     screen,
     with_json,
     with_named_cluster,
+    with_skip_nodes_option,
     without_option,
 )
 from swarmbook.model.notebooks import Notebooks
@@ -172,7 +172,7 @@ def _stored_notebooks(plan_file: Path | None, resume: Path) -> list[str]:
 )
 @given_option
 @_with_target
-@can_leave_out
+@with_skip_nodes_option
 @_first
 @_last
 @only_option
@@ -273,7 +273,7 @@ def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_jso
 @click.command(epilog=example("swarmbook verify params/lab.yaml --quiet"))
 @given_option
 @_with_target
-@can_leave_out
+@with_skip_nodes_option
 @click.option("--deep", is_flag=True, help="Also compare the contents of all tables between the members.")
 @click.option("--production", is_flag=True, help="Also list the unmet requirements for production, with their fixes.")
 @click.option("-q", "--quiet", is_flag=True, help="Print only a one-line summary.")
@@ -337,7 +337,7 @@ def _removal_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 @click.command(epilog=example("swarmbook destroy params/lab.yaml"))
 @with_named_cluster
-@can_leave_out
+@with_skip_nodes_option
 @approvals
 @record_options
 @with_json

@@ -77,7 +77,7 @@ def shipped() -> dict[str, Path]:
 
 def has_only_runbooks(folder: Path) -> bool:
     """Tell whether ``init --runbooks`` created a project."""
-    return (folder / MARK).exists() and "params/servers.yaml" in _read_mark(folder)[1]
+    return (folder / MARK).exists() and "params/servers.yaml" in _read_project_version(folder)[1]
 
 
 def _files_for(folder: Path, runbooks: bool = False) -> dict[str, Path]:
@@ -92,7 +92,7 @@ def _hash(path: str, data: bytes) -> str:
     return hashlib.sha256("\n".join(_text(path, data)).encode()).hexdigest()
 
 
-def _read_mark(folder: Path) -> tuple[str, dict[str, str]]:
+def _read_project_version(folder: Path) -> tuple[str, dict[str, str]]:
     """Read a project's recorded version, and each file's original hash."""
     try:
         data = json.loads((folder / MARK).read_text(encoding="utf-8"))
@@ -117,7 +117,7 @@ def _read_mark(folder: Path) -> tuple[str, dict[str, str]]:
         ) from None
 
 
-def _save_mark(folder: Path, version: str, files: Mapping[str, str]) -> None:
+def _save_project_version(folder: Path, version: str, files: Mapping[str, str]) -> None:
     write_atomic(folder / MARK, json.dumps({"version": version, "files": files}, indent=2) + "\n")
 
 
@@ -132,7 +132,7 @@ def copy_to(folder: Path, *, runbooks: bool = False) -> list[str]:
     """
     files = _files_for(folder, runbooks)
     existing = [path for path in files if (folder / path).exists()]
-    version, original = _read_mark(folder) if (folder / MARK).exists() else (__version__, {})
+    version, original = _read_project_version(folder) if (folder / MARK).exists() else (__version__, {})
     current = {path: _hash(path, source.read_bytes()) for path, source in files.items()}
     foreign = [
         path for path in existing if path not in original and _hash(path, (folder / path).read_bytes()) != current[path]
@@ -152,7 +152,7 @@ def copy_to(folder: Path, *, runbooks: bool = False) -> list[str]:
             written.append(path)
     # An existing file keeps its original hash, so that the user's changes to it can still be detected.
     marks = {**current, **{path: original[path] for path in existing if path in original}}
-    _save_mark(folder, version, {**original, **marks})
+    _save_project_version(folder, version, {**original, **marks})
     return written
 
 
@@ -168,7 +168,7 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
         OutOfOrder: The folder is not a project.
         UsageError: The project is from a later version.
     """
-    version, original = _read_mark(folder)
+    version, original = _read_project_version(folder)
     if _numbers(version) > _numbers(__version__):
         raise UsageError(
             "the project is from a later version of swarmbook; nothing was changed",
@@ -204,7 +204,7 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
         else:
             del marks[path]
     # The recorded version is that of the oldest file, so that "changed since" stays true.
-    _save_mark(folder, __version__ if marks == current else version, marks)
+    _save_project_version(folder, __version__ if marks == current else version, marks)
     return written, removed, backup
 
 
@@ -239,7 +239,7 @@ def differences(folder: Path) -> list[Difference]:
     Raises:
         OutOfOrder: The folder is not a project.
     """
-    version, original = _read_mark(folder)
+    version, original = _read_project_version(folder)
     files = _files_for(folder)
     changed = []
     for path in sorted({*files, *original}):

@@ -10,7 +10,7 @@ from swarmbook.params import Params
 from swarmbook.state.pki import Purpose, Stage, remove_legacy_ca
 
 
-def alarm_days(params: Params) -> int:
+def expiry_alert_days(params: Params) -> int:
     """Return the remaining validity, in days, at which a certificate raises an alert. A run renews it earlier."""
     return min(14, params.certificate_renew_days // 2)
 
@@ -30,7 +30,7 @@ def cas_in_rotation(book: Book, *purposes: Purpose) -> tuple[Purpose, ...]:
 
 
 def replacements(purposes: Iterable[Purpose]) -> list[Change]:
-    """Plan the remaining stages of the rotations that :func:`rotating_cas` returned."""
+    """Plan the remaining stages of the rotations that :func:`cas_in_rotation` returned."""
     return [Change("cluster", Action.REPLACE_AUTHORITY, (purpose.value,)) for purpose in purposes]
 
 

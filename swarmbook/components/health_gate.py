@@ -71,7 +71,7 @@ def wait_until_healthy(book: Book, where: str) -> None:
     wait_for_agents(book, {name: api(book, name) for name in book.params.nodes if name in managers})
 
 
-def pass_gate(book: Book, before: str) -> None:
+def wait_at_health_gate(book: Book, before: str) -> None:
     """Wait until the cluster is healthy before the operation continues with the node named in ``before``.
 
     Raises:

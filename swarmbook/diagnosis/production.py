@@ -158,7 +158,7 @@ def _recent(facts: Facts, times: Sequence[datetime], limit: timedelta) -> Result
     return facts.now - max(times) <= limit, f"newest from {max(times).astimezone(timezone.utc):%Y-%m-%d %H:%M} UTC"
 
 
-def _receiving(facts: Facts, *kinds: str) -> Result:
+def _check_receivers(facts: Facts, *kinds: str) -> Result:
     receivers = (
         [name for name in facts.receivers if name in kinds] if facts.services(monitoring_stack(facts.params)) else []
     )
@@ -261,13 +261,13 @@ REQUIREMENTS = (
         "alerts",
         "alerts are sent to a person",
         f"set alert_email or alert_webhook; {_RUN}; then: swarmbook alerts PARAMS --test",
-        lambda facts: _receiving(facts, "email", "webhook"),
+        lambda facts: _check_receivers(facts, "email", "webhook"),
     ),
     Requirement(
         "heartbeat",
         "an outside service notices when alerting stops",
         f"set alert_heartbeat; {_RUN}",
-        lambda facts: _receiving(facts, "heartbeat"),
+        lambda facts: _check_receivers(facts, "heartbeat"),
     ),
     Requirement(
         "kit",

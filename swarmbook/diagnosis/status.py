@@ -211,7 +211,7 @@ def tunnel_command(cluster: Cluster, node: Node, ports: Iterable[int]) -> str:
     return f"ssh -F {shell_quoted(cluster.ssh_config)} -N {forwards} {node.name}"
 
 
-def how_to_reach(book: Book) -> str:
+def connection_instructions(book: Book) -> str:
     """Return the commands with which an operator can reach the cluster's services."""
     params, folder = book.params, book.cluster.folder
     node = book.cluster.nodes[0]

@@ -110,7 +110,7 @@ def export_files(engine: Engine, image: str) -> Generator[bytes, None, None]:
         yield from engine.client.api.export(container)
 
 
-def remove_readers(engine: Engine) -> list[str]:
+def remove_reader_containers(engine: Engine) -> list[str]:
     """Remove the containers left by a process that was killed while reading an image, and return their IDs.
 
     These containers keep the image's layers on disk.

@@ -15,14 +15,14 @@ from swarmbook.docker.images import (
     build_image,
     labelled_images,
     remove_image,
-    remove_readers,
+    remove_reader_containers,
     tag_image,
     untag_image,
 )
 from swarmbook.images.bases import Base, find_base
 from swarmbook.images.contents import PACKAGES, read_contents
 from swarmbook.images.labels import ARCHITECTURE, BASE, CONSUL_VERSION, LABEL, PREFIX, RECIPE
-from swarmbook.images.releases import build_of, consul_versions
+from swarmbook.images.releases import consul_versions, dockerfile_and_arguments
 from swarmbook.ssh.fleet import fan_out
 
 __all__ = ["LABEL", "Recipe", "ensure_image", "has_verified_image", "node_image", "rebuild_images", "remove_images"]
@@ -148,7 +148,7 @@ def node_image(engine: Engine) -> str | None:
 
 def remove_images(engine: Engine) -> list[str]:
     """Remove every image that this library has built, and the containers left from reading one; return their names."""
-    removed = [f"container {reader}" for reader in remove_readers(engine)]
+    removed = [f"container {reader}" for reader in remove_reader_containers(engine)]
     for image in labelled_images(engine, LABEL):
         remove_image(engine, image)
         removed += image.names
@@ -161,7 +161,7 @@ def _build_and_tag(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -
     labels = {LABEL: recipe.name, RECIPE: recipe.hash, BASE: base.reference}
     if recipe.architecture:
         labels[ARCHITECTURE] = recipe.architecture
-    dockerfile, arguments = build_of(recipe.name, recipe.source, recipe.version or recipe.current)
+    dockerfile, arguments = dockerfile_and_arguments(recipe.name, recipe.source, recipe.version or recipe.current)
     with doing("here", f"docker build -t {recipe.tag}") as report:
 
         def show(line: str) -> None:

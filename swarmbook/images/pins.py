@@ -70,7 +70,7 @@ def pinned_names(folder: Path) -> list[str]:
     return list(_read_pins(folder))
 
 
-def keeping_version(folder: Path, recipe: Recipe, engines: Iterable[Engine]) -> Recipe:
+def with_deployed_version(folder: Path, recipe: Recipe, engines: Iterable[Engine]) -> Recipe:
     """Return a recipe that keeps the Consul version of the cluster's current image.
 
     Other recipes are returned unchanged. ``engines`` is iterated only until an engine has the current image.

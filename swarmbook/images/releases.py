@@ -47,7 +47,7 @@ def licence_notice(source: str, version: str) -> str:
     )
 
 
-def build_of(name: str, source: str, version: str) -> tuple[str, dict[str, str]]:
+def dockerfile_and_arguments(name: str, source: str, version: str) -> tuple[str, dict[str, str]]:
     """Return an image's Dockerfile and its build arguments, apart from the base image.
 
     ``source`` and ``version`` are as in :func:`consul_versions`.

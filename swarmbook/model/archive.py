@@ -118,7 +118,7 @@ def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segmen
     source = tags.get("source", "")
     if source and not _SOURCE.fullmatch(source):
         raise ValueError(f"invalid domain and server: {source[:80]!r}")
-    # Version 0.1.0 wrote 1-5+9-9 where the numbers 6 to 8 logged nothing.
+    # Version 0.1.0 split the range around sequence numbers without log events: 1-5+9-9 means 1 to 9.
     spans = [_parse_span(each) for each in tags.get("numbers", "").split("+") if each]
     until, since = (
         datetime.fromtimestamp(int(tags[key]), timezone.utc) if key in tags else None for key in ("until", "since")
@@ -203,7 +203,7 @@ def index_text(index: Index) -> bytes:
     return "".join(f"{first} {last} {number}\n" for number, (first, last) in index.items()).encode()
 
 
-def number_at(index: Index, second: int) -> int | None:
+def last_seqno_before(index: Index, second: int) -> int | None:
     """Return the last transaction before a second, or None if no member recorded that second.
 
     If members disagree, the lowest number is returned, because a later transaction may be the mistake to undo.
@@ -212,7 +212,7 @@ def number_at(index: Index, second: int) -> int | None:
 
 
 def clocks_disagree(index: Index, second: int) -> bool:
-    """Tell whether one member recorded a transaction by this second, while another recorded an earlier one well after it.
+    """Tell whether the members' timestamps around this second contradict the order of the transactions.
 
     Example:
         >>> [clocks_disagree({5: (10, 30), 6: (20, 40)}, second) for second in (19, 20, 30, 31)]
@@ -226,11 +226,11 @@ def clocks_disagree(index: Index, second: int) -> bool:
     return False
 
 
-def span_in_words(source: str, span: Span) -> str:
+def describe_gtid_range(source: str, span: Span) -> str:
     """Name transactions by their GTIDs.
 
     Example:
-        >>> span_in_words("7-7", (6, 8)), span_in_words("7-7", (6, 6))
+        >>> describe_gtid_range("7-7", (6, 8)), describe_gtid_range("7-7", (6, 6))
         ('7-7-6 to 7-7-8', '7-7-6')
     """
     first, last = span

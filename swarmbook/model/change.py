@@ -44,7 +44,7 @@ class Action(str, Enum):
         return action
 
     # A user's own step
-    CUSTOM = "custom", "*details"  # the description
+    CUSTOM = "custom", "*details"  # details: the user's description of the change
     # 14 and 15: migrations and schema changes
     OVERWRITE = "overwrite", "*names"
     IMPORT_DUMP = "import-dump", "name label *databases"  # the label is the dump's SHA-256
@@ -58,7 +58,7 @@ class Action(str, Enum):
     TAKE_KEY = "take-key", "path"
     GENERATE_KEY = "generate-key"
     START_ENGINE_HERE = "start-engine-here"
-    CREATE = "create", "*details"  # the price, if any
+    CREATE = "create", "*details"  # details: the price, if any
     ADOPT = "adopt"
     ORDER = "order", "name *details"  # the kind of machine, and its price
     AWAIT_MACHINE = "await-machine"
@@ -161,8 +161,8 @@ class Action(str, Enum):
     # 24: monitoring
     AWAIT_WATCH = "await-watch"
     # 25: recovery
-    RECOVER = "recover", "position state transactions?"  # "living" or "stopped"; the number lost, or "UNKNOWN"
-    REJOIN = "rejoin", "transactions"  # the number that the member lacks, or "all"
+    RECOVER = "recover", "position state transactions?"  # "living" or "stopped"; lost transactions, or "UNKNOWN"
+    REJOIN = "rejoin", "transactions"  # the number of missing transactions, or "all"
     # 26: backup
     MAKE_REPOSITORY = "make-repository", "repository"
     BACKUP = "backup", "repository"
@@ -191,7 +191,7 @@ class Action(str, Enum):
     REMOVE_VOLUMES = "remove-volumes", "*names"
     REMOVE_DATA = "remove-data", "path"
     REMOVE_IMAGES = "remove-images", "*names"
-    SET_BACK_ENGINE = "set-back-engine", "state *paths"  # an EngineBefore, and the folders to empty
+    SET_BACK_ENGINE = "set-back-engine", "state *paths"  # an OriginalEngineState, and the folders to empty
     REMOVE_FILES = "remove-files", "*paths"
     REMOVE_PACKAGES = "remove-packages", "*names"  # packages and repository files
     UNDO_LAYOUT = "undo-layout", "device *layers"  # followed by the user's own Docker objects on the disk
@@ -344,7 +344,7 @@ def typed(word: Word, changes: Iterable[Change]) -> str:
         >>> typed(Word.LOSE, [Change("sw2", Action.RECOVER, ("a:7", "stopped", "17"), Word.LOSE)])
         'LOSE 17'
     """
-    # The amount is the last value for any action, because a user's step may require LOSE too.
+    # The number of lost transactions is always the last value, because a user's step may also require LOSE.
     return " ".join([word.value, *(change.things[-1] for change in changes if word is Word.LOSE)])
 
 

@@ -11,7 +11,7 @@ from swarmbook.base.errors import CheckFailed
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import by_number, format_hosts, many
+from swarmbook.base.text import format_hosts, many, natural_sort_key
 from swarmbook.model.released_checks import title_of
 
 if TYPE_CHECKING:
@@ -110,7 +110,7 @@ def _all_equal(group: Sequence[Check]) -> bool:
 def _merge_values(group: Sequence[Check]) -> Check:
     """Merge passed checks with different values into one check that lists the values."""
     wanted = group[0].wanted if len({check.wanted for check in group}) == 1 else "varies by host"
-    ordered = sorted(group, key=lambda check: by_number(check.host))
+    ordered = sorted(group, key=lambda check: natural_sort_key(check.host))
     values = (c.seen if c.seen == c.host else f"{c.host}: {title_of('value', c.seen)}" for c in ordered)
     return replace(group[0], wanted=wanted, seen=", ".join(values))
 

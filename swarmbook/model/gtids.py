@@ -7,23 +7,23 @@ import re
 _GTID = re.compile(r"([0-9]{1,10})-[0-9]{1,10}-([0-9]{1,19})")
 
 
-def number_in(gtids: str, domain: int) -> int:
+def highest_seqno(gtids: str, domain: int) -> int:
     """Return the highest sequence number of a domain in a comma-separated GTID list, or 0 if there is none.
 
     Example:
-        >>> number_in("7-7-12,9-9-1", 7), number_in("7-7-12", 8)
+        >>> highest_seqno("7-7-12,9-9-1", 7), highest_seqno("7-7-12", 8)
         (12, 0)
     """
     return max((int(count) for each, count in _GTID.findall(gtids) if int(each) == domain), default=0)
 
 
-def followed_in(gtids: str, source: str) -> str:
+def replicated_gtids(gtids: str, source: str) -> str:
     """Return the highest GTID of each domain that a cluster has replicated from another cluster.
 
     A member's local writes have their own domain too, but they carry the cluster's server ID.
 
     Example:
-        >>> followed_in("7-7-12,9-9-1,100001-7-3,9-9-4", "7-7")
+        >>> replicated_gtids("7-7-12,9-9-1,100001-7-3,9-9-4", "7-7")
         '9-9-4'
 
     Args:
@@ -37,10 +37,10 @@ def followed_in(gtids: str, source: str) -> str:
 
 
 def ahead_of(gtids: str, known: str) -> str:
-    """Return the GTIDs of a list that are beyond another list.
+    """Return the GTIDs of the first list that the second list has not reached.
 
     Example:
         >>> ahead_of("8-8-2,9-9-4", "8-8-2,9-9-3")
         '9-9-4'
     """
-    return ",".join(each[0] for each in _GTID.finditer(gtids) if int(each[2]) > number_in(known, int(each[1])))
+    return ",".join(each[0] for each in _GTID.finditer(gtids) if int(each[2]) > highest_seqno(known, int(each[1])))

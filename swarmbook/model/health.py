@@ -64,18 +64,18 @@ class EngineState(_ReportedState):
     UNKNOWN = "unknown"
 
 
-class EngineBefore(_StrEnum):
+class OriginalEngineState(_StrEnum):
     """An engine's state before swarmbook configured it. The values are stored in a record on the node."""
 
     ABSENT = "absent"
-    STOPPED = "stopped"  # and empty
+    STOPPED = "stopped"  # stopped, without containers, volumes or images
     HELD = "held"  # stopped, but with containers, volumes or images
     RUNNING = "running"
 
     @property
     def ours(self) -> bool:
         """Whether the engine was absent or empty, so that its contents are swarmbook's."""
-        return self in (EngineBefore.ABSENT, EngineBefore.STOPPED)
+        return self in (OriginalEngineState.ABSENT, OriginalEngineState.STOPPED)
 
 
 class SwarmState(_ReportedState):

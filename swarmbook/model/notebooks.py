@@ -20,7 +20,7 @@ from typing import Any, Literal
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.base.files import read_settled
+from swarmbook.base.files import read_when_saved
 from swarmbook.model import effects
 from swarmbook.model.phases import PHASES
 from swarmbook.model.rundir import home
@@ -223,7 +223,7 @@ class OwnNotebook:
             what = f"the file is larger than {MAX_BYTES >> 20} MiB"
             raise self.mistake(what, next="check the path, or clear the notebook's outputs")
         try:
-            data = json.loads(read_settled(self.path))
+            data = json.loads(read_when_saved(self.path))
             return [
                 (number, "".join(cell["source"]), tuple(cell["metadata"].get("tags", ())))
                 for number, cell in enumerate(data["cells"], 1)

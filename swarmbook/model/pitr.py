@@ -14,14 +14,14 @@ from swarmbook.model.archive import (
     Segment,
     Span,
     clocks_disagree,
+    describe_gtid_range,
+    last_seqno_before,
     missing_spans,
-    number_at,
     number_of,
     read_index,
-    span_in_words,
 )
 from swarmbook.model.gtids import ahead_of
-from swarmbook.model.snapshots import Snapshot, kept_by
+from swarmbook.model.snapshots import Snapshot, retained_snapshots
 
 _TIME = (
     "([0-9]{4})-?([0-9]{2})-?([0-9]{2})[ T]([0-9]{2}):?([0-9]{2})(?::?([0-9]{2})(?:[.,][0-9]{1,9})?)?"
@@ -75,7 +75,7 @@ def parse_target(text: str) -> RecoveryTarget:
     Raises:
         ValueError: The text is neither.
     """
-    if re.fullmatch("[0-9]{4}-[0-9]{2}-[0-9]{2}", text):  # it would pass for a GTID
+    if re.fullmatch("[0-9]{4}-[0-9]{2}-[0-9]{2}", text):  # a date would otherwise be parsed as a GTID
         raise ValueError("a date needs a time of day")
     if found := re.fullmatch(f"(?:{_TIME}, )?{_GTID}", text):
         source, number, history = found.groups("")[-3:]
@@ -199,7 +199,7 @@ class Coverage:
     @property
     def latest(self) -> str:
         """The latest target that can be restored."""
-        own = [segment for segment in self.pieces if not self.lacks_replicated(segment.followed)]
+        own = [segment for segment in self.pieces if not self.lacks_replicated_gtids(segment.followed)]
         ends = [(segment.until, segment.position) for segment in own if segment.until and segment.position <= self.last]
         until, number = max([(self.base.ended, self.number), *ends], key=lambda each: (each[1], each[0]))
         return self._target(until, self.last if len(own) == len(self.pieces) else number)
@@ -207,7 +207,7 @@ class Coverage:
     def _target(self, when: datetime, number: int) -> str:
         return f"{format_time(when)}, GTID {self.source}-{number}@{self.base.history[:8]}"
 
-    def lacks_replicated(self, followed: str) -> bool:
+    def lacks_replicated_gtids(self, followed: str) -> bool:
         """Tell whether the backup lacks some of these GTIDs, which the cluster received as a standby."""
         return bool(followed and ahead_of(followed, self.base.known))
 
@@ -231,7 +231,7 @@ class Coverage:
     def refused(self) -> Refusal:
         """Refuse a target beyond :attr:`last`."""
         if self.gap:
-            return Refusal(Obstacle.GAP, self.latest, span_in_words(self.source, self.gap))
+            return Refusal(Obstacle.GAP, self.latest, describe_gtid_range(self.source, self.gap))
         return Refusal(Obstacle.AFTER_THE_END, self.latest)
 
 
@@ -246,8 +246,8 @@ def coverage_of(snapshots: Sequence[Snapshot], pieces: Sequence[Segment], owner:
         source = base.source or (own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2])
         number = number_of(base, source) if source else None
         if base.complete and base.owner == owner and base.history and number is not None:
-            # An older segment can hold higher numbers only if version 0.1.0 gave those transactions up and reused the
-            # numbers.
+            # An older segment has higher sequence numbers only if version 0.1.0 discarded those transactions and reused
+            # their numbers.
             later = tuple(segment for segment in own if segment.source == source and segment.time >= base.time)
             found.append(Coverage(base, number, source, later))
     return found
@@ -302,7 +302,7 @@ def _to_indexed_time(
     index = read_index(b"".join(map(index_of, covering)))
     if clocks_disagree(index, second):
         return Refusal(Obstacle.CLOCKS)
-    number = number_at(index, second)
+    number = last_seqno_before(index, second)
     if number is None:
         earlier = max((last for _, last in index.values() if last < second), default=None)
         return Refusal(
@@ -314,7 +314,7 @@ def _to_indexed_time(
     usable = usable or [coverage for coverage in own if coverage.number <= number and not coverage.base.followed][:1]
     if not usable:
         return Refusal(Obstacle.NO_BACKUP, own[0].earliest if own else "")
-    if all(usable[-1].lacks_replicated(segment.followed) for segment in covering):
+    if all(usable[-1].lacks_replicated_gtids(segment.followed) for segment in covering):
         return Refusal(Obstacle.STANDBY, usable[-1].latest)
     return usable[-1].to(number)
 
@@ -354,15 +354,15 @@ def expired(
         last = needed[-1] if needed and needed[-1].base.history == coverage.base.history else None
         if last and coverage.base.ended <= start:
             needed[-1] = coverage
-        # One backup a day is kept, so that the oldest needed backup, and with it the archive's start, moves forward.
+        # Keep one backup per day. Otherwise an old backup would remain the base, and its segments would never expire.
         elif (
             not last
             or last.last < coverage.number
-            or last.lacks_replicated(coverage.base.followed)
+            or last.lacks_replicated_gtids(coverage.base.followed)
             or coverage.base.time - last.base.time >= timedelta(days=1)
         ):
             needed.append(coverage)
-    kept = {*kept_by(policy, own), *(coverage.base for coverage in needed)}
+    kept = {*retained_snapshots(policy, own), *(coverage.base for coverage in needed)}
     oldest = min([start, *(coverage.base.time for coverage in needed)])
     return [item for item in own if item not in kept], [
         item for item in pieces if item.owner == owner and item.time < oldest

@@ -73,7 +73,7 @@ class PlannedStep:
 
     @property
     def loose(self) -> set[str]:
-        """The hosts whose changes rest on assumptions. If there are any, cluster-wide changes do too."""
+        """The hosts whose changes are based on assumptions. If there are any, so are the cluster-wide changes."""
         return {*self.assumed, "cluster"} if self.assumed else set()
 
     def differs(self, changes: Iterable[Change]) -> Mismatch:
@@ -90,7 +90,7 @@ class PlannedStep:
         planned = Counter(change for change in expected if change.host not in loose)
         actual = Counter(change for change in changes_now if change.host not in loose)
         extra = [c for c in changes_now if c.host in loose and (c.host, c.action, c.word) not in kinds]
-        # Every step that needs a missing image plans to send it, but only the first of them has to.
+        # Several steps may plan to send the same missing image. After the first has sent it, the others skip it.
         missing = tuple(c for c in (planned - actual).elements() if c.action is not Action.IMAGES)
         return Mismatch((*extra, *(actual - planned).elements()), missing)
 

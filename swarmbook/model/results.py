@@ -68,7 +68,9 @@ class Chapter:
         """Return the chapter for a user's notebook."""
         stem = notebook.path.stem
         number, _, name = stem.partition("_") if notebook.reference.isdigit() else (stem, "", "")
-        if not name and (stem.isdigit() or stem.startswith(".")):  # it would pass for a phase or a temporary file
+        if not name and (
+            stem.isdigit() or stem.startswith(".")
+        ):  # it would be mistaken for a phase or a temporary file
             number = f"notebook-{stem}"
         return cls(notebook.path, parameters, number, name, own=notebook)
 
@@ -201,8 +203,8 @@ def count_changes(steps: Iterable[StepRecord], noun: bool = True) -> str:
     return (f"{known} + " if count else "") + ("unknown effects" if noun else "unknown")
 
 
-def effects_flag(steps: Iterable[StepRecord]) -> dict[str, bool]:
-    """Return the JSON key that marks a number of changes as incomplete, if it is."""
+def unknown_effects_flag(steps: Iterable[StepRecord]) -> dict[str, bool]:
+    """Return the JSON flag for unknown effects, which make a count of changes incomplete; empty if there are none."""
     return {"unknown_effects": True} if any(step.unknown_effects for step in steps) else {}
 
 
@@ -248,7 +250,7 @@ class ChapterRecord:
             "proof": self.proof,
             "lines": list(self.lines),
             "changes": self.changes,
-            **effects_flag(self.steps),
+            **unknown_effects_flag(self.steps),
         }
 
     @classmethod
@@ -296,7 +298,7 @@ class RunResult:
         """Summarize the run in one line."""
         steps = list(self.steps)
         text = f"{many(sum(step.checks for step in steps), 'check')}, {sum(step.failed for step in steps)} failed"
-        if effects_flag(steps):
+        if unknown_effects_flag(steps):
             text += "; cells with unknown effects ran"
         text += "".join(f"; warning: {step.warning}" for step in steps if step.warning)
         for ended in (c for c in self.chapters if c.reached and c.status != states.COMPLETED):
@@ -313,7 +315,7 @@ class RunResult:
             "exit_code": None if self.status == states.RUNNING else self.exit_code,
             "seconds": self.seconds,
             "changes": self.changes,
-            **effects_flag(self.steps),
+            **unknown_effects_flag(self.steps),
             "folder": str(self.folder),
             "chapters": [chapter.to_json() for chapter in self.chapters],
         }

@@ -28,7 +28,7 @@ class RunFolder:
         return {_VARIABLE: str(self.path)}
 
     @property
-    def at_work(self) -> Path:
+    def activity_file(self) -> Path:
         """The file in which a kernel reports its current activity. It exists only while a step runs."""
         return self.path / ".at-work"
 

@@ -201,7 +201,7 @@ def select_snapshot(snapshots: Sequence[Snapshot], wanted: str, owner: str) -> S
     return matches[0] if len(matches) == 1 else None
 
 
-def kept_by(policy: str, snapshots: Sequence[Snapshot]) -> list[Snapshot]:
+def retained_snapshots(policy: str, snapshots: Sequence[Snapshot]) -> list[Snapshot]:
     """Return the backups that a policy such as ``7 daily, 4 weekly`` keeps.
 
     Each rule keeps the last backup of each of the most recent periods that have a backup, in local time, as restic

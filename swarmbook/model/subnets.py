@@ -51,7 +51,7 @@ def subnet_advice(parameter: str, subnets: Mapping[str, str], networks: Iterable
         networks: The networks of all nodes.
     """
     used = [*networks, Networks(tuple(subnets.values()))]
-    # The overlay subnet's suggestion comes first, so that both suggestions can be followed together.
+    # Choose the free overlay subnet first, so that the suggested address pool does not overlap it.
     for name in _PARAMETERS[: _PARAMETERS.index(parameter) + 1]:
         size = IPv4Network(subnets[name]).prefixlen
         ranges = (each for each in map(IPv4Network, _CANDIDATES) if each.prefixlen <= size)

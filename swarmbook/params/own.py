@@ -54,7 +54,7 @@ def own_notebook(reference: str) -> OwnNotebook:
 
 
 def key_of(name: str) -> str:
-    """Return the key that stores a notebook's parameter without touching a built-in name."""
+    """Return the storage key for a notebook's parameter. The key never collides with a built-in name."""
     is_taken = name in Params.model_fields or name.startswith(("_", "model_")) or hasattr(Params, name)
     return PREFIX + name if is_taken else name
 
@@ -146,7 +146,9 @@ def declarations(references: Iterable[str], needed: Collection[str]) -> dict[str
     return found
 
 
-def own_mistakes(values: dict[str, Any], declared: Mapping[str, Declared], texts: Collection[str]) -> Iterator[Mistake]:
+def declared_parameter_errors(
+    values: dict[str, Any], declared: Mapping[str, Declared], texts: Collection[str]
+) -> Iterator[Mistake]:
     """Check values against their declarations.
 
     Args:

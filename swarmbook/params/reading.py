@@ -29,10 +29,10 @@ from swarmbook.params.own import (
     PREFIX,
     ExtendedParams,
     declarations,
+    declared_parameter_errors,
     is_default,
     is_valid_built_in,
     key_of,
-    own_mistakes,
     own_notebook,
     plain_value,
     reads,
@@ -84,7 +84,7 @@ def load_params(
         what = "a destructive command requires an explicit cluster name"
         mistakes.append(Mistake(1, "cluster", what, "set the cluster name, such as cluster: lab"))
     values = _for_plain_notebooks(own, values, overrides) if only_plain else values | overrides
-    values = {name: _as_intended(name, value) for name, value in values.items()}
+    values = {name: _undo_yaml_coercion(name, value) for name, value in values.items()}
     if only_own:
         params, more = _validate_own_run(values, own, () if only_plain else overrides, has_file=path is not None)
     else:
@@ -124,7 +124,7 @@ def _read(path: Path) -> str:
         ) from None
 
 
-def _as_intended(name: str, value: Any) -> Any:
+def _undo_yaml_coercion(name: str, value: Any) -> Any:
     """Undo YAML's reading of an empty value as null, and of the word ``no`` as false."""
     if (field := Params.model_fields.get(name)) is None:
         return value
@@ -265,7 +265,7 @@ def differing(kept: Params, given: Params, named: Iterable[str] = ()) -> str:
 
 
 def with_own_values(params: Params, values: Mapping[str, Any]) -> Params:
-    """Return the parameters with those of ``values`` that are not built in. The values must be valid already."""
+    """Return the parameters, extended with the user-defined entries of ``values``, which must be valid."""
     own = {key_of(name): value for name, value in values.items() if name not in Params.model_fields}
     return ExtendedParams.model_construct(set(params.model_fields_set), **(dict(params) | own)) if own else params
 
@@ -290,7 +290,7 @@ def _validate_all(
     # The defaults describe a cluster, so they need not agree with the values for a user's notebook.
     checked = () if only_plain else built_in if only_own else Params.model_fields
     params, mistakes = _validate(({"cluster": cluster} if cluster else {}) | built_in, checked)
-    mistakes += own_mistakes(own, declared, texts)
+    mistakes += declared_parameter_errors(own, declared, texts)
     if params is None or mistakes:
         return None, mistakes
     params.model_fields_set.intersection_update(built_in)

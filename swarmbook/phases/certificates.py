@@ -8,7 +8,7 @@ from pathlib import Path
 from swarmbook.base.text import many
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.components.ca_rotation import alarm_days
+from swarmbook.components.ca_rotation import expiry_alert_days
 from swarmbook.components.galera.members import member_name
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.state.cluster import Cluster
@@ -25,7 +25,7 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
         purposes: The CAs to check.
         in_use: The owners whose certificates are checked. Certificates of removed nodes and databases are ignored.
     """
-    found, min_days = [], alarm_days(book.params)
+    found, min_days = [], expiry_alert_days(book.params)
 
     def check(host: str, what: str, certificate: bytes, advice: str = "") -> Check:
         left = days_left(certificate)

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import by_number, shell_quoted
+from swarmbook.base.text import natural_sort_key, shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
@@ -23,7 +23,7 @@ Work = Sequence[tuple[str, float, float]]
 
 @look(hosts=0)
 def course(book: Book) -> Table:
-    """Show when each host was busy: over the whole run so far, or interactively over this notebook.
+    """Chart each host's activity during the run so far. An interactive notebook charts only its own activity.
 
     Raises:
         WorldError: The hash chain of the run's ledger is broken.
@@ -34,7 +34,7 @@ def course(book: Book) -> Table:
         title = f"Timeline of {'this run' if folder else 'this notebook'}"
         show_picture(timeline(work, title), f"{title}: the table below")
     spans: dict[str, list[tuple[float, float]]] = {}
-    for host, begin, end in sorted(work, key=lambda item: (item[0] != HERE, by_number(item[0]))):
+    for host, begin, end in sorted(work, key=lambda item: (item[0] != HERE, natural_sort_key(item[0]))):
         spans.setdefault(host, []).append((begin, end))
     rows = [
         [host, "" if host == HERE else str(len(host_spans)), f"{busy(host_spans):.1f}"]

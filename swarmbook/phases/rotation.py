@@ -87,7 +87,7 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
                 book.authority(purpose).tidy()
         for name in ended:
             if _kind(name) == "password":
-                book.cluster.forget_earlier(_password_of(book, name))
+                book.cluster.delete_previous_secret(_password_of(book, name))
         _DONE.setdefault(book, set()).update(names, ended)
 
     def verify(self, wanted: Sequence[PendingRotation], seen: frozenset[str]) -> list[Check]:
@@ -122,13 +122,17 @@ def _selected_credentials(book: Book) -> Sequence[str]:
         return ["password" if user == params.mariadb_user else _PASSWORD_OF + user for user in users]
 
     if "all" in params.rotate:
-        return [name for name in dict.fromkeys([*ROTATIONS, *passwords(users_of(params))]) if not _obstacle(book, name)]
+        return [
+            name
+            for name in dict.fromkeys([*ROTATIONS, *passwords(users_of(params))])
+            if not _reason_not_rotatable(book, name)
+        ]
     chosen: list[str] = []
     for name in ROTATIONS:
         if name in params.rotate:
             chosen += passwords(dict.fromkeys(params.rotate_users)) or [name] if name == "password" else [name]
     for name in chosen:
-        if why := _obstacle(book, name):
+        if why := _reason_not_rotatable(book, name):
             raise UsageError(
                 f"{name} cannot be rotated: {why}",
                 where=f"cluster {book.cluster.name}",
@@ -137,7 +141,7 @@ def _selected_credentials(book: Book) -> Sequence[str]:
     return chosen
 
 
-def _obstacle(book: Book, name: str) -> str:
+def _reason_not_rotatable(book: Book, name: str) -> str:
     """Return the reason why a credential cannot be rotated, or an empty string."""
     params = book.params
     if name == "password" and not params.mariadb_user:
@@ -216,7 +220,7 @@ def _rotate_tokens(book: Book, name: str) -> bool:
 def _rotate_password(book: Book, name: str) -> bool:
     secret_name = _password_of(book, name)
     if book.cluster.previous_secret(secret_name):
-        book.cluster.forget_earlier(secret_name)
+        book.cluster.delete_previous_secret(secret_name)
         return True
     book.cluster.replace_secret(secret_name, secrets.password, keep=True)
     return False

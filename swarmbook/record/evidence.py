@@ -25,7 +25,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.model.ledger import FORMAT, Ledger
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.plan import Approval, Plan
-from swarmbook.model.results import effects_flag
+from swarmbook.model.results import unknown_effects_flag
 from swarmbook.record import environment
 from swarmbook.record.chain import link_to_previous
 from swarmbook.record.journal import Journal
@@ -232,7 +232,7 @@ class Evidence:
         for approval in approvals:
             self._append("approval", **asdict(approval), **({"digest": plan.digest} if plan is not None else {}))
 
-    def chapter_began(self, chapter: Chapter) -> None:
+    def notebook_began(self, chapter: Chapter) -> None:
         self._append("chapter", number=chapter.number, name=chapter.name, status="running")
 
     def step_began(self, chapter: Chapter, title: str, **caveats: Any) -> None:
@@ -251,7 +251,7 @@ class Evidence:
             **step.caveats,
         )
 
-    def chapter_ended(self, record: ChapterRecord) -> None:
+    def notebook_ended(self, record: ChapterRecord) -> None:
         new = self._changed_nodes()
         if record.error is not None and record.status != "interrupted":
             code = {"code": record.error["code"]} if "code" in record.error else {}
@@ -273,7 +273,7 @@ class Evidence:
             status=record.status,
             seconds=record.seconds,
             changes=record.changes,
-            **effects_flag(record.steps),
+            **unknown_effects_flag(record.steps),
             **proof,
             **new,
         )
@@ -290,7 +290,7 @@ class Evidence:
             exit_code=result.exit_code,
             seconds=result.seconds,
             changes=result.changes,
-            **effects_flag(result.steps),
+            **unknown_effects_flag(result.steps),
         )
         self._save_head()
         if self.trouble is None:

@@ -112,7 +112,7 @@ def _check_date(text: str) -> None:
 
 
 def _expected_runs(root: Path, cluster: str) -> Iterator[tuple[Path, str]]:
-    """Yield each run that exists or that the journal or another run names, with any problem in their order."""
+    """Yield each run that exists, or that the journal or another run refers to, with any ordering error."""
     parent = root / "runs" / cluster
     present = [folder.name for folder in runs_in(parent)]
     expected = set(present)

@@ -10,7 +10,7 @@ from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import many
 from swarmbook.model import states
-from swarmbook.model.results import ChapterRecord, count_changes, effects_flag
+from swarmbook.model.results import ChapterRecord, count_changes, unknown_effects_flag
 from swarmbook.record.page import framed, mark, note, table, verdict
 from swarmbook.record.reader import SUMMARY
 from swarmbook.record.runs import runs_in
@@ -65,7 +65,7 @@ def _row(folder: Path, prefix: str = "") -> tuple[str, list[object]]:
         " ".join(chapter.number for chapter in chapters) or "nothing recorded",
         mark(status, steps),
         f"{seconds:,.1f}",
-        count_changes(steps, noun=False) if effects_flag(steps) else f"{changes:,}",
+        count_changes(steps, noun=False) if unknown_effects_flag(steps) else f"{changes:,}",
         note(False, str(failed)) if failed else "0",
     ]
     return ("bad" if verdict(status)[0] == "bad" else ""), cells

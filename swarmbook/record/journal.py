@@ -32,7 +32,7 @@ class Journal:
 
     @property
     def signers(self) -> Path:
-        """The file of keys that signed this cluster's runs on this computer, or that an audit was told to remember."""
+        """The file of trusted keys: those that signed runs on this computer, and those from ``audit --remember``."""
         return self.folder / "allowed_signers"
 
     def note(self, run: str, head: str) -> None:

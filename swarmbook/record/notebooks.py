@@ -13,7 +13,7 @@ from typing import Any
 import nbformat
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.files import read_settled
+from swarmbook.base.files import read_when_saved
 from swarmbook.model import states
 from swarmbook.model.notebooks import OwnNotebook
 from swarmbook.model.phases import step_id
@@ -21,7 +21,7 @@ from swarmbook.model.results import StepRecord
 from swarmbook.model.step_output import output_warning, read_outputs, uncalled_warning
 
 PARAMETER_TAGS = ("parameters", "injected-parameters")
-#: The key in the metadata of a user's cell for the caveats that its source shows.
+#: The cell metadata key for the warnings found in the source of a user's cell.
 _CAVEATS = "swarmbook"
 
 
@@ -32,7 +32,7 @@ def read_notebook(path: Path) -> Any:
         UsageError: The file cannot be read, or is not a notebook.
     """
     try:
-        nb = nbformat.reads(read_settled(path), as_version=4)
+        nb = nbformat.reads(read_when_saved(path), as_version=4)
         nbformat.validate(nb)
         return nb
     except OSError as error:
@@ -160,7 +160,7 @@ def plain(value: Any) -> Any:
 def count_steps(path: Path, own: OwnNotebook | None = None) -> int:
     """Count a notebook's steps; 0 if it cannot be read, which is reported when it is run."""
     try:
-        nb = nbformat.reads(read_settled(path), as_version=4)
+        nb = nbformat.reads(read_when_saved(path), as_version=4)
     except Exception:
         return 0
     if own is not None:

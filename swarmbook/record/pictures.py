@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from swarmbook.base.markup import Markup, joined, tag
-from swarmbook.base.text import by_number, many
+from swarmbook.base.text import many, natural_sort_key
 from swarmbook.model import states
 from swarmbook.model.record import Record
 from swarmbook.model.results import StepRecord
@@ -77,7 +77,7 @@ def lanes(record: Record) -> Markup:
         local_work = without(steps, [span for spans in hosts.values() for span in spans])
         work = [(*bar, "work", "") for bar in merge_spans(local_work, seconds / _WIDTH)]
         parts.append(_lane(HERE, work, seconds, f"{busy(local_work):.1f} s"))
-    for host, spans in sorted(hosts.items(), key=lambda item: by_number(item[0])):
+    for host, spans in sorted(hosts.items(), key=lambda item: natural_sort_key(item[0])):
         work = [(*bar, "work", "") for bar in merge_spans(spans, seconds / _WIDTH)]
         parts.append(_lane(f"{host}, {many(len(spans), 'command')}", work, seconds, f"{busy(spans):.1f} s"))
     ticks = tag("span", *(tag("span", f"{seconds * part / 4:.0f} s") for part in range(5)), class_="axis")

@@ -10,7 +10,7 @@ from swarmbook.base.errors import PlanMismatch
 from swarmbook.base.text import many
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Table
-from swarmbook.model.health import EngineBefore
+from swarmbook.model.health import OriginalEngineState
 from swarmbook.model.phases import plan_title
 from swarmbook.model.plan import Cost, Mismatch, Plan
 
@@ -47,7 +47,7 @@ def _describe_files(change: Change) -> str:
 
 def _describe_revert(change: Change) -> str:
     before, emptied = change.state, change.paths
-    state = "stopped, data kept" if before == EngineBefore.HELD else before
+    state = "stopped, data kept" if before == OriginalEngineState.HELD else before
     return f"Docker Engine setup reverted (state afterwards: {state})" + (
         f"; {', '.join(emptied)} emptied" if emptied else ""
     )

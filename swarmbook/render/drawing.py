@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from swarmbook.base.markup import Markup, joined, tag
-from swarmbook.base.text import by_number, truncate
+from swarmbook.base.text import natural_sort_key, truncate
 
 #: The name of the control host's lane.
 HERE = "this computer"
@@ -245,7 +245,7 @@ def with_control_host(
 
 def timeline(work: Sequence[tuple[str, float, float]], title: str = "Timeline") -> str:
     """Draw a lane for each host. ``work`` has the host, start and end of each command, in elapsed seconds."""
-    hosts = sorted({host for host, _, _ in work}, key=lambda host: (host != HERE, by_number(host)))
+    hosts = sorted({host for host, _, _ in work}, key=lambda host: (host != HERE, natural_sort_key(host)))
     seconds = max((end for _, _, end in work), default=0.0) or 1.0
     height = 62 + 24 * len(hosts)
     elements = [text_at("ink name", 16, 26, title), *_axis(seconds, height)]

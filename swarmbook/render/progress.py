@@ -78,7 +78,7 @@ class ActivityLine:
     def __enter__(self) -> ActivityLine:
         self._run = RunFolder.of_this_process()
         if self._run is not None:
-            self._thread = threading.Thread(target=self._write, args=(self._run.at_work,), daemon=True)
+            self._thread = threading.Thread(target=self._write, args=(self._run.activity_file,), daemon=True)
             self._thread.start()
         elif is_interactive_kernel():
             self._thread = threading.Thread(target=self._display, args=(time.monotonic(),), daemon=True)
@@ -95,7 +95,7 @@ class ActivityLine:
             self._thread.join()
             self._progress.show("")
         if self._run is not None:
-            self._run.at_work.unlink(missing_ok=True)
+            self._run.activity_file.unlink(missing_ok=True)
 
     def _write(self, path: Path) -> None:
         while not self._stopped.wait(self._every_s):
@@ -115,7 +115,7 @@ def line(seconds: float) -> str:
 
 def work() -> str:
     """Describe the current activity in one line."""
-    at_work = [mask(f"{where}: {what}" if where else what) for where, what in activity.now()]
-    text = "; ".join(" ".join(words.split()) for words in at_work) or "working"
+    activity_file = [mask(f"{where}: {what}" if where else what) for where, what in activity.now()]
+    text = "; ".join(" ".join(words.split()) for words in activity_file) or "working"
     # Mask before truncating, because a truncated secret would not be recognized.
     return truncate(text, _MAX_LENGTH)

@@ -106,7 +106,7 @@ class Console:
         if self._bar is not None:
             self._bar.update(1)
 
-    def chapter_failed(self, chapter: ChapterRecord, notebook: Path) -> None:
+    def notebook_failed(self, chapter: ChapterRecord, notebook: Path) -> None:
         """Print the error that stopped the run, and the path of the saved notebook."""
         error = chapter.error or {}
         self._close()

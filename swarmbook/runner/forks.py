@@ -186,7 +186,7 @@ class Fork:
 _ahead: ForkServer | None = None
 
 
-def start_ahead(*, preload: bool = True) -> None:
+def prestart_server(*, preload: bool = True) -> None:
     """Start the fork server early, so that it and this process run their imports in parallel."""
     global _ahead
     if _ahead is None and sys.platform == "linux":
@@ -195,7 +195,7 @@ def start_ahead(*, preload: bool = True) -> None:
         atexit.register(_ahead.close)
 
 
-def is_ahead() -> bool:
+def has_prestarted_server() -> bool:
     """Tell whether a server was started early and has not been claimed yet."""
     return _ahead is not None
 

@@ -20,7 +20,7 @@ from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask, mask_data, resolve
 from swarmbook.base.translate import describe_error, is_external
 from swarmbook.base.wait import wait_for
-from swarmbook.model.results import RunResult, effects_flag
+from swarmbook.model.results import RunResult, unknown_effects_flag
 from swarmbook.net.http import limit_responses
 from swarmbook.params import Params
 
@@ -106,7 +106,7 @@ def summary(result: RunResult, cluster: str, command: str) -> dict[str, Any]:
         "exit_code": result.exit_code,
         "seconds": result.seconds,
         "changes": result.changes,
-        **effects_flag(result.steps),
+        **unknown_effects_flag(result.steps),
         "chapters": [
             {"number": c.number, "name": c.name, "status": c.status, "error": dict(c.error) if c.error else None}
             for c in result.chapters

@@ -73,7 +73,7 @@ class InteractiveRecord:
         #: The title and code of each step that has not run yet.
         self._skipped = [(title, cell.source.strip()) for cell, title in zip(nb.cells, step_titles(nb)) if title]
         self._titles = {source: title for title, source in self._skipped}
-        #: The code of the reader's inspection cells, which do nothing without a reader.
+        #: The code of the inspection cells, which run only in an interactive notebook.
         self._ignored = {cell.source.strip() for cell in nb.cells if not by_hand and _is_inspection(cell)}
         values = chapter.parameters
         code = "\n".join(f"{name} = {value!r}" for name, value in values.items())
@@ -167,7 +167,7 @@ class InteractiveRecord:
             folder, self.cluster, Signing(self.cluster, None), note=_NOTE if self._by_hand else _PAPERMILL
         )
         self._evidence.began([self._chapter], self._chapter.parameters)
-        self._evidence.chapter_began(self._chapter)
+        self._evidence.notebook_began(self._chapter)
         self.transcript.record_in(Ledger(folder))
 
     def _result(self, status: str) -> RunResult:
@@ -211,7 +211,7 @@ class InteractiveRecord:
             self._save()
             for step in skipped:
                 self._evidence.step_ended(step)
-            self._evidence.chapter_ended(self._record)
+            self._evidence.notebook_ended(self._record)
             finish(self._result(self._record.status), self._evidence, Console(io.StringIO()))
         self._evidence = None
         self.transcript.record_in(None)  # a sealed ledger must not be extended

@@ -25,7 +25,7 @@ from jupyter_client.manager import AsyncKernelManager
 from swarmbook.base import probe_cache
 from swarmbook.base.errors import WorldError
 from swarmbook.runner.fork_provisioner import ForkProvisioner
-from swarmbook.runner.forks import ForkServer, fork_server, is_ahead
+from swarmbook.runner.forks import ForkServer, fork_server, has_prestarted_server
 
 T = TypeVar("T")
 
@@ -36,7 +36,7 @@ log.addHandler(logging.NullHandler())
 # Defines no names, so that a notebook cannot come to depend on a warmed kernel.
 WARM_UP = "try:\n    __import__('swarmbook.notebook')\nexcept Exception:\n    pass"
 
-# sun_path holds 108 bytes on Linux, 104 on macOS; "/k-5" comes on top of the folder.
+# A socket path is limited to 108 bytes on Linux and 104 on macOS, including a file name such as "/k-5".
 _LONGEST_FOLDER = 96
 _PREFIX = "swbk-"
 # Runs after a kernel's imports, and also defines no names.
@@ -265,7 +265,7 @@ class KernelPool:
         self._left = notebooks
         # A single kernel gains nothing from a server that must still run its imports. On macOS, Python warns about
         # forking.
-        self._forked = is_ahead() or (notebooks > 1 and sys.platform == "linux")
+        self._forked = has_prestarted_server() or (notebooks > 1 and sys.platform == "linux")
         self._warm_up = warm_up
         self._loop = asyncio.new_event_loop()
         self._folder: Path | None = None

@@ -27,7 +27,7 @@ from swarmbook.model import states
 from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.notebooks import INJECTED
 from swarmbook.model.plan import Approval, Plan
-from swarmbook.model.results import Chapter, ChapterRecord, RunResult, effects_flag
+from swarmbook.model.results import Chapter, ChapterRecord, RunResult, unknown_effects_flag
 from swarmbook.model.rundir import RunFolder
 from swarmbook.params.own import is_default, notebook_values
 from swarmbook.params.schema import phase_params
@@ -88,18 +88,18 @@ class _StepListener:
 
     def _current_activity(self) -> str:
         with contextlib.suppress(OSError):
-            return self.folder.at_work.read_text(encoding="utf-8", errors="replace")
+            return self.folder.activity_file.read_text(encoding="utf-8", errors="replace")
         return ""
 
     def cell_finished(self, cell: Any, index: int, total: int, status: str, seconds: float) -> None:
-        self.folder.at_work.unlink(missing_ok=True)  # a killed kernel leaves this file behind
+        self.folder.activity_file.unlink(missing_ok=True)  # a killed kernel leaves this file behind
         if self.title:
             step = recorded_step(cell, self.chapter.number, self.chapter.name, self.title)
             self.evidence.step_ended(step)
             self.console.step_finished(step)
 
 
-def run_chapters(
+def run_notebooks(
     chapters: Sequence[Chapter],
     folder: Path,
     *,
@@ -175,7 +175,7 @@ def run_chapters(
                     break
                 records[index] = replace(records[index], status=states.RUNNING)
                 summarize(result(states.RUNNING), console)
-                evidence.chapter_began(chapter)
+                evidence.notebook_began(chapter)
                 records[index], code = _execute(chapter, folder, console, pool, stop, cell_timeout_s, evidence)
                 if status == states.COMPLETED or records[index].status == states.INTERRUPTED:
                     status, exit_code = records[index].status, code
@@ -185,7 +185,7 @@ def run_chapters(
                     )
                 if status == states.INTERRUPTED:
                     evidence.interrupted(stop.name)
-                evidence.chapter_ended(records[index])
+                evidence.notebook_ended(records[index])
                 login_failed = (records[index].error or {}).get("code") in _LOGIN_ERRORS
                 if status == states.INTERRUPTED or (status != states.COMPLETED and not (go_on and not login_failed)):
                     break
@@ -318,10 +318,10 @@ def _execute(
     record = ChapterRecord(chapter.number, chapter.name, status, notebook=chapter.notebook, error=error)
     record = _from_notebook(record, target, since)
     record = replace(record, seconds=round(time.monotonic() - began, 3))
-    if chapter.before and record.status == states.COMPLETED and not effects_flag(record.steps):
+    if chapter.before and record.status == states.COMPLETED and not unknown_effects_flag(record.steps):
         record = replace(record, proof="drifted" if record.changes else "verified")
     if error is not None:
-        console.chapter_failed(record, target)
+        console.notebook_failed(record, target)
     return record, exit_code
 
 

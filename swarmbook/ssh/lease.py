@@ -79,7 +79,8 @@ class Lease:
         holder_folder, _, description = answer.removeprefix("busy ").partition(" ")
         #: The run that holds the lease; None if this run acquired it.
         self.holder: str | None = None if answer == "held" else line(description) or "an unidentified run"
-        #: Whether the holder used the same folder. It must then have ended, because this run has the folder's lock.
+        #: Whether the holder used the same cluster folder. If so, the holder has exited, because this run has locked
+        #: that folder.
         self.lost = self.holder is not None and bool(folder) and holder_folder == folder
         if self.holder is None:
             threading.Thread(target=self._send_heartbeats, daemon=True).start()

@@ -45,7 +45,7 @@ from swarmbook.model.node import Identity, Jump, Node, known_name
 from swarmbook.model.rundir import home
 from swarmbook.state.ssh_config import ssh_config_of
 
-#: Files that applications or running services depend on, and the file that lists those which have existed.
+#: The generated files that applications or services depend on, and the file that records their names.
 _IRREPLACEABLE, _GENERATED = ("pki/*/authority.json", "secrets/*-password", "secrets/consul-gossip-key"), "generated"
 
 #: Format of a cluster's folder. A newer one is refused.
@@ -226,14 +226,14 @@ class Cluster:
     def replace_secret(self, name: str, make: Callable[[], str], *, keep: bool = False) -> None:
         """Replace a secret with a new value from ``make``.
 
-        With ``keep``, the previous value is saved and remains valid until :meth:`forget_earlier`.
+        With ``keep``, the previous value is saved and remains valid until :meth:`delete_previous_secret`.
         """
         file = self.secrets_folder / name
         if keep and file.exists():
             write_private(file.with_name(name + _EARLIER), file.read_text(encoding="utf-8"))
         write_private(file, make() + "\n")
 
-    def forget_earlier(self, name: str) -> None:
+    def delete_previous_secret(self, name: str) -> None:
         """Delete the previous value of a rotated secret."""
         (self.secrets_folder / f"{name}{_EARLIER}").unlink(missing_ok=True)
 
@@ -304,7 +304,7 @@ class Cluster:
         existing = sorted(
             str(file.relative_to(self.folder)) for each in _IRREPLACEABLE for file in self.folder.glob(each)
         )
-        # The backups' password has its own check, and nothing outside the swarm uses the exporter's.
+        # The backup password is checked separately, and the exporter's password is used only inside the swarm.
         tracked = [name for name in existing if not name.endswith(("/backup-password", "-watch-password"))]
         if self.exists():
             write_private(self.folder / _GENERATED, "".join(f"{name}\n" for name in tracked))

@@ -28,7 +28,7 @@ from swarmbook.providers.softlayer.simulator.service import lab_name
 from tests.unit.ec2 import REGION, publish_image, report_interface_groups
 
 CREDENTIALS = {"AWS_ACCESS_KEY_ID": "AKIAOFATEST", "AWS_SECRET_ACCESS_KEY": "a-secret-key-of-a-test"}
-#: A public address is this far from its private address, in the same bridge network.
+#: The offset from a guest's private address to its public address. Both are in the same bridge network.
 _PUBLIC_OFFSET = 100
 
 
@@ -94,7 +94,7 @@ class Ec2Cloud:
                     }}
                 }}"""
             pid = self.docker.api.inspect_container(self.machines.container(instance.id))["State"]["Pid"]
-            # An older nft crashes on the rules of a newer one, so the guest's own is used once it has one.
+            # An old nft crashes on rules that a newer nft wrote, so prefer the guest's nft once it is installed.
             mount = ["--mount"] if os.path.exists(f"/proc/{pid}/root/usr/sbin/nft") else []
             command = ["nsenter", f"--target={pid}", "--net", *mount, "nft", "-f", "-"]
             subprocess.run(command, input=table, text=True, check=True)

@@ -94,7 +94,7 @@ def _cells_by_notebook() -> dict[str, list[int]]:
     }
 
 
-def _border(border: int, cells: list[int], rng: random.Random) -> tuple[int, str, int]:
+def _boundary_kill_point(border: int, cells: list[int], rng: random.Random) -> tuple[int, str, int]:
     """Choose how to hit a cell boundary: after the previous cell, between the cells, or before the next cell."""
     choices = [(cells[border - 1], "after", border), (cells[border - 1], "between", border)] if border else []
     if border < len(cells):
@@ -108,7 +108,7 @@ def kills(seed: int) -> list[Kill]:
     for notebook, cells in _cells_by_notebook().items():
         steps = [(cell, "inside", None) for cell in cells[1:]]
         rng.shuffle(steps)
-        borders = [_border(border, cells, rng) for border in range(len(cells) + 1)]
+        borders = [_boundary_kill_point(border, cells, rng) for border in range(len(cells) + 1)]
         helpers = [kind for kind in KINDS if kind[0] == HELPER]
         others = [kind for kind in KINDS if kind[0] != HELPER]
         rng.shuffle(others)
@@ -120,7 +120,10 @@ def kills(seed: int) -> list[Kill]:
             (cells[0], "inside", None),
             *(step for step in steps if step not in taken),
         ]
-        repeats: list[tuple[int, str, int | None]] = [*steps, *(_border(b, cells, rng) for b in range(len(cells) + 1))]
+        repeats: list[tuple[int, str, int | None]] = [
+            *steps,
+            *(_boundary_kill_point(b, cells, rng) for b in range(len(cells) + 1)),
+        ]
         rng.shuffle(left)
         rng.shuffle(repeats)
         others += others[: max(len(left) - len(others), 0)]  # repeat some kinds if there are more places than kinds

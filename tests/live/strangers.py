@@ -25,7 +25,7 @@ def run_as_outsider(lab: Lab, script: str, network: str) -> str:
     return output.decode()
 
 
-def gets_into(lab: Lab, addresses: Iterable[str], ports: Iterable[int], network: str = "") -> list[str]:
+def reachable_ports(lab: Lab, addresses: Iterable[str], ports: Iterable[int], network: str = "") -> list[str]:
     """Return the TCP ports, as ``ADDRESS:PORT``, that respond to an outsider. A refused connection counts."""
     tries = [
         f"(timeout {_TRY_S} bash -c 'exec 3<>/dev/tcp/{address}/{port}' 2>/dev/null; [ $? = 124 ] || echo {address}:{port}) &"

@@ -71,7 +71,7 @@ def test_a_plan_classifies_each_statement_and_changes_nothing(lab):
     assert root(lab, "SELECT WSREP_LAST_SEEN_GTID()") == position
 
 
-def test_a_file_continues_after_the_statement_that_failed(lab):
+def test_a_rerun_resumes_an_sql_file_after_a_failed_statement(lab):
     (lab.home / "change.sql").write_text(
         "CREATE TABLE tags (id INT AUTO_INCREMENT PRIMARY KEY, tag CHAR(9));\n"
         "INSERT INTO tags (tag) VALUES ('a;'), ('a;');\nALTER TABLE tags ADD UNIQUE (tag);\n"
@@ -112,7 +112,7 @@ def test_a_copy_under_load_keeps_every_commit(lab):
 
 
 @pytest.mark.parametrize(("victim", "column"), [("run", "n"), ("writer", "id")])
-def test_the_next_run_cleans_up_and_continues(lab, victim, column):
+def test_a_rerun_cleans_up_and_resumes_an_interrupted_schema_change(lab, victim, column):
     sql, node = f"ALTER TABLE big MODIFY {column} BIGINT", writer(lab)
     member, running = container(lab, node), lab.start("alter", sql)
     running.until(lambda: len(app(lab, LEFTOVERS)) == 4)

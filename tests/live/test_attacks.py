@@ -40,7 +40,7 @@ from swarmbook.state.pki import CertificateAuthority, Leaf, Purpose, operator
 from swarmbook.testing.errors import raises
 
 from .conftest import Done, Lab, until
-from .strangers import count_injected_pings, dns_answers, gets_into
+from .strangers import count_injected_pings, dns_answers, reachable_ports
 
 NODES = ["a1", "a2", "a3"]
 SQL = 3308
@@ -227,7 +227,7 @@ SERVICES = ("engine", "consul", "replication")
 def test_a_certificate_is_accepted_only_for_its_own_purpose(
     lab: Lab, stolen: dict[str, Leaf], tmp_path: Path, purpose: str, target: str
 ) -> None:
-    """If the engine, Raft or replication accepted any certificate, each of them would give root on every node."""
+    """Otherwise, any stolen certificate would give root access to every node."""
     lab.need()
     address = address_of(lab, "a1")
     if target == "replication":
@@ -560,24 +560,24 @@ def test_the_firewall_blocks_outsiders_on_every_port_except_ssh(lab: Lab) -> Non
     addresses = {node: address_of(lab, node) for node in NODES}
     target = lab.machine("a2"), member(lab, "a2"), addresses["a2"]
     # Positive control: without the firewall, all probes succeed, including the VXLAN frames.
-    assert len(gets_into(lab, addresses.values(), TCP)) == len(NODES) * len(TCP)
+    assert len(reachable_ports(lab, addresses.values(), TCP)) == len(NODES) * len(TCP)
     assert count_injected_pings(lab, *target) > 0
     assert dns_answers(lab, addresses["a2"])
 
     lab.book("run", "--only", "03", **WITH_FIREWALL).expect(0, "Configure the firewall", "3 changes")
-    assert gets_into(lab, addresses.values(), TCP) == []
+    assert reachable_ports(lab, addresses.values(), TCP) == []
     assert count_injected_pings(lab, *target) == 0
     assert not dns_answers(lab, addresses["a2"]), "the node is an open resolver"
-    assert len(gets_into(lab, addresses.values(), [22])) == len(NODES), "the firewall must not block SSH"
+    assert len(reachable_ports(lab, addresses.values(), [22])) == len(NODES), "the firewall must not block SSH"
     lab.book("verify", "--quiet", **WITH_FIREWALL).expect(0)
 
 
 def test_a_flushed_firewall_is_detected_and_restored(lab: Lab) -> None:
     lab.machine("a3").sh("nft flush chain inet swarmbook entrance")
     lab.book("verify", **WITH_FIREWALL).refused(1, "CheckFailed", "a3: firewall", "modified manually")
-    assert gets_into(lab, [address_of(lab, "a3")], [2377])
+    assert reachable_ports(lab, [address_of(lab, "a3")], [2377])
     lab.book("run", "--only", "03", **WITH_FIREWALL).expect(0)
-    assert not gets_into(lab, [address_of(lab, "a3")], [2377])
+    assert not reachable_ports(lab, [address_of(lab, "a3")], [2377])
     # Debian's nftables service flushes all tables when it restarts.
     lab.machine("a3").sh("systemctl restart nftables")
     until(
@@ -606,23 +606,23 @@ def test_a_firewall_that_blocks_ssh_is_rolled_back_automatically(lab: Lab, monke
     def install_and_probe_ssh(host: Host, rules: str) -> None:
         host.timeout_s = 15  # after which the firewall is rolled back
         apply.load_rules(host, rules)
-        shut[host.name] = gets_into(lab, [address_of(lab, host.name)], [22])
+        shut[host.name] = reachable_ports(lab, [address_of(lab, host.name)], [22])
 
     monkeypatch.setattr(step, "load_rules", install_and_probe_ssh)
     with contextlib.closing(book), raises(Code.WALL_TAKEN_BACK, "a3", "swarmbook explain wall-taken-back"):
         BuildBlockingSsh()(book)
     assert shut == {"a3": []}, "the rules did not block SSH"
-    until(lambda: bool(gets_into(lab, [address_of(lab, "a3")], [22])), why=lambda: "SSH to a3 is still blocked")
+    until(lambda: bool(reachable_ports(lab, [address_of(lab, "a3")], [22])), why=lambda: "SSH to a3 is still blocked")
     # The last confirmed rules are in effect again.
     lab.book("plan", "--only", "03", **WITH_FIREWALL).expect(0, "nothing to change")
-    assert not gets_into(lab, [address_of(lab, "a3")], [2377])
+    assert not reachable_ports(lab, [address_of(lab, "a3")], [2377])
 
 
 def test_the_firewall_is_removed_when_it_is_disabled(lab: Lab) -> None:
     lab.book("run", "--only", "03").expect(0)
     for node in NODES:
         assert firewall_traces(lab, node) == ""
-    assert gets_into(lab, [address_of(lab, "a1")], [2377])
+    assert reachable_ports(lab, [address_of(lab, "a1")], [2377])
 
 
 # -- the user's own data is never deleted ------------------------------------------------------------------------------

@@ -346,7 +346,7 @@ def test_verify_changes_nothing_and_is_one_line_when_quiet(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_on_change_reports_a_failure_and_its_recovery_once_each(lab: Lab) -> None:
+def test_the_on_change_option_reports_a_failure_and_its_recovery_once_each(lab: Lab) -> None:
     """Pausing a swarm node fails notebook 05, but not 08. The hook runs only when the result changes."""
     lab.need()
     lab.book("verify").expect(0)
@@ -764,7 +764,7 @@ def availability(lab: Lab, node: str) -> str:
 
 
 @pytest.mark.long
-def test_a_dead_node_can_be_skipped_with_without(lab: Lab) -> None:
+def test_the_without_option_skips_a_dead_node(lab: Lab) -> None:
     lab.need()
     if not lab.machine("sw4").exists:
         lab.book("run", nodes=FOUR_NODES).expect(0)

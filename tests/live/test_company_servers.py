@@ -8,7 +8,7 @@ pytestmark = pytest.mark.long
 NODES = ["h1", "h2"]
 
 
-def test_clones_with_other_hostnames_a_wide_route_and_one_disk(make_lab):
+def test_hosts_with_other_hostnames_a_wide_route_and_one_disk_are_supported(make_lab):
     hosts = [f"{name}=deploy@127.0.0.1:{port}" for name, port in zip(NODES, free_ports(2))]
     lab = make_lab(NODES, provider="generic", hosts=hosts, ssh_key_file="key", swarm_managers=1)
     lab.swarmbook("lab-hosts", lab.file()).expect(0)

@@ -133,7 +133,7 @@ def test_revoking_a_privilege_ends_the_open_sessions(lab):
     assert ask(lab, NODE, "SELECT MAX(id) FROM customers") == [(3,)]
 
 
-def test_an_application_without_any_privilege_gets_none_back(lab):
+def test_a_run_does_not_restore_fully_revoked_application_privileges(lab):
     root(lab, "REVOKE ALL PRIVILEGES, GRANT OPTION FROM app")
     lab.book("run", "--only", "07").expect(0)
     assert root(lab, "SELECT Db FROM mysql.db WHERE User = 'app'") == ""

@@ -18,7 +18,7 @@ from swarmbook.params import Params
 from swarmbook.record.reader import read_record
 
 from .conftest import NO_PROFILE, Lab, Running, free_ports, program
-from .strangers import gets_into
+from .strangers import reachable_ports
 
 ROOT = Path(__file__).parents[2]
 
@@ -271,7 +271,7 @@ def test_generic_hosts_get_a_firewall_by_default(lab: Lab) -> None:
     """A machine on the hosts' network that is not a node reaches only SSH. So does this computer."""
     ((network, _),) = lab.host("h1").inspect()["NetworkSettings"]["Networks"].items()
     addresses = [lab.host(name).inspect()["NetworkSettings"]["Networks"][network]["IPAddress"] for name in ("h1", "h2")]
-    assert gets_into(lab, addresses, [22, 2377, 7946, 8300, 8501], network) == [
+    assert reachable_ports(lab, addresses, [22, 2377, 7946, 8300, 8501], network) == [
         f"{address}:22" for address in addresses
     ]
     nodes = [

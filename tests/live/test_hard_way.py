@@ -50,7 +50,7 @@ def test_preparing_again_changes_nothing(notebook: Session) -> None:
     assert [step["changes"] for step in notebook.run("prepare").passed().steps] == [[], [], []]
 
 
-def test_the_swarm_task(lab: Lab, notebook: Session) -> None:
+def test_the_swarm_task_can_be_solved(lab: Lab, notebook: Session) -> None:
     notebook.run("swarm").failed("On sw1, create a swarm")
     answer(lab, notebook, "swarm", "-q manager", "-q worker")
     notebook.run("swarm").failed("docker node promote sw2")
@@ -60,7 +60,7 @@ def test_the_swarm_task(lab: Lab, notebook: Session) -> None:
     eventually(notebook, "swarm")
 
 
-def test_the_consul_task(lab: Lab, notebook: Session) -> None:
+def test_the_consul_task_can_be_solved(lab: Lab, notebook: Session) -> None:
     notebook.run("consul").failed("On sw1, start a container named consul")
     answer(lab, notebook, "consul", " -retry-join $FIRST", "")
     notebook.run("consul").failed("-retry-join")
@@ -70,7 +70,7 @@ def test_the_consul_task(lab: Lab, notebook: Session) -> None:
     eventually(notebook, "consul")
 
 
-def test_the_overlay_task(lab: Lab, notebook: Session) -> None:
+def test_the_overlay_task_can_be_solved(lab: Lab, notebook: Session) -> None:
     notebook.run("overlay").failed("create a network named backend")
     manager = lab.machine("sw1")
     manager.sh("docker network create --driver overlay backend")
@@ -81,7 +81,7 @@ def test_the_overlay_task(lab: Lab, notebook: Session) -> None:
     eventually(notebook, "overlay")
 
 
-def test_the_bootstrap_task(lab: Lab, notebook: Session) -> None:
+def test_the_bootstrap_task_can_be_solved(lab: Lab, notebook: Session) -> None:
     notebook.run("bootstrap").failed("start a container named db1")
     answer(lab, notebook, "bootstrap", " --wsrep-new-cluster", "")
     notebook.run("bootstrap").failed("Without --wsrep-new-cluster")
@@ -90,7 +90,7 @@ def test_the_bootstrap_task(lab: Lab, notebook: Session) -> None:
     eventually(notebook, "bootstrap")
 
 
-def test_the_join_task(lab: Lab, notebook: Session) -> None:
+def test_the_join_task_can_be_solved(lab: Lab, notebook: Session) -> None:
     notebook.run("join").failed("start a container named db2")
     answer(lab, notebook, "join", "localhost/galera", "localhost/galera --wsrep-new-cluster")
     eventually(notebook, "join", "db2 has bootstrapped a second cluster")

@@ -45,7 +45,7 @@ def release(docker_engine):
         docker_engine.api.remove_image(image, force=True, noprune=True)
 
 
-def test_a_changed_reply_stops_the_run_before_anything_is_ordered(release, make_lab):
+def test_an_unexpected_consul_response_stops_the_run_before_ordering(release, make_lab):
     version, _ = release("/v1/catalog/service/galera", "ServiceAddress", "Service_Address")
     lab = make_lab(
         ["n1"],

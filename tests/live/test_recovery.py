@@ -256,7 +256,7 @@ def test_a_staggered_outage_loses_nothing(lab: Lab) -> None:
     assert cluster_uuid(lab, "r2") == before and not remove_diverged_data(lab)
 
 
-def test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside(lab: Lab) -> None:
+def test_a_member_sets_aside_commits_that_a_forced_recovery_discarded(lab: Lab) -> None:
     """The cluster has passed r1's seqno when r1 returns. With the old UUID, Galera would send it only an IST."""
     lab.need()
     before = cluster_uuid(lab, "r1")
@@ -278,7 +278,7 @@ def test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside(lab: La
 
 
 @pytest.mark.long
-def test_an_operators_choice_outlasts_a_second_outage(lab: Lab) -> None:
+def test_a_forced_recovery_survives_a_second_outage(lab: Lab) -> None:
     """r1 returns with a higher seqno while the others are down again. Its history has been replaced."""
     lab.need()
     apply_only_on_r1(lab, range(15))
@@ -476,7 +476,7 @@ def test_a_member_evicted_by_galera_is_restarted(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_survivor_is_chosen_while_the_swarm_has_no_leader(lab: Lab) -> None:
+def test_recovery_from_a_surviving_member_works_without_a_swarm_leader(lab: Lab) -> None:
     lab.need()
     power_cut(lab, ["r2"])
     until(lambda: ask(lab, "r1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "2")

@@ -58,7 +58,7 @@ def test_the_released_notebooks_upgrade_the_members_in_place(released):
     assert rows(lab) == {"1,2,3"} and cluster_uuid(lab, "r1") == before and not remove_diverged_data(lab)
 
 
-def test_the_released_backup_and_archive_restore(released):
+def test_backups_and_archives_of_an_earlier_release_can_be_restored(released):
     lab, gtid = released
     lab.book("restore", "--yes", "--to", gtid).expect(0)
     assert rows(lab) == {"1,2"}

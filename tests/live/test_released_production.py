@@ -74,7 +74,7 @@ def test_monitoring_works_and_nothing_is_left_to_change(released):
 
 
 @pytest.mark.long
-def test_the_released_scheduled_backup_and_archive_restore(released):
+def test_scheduled_backups_of_an_earlier_release_can_be_restored(released):
     lab = released.lab
     lab.book("restore", "--only", "app.kept", "--to", released.gtid).expect(0)
     assert as_root(lab, "u2", "SELECT id FROM app_restored.kept ORDER BY id").split() == ["1", "2"]

@@ -121,7 +121,7 @@ def test_the_schedule_survives_new_secrets(lab):
     assert_restorable(lab)
 
 
-def test_the_schedule_follows_the_nodes(lab):
+def test_backup_schedulers_adapt_when_the_nodes_change(lab):
     lab.need()
     insert(lab)
     lab.book("replace", "u3", "--yes").expect(0)

@@ -67,13 +67,13 @@ def switch(lab):
     return node
 
 
-def test_defaults_and_the_operators_settings(lab):
+def test_default_and_custom_server_settings_are_applied(lab):
     query = "SELECT @@character_set_server, @@character_set_database, @@time_zone, @@wsrep_provider_options LIKE '%fc_limit = 99%'"
     assert everywhere(lab, query).split() == ["utf8mb4", "utf8mb4", "Europe/Berlin", "1"]
     assert everywhere(lab, "SELECT HOUR(CONVERT_TZ('2026-07-01 12:00', 'UTC', 'US/Eastern'))") == "8"
 
 
-def test_a_member_with_other_time_zones_loads_those_of_its_image(lab):
+def test_outdated_time_zone_tables_are_reloaded_from_the_image(lab):
     node = next(node for node in NODES if node != writer(lab))
     root(lab, node, "SET wsrep_on = 0, sql_log_bin = 0; DELETE FROM mysql.time_zone_name WHERE Name LIKE 'Asia%'; "
          "ALTER TABLE mysql.time_zone COMMENT 'Time zones'")  # fmt: skip
@@ -96,7 +96,7 @@ def test_a_member_with_other_time_zones_loads_those_of_its_image(lab):
         ("EXECUTE IMMEDIATE 'CREATE TABLE t (id INT PRIMARY KEY) ENGINE=MyISAM'", "MyISAM"),
     ],
 )  # fmt: skip
-def test_the_engine_of_a_new_table(lab, statement, expected):
+def test_a_new_table_gets_the_expected_storage_engine(lab, statement, expected):
     app(lab, "SET sql_mode = 'TRADITIONAL'", statement, "ALTER TABLE t ENGINE=MyISAM")
     found = engine(lab, "t")
     app(lab, "DROP TABLE t")

@@ -97,7 +97,7 @@ def test_a_cluster_builds_on_debian_13_without_docker_installed(hosts):
 @pytest.mark.parametrize(
     ("store", "driver"), [("", "overlay2"), (CONTAINERD_STORE, "overlayfs")], ids=["classic", "containerd"]
 )
-def test_docker_from_debian_testing(hosts, store, driver):
+def test_docker_from_debian_testing_is_supported(hosts, store, driver):
     lab = hosts(DOCKER_28 + store)
     builds_a_verified_cluster(lab)
     for engine in on_all(lab, ENGINE):
@@ -105,7 +105,7 @@ def test_docker_from_debian_testing(hosts, store, driver):
     lab.book("destroy", "--yes").expect(0)
 
 
-def test_the_traits_of_ubuntu(hosts):
+def test_hosts_that_imitate_ubuntu_are_supported(hosts):
     lab = hosts(UBUNTU)
     traits = on_all(lab, "sudo --version; head --version; ufw status | head -n 1; grep nameserver /etc/resolv.conf")[0]
     assert all(trait in traits for trait in ("sudo-rs", "uutils", "Status: active", "127.0.0.53")), traits

@@ -61,7 +61,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 
 @pytest.mark.parametrize("number", PATH)
-def test_a_notebook_from_top_to_bottom(lab: Lab, number: str) -> None:
+def test_each_notebook_runs_from_top_to_bottom(lab: Lab, number: str) -> None:
     assert _finished == PATH[: PATH.index(number)], "an earlier notebook failed or was not selected"
     with opened(lab, PHASES[number].file) as notebook:
         for cell in notebook.cells:

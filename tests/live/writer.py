@@ -75,7 +75,8 @@ class Writer:
                     break
                 except (pymysql.MySQLError, OSError) as error:
                     node, self.nodes = self.nodes[0], [*self.nodes[1:], self.nodes[0]]
-                    # During a handover, all members are read-only, and the client comes back to the one that is stopping.
+                    # During a handover, all members are read-only, so the client may reconnect to the member that is
+                    # stopping.
                     returned = len(self.nodes) > 1 and any(each.startswith(f"{node}:") for each in failed)
                     if (error.args[0] == ER.OPTION_PREVENTS_STATEMENT or returned) and time.monotonic() < deadline:
                         continue

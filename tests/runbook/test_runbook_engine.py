@@ -277,7 +277,7 @@ def test_autosave_works_and_listener_errors_are_ignored(
     assert book.statuses(out, "a") == ["completed", "completed"]
 
 
-def test_plain_papermill_with_a_relative_path_within_a_running_loop(
+def test_papermill_accepts_a_relative_path_inside_a_running_event_loop(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)

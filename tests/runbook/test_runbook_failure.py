@@ -19,7 +19,7 @@ from swarmbook.model.results import Chapter, ChapterRecord, RunResult
 from swarmbook.record.audit import audit
 from swarmbook.record.mismatch import UNTRUSTED
 from swarmbook.runner.console import Console
-from swarmbook.runner.run import run_chapters
+from swarmbook.runner.run import run_notebooks
 
 LOG_LINES = ("the lines that matter:", "  sw1  galera: [ERROR] it was hunter2hunter2")
 
@@ -44,7 +44,7 @@ class Collector:
 def run(book: Any, folder: Path, cell: str, collector: Collector) -> tuple[RunResult, str]:
     path = book.notebook("bad", "# B", "## One", "1", "## Two", cell, "## Three", "3", traced=False)
     stream = io.StringIO()
-    return run_chapters(
+    return run_notebooks(
         [Chapter(path, {}, "07", "bad")], folder, env=book.env, console=Console(stream), on_failure=collector
     ), stream.getvalue()
 

@@ -17,7 +17,7 @@ import pytest
 from swarmbook.model.phases import PHASES, Kind
 from swarmbook.model.results import Chapter
 from swarmbook.runner.console import Console
-from swarmbook.runner.run import run_chapters
+from swarmbook.runner.run import run_notebooks
 
 from ..live import kills as fire
 from ..live.truth import Trace, false_claims, leftovers
@@ -82,7 +82,7 @@ class TracedRun:
         stream = io.StringIO()
         env = {"FIRE_TRACE": str(self.trace.path), "PYTHONPATH": str(home)}
         chapters = [Chapter(path, {}, number, path.stem[3:]) for number, path in self.sources.items()]
-        self.code = run_chapters(chapters, self.folder, env=env, console=Console(stream)).exit_code
+        self.code = run_notebooks(chapters, self.folder, env=env, console=Console(stream)).exit_code
         self.said = stream.getvalue()
 
     def false_claims(self, **but: Any) -> list[str]:

@@ -75,12 +75,12 @@ def test_a_kernel_that_closes_its_pipe_does_not_block_others(book: Any, gone: An
 
 
 def test_the_first_kernel_pool_uses_a_prestarted_fork_server(book: Any) -> None:
-    forks.start_ahead()
+    forks.prestart_server()
     assert forks._ahead is not None and forks._ahead._process is not None
     ahead = forks._ahead._process.pid
     with KernelPool(env=book.env) as pool:
         kernel: Any = pool.run(pool.take(OWN))
-        assert pool.run(kernel.alive()) and server_of(pool) == ahead and not forks.is_ahead()
+        assert pool.run(kernel.alive()) and server_of(pool) == ahead and not forks.has_prestarted_server()
 
 
 def test_the_first_phase_is_already_imported_in_the_first_kernel(book: Any) -> None:

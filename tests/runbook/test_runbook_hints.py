@@ -61,7 +61,7 @@ def test_terminal_and_notebook_name_the_file_but_json_does_not(monkeypatch: pyte
 @pytest.mark.parametrize(
     ("provider", "option"), [("lab", ""), ("softlayer", ""), ("ec2", "--sudo "), ("generic", "--sudo ")]
 )
-def test_a_suggested_ssh_command_becomes_root_where_the_login_may_not_be(monkeypatch, provider, option):
+def test_suggested_ssh_commands_use_sudo_if_the_user_may_not_be_root(monkeypatch, provider, option):
     monkeypatch.setattr(hints, "_sudo", False)
     hints.use_provider(provider)
     once = hints.with_file("next: swarmbook ssh sw1 docker ps")

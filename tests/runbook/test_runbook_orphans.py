@@ -14,7 +14,7 @@ import pytest
 
 from swarmbook.model.results import Chapter
 from swarmbook.runner.kernels import OWN, KernelPool
-from swarmbook.runner.run import run_chapters
+from swarmbook.runner.run import run_notebooks
 
 #: Adopts orphans, as systemd does in a user session, so that their parent never becomes PID 1. Exits when they all
 #: have.
@@ -141,7 +141,7 @@ def test_a_run_uses_its_own_interpreter_despite_other_kernelspecs(
     if provisioner:
         monkeypatch.setenv("JUPYTER_DEFAULT_PROVISIONER_NAME", provisioner)
     path = book.notebook("a", "# A", "import sys\nprint(sys.executable, sys.version.split()[0])", traced=False)
-    result = run_chapters([Chapter(path, {}, "01", "a")], tmp_path / "run", env=book.env)
+    result = run_notebooks([Chapter(path, {}, "01", "a")], tmp_path / "run", env=book.env)
     assert result.status == "completed"
     nb = nbformat.read(tmp_path / "run" / "01_a.ipynb", as_version=4)
     version = ".".join(map(str, sys.version_info[:3]))

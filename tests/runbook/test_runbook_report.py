@@ -26,7 +26,7 @@ from swarmbook.record.reader import read_record
 from swarmbook.record.report import report_html, write_report
 from swarmbook.record.runs import previous_run, runs_in
 from swarmbook.runner.console import Console
-from swarmbook.runner.run import run_chapters
+from swarmbook.runner.run import run_notebooks
 
 EVIL = '<script src="https://example.org/x.js">alert(1)</script>&amp;"\''
 NODES = ["sw1", "sw2", "sw3"]
@@ -322,7 +322,7 @@ def test_a_run_writes_its_report_and_survives_a_report_failure(
 ) -> None:
     chapter = Chapter(book.notebook("a", "# A", "## Step", "1"), {}, "01", "a")
     folder = tmp_path / "lab" / "2026-11-23T16-00-00Z"
-    assert run_chapters([chapter], folder, env=book.env).status == "completed"
+    assert run_notebooks([chapter], folder, env=book.env).status == "completed"
     assert "✔ Completed" in (folder / "report.html").read_text() and (tmp_path / "lab" / "index.html").exists()
 
     def broken(*_: Any, **__: Any) -> str:
@@ -330,5 +330,5 @@ def test_a_run_writes_its_report_and_survives_a_report_failure(
 
     monkeypatch.setattr(reports, "report_html", broken)
     stream = io.StringIO()
-    result = run_chapters([chapter], tmp_path / "lab" / "2026-11-23T17-00-00Z", env=book.env, console=Console(stream))
+    result = run_notebooks([chapter], tmp_path / "lab" / "2026-11-23T17-00-00Z", env=book.env, console=Console(stream))
     assert (result.status, result.exit_code) == ("completed", 0) and "no report today" in stream.getvalue()

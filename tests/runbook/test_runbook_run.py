@@ -21,7 +21,7 @@ from swarmbook.record.mismatch import UNTRUSTED
 from swarmbook.record.notebooks import step_titles
 from swarmbook.runner import console as console_module
 from swarmbook.runner.console import Console
-from swarmbook.runner.run import run_chapters
+from swarmbook.runner.run import run_notebooks
 
 SHOW = (
     "display({'application/vnd.swarmbook.step+json': {'hosts': 3, 'changes': 2, 'checks': 4, 'failed': 0}}, raw=True)"
@@ -47,7 +47,7 @@ def test_a_successful_run_writes_its_records_and_output(book: Any, tmp_path: Pat
     ]
     stream = io.StringIO()
     folder = tmp_path / "runs" / "x{y}"
-    result = run_chapters(
+    result = run_notebooks(
         chapters, folder, env={**book.env, "MARK": "m"}, console=Console(stream), cell_timeout_s=30, cwd=tmp_path
     )
     assert (result.status, result.exit_code, result.changes) == ("completed", 0, 4)
@@ -104,7 +104,7 @@ def test_the_first_failure_ends_the_run(
     good = book.notebook("good", "# G", "## Step", "1")
     stream = io.StringIO()
     chapters = [Chapter(bad, {}, "01", "bad"), Chapter(good, {}, "02", "good")]
-    result = run_chapters(chapters, tmp_path / "run", env=book.env, console=Console(stream))
+    result = run_notebooks(chapters, tmp_path / "run", env=book.env, console=Console(stream))
     assert (result.status, result.exit_code) == (status, code)
     assert [c.status for c in result.chapters] == [status, "not-run"]
     assert [s.status for s in result.chapters[0].steps] == ["completed", status, "not-run"]
@@ -122,14 +122,14 @@ def test_the_first_failure_ends_the_run(
 
 
 @pytest.mark.parametrize(("ends", "code"), [("raise CheckFailed('three')", 1), ("pass", 1)])
-def test_go_on_continues_after_a_failure_and_reports_the_first(
+def test_the_go_on_option_continues_and_reports_the_first_failure(
     book: Any, tmp_path: Path, summary: Any, ends: str, code: int
 ) -> None:
     imported = "from swarmbook.base.errors import CheckFailed"
     bad = book.notebook("bad", "# B", "## Step", f"{imported}; raise CheckFailed('two')")
     then = book.notebook("then", "# T", "## Step", f"{imported}; {ends}")
     chapters = [Chapter(bad, {}, "05", "bad"), Chapter(then, {}, "08", "then")]
-    result = run_chapters(chapters, tmp_path / "run", env=book.env, go_on=True)
+    result = run_notebooks(chapters, tmp_path / "run", env=book.env, go_on=True)
     last = "completed" if ends == "pass" else "failed"
     assert (result.status, result.exit_code) == ("failed", code)
     assert [c.status for c in result.chapters] == ["failed", last]
@@ -140,12 +140,12 @@ def test_go_on_continues_after_a_failure_and_reports_the_first(
     assert summary(tmp_path / "run")["exit_code"] == code
 
 
-def test_go_on_stops_after_a_refused_login(book: Any, tmp_path: Path) -> None:
+def test_the_go_on_option_stops_after_a_refused_login(book: Any, tmp_path: Path) -> None:
     imported = "from swarmbook.base.errors import LoginRefused"
     bad = book.notebook("bad", "# B", "## Step", f"{imported}; raise LoginRefused('n1 does not accept the key')")
     then = book.notebook("then", "# T", "## Step", "1")
     chapters = [Chapter(bad, {}, "05", "bad"), Chapter(then, {}, "08", "then")]
-    result = run_chapters(chapters, tmp_path / "run", env=book.env, go_on=True)
+    result = run_notebooks(chapters, tmp_path / "run", env=book.env, go_on=True)
     assert [c.status for c in result.chapters] == ["failed", "not-run"] and result.exit_code == 3
 
 
@@ -171,7 +171,7 @@ def test_runner_and_kernels_write_one_ledger(book: Any, tmp_path: Path) -> None:
     for name, seen in (("a", "yes"), ("b", "no")):
         notebook = book.notebook("x", "# X", "## Look", LOOK.replace("SEEN", seen), "## Again", "1")
         env = {**book.env, "SWARMBOOK_RUN_DIR": str(tmp_path / name), "SWARMBOOK_HOME": str(tmp_path)}
-        run_chapters([Chapter(notebook, {"size": 1}, "02", "x")], tmp_path / name, env=env)
+        run_notebooks([Chapter(notebook, {"size": 1}, "02", "x")], tmp_path / name, env=env)
         runs.append(tmp_path / name)
         assert audit(tmp_path / name, tmp_path).exit_code == UNTRUSTED
     good, bad = (read_chain((run / FILE).read_bytes()).events for run in runs)
@@ -194,14 +194,14 @@ def test_an_invalid_notebook_fails_with_a_usage_error(tmp_path: Path, content: s
     path = tmp_path / "x.ipynb"
     if content is not None:
         path.write_text(content)
-    result = run_chapters([Chapter(path, {}, "01", "x")], tmp_path / "run")
+    result = run_notebooks([Chapter(path, {}, "01", "x")], tmp_path / "run")
     assert (result.status, result.exit_code) == ("failed", 2)
     assert audit(tmp_path / "run", tmp_path).exit_code == UNTRUSTED, "the record is intact but unsigned"
     assert result.chapters[0].error is not None and str(path) in result.chapters[0].error["evalue"]
 
 
 def test_an_empty_run_completes(tmp_path: Path) -> None:
-    result = run_chapters([], tmp_path / "run")
+    result = run_notebooks([], tmp_path / "run")
     assert (result.status, result.exit_code, result.chapters) == ("completed", 0, ())
     assert isinstance(result, RunResult)
 
@@ -278,9 +278,9 @@ import sys
 from pathlib import Path
 from swarmbook.runner.console import Console
 from swarmbook.model.results import Chapter
-from swarmbook.runner.run import run_chapters
+from swarmbook.runner.run import run_notebooks
 here = Path(sys.argv[1])
-sys.exit(run_chapters([Chapter(here / "a.ipynb", {}, "01", "a")], here / "run", console=Console(sys.stdout)).exit_code)
+sys.exit(run_notebooks([Chapter(here / "a.ipynb", {}, "01", "a")], here / "run", console=Console(sys.stdout)).exit_code)
 """
 
 
@@ -314,7 +314,7 @@ def test_resumed_notebooks_are_marked_verified_or_drifted(book: Any, tmp_path: P
     chapters = [Chapter(same, {}, "01", "same", True), Chapter(drifted, {}, "02", "drifted", True), Chapter(left, {}, "03", "left"),
                 Chapter(broken, {}, "04", "broken", True)]  # fmt: skip
     stream = io.StringIO()
-    result = run_chapters(chapters, tmp_path / "run", env=book.env, console=Console(stream))
+    result = run_notebooks(chapters, tmp_path / "run", env=book.env, console=Console(stream))
     assert [(c.status, c.proof) for c in result.chapters] == [
         ("completed", "verified"),
         ("completed", "drifted"),

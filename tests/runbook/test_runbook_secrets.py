@@ -17,7 +17,7 @@ from swarmbook.record.audit import audit
 from swarmbook.record.evidence import Evidence
 from swarmbook.record.signing import Signing
 from swarmbook.runner.console import Console
-from swarmbook.runner.run import run_chapters
+from swarmbook.runner.run import run_notebooks
 from swarmbook.state.cluster import Cluster
 
 from ..canaries import encodings, files_below, search
@@ -96,7 +96,7 @@ def test_no_canary_reaches_the_run_folder(
         chapter = Chapter(path, {"pw": "env:CANARY", "other": f"file:{tmp_path / 'by-file'}"}, "04", "leak")
         stream = (tmp_path / "terminal").open("w+", encoding="utf-8")
         with stream:
-            result = run_chapters([chapter], folder, env=env, console=Console(stream), cwd=tmp_path, cluster=cluster)
+            result = run_notebooks([chapter], folder, env=env, console=Console(stream), cwd=tmp_path, cluster=cluster)
             stream.seek(0)
             terminal_output.append(stream.read())
         assert (result.status, [step.status for step in result.chapters[0].steps]) == (
@@ -121,7 +121,7 @@ def test_masking_preserves_the_order_and_content_of_output(
 ) -> None:
     monkeypatch.setattr(secrets, "_known", {"hunter2hunter2"})
     cell = "import sys\nprint('one hunt'); print('two', end=' hun', flush=True); display(3); print('four', flush=True); print('five hunter', end='', flush=True)"
-    result = run_chapters(
+    result = run_notebooks(
         [Chapter(book.notebook("a", "# A", cell, traced=False), {}, "01", "a")], tmp_path / "run", env=book.env
     )
     assert result.status == "completed"
@@ -154,7 +154,7 @@ def test_a_record_stays_valid_if_an_old_secret_equals_a_built_in_name(
     folder = root / "runs" / "lab" / "2026-11-27T10-00-00Z"
     stream = io.StringIO()
     exempt_names_from_masking(["sw1-north"])
-    result = run_chapters(
+    result = run_notebooks(
         [chapter],
         folder,
         env=book.env,

@@ -19,12 +19,12 @@ DRIVER = """
 import signal, sys
 from pathlib import Path
 signal.signal(signal.SIGINT, signal.default_int_handler)  # pytest may itself run with SIGINT ignored
-from swarmbook.runner.run import run_chapters
+from swarmbook.runner.run import run_notebooks
 from swarmbook.model.results import Chapter
 from swarmbook.runner.console import Console
 here = Path(sys.argv[1])
 chapters = [Chapter(here / f"{n}.ipynb", {}, "0" + str(i), n) for i, n in enumerate(("one", "two"), 1)]
-sys.exit(run_chapters(chapters, here / "run", console=Console(sys.stdout)).exit_code)
+sys.exit(run_notebooks(chapters, here / "run", console=Console(sys.stdout)).exit_code)
 """
 
 LONG = """

@@ -141,7 +141,7 @@ def test_a_runbook_keeps_its_defaults_and_warns_about_steps_that_did_nothing():
 
 
 @pytest.mark.long
-def test_a_repeated_only_runs_every_notebook_in_order(keys):
+def test_repeating_the_only_option_runs_every_notebook_in_order(keys):
     write("z/report", "word = 'a'", "import sys; open('log', 'a').write(word); sys.exit(0)", "1 / 0")
     write("notebooks/40_last", "level: int = 1", OPEN, "!printf {level} >> log")
     cli("plan z/report.ipynb --only report.ipynb --only 40 -p word=b -p level=2 --out plan.json --signing-key olga")

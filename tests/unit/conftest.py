@@ -170,7 +170,7 @@ def recorded(
         if records and status != "completed":
             records.append(ChapterRecord(chapter.number, chapter.name, "not-run", notebook=chapter.notebook))
             continue
-        evidence.chapter_began(chapter)
+        evidence.notebook_began(chapter)
         done = []
         for number in range(steps):
             evidence.step_began(chapter, f"Step {number}")
@@ -193,7 +193,7 @@ def recorded(
                 chapter.number, chapter.name, status, 1.0, notebook=chapter.notebook, steps=tuple(done), error=error
             )
         )
-        evidence.chapter_ended(records[-1])
+        evidence.notebook_ended(records[-1])
     result = RunResult(folder, status, 0 if status == "completed" else 1, 2.0, tuple(records))
     (folder / "summary.json").write_text(json.dumps(result.to_json()))
     evidence.ended(result)

@@ -12,7 +12,7 @@ from tools.simulator.schedule import Schedule, current_rules
 
 
 def _last_view(member: Member, decision: Decision) -> list[Member]:
-    """Return the members of the last primary view, if this member waits and is free to use a shortcut."""
+    """Return the members of the saved primary view, if this member is waiting, has sound data and is not on hold."""
     waits = member.state is State.WAITING and decision.action is Action.WAIT and not member.orders.hold
     return (
         list(member.saved_view.members)

@@ -55,7 +55,7 @@ class Schedule:
         faults = [self._crash, self._stop, self._outage, self._partition, self._heal, self._switch, self._operator]
         stuck = [self._hang_agent, self._block_handover, self._read_lock, self._stall]
         faults += [self._outvote, self._unreadable, self.rng.choice(stuck)]
-        # Each schedule has its own mix, so that rare combinations are common in some of them.
+        # Each schedule weights the faults differently, so that some schedules often hit rare combinations.
         events = [*usual, *faults]
         weights = [weight * self.rng.uniform(0.2, 1.8) for weight in usual.values()]
         weights += [self.rng.choice((0, 0.4, 1.5, 3)) for _ in faults]

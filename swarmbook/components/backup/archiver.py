@@ -20,7 +20,7 @@ from swarmbook.components.backup.logs import (
     BinlogPosition,
     Member,
     binlogs_probe,
-    followed_by_any,
+    cluster_replicated_gtids,
     logs_for_gap,
     stream_index_command,
     stream_logs_command,
@@ -64,7 +64,7 @@ def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int) 
     highest = max(log.used, log.number)
     if not own or own[-1].end > highest:
         return []
-    # The logs up to a number that the cluster has not reached could never be completed.
+    # No logs can cover a sequence number that the cluster has not reached.
     own = [each for each in own if each.number <= highest]
     return [each for each in own if each.base.time >= _now() - timedelta(days=days)] or own[-1:]
 
@@ -120,7 +120,7 @@ class ArchiveRun:
             since=_to_datetime(min(first for first, _ in index.values())) if index else None,
             until=_to_datetime(max(last for _, last in index.values()) if index else log.now),
             position=log.number,
-            followed=followed_by_any(self.members),
+            followed=cluster_replicated_gtids(self.members),
             merged=merged,
         )
         text, stored, errors = index_file(index_text(index)) if index else b"", list[Segment](), []

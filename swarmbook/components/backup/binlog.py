@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 
 from swarmbook.model.archive import Span
-from swarmbook.model.gtids import followed_in, number_in
+from swarmbook.model.gtids import highest_seqno, replicated_gtids
 
 #: The first file of a segment, which holds its part of the commit index.
 _INDEX = "commit-index"
@@ -187,7 +187,7 @@ class Reader:
             _with_datetime(self._reached),
             _with_datetime(self._beyond),
             _to_datetime(self._preceding_start) if self._preceding_start is not None else None,
-            followed_in(",".join(self._followed.values()), self._source),
+            replicated_gtids(",".join(self._followed.values()), self._source),
             tuple(self._others.values()),
         )
 
@@ -279,7 +279,7 @@ class Reader:
             self._on_statement(Statement(self._reached[0], _to_datetime(timestamp), body.decode(errors="replace")))
 
     def _record_other_domain(self, domain: int, server: int, number: int) -> None:
-        if domain != self._domain and number >= number_in(self._others.get(domain, ""), domain):
+        if domain != self._domain and number >= highest_seqno(self._others.get(domain, ""), domain):
             self._others[domain] = f"{domain}-{server}-{number}"
 
     def _handle_gtid(self, timestamp: int, server: int, number: int, domain: int) -> None:

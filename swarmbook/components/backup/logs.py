@@ -9,7 +9,7 @@ from itertools import pairwise
 
 from swarmbook.agent.commit_index import FOLDER, UNLOGGED
 from swarmbook.model.archive import Span
-from swarmbook.model.gtids import followed_in, number_in
+from swarmbook.model.gtids import highest_seqno, replicated_gtids
 from swarmbook.model.pitr import parse_target
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, line, number
@@ -76,10 +76,10 @@ class Member:
     follows: str = ""
 
 
-def followed_by_any(members: Mapping[str, Member]) -> str:
+def cluster_replicated_gtids(members: Mapping[str, Member]) -> str:
     """Return the last GTIDs that the cluster received as a standby. A member forgets them in a full state transfer."""
     logs = [member.log for member in members.values() if member.log.on]
-    return followed_in(",".join(log.followed for log in logs), logs[0].source) if logs else ""
+    return replicated_gtids(",".join(log.followed for log in logs), logs[0].source) if logs else ""
 
 
 def _exec_prefix(container: str) -> list[str]:
@@ -138,12 +138,12 @@ def parse_position(facts: Facts) -> BinlogPosition | None:
         True,
         history,
         last_seen.source,
-        number_in(values["written"], domain),
+        highest_seqno(values["written"], domain),
         folder,
         number(values["now"], 1 << 33),
         last_seen.number,
-        number_in("".join(facts["oldest"]), domain),
-        followed_in(values["written"], last_seen.source),
+        highest_seqno("".join(facts["oldest"]), domain),
+        replicated_gtids(values["written"], last_seen.source),
         number("".join(facts["unlogged"]) or "0", 1 << 33),
     )
 

@@ -32,10 +32,10 @@ __all__ = [
     "describe_snapshot",
     "owner_of",
     "record_repository_use",
+    "repositories_used_by",
     "repository_address",
     "repository_of",
     "snapshots_table",
-    "used_by",
 ]
 
 #: The name of the repository password among the cluster's secrets.
@@ -62,7 +62,7 @@ def repository_of(book: Book, lock_s: float | None = None) -> ShardedRepository:
     )
 
 
-def used_by(cluster: Cluster) -> list[str]:
+def repositories_used_by(cluster: Cluster) -> list[str]:
     """List the repositories that a cluster has been backed up to."""
     file = cluster.folder / _USED_FILE
     return file.read_text("utf-8").splitlines() if file.exists() else []
@@ -70,7 +70,7 @@ def used_by(cluster: Cluster) -> list[str]:
 
 def record_repository_use(book: Book) -> None:
     """Record that the repository holds backups, so that it is not silently created again if it disappears."""
-    used, address = used_by(book.cluster), repository_address(book)
+    used, address = repositories_used_by(book.cluster), repository_address(book)
     if address not in used:
         write_atomic(book.cluster.folder / _USED_FILE, "".join(f"{each}\n" for each in (*used, address)))
 
@@ -87,7 +87,7 @@ def contents_of(book: Book, *, required: bool = False, days: float | None = None
     since = None if days is None else datetime.now(timezone.utc) - timedelta(days=days)
     with book.cluster.read_only():
         contents = repository_of(book).contents(since)
-    used = repository_address(book) in used_by(book.cluster)
+    used = repository_address(book) in repositories_used_by(book.cluster)
     if contents is None and (used or required):
         start_over = f"to start an empty repository there, run: rm {shell_quoted(book.cluster.folder / _USED_FILE)}"
         raise WorldError(

@@ -93,7 +93,7 @@ class Contents:
     tested: list[datetime] = field(default_factory=list)
 
     def until(self, now: datetime) -> Contents:
-        """Leave out entries that are dated in the future, which would otherwise count as the latest until then."""
+        """Omit entries that are dated in the future, because they would be mistaken for the latest entries."""
         return Contents(
             [each for each in self.snapshots if each.time <= now],
             [each for each in self.pieces if each.time <= now],
@@ -241,7 +241,7 @@ class Restic:
         tag_options = [argument for tag in tags for argument in ("--tag", tag)]
         with (
             self._run([*arguments, *tag_options], stdin=subprocess.PIPE) as (process, out, err),
-            _guarded(process) as guard,
+            _with_orphan_guard(process) as guard,
         ):
             backup_stream = BackupStream(
                 process, guard,
@@ -416,7 +416,7 @@ def ca_options(ca: str) -> Iterator[list[str]]:
 
 
 @contextlib.contextmanager
-def _guarded(process: subprocess.Popen[bytes]) -> Iterator[subprocess.Popen[bytes]]:
+def _with_orphan_guard(process: subprocess.Popen[bytes]) -> Iterator[subprocess.Popen[bytes]]:
     """Run :data:`_GUARD` for a restic process, in its own session so that it survives a signal to the process group."""
     with translate_errors("restic could not be started", where="here"):
         guard = subprocess.Popen(

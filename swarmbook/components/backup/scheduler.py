@@ -29,7 +29,13 @@ from swarmbook.base.secrets import Secret, mask
 from swarmbook.components.backup.append_only import APPEND_ONLY, environment, protection
 from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
 from swarmbook.components.backup.local_restore import restore_and_check
-from swarmbook.components.backup.logs import SCHEDULER_LOGIN, BinlogPosition, Member, followed_by_any, position_probe
+from swarmbook.components.backup.logs import (
+    SCHEDULER_LOGIN,
+    BinlogPosition,
+    Member,
+    cluster_replicated_gtids,
+    position_probe,
+)
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, backup_command
 from swarmbook.components.backup.restic import FILE, TESTED_MARK
 from swarmbook.components.backup.shards import ShardedRepository
@@ -124,7 +130,7 @@ def restore_due(backup: Snapshot, tested: Sequence[datetime], now: datetime) -> 
 
 
 def retry_delay_s(schedule: Schedule, failures: int, took_s: float) -> float:
-    """Return the pause after a failed task. Together, the schedulers spend about half of their time on it at most."""
+    """Return the delay before a retry, so that a failing task takes at most about half of the schedulers' time."""
     return min(schedule.archive_s << failures, 3600) + (2 * len(schedule.services) - 1) * took_s
 
 
@@ -246,7 +252,7 @@ class Scheduler:
         may_restore = self._may_start("restore", needed=untested is not None)
         if untested and may_restore and not needs_backup and not (writable and self.schedule.has_readers):
             tasks.append(("restore", lambda: self._test_restore(untested)))
-        self._overdue = self._overdue + 1 if tasks and not busy and not self._anyone_busy() else 0
+        self._overdue = self._overdue + 1 if tasks and not busy and not self._any_scheduler_busy() else 0
         if backup_due(self.schedule, self._overdue, writable=writable):
             self._overdue, busy = 0, True
             self._worker = threading.Thread(target=self._run_task, name=tasks[0][0], args=tasks[0], daemon=True)
@@ -267,7 +273,7 @@ class Scheduler:
     def _position(self) -> BinlogPosition | None:
         return self.ask(self.schedule.node, position_probe("", wait=True))
 
-    def _anyone_busy(self) -> bool:
+    def _any_scheduler_busy(self) -> bool:
         for service in self.schedule.services:
             with contextlib.suppress(OSError), socket.create_connection((service, _BUSY_PORT), 2):
                 return True
@@ -290,7 +296,7 @@ class Scheduler:
             ok, message = self._stream(_BACKUP, sink)
             if not ok or "completed OK!" not in message:
                 raise InvalidBackupStream(f"mariadb-backup failed: {message[-600:]}")
-            followed = followed_by_any({"": Member("", log)})
+            followed = cluster_replicated_gtids({"": Member("", log)})
             return reader.end().to_snapshot(template, time.monotonic() - started, log.source, followed)
 
         with _announce_busy():

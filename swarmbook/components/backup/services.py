@@ -41,7 +41,7 @@ def node_repository(params: Params) -> str:
 def document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]]) -> dict[str, Any]:
     """Build the stack file. ``secrets`` maps each member's node to its Swarm secret names, by file name."""
     name, services = backup_stack(params), {}
-    # Applications tend to use the first members, so the last member has the first rank.
+    # Applications tend to use the first members, so the last member is the first choice for backups.
     ranks = [f"{name}_{node}" for node in reversed(params.members())]
     settings = [line for key, line in custom_settings(params).items() if _OPENS_DATA.fullmatch(key)]
     for node in params.members():

@@ -27,7 +27,7 @@ SHARD_SEGMENTS = 1000
 #: The tag of every pointer.
 MARK = "swarmbook-shard"
 _NAME = re.compile(r"archive-[0-9]{8}-[0-9a-f]{8}")
-#: A scheduler may still store a segment in a shard for this long after the next shard was created.
+#: After a new shard is created, schedulers may still write to the previous shard for this long.
 _OVERLAP = timedelta(minutes=10)
 
 

@@ -148,7 +148,7 @@ class ConsulApi:
         except WorldError:
             return ""
 
-    def read_back(self, key: str, value: str, timeout_s: float = 5) -> str:
+    def wait_for_key(self, key: str, value: str, timeout_s: float = 5) -> str:
         """Read a key from this server's own copy (a stale read), and wait briefly for Raft to replicate ``value``."""
         deadline = time.monotonic() + timeout_s
         while True:

@@ -118,7 +118,7 @@ def _test(book: Book, desired: DesiredConsul, server: ConsulContainer) -> None:
     _test_keyring(book, desired, consul)
     response = consul.request("PUT", "agent/force-leave/absent?prune")
     _expect(response.ok or "No node found with name" in response.text or response.text, True)
-    # Leaving takes ten seconds. A refusal shows that the endpoint exists.
+    # A real leave would take ten seconds. A denied request is enough to prove that the API endpoint exists.
     _expect(consul.with_token(desired.tokens["dns"].secret).request("PUT", "agent/leave").status_code, 403)
 
 
@@ -153,7 +153,7 @@ def _test_agent(consul: ConsulApi) -> None:
     metrics = consul.request("GET", "agent/metrics", format="prometheus")
     _expect((metrics.status_code, "# TYPE " in metrics.text), (200, True))
     consul.put("kv/key", b"value")
-    _expect(consul.read_back("key", "value"), "value")
+    _expect(consul.wait_for_key("key", "value"), "value")
     _expect(consul.anonymous_status("kv/key"), 403)
     consul.delete("kv/key")
 

@@ -56,7 +56,7 @@ def _is_client(source: str, node: Node, networks: Iterable[str]) -> bool:
     return False
 
 
-def judge_outside(params: Params, node: Node, opened: Sequence[Port], *, before_wall: bool) -> Check:
+def evaluate_open_ports(params: Params, node: Node, opened: Sequence[Port], *, before_wall: bool) -> Check:
     """Judge the ports that are open to this computer (pure).
 
     Args:
@@ -90,7 +90,7 @@ def judge_outside(params: Params, node: Node, opened: Sequence[Port], *, before_
 
 
 def check_ports(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *, before_wall: bool) -> list[Check]:
-    """Try the TCP ports at each node's public address concurrently, and judge them with :func:`judge_outside`."""
+    """Try the TCP ports at each node's public address concurrently, and judge them with :func:`evaluate_open_ports`."""
     attempts = {
         f"{node.name} {port.number}": (node, port)
         for node in nodes
@@ -106,7 +106,7 @@ def check_ports(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *,
 
     opened = [attempts[name] for name, is_open in fan_out(is_exposed, attempts, _CONCURRENCY).items() if is_open]
     return [
-        judge_outside(params, node, [port for other, port in opened if other is node], before_wall=before_wall)
+        evaluate_open_ports(params, node, [port for other, port in opened if other is node], before_wall=before_wall)
         for node in nodes
     ]
 

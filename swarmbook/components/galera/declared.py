@@ -84,14 +84,14 @@ def declared_by(book: Book, catalog: Catalog) -> Declared:
         grants[user][stored(database)] = frozenset({ALL}) if ALL in privileges else privileges
     if params.mariadb_user:
         database = stored(params.mariadb_database)
-        narrowed = None if params.mariadb_grants else _narrowed(params.mariadb_user, database, catalog)
+        narrowed = None if params.mariadb_grants else _remaining_privileges(params.mariadb_user, database, catalog)
         grants[params.mariadb_user].setdefault(database, frozenset({ALL}) if narrowed is None else narrowed)
     databases = tuple(dict.fromkeys(map(stored, databases_of(params))))
     return Declared(databases, logins, grants, params.mariadb_user, params.mariadb_admin, standby)
 
 
-def _narrowed(user: str, database: str, catalog: Catalog) -> frozenset[str] | None:
-    """Return the privileges that an operator has left to the application, or None if none were revoked."""
+def _remaining_privileges(user: str, database: str, catalog: Catalog) -> frozenset[str] | None:
+    """Return the application's remaining privileges after a manual REVOKE, or None if nothing was revoked."""
     grants = catalog.grants.get(user, {})
     exists = database in catalog.databases and any((each.user, each.host) == (user, "%") for each in catalog.accounts)
     # All privileges on another database, and none on this one, show that mariadb_database has changed.
@@ -128,7 +128,7 @@ def plan_declared(declared: Declared, catalog: Catalog, logins: Mapping[str, Log
     # Dropping a definer would break its views, and fail every write that fires one of its triggers.
     return changes + [
         _change(Action.LOCK_LOGIN if account.definer else Action.DROP_USER, account.user)
-        for account in _removed(declared, catalog)
+        for account in _undeclared_accounts(declared, catalog)
     ]
 
 
@@ -136,7 +136,7 @@ def _change(action: Action, *details: str) -> Change:
     return Change("cluster", action, details)
 
 
-def _actual(user: str, declared: Declared, catalog: Catalog) -> tuple[dict[str, frozenset[str]], list[str]]:
+def _actual_privileges(user: str, declared: Declared, catalog: Catalog) -> tuple[dict[str, frozenset[str]], list[str]]:
     """Return a user's managed privileges by database, and the other kinds of privileges that it must not have."""
     grants = dict(catalog.grants.get(user, {}))
     if user == declared.application:
@@ -145,7 +145,7 @@ def _actual(user: str, declared: Declared, catalog: Catalog) -> tuple[dict[str, 
 
 
 def _plan_grants(user: str, declared: Declared, catalog: Catalog) -> list[Change]:
-    actual, other = _actual(user, declared, catalog)
+    actual, other = _actual_privileges(user, declared, catalog)
     changes = [_change(Action.RESET_GRANTS, user, *other)] if other else []
     actual = {} if other else actual
     for database in sorted({*declared.grants[user], *actual}):
@@ -158,7 +158,7 @@ def _plan_grants(user: str, declared: Declared, catalog: Catalog) -> list[Change
     return changes
 
 
-def _removed(declared: Declared, catalog: Catalog) -> list[Account]:
+def _undeclared_accounts(declared: Declared, catalog: Catalog) -> list[Account]:
     """List the accounts that are no longer declared, and still have to be dropped or locked."""
     return [
         account
@@ -199,10 +199,10 @@ def declared_checks(declared: Declared, catalog: Catalog) -> list[Check]:
         for name in declared.databases
     ]
     for user, expected in declared.grants.items():
-        actual = _describe_grants(*_actual(user, declared, catalog))
+        actual = _describe_grants(*_actual_privileges(user, declared, catalog))
         ok = not _plan_grants(user, declared, catalog)
         rows.append(Check("cluster", f"grants of {user}", _describe_grants(expected), actual, ok))
-    if removed := _removed(declared, catalog):
+    if removed := _undeclared_accounts(declared, catalog):
         rows.append(
             equal("cluster", "accounts removed from mariadb_users", "none", _format_list(a.user for a in removed))
         )

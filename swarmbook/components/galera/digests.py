@@ -23,7 +23,7 @@ from swarmbook.ssh.probe import line, number, understood, word
 TIMED_OUT = "timed out"
 #: Seconds in which all members have to reach the barrier.
 _BARRIER_S = 60
-#: If more tables than this have to be read again, all are: their names are passed on a command line.
+#: Above this number of tables, a retry reads all tables, because the names would not fit on a command line.
 _MAX_SELECTED = 200
 
 # The inner timeout ends the client, which would outlive `docker exec`.

@@ -12,7 +12,7 @@ from swarmbook.ssh.probe import Facts, Probe, names
 
 
 def diverged_datadirs_probe(folder: str) -> Probe[tuple[str, ...] | None]:
-    """Build a probe that lists the traces in a data folder. It gives None if that is unreadable."""
+    """Build a probe for signs of divergence in a data folder. It gives None if the folder is unreadable."""
     script = sh(
         """all=$(ls -1 @{folder} 2>/dev/null) || exit 0
 echo "$all" | grep -x -e 'forked-[A-Za-z0-9_.:-]*' -e @{evicted} | as forked""",

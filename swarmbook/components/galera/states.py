@@ -74,10 +74,10 @@ def _state_changes_probe(service: str, since: float) -> Probe[Sequence[StateChan
         since=f"{since:.0f}s",
         shift=r"s/^([^ ]+) .*Shifting [A-Z/]+ -> ([A-Z/]+).*/\1 \2/p",
     )
-    return Probe(script, lambda facts: read_shifts("\n".join(facts["shifts"])))
+    return Probe(script, lambda facts: parse_state_changes("\n".join(facts["shifts"])))
 
 
-def read_shifts(output: str) -> list[StateChange]:
+def parse_state_changes(output: str) -> list[StateChange]:
     """Parse state changes from lines that hold a Docker timestamp and a Galera state."""
     changes = []
     for line in output.splitlines():

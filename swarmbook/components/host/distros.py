@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from swarmbook.base.errors import WorldError
 from swarmbook.components.host.engine_data import candidate_version, engine_too_old
-from swarmbook.components.host.packages import record_file, recording_install
+from swarmbook.components.host.packages import record_file, with_package_tracking
 from swarmbook.ssh.commands import Script, lines, sh
 
 #: Prints the fact ``os``, which :func:`read_os_release` parses.
@@ -75,7 +75,7 @@ class Family:
         return sh(
             "@!{refresh} || exit\n@!{install}",
             refresh=self.refresh,
-            install=recording_install(self.name, packages, self.install, further),
+            install=with_package_tracking(self.name, packages, self.install, further),
         )
 
 

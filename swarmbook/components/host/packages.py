@@ -39,7 +39,7 @@ _RECORD_FUNCTIONS = sh("""found() { [ ! -e before ] || listed | awk -v only="$1"
 settle() { [ ! -e before ] || { { cat added 2>/dev/null; found "$1"; } | LC_ALL=C sort -u > added.new && mv -f added.new added && rm -f before meant; }; }""")
 
 
-def recording_install(
+def with_package_tracking(
     family: str, packages: Iterable[str], install: Script, further: Script | None = None, *, folder: str = RECORD_FOLDER
 ) -> Script:
     """Wrap an installation script so that it records the packages that it adds.

@@ -54,7 +54,7 @@ def wait_for_first_boot(host: Host, timeout_s: float) -> None:
     )
 
 
-def run_with_packages(host: Host, command: Script, timeout_s: float) -> None:
+def run_package_command(host: Host, command: Script, timeout_s: float) -> None:
     """Run a package manager command once no other process is using the package manager.
 
     Args:

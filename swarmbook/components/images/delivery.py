@@ -20,7 +20,7 @@ from swarmbook.docker.types import docker_architecture
 from swarmbook.images import Recipe, ensure_image, has_verified_image
 from swarmbook.images.builder import foreign_architecture
 from swarmbook.images.contents import image_sbom
-from swarmbook.images.pins import ALWAYS, current_tag, keeping_version, pin, pinned, recipe_of
+from swarmbook.images.pins import ALWAYS, current_tag, pin, pinned, recipe_of, with_deployed_version
 from swarmbook.model.deployed import Kind, Material, reported_material
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
@@ -140,7 +140,7 @@ def _sources(book: Book, names: Iterable[str], engines: Mapping[str, Engine]) ->
         architecture = architecture_to_emulate(book, local)
 
         def build(recipe: Recipe) -> str:
-            recipe = keeping_version(book.cluster.folder, recipe, candidates)
+            recipe = with_deployed_version(book.cluster.folder, recipe, candidates)
             return ensure_image(local, replace(recipe, architecture=architecture))[0]
 
         built = fan_out(build, to_build)
@@ -169,7 +169,7 @@ def ensure_images(book: Book, required: Mapping[str, Iterable[str]]) -> None:
     workers = [engine for node, engine in engines.items() if node not in book.params.managers()]
     for tag, source in sources.values():
         if any(source is worker for worker in workers) and (recipients := [n for n in lacking if tag in lacking[n]]):
-            raise _only_on_worker(tag, source.name, recipients)
+            raise _worker_only_image_error(tag, source.name, recipients)
     for source in dict.fromkeys(engine for _, engine in sources.values()):
         available = {tag for tag, engine in sources.values() if engine is source}
         remaining = {
@@ -202,8 +202,8 @@ def _sync(book: Book, nodes: Sequence[str]) -> None:
     book.fleet.each(lambda host: host.run(sync, timeout_s=book.params.wait_timeout), nodes)
 
 
-def _only_on_worker(tag: str, worker: str, recipients: Sequence[str]) -> WorldError:
-    """Build the error for an image that only a worker has, and could add images to or change the entrypoint of."""
+def _worker_only_image_error(tag: str, worker: str, recipients: Sequence[str]) -> WorldError:
+    """Build the error for an image that only a worker has. Workers are untrusted, and could tamper with it."""
     return WorldError(
         "a required image exists only on workers, which are not trusted as an image source; nothing was sent",
         where=", ".join(recipients),

@@ -11,7 +11,7 @@ from swarmbook.components.images.delivery import architecture_to_emulate
 from swarmbook.docker.api import Engine
 from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.images import rebuild_images
-from swarmbook.images.pins import ALWAYS, keeping_version, pin, pinned_names, recipe_of
+from swarmbook.images.pins import ALWAYS, pin, pinned_names, recipe_of, with_deployed_version
 
 
 def images_of(book: Book) -> tuple[str, ...]:
@@ -29,7 +29,7 @@ def refresh_images(book: Book) -> dict[str, str]:
     names = (*images_of(book), *(("node",) if book.params.provider == "lab" else ()))
     local = ensure_engine()
     recipes = {
-        name: keeping_version(book.cluster.folder, recipe_of(book.params, name), _engines(book, local))
+        name: with_deployed_version(book.cluster.folder, recipe_of(book.params, name), _engines(book, local))
         for name in names
     }
     architecture = architecture_to_emulate(book, local)

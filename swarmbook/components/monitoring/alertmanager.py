@@ -157,7 +157,7 @@ def send_test_alert(book: Book) -> list[Check]:
     def settled() -> tuple[bool, str]:
         nonlocal last
         now, errors = host.ask(deliveries(service), quiet=True)
-        # The two counters of an attempt change one after the other, so only a repeated reading counts.
+        # Alertmanager does not update an attempt's two counters atomically, so wait for two identical readings.
         steady, last = now == last, now
         for name in names if steady else ():
             attempts, failures = (now[name, failed] - before[name, failed] for failed in (False, True))

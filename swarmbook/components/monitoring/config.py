@@ -8,7 +8,7 @@ from typing import Any
 
 import yaml
 
-from swarmbook.components.ca_rotation import alarm_days
+from swarmbook.components.ca_rotation import expiry_alert_days
 from swarmbook.components.galera.members import monitoring_service, monitoring_stack
 from swarmbook.params import Params
 
@@ -62,7 +62,7 @@ def rules_yaml(params: Params) -> str:
         "for": f"{params.watch_alert_for}s",
         "members": len(params.members()),
         "managers": len(params.managers()),
-        "days": max(alarm_days(params), 2 * page_days),
+        "days": max(expiry_alert_days(params), 2 * page_days),
         "page_days": page_days,
         "database": params.mariadb_cluster_name,
         "verified": 8 * 24 if params.with_backups else 26,

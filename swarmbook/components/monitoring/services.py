@@ -36,7 +36,7 @@ _USER = "65534"
 
 @dataclass(frozen=True, kw_only=True)
 class DesiredMonitoring(DesiredStack):
-    """The desired monitoring stack, and the identity line of each node (see :func:`node_line`)."""
+    """The desired monitoring stack, and the identity line of each node (see :func:`node_identity_line`)."""
 
     identities: Mapping[str, str]
 
@@ -60,7 +60,7 @@ def tokens(book: Book) -> tuple[Token, Token]:
     )
 
 
-def node_line(node: str, address: str, port: int, role: str) -> str:
+def node_identity_line(node: str, address: str, port: int, role: str) -> str:
     """Return a node's identity line: its name, the address of its Consul agent, and its swarm role."""
     return f"{node} {address}:{port} {role}\n"
 
@@ -104,7 +104,7 @@ def desired_monitoring(book: Book) -> DesiredMonitoring:
         {configs[part]: text for part, text in texts.items()},
         {secrets[part]: text for part, text in contents.items()},
         identities={
-            node.name: node_line(
+            node.name: node_identity_line(
                 node.name,
                 node.private_address,
                 params.consul_https_port,

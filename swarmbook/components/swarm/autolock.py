@@ -39,7 +39,7 @@ def lock(book: Book, manager: str, on: bool) -> None:
         book.cluster.replace_secret(KEY, key.reveal)
     else:
         (book.cluster.secrets_folder / KEY).unlink(missing_ok=True)
-        book.cluster.forget_earlier(KEY)
+        book.cluster.delete_previous_secret(KEY)
 
 
 def rotate_unlock_key(book: Book, manager: str) -> None:

@@ -12,7 +12,7 @@ from swarmbook.base.errors import CommandFailed, OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
-from swarmbook.components.backup.logs import BinlogPosition, Member, followed_by_any
+from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids
 from swarmbook.components.backup.metrics import BackupMetric, publish_metric
 from swarmbook.components.backup.repository import (
     archive_lock,
@@ -24,7 +24,7 @@ from swarmbook.components.backup.repository import (
 )
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.source import first_caught_up, responding_members
-from swarmbook.model.archive import Segment, Span, span_in_words
+from swarmbook.model.archive import Segment, Span, describe_gtid_range
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import Coverage, coverage_of
 from swarmbook.ssh.channel import Flow
@@ -126,7 +126,7 @@ def _rows(book: Book, run: ArchiveRun, seconds: float) -> list[Check]:
     coverage = replace(run.coverages[-1], pieces=(*run.coverages[-1].pieces, *run.new))
 
     def describe(spans: Sequence[Span]) -> str:
-        return "; ".join(span_in_words(log.source, span) for span in spans)
+        return "; ".join(describe_gtid_range(log.source, span) for span in spans)
 
     new = f"nothing is new since GTID {log.source}-{log.number}"
     if spans := [segment.span for segment in run.new if segment.span]:
@@ -140,7 +140,7 @@ def _rows(book: Book, run: ArchiveRun, seconds: float) -> list[Check]:
             f"{coverage.earliest} to {coverage.latest}", True,
         ),
     ]  # fmt: skip
-    if coverage.lacks_replicated(followed_by_any(run.members)):
+    if coverage.lacks_replicated_gtids(cluster_replicated_gtids(run.members)):
         advice = "point-in-time restore is unavailable on a standby" if member.follows else "take another backup"
         rows.append(Check(
             "here", "received as a standby since the last backup", "nothing", f"transactions: {advice}",

@@ -14,7 +14,7 @@ from swarmbook.base.errors import CommandFailed, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
-from swarmbook.components.backup.logs import BinlogPosition, Member, followed_by_any
+from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids
 from swarmbook.components.backup.mbstream import BackupInfo, InvalidBackupStream, Reader, backup_command
 from swarmbook.components.backup.metrics import BackupMetric, publish_metric
 from swarmbook.components.backup.pipes import stream_from_pipe
@@ -283,7 +283,7 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
 
     def copy(write: Callable[[bytes], None]) -> Snapshot:
         started, reader = time.monotonic(), Reader()
-        followed = followed_by_any(responding_members(book))
+        followed = cluster_replicated_gtids(responding_members(book))
         # A reader may lag, and the backup must hold everything that was committed before it began.
         _, log = first_caught_up(book, {node: Member(container, BinlogPosition(False))})
 

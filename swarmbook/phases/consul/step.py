@@ -44,7 +44,7 @@ _CONFIG = "node.json"
 _MANAGEMENT = "management"
 
 
-def _gossip_key_mark(desired: DesiredConsul) -> str:
+def _gossip_key_fingerprint(desired: DesiredConsul) -> str:
     return gossip.key_fingerprint(desired.gossip.reveal())
 
 
@@ -164,7 +164,9 @@ class Deploy(Step[Agents, DesiredConsul]):
         # An agent that starts with a key that the others lack is isolated. If Consul does not report its keys, assume
         # that a changed secret means a changed key.
         new_key = (
-            not seen.secrets >= wanted.secrets.keys() if not seen.keys else seen.keys != {_gossip_key_mark(wanted)}
+            not seen.secrets >= wanted.secrets.keys()
+            if not seen.keys
+            else seen.keys != {_gossip_key_fingerprint(wanted)}
         )
         if seen.leader and new_key:
             changes.append(Change("cluster", Action.GOSSIP_KEY))

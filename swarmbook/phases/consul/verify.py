@@ -56,7 +56,7 @@ def prove(book: Book) -> CheckTable:
         return _Answers(
             agent.leader(),
             {**address["DebugConfig"], "Version": address["Config"]["Version"]},
-            agent.read_back(key, value) if name in servers else "",
+            agent.wait_for_key(key, value) if name in servers else "",
             agent.anonymous_status(f"kv/{key}"),
             ask_cached(book, book.fleet[name], node_probe()),
         )
@@ -76,9 +76,9 @@ def prove(book: Book) -> CheckTable:
         role = "server" if name in servers else "client"
         rows.append(equal(name, "member", f"alive {role}", _describe_member(members.get(name))))
         if role == "server":
-            read_back = "the same" if answer.stored == value else answer.stored
+            wait_for_key = "the same" if answer.stored == value else answer.stored
             rows.append(equal(name, "follows leader", leader or "one leader", answer.leader or "none"))
-            rows.append(equal(name, "KV write read back", "the same", read_back))
+            rows.append(equal(name, "KV write read back", "the same", wait_for_key))
         listens = " ".join(sorted({a.rpartition("://")[2] for a in answer.agent_info.get("DNSAddrs") or []}))
         nameservers = answer.state.nameservers
         rows += [

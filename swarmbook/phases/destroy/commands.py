@@ -9,7 +9,7 @@ from swarmbook.components.firewall.nftables import REMOVE_FIREWALL
 from swarmbook.components.host import layouts
 from swarmbook.components.host.packages import removal_script
 from swarmbook.model.change import Action, Change
-from swarmbook.model.health import EngineBefore
+from swarmbook.model.health import OriginalEngineState
 from swarmbook.phases.destroy.probe import ENGINE_FILES, Installation
 from swarmbook.ssh.commands import Script, lines, sh
 
@@ -64,9 +64,9 @@ def _restore_engine(change: Change, installation: Installation) -> list[Script]:
         sh("systemctl daemon-reload"),
     ]
     before, emptied = change.state, change.paths
-    if not EngineBefore(before).ours:  # the engine's contents are kept
+    if not OriginalEngineState(before).ours:  # the engine's contents are kept
         script.append(sh("docker network rm docker_gwbridge >/dev/null 2>&1 || true"))
-    if before == EngineBefore.RUNNING:
+    if before == OriginalEngineState.RUNNING:
         script.append(sh("systemctl restart docker.service"))
     else:
         script += [

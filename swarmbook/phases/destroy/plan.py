@@ -11,7 +11,7 @@ from swarmbook.components.firewall.nftables import FILES, TABLE
 from swarmbook.components.host.disk_probe import Disk
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.model.change import Action, Change, Word
-from swarmbook.model.health import EngineBefore
+from swarmbook.model.health import OriginalEngineState
 from swarmbook.phases.destroy.probe import ENGINE_DATA_DIRS, RECORD, Installation
 
 
@@ -27,7 +27,7 @@ def refuse_mounted(host: str, installation: Installation) -> None:
         )
 
 
-def refuse_taken(host: str, disk: Disk) -> None:
+def refuse_foreign_mount(host: str, disk: Disk) -> None:
     """Refuse to remove a disk layout while another file system is mounted in its place.
 
     That file system must be unmounted first.
@@ -57,23 +57,23 @@ def refuse_stopped_engine(host: str, installation: Installation) -> None:
     )
 
 
-def _state_to_restore(installation: Installation) -> EngineBefore:
+def _state_to_restore(installation: Installation) -> OriginalEngineState:
     """Return the state to restore the engine to.
 
     This is its original state, unless the owner has added objects since. Without a record, assume that the engine was
     running and held the owner's objects.
     """
-    before = installation.engine_before or EngineBefore.RUNNING
+    before = installation.engine_before or OriginalEngineState.RUNNING
     if before.ours and installation.user_objects:
-        return EngineBefore.RUNNING if installation.running else EngineBefore.HELD
+        return OriginalEngineState.RUNNING if installation.running else OriginalEngineState.HELD
     return before
 
 
-def engine_stays(installation: Installation) -> str:
+def reason_to_keep_engine(installation: Installation) -> str:
     """Return the reason why a node's engine stays installed, or an empty string."""
     if not set(installation.files) - {RECORD} and installation.engine_before is None:
         return "" if not installation.user_objects else "because it contains other objects"
-    if _state_to_restore(installation) is EngineBefore.ABSENT:
+    if _state_to_restore(installation) is OriginalEngineState.ABSENT:
         return ""
     return "because it contains other objects" if installation.user_objects else "because it was already installed"
 

@@ -12,7 +12,7 @@ from swarmbook.components.galera.data import MARK
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.components.host.ownership import DROP_IN, OWNER, SWARM_OWNERSHIP
 from swarmbook.images.labels import PREFIX
-from swarmbook.model.health import EngineBefore, SwarmState
+from swarmbook.model.health import OriginalEngineState, SwarmState
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, name, names, word
 
@@ -54,7 +54,7 @@ class Installation:
     images: tuple[str, ...] = ()
     data: str = ""
     files: tuple[str, ...] = ()
-    engine_before: EngineBefore | None = None
+    engine_before: OriginalEngineState | None = None
     disk: str = ""
     layers: tuple[str, ...] = ()
     user_objects: tuple[str, ...] = ()
@@ -177,7 +177,7 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
             images=tuple(sorted(ours["image"])),
             data=data if facts["data"] else "",
             files=tuple(path for path in ENGINE_FILES if path in facts["files"]),
-            engine_before=EngineBefore(engine) if engine else None,
+            engine_before=OriginalEngineState(engine) if engine else None,
             user_objects=tuple(sorted(theirs)),
             running=running,
             mounts=tuple(mount for mount in facts["mounts"] if _is_foreign_mount(mount)),

@@ -17,17 +17,17 @@ from swarmbook.components.host import layouts
 from swarmbook.components.host.disk_probe import second_disk
 from swarmbook.components.host.distros import ALL_ENGINE_PACKAGES
 from swarmbook.components.host.packages import added_packages, packages_to_keep, removable_packages
-from swarmbook.components.host.readiness import run_with_packages
+from swarmbook.components.host.readiness import run_package_command
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.phases.destroy.commands import COMMANDS
 from swarmbook.phases.destroy.plan import (
-    engine_stays,
     plan_destroy,
+    reason_to_keep_engine,
+    refuse_foreign_mount,
     refuse_mounted,
     refuse_stopped_engine,
-    refuse_taken,
 )
 from swarmbook.phases.destroy.probe import Installation, installation_probe
 from swarmbook.render.changes import sentence
@@ -68,7 +68,7 @@ def _with_disk(book: Book, host: Host, installation: Installation) -> Installati
         if layouts.matching(disk.content) and (
             disk.content[0] == layouts.TABLE or disk.ignores_partitions or disk.has_mount_dependency
         ):
-            refuse_taken(host.name, disk)
+            refuse_foreign_mount(host.name, disk)
             return replace(installation, disk=disk.device, layers=tuple(disk.content))
     return installation
 
@@ -81,7 +81,7 @@ def _with_packages(book: Book, host: Host, installation: Installation) -> Instal
     added = host.ask(added_packages(installation.disk), timeout_s=timeout_s)
     if not added.family:
         return installation
-    why = engine_stays(installation)
+    why = reason_to_keep_engine(installation)
     retained = packages_to_keep(added, ALL_ENGINE_PACKAGES, why)
     rest = [package for package in added.packages if package not in retained]
     removable: tuple[str, ...] = ()
@@ -167,7 +167,7 @@ class Destroy(Step[Mapping[str, Installation], None]):
             for change in hosts[host.name]:
                 for command in COMMANDS[change.action](change, seen[host.name]):
                     if change.action is Action.REMOVE_PACKAGES:
-                        run_with_packages(host, command, max(120, book.params.wait_timeout))
+                        run_package_command(host, command, max(120, book.params.wait_timeout))
                     else:
                         host.run(command, timeout_s=max(120, book.params.wait_timeout))
                 if change.action is Action.LEAVE_SWARM:

@@ -30,13 +30,13 @@ from swarmbook.components.engine.settings import (
 from swarmbook.components.host.distros import install_engine
 from swarmbook.components.host.engine_data import MOUNT_POINT, require_supported_engine
 from swarmbook.components.host.ownership import claim
-from swarmbook.components.host.readiness import run_with_packages
+from swarmbook.components.host.readiness import run_package_command
 from swarmbook.components.monitoring.silences import planned_restart
 from swarmbook.components.swarm.autolock import refuse_key_to_worker, unlock_manager
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.deployed import Kind, Material, reported_material
-from swarmbook.model.health import EngineBefore, SwarmState
+from swarmbook.model.health import OriginalEngineState, SwarmState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, lines, sh
@@ -45,7 +45,7 @@ from swarmbook.ssh.upload import put_all
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, reason_to_renew
 
 _SETTINGS_BACKUP = f"{SETTINGS}.before-swarmbook"
-#: Records the engine's state before swarmbook configured it (:class:`EngineBefore`).
+#: Records the engine's state before swarmbook configured it (:class:`OriginalEngineState`).
 _RECORD = "/etc/swarmbook/engine-before"
 
 
@@ -271,7 +271,7 @@ def _drop_in(params: Params, node: Node, start_line: str) -> str:
 
 def _install(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
     for command in desired.targets[host.name].commands:
-        run_with_packages(host, command, book.params.wait_timeout)
+        run_package_command(host, command, book.params.wait_timeout)
 
 
 def _put_certificate(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
@@ -302,7 +302,7 @@ def _record_original_state(engine: Engine) -> Script:
 
     Notebook 90 uses the record to decide what to undo, and restores the settings.
     """
-    was = EngineBefore.STOPPED if engine.version else EngineBefore.ABSENT
+    was = OriginalEngineState.STOPPED if engine.version else OriginalEngineState.ABSENT
     return sh(
         """mkdir -p @{folder}
 held() { { find @{data}/containers @{data}/volumes -mindepth 1 -maxdepth 1 -type d; find @{data}/image -path '*/content/sha256/*'; ls @{data}/swarm/certificates; } 2>/dev/null | head -n 1; }
@@ -313,9 +313,9 @@ was=@{was}
         ours=f"{FOLDER}/",
         folder=_RECORD.rpartition("/")[0],
         data=MOUNT_POINT,
-        was=EngineBefore.RUNNING if engine.active else was,
-        stopped=EngineBefore.STOPPED,
-        kept=EngineBefore.HELD,
+        was=OriginalEngineState.RUNNING if engine.active else was,
+        stopped=OriginalEngineState.STOPPED,
+        kept=OriginalEngineState.HELD,
         record=_RECORD,
         settings=SETTINGS,
         before=_SETTINGS_BACKUP,

@@ -148,7 +148,7 @@ def remove_firewall(host: Host) -> None:
 # -- connectivity checks ---
 
 
-def unanswered_from(
+def unreachable_ports_probe(
     others: Sequence[Node], ports: Sequence[Port], within_s: int = _CONNECT_TIMEOUT_S
 ) -> Probe[frozenset[tuple[str, int]]]:
     """Build a probe for the other nodes' TCP ports that time out. A refused connection counts as a response."""
@@ -180,7 +180,9 @@ def timed_out_ports(
     inter_node_ports = [port for port in ports if Users.NODES in port.users]
 
     def probe_host(host: Host) -> frozenset[tuple[str, int]]:
-        return host.ask(unanswered_from([node for node in nodes if node.name != host.name], inter_node_ports, within_s))
+        return host.ask(
+            unreachable_ports_probe([node for node in nodes if node.name != host.name], inter_node_ports, within_s)
+        )
 
     return book.fleet.each(probe_host)
 

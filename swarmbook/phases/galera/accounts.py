@@ -140,7 +140,7 @@ accounts = Accounts()
 
 def _end_sessions(book: Book, users: Sequence[str]) -> None:
     """Kill the users' sessions on every member, after that member has applied the changes to their accounts."""
-    # The local root account is swarmbook's own login, and the removed one is root@'%'.
+    # The removed account is root@'%'. Keep the sessions of the local root account, which swarmbook uses.
     kills = "".join(f"KILL USER '{user}';" for user in users if user != "root")
     sql = f"SET SESSION wsrep_sync_wait = 1; SELECT COUNT(*) FROM mysql.wsrep_cluster; {kills}"  # noqa: S608 - validated
 

@@ -11,7 +11,7 @@ from swarmbook.book.step import Step
 from swarmbook.components.host import layouts
 from swarmbook.components.host.disk_probe import Disk, second_disk
 from swarmbook.components.host.distros import FAMILIES, OS_RELEASE, Family, family_of, read_os_release
-from swarmbook.components.host.readiness import run_with_packages
+from swarmbook.components.host.readiness import run_package_command
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.deployed import Kind, Material, reported_material
@@ -201,7 +201,7 @@ class Software(Step[Mapping[str, System], DesiredSoftware]):
         def apply_to_host(host: Host) -> None:
             for change in hosts[host.name]:
                 command = command_for(wanted.families[host.name], change)
-                run_with_packages(host, command, book.params.wait_timeout)
+                run_package_command(host, command, book.params.wait_timeout)
 
         book.fleet.each(apply_to_host, hosts)
 

@@ -97,7 +97,7 @@ def _blocked_until_admitted(params: Params, node: Node, other: Facts, closed: Se
 
 
 def _platform_checks(params: Params, node: Node, facts: Facts, architecture: str) -> list[Check]:
-    """Check what would otherwise fail only after the disks are formatted."""
+    """Check the platform requirements early, before any disk is formatted."""
     netfilter = netfilter_problems(facts.netfilter, firewall=params.walled())
     engine, problem = _engine(params, facts)
     return [

@@ -23,7 +23,7 @@ from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
-from swarmbook.components.backup.repository import PASSWORD, used_by
+from swarmbook.components.backup.repository import PASSWORD, repositories_used_by
 from swarmbook.components.firewall.ports import Users, cluster_ports
 from swarmbook.components.host.distros import guess_release, lacks_engine_package
 from swarmbook.components.host.engine_data import OLDEST_ENGINE
@@ -405,7 +405,7 @@ def _describe_folder(cluster: Cluster) -> list[str]:
         return []
     thing = f"folder {folder} with the cluster's keys, certificates and secrets"
     if (password := folder / "secrets" / PASSWORD).exists():
-        places = ", ".join(used_by(cluster)) or "backup_repository"
+        places = ", ".join(repositories_used_by(cluster)) or "backup_repository"
         thing += (
             f", including the password without which the backups in {places} cannot be read (copy {password} first)"
         )

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from swarmbook.agent.history import NOTHING, Condition, Data, Fork, Position, choose, divergence_point
 from swarmbook.base.text import join_with_verb, many
 
-__all__ = ["Loss", "MemberState", "Position", "Verdict", "decide", "loss_of", "overrule"]
+__all__ = ["Loss", "MemberState", "Position", "Verdict", "decide", "lost_transactions", "overrule"]
 
 
 @dataclass(frozen=True)
@@ -62,7 +62,7 @@ class MemberState:
 
     @property
     def as_data(self) -> Data:
-        """Its data, as its supervisor would report it."""
+        """The member's data state, in the form that its supervisor reports."""
         if self.usable:
             return Data(Condition.UNSAFE if self.unsafe else Condition.SOUND, self.position, self.forks)
         return Data(Condition.NONE, self.position_before_transfer if self.transfer_interrupted else None, self.forks)
@@ -149,11 +149,11 @@ def overrule(members: Mapping[str, MemberState], known: Mapping[str, Position], 
         return Verdict(refused=(f"{name} does not respond",))
     if not members[name].usable:
         return Verdict(refused=(f"{name} has no usable data",))
-    loss = loss_of(members, known, name)
+    loss = lost_transactions(members, known, name)
     return _verdict_for(members, name, f"chosen by the operator; {loss} will be lost: {loss.why}", loss)
 
 
-def loss_of(members: Mapping[str, MemberState], known: Mapping[str, Position], name: str) -> Loss:
+def lost_transactions(members: Mapping[str, MemberState], known: Mapping[str, Position], name: str) -> Loss:
     """Count the transactions that are lost if the cluster continues from the named member, which has a position."""
     position = members[name].position
     assert position is not None

@@ -20,7 +20,7 @@ from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.phases.recovery.collect import collect_states
-from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, decide, loss_of, overrule
+from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, decide, lost_transactions, overrule
 from swarmbook.phases.recovery.probe import known_positions, member_state_probe
 from swarmbook.ssh.commands import sh
 
@@ -139,7 +139,7 @@ class Recover(Step[Outage, Verdict]):
             pending = [*todo.take(Action.REJOIN), *todo.take(Action.AWAIT_MEMBER)]
             _rejoin(book, [change.host for change in pending], wanted.legacy_non_primary)
         if not wanted.chosen:  # an earlier run was interrupted
-            _withdraw_orders(book, [name for name, member in seen.members.items() if member.reachable])
+            _remove_recovery_instructions(book, [name for name, member in seen.members.items() if member.reachable])
         save_positions(book.cluster, book.params.mariadb_cluster_name, _serving_positions(collect_states(book, 0)))
 
     def verify(self, wanted: Verdict, seen: Outage) -> list[Check]:
@@ -163,7 +163,7 @@ def _refusal(wanted: Verdict, seen: Outage) -> WorldError:
         f"{name} would lose {loss}: {loss.why}"
         for name, member in seen.members.items()
         if member.usable
-        for loss in [loss_of(seen.members, seen.known_positions, name)]
+        for loss in [lost_transactions(seen.members, seen.known_positions, name)]
     ]
     return WorldError(
         f"no member is certain to have every commit: {'; '.join(wanted.refused)}",
@@ -228,10 +228,10 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
         _wait_until_serving(book, [name])
     finally:
         with contextlib.suppress(SwarmbookError):  # the orders expire anyway
-            _withdraw_orders(book, reached)
+            _remove_recovery_instructions(book, reached)
 
 
-def _withdraw_orders(book: Book, names: Iterable[str]) -> None:
+def _remove_recovery_instructions(book: Book, names: Iterable[str]) -> None:
     script = sh("rm -f @{folder}/hold @{folder}/recover", folder=data_folder(book.params))
     book.fleet.each(lambda host: host.run(script), [name for name in names if name in book.fleet.hosts])
 

@@ -8,7 +8,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.backup.repository import contents_of
 from swarmbook.components.backup.restic import Contents
-from swarmbook.model.archive import span_in_words
+from swarmbook.model.archive import describe_gtid_range
 from swarmbook.model.checks import Check
 from swarmbook.model.pitr import coverage_of
 from swarmbook.phases.restore.probe import data_directory_probe
@@ -39,7 +39,7 @@ def gap_warning(contents: Contents, owner: str) -> list[Check]:
     return [
         Check(
             "cluster", "WARNING: gap in the archive", "none",
-            f"{span_in_words(coverage.source, coverage.gap)}; the commits after the gap cannot be replayed", True,
+            f"{describe_gtid_range(coverage.source, coverage.gap)}; the commits after the gap cannot be replayed", True,
         )
         for coverage in coverage_of(contents.snapshots, contents.pieces, owner)[-1:]
         if coverage.gap

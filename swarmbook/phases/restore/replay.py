@@ -24,7 +24,7 @@ from swarmbook.components.backup.last_transaction import last_transaction
 from swarmbook.components.backup.restic import Restic
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.model.archive import number_of
-from swarmbook.model.gtids import ahead_of, number_in
+from swarmbook.model.gtids import ahead_of, highest_seqno
 from swarmbook.model.pitr import Obstacle, Part, RestorePlan, format_time
 from swarmbook.params import Params
 from swarmbook.ssh.channel import Flow
@@ -131,7 +131,7 @@ def _check_backup_position(params: Params, host: Host, plan: RestorePlan, image:
     tagged = number_of(plan.base, plan.source) or 0
     actual = host.ask(restored_position_probe(params, name, folder, image), timeout_s=_SERVER_TIMEOUT_S)
     position, _, gtid = actual.partition(",")
-    used = number_in(gtid, int(plan.source.partition("-")[0]))
+    used = highest_seqno(gtid, int(plan.source.partition("-")[0]))
     if position != plan.base.position or used < tagged:
         expected = f"{plan.base.position},{plan.source}-{tagged}"
         raise _replay_error(

@@ -12,7 +12,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.galera.probe import member_probe
-from swarmbook.components.health_gate import pass_gate
+from swarmbook.components.health_gate import wait_at_health_gate
 from swarmbook.components.monitoring.silences import planned_restart
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.state import observe as observe_swarm
@@ -108,7 +108,7 @@ class Roll(Step[Rolling, Sequence[str]]):
             reactivate(book, progress.drained)
         with Todo(changes) as todo:
             for change in todo.take(_ACTIONS[what]):
-                pass_gate(book, change.host)
+                wait_at_health_gate(book, change.host)
                 if what == "system":
                     progress = replace(progress, drained=change.host)
                     save_progress(book.cluster, progress)
@@ -116,7 +116,7 @@ class Roll(Step[Rolling, Sequence[str]]):
                     TURNS[what](book, change.host)
                 progress = replace(progress, done=(*progress.done, change.host), drained="")
                 save_progress(book.cluster, progress)
-        pass_gate(book, "finishing")
+        wait_at_health_gate(book, "finishing")
         _DONE[book] = progress.done
         clear_progress(book.cluster)
 

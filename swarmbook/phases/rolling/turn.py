@@ -15,7 +15,7 @@ from swarmbook.components.galera.members import service_name
 from swarmbook.components.health_gate import swarm_manager
 from swarmbook.components.host.distros import OS_RELEASE, Family, family_of, read_os_release
 from swarmbook.components.host.esp import incompatible_engines
-from swarmbook.components.host.readiness import run_with_packages
+from swarmbook.components.host.readiness import run_package_command
 from swarmbook.components.swarm.autolock import unlock_manager
 from swarmbook.model.change import Action
 from swarmbook.providers import provider_for
@@ -67,11 +67,11 @@ def restart_engine(book: Book, name: str) -> None:
     restart(book, host, host.ask(ENGINE, quiet=True))
 
 
-def renew_system(book: Book, name: str) -> None:
+def update_and_reboot(book: Book, name: str) -> None:
     """Drain a node, update its packages, reboot it, and reactivate it."""
     host = book.fleet[name]
     family = family_of(name, host.ask(_RELEASE, quiet=True))
-    run_with_packages(host, family.refresh, book.params.wait_timeout)
+    run_package_command(host, family.refresh, book.params.wait_timeout)
     _refuse_incompatible_engine(book, host, family)
     healthy_before = {task: status for task, status in host.ask(tasks, quiet=True).items() if is_healthy(status)}
     _set_availability(book, name, "drain")
@@ -82,7 +82,7 @@ def renew_system(book: Book, name: str) -> None:
         name,
         f"swarmbook ssh {name} docker ps",
     )
-    run_with_packages(host, family.upgrade, book.params.wait_timeout)
+    run_package_command(host, family.upgrade, book.params.wait_timeout)
     _reboot(book, host)
     reactivate(book, name)
 
@@ -181,5 +181,5 @@ def _reboot(book: Book, host: Host) -> None:
 TURNS: Mapping[str, Callable[[Book, str], None]] = {
     "members": restart_member,
     "engines": restart_engine,
-    "system": renew_system,
+    "system": update_and_reboot,
 }

@@ -16,7 +16,7 @@ from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, 
 from swarmbook.components.galera.members import service_name, sql_command
 from swarmbook.components.galera.replication_source import Source, gtid_number, replication_login, source_of
 from swarmbook.components.galera.users import Login, logins_of
-from swarmbook.model.gtids import number_in
+from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
 from swarmbook.phases.standby.probe import Member, Row, standby_member_probe
 from swarmbook.ssh.hosts import Host
@@ -66,7 +66,7 @@ class Side:
     @property
     def last_own_seqno(self) -> int:
         """The sequence number of the last transaction in the cluster's own domain."""
-        return number_in(self.written, self.domain)
+        return highest_seqno(self.written, self.domain)
 
     @property
     def writable(self) -> list[str]:
@@ -108,7 +108,7 @@ class Pair:
     @property
     def last_applied(self) -> int:
         """The sequence number of the last source transaction that the standby has applied."""
-        return number_in(self.standby.position, self.source.domain)
+        return highest_seqno(self.standby.position, self.source.domain)
 
     def require_same_history(self) -> None:
         """Raise WorldError if the source has started a new history since replication began."""

@@ -15,7 +15,7 @@ from swarmbook.components.galera.replication_source import gtid_number, replicat
 from swarmbook.components.galera.users import Login
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.gtids import number_in
+from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
 from swarmbook.phases.standby.pair import Pair, Side, observe_pair, observe_side, source_book, write_source_row
 from swarmbook.phases.standby.probe import Row, gtids_without_domains
@@ -42,11 +42,13 @@ def start_position(pair: Pair) -> str:
     # Skip the source's transactions in other domains: those that came from this cluster, and its members' local ones.
     other_domains = gtids_without_domains([upstream.written], domain)
     if row is not None and row.enabled and not row.hosts:
-        # This cluster was fenced when the other took over, so the other has all of its transactions.
-        return _join_gtids(f"{domain}-{domain}-{max(pair.last_applied, number_in(row.start, domain))}", other_domains)
+        # This cluster was read-only when its new source took over, so the source has all of its transactions.
+        return _join_gtids(
+            f"{domain}-{domain}-{max(pair.last_applied, highest_seqno(row.start, domain))}", other_domains
+        )
     if row is not None and row.enabled:
         return row.start
-    origin = max((number_in(member.backup_gtids, domain) for member in pair.standby.members.values()), default=0)
+    origin = max((highest_seqno(member.backup_gtids, domain) for member in pair.standby.members.values()), default=0)
     if row is not None:
         why = f"this cluster was promoted and has since committed its own transactions, up to {pair.standby.last_own_seqno}"
     elif not origin:

@@ -14,7 +14,7 @@ from swarmbook.components.galera.members import member_name
 from swarmbook.components.galera.replication_source import gtid_number
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check
-from swarmbook.model.gtids import number_in
+from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
 from swarmbook.phases.standby.pair import Pair, Side, observe_pair, observe_side, source_book, write_source_row
 from swarmbook.phases.standby.probe import Row
@@ -239,9 +239,9 @@ def _wait_until_applied(book: Book, domain: int, last: int, wanted: DesiredPromo
         standby, _ = observe_side(book, gtid_number(book.params))
         writer = standby.agents.get(standby.writer_node(wanted.params))
         received = (
-            number_in(writer.replica.received, domain) if writer is not None and writer.replica is not None else 0
+            highest_seqno(writer.replica.received, domain) if writer is not None and writer.replica is not None else 0
         )
-        position, goal = number_in(standby.position, domain), max(last, received)
+        position, goal = highest_seqno(standby.position, domain), max(last, received)
         return position >= goal, f"transaction {position} of {goal}"
 
     wait_for(

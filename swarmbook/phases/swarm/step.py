@@ -98,7 +98,8 @@ class Form(Step[Swarm, Params]):
                 changes.append(Change(name, Action.AWAIT_NODE, because=node.state))
         if seen.id and seen.heartbeat_s == _DEFAULT_HEARTBEAT_S:
             changes.append(Change("cluster", Action.HEARTBEAT, (str(_HEARTBEAT_S),)))
-        # A running node renews its certificate with at least a fifth of its validity left, so it may be off that long.
+        # Swarm renews a certificate while at least a fifth of its validity remains. A node can therefore be switched
+        # off for a fifth of the validity.
         has_default = any(each.certificate_days == _DEFAULT_CERTIFICATE_DAYS for each in seen.local.values())
         if wanted.certificate_days > 365 and (has_default or not seen.id):
             changes.append(Change("cluster", Action.SWARM_CERTIFICATE_DAYS, (str(wanted.certificate_days),)))

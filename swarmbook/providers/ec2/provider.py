@@ -37,7 +37,7 @@ from swarmbook.providers.ec2.api import Ec2Api, installed, list_price
 from swarmbook.providers.ec2.credentials import credentials
 from swarmbook.providers.ec2.images import ImageChoice
 from swarmbook.providers.ec2.orders import Orders
-from swarmbook.providers.ec2.security_groups import ClusterGroup, refuse_closed
+from swarmbook.providers.ec2.security_groups import ClusterGroup, refuse_blocking_groups
 from swarmbook.providers.ec2.types import CLUSTER, Instance, InstanceType, Spec, Subnet
 from swarmbook.providers.readiness import wait_for_host_key, wait_until_running
 from swarmbook.render.progress import Progress
@@ -47,8 +47,8 @@ from swarmbook.ssh.keys import scan_host_key
 _STATES = {"pending": MachineState.COMING_UP, "stopping": MachineState.HALTED, "stopped": MachineState.HALTED}
 #: Matches the host keys that cloud-init prints on the console at first boot.
 _HOST_KEYS = re.compile(r"-----BEGIN SSH HOST KEY KEYS-----(.*?)-----END SSH HOST KEY KEYS-----", re.DOTALL)
-#: The client token of swarmbook's orders, or none on a service that does not report tokens. Other tools use other
-#: formats.
+#: Matches the client token of an instance that swarmbook ordered. The token is empty if the service does not report
+#: tokens. Other tools use other formats.
 _TOKEN = re.compile("([0-9a-f]{32})?")
 _GROUP_ACTIONS = (Action.SECURITY_GROUP, Action.JOIN_SECURITY_GROUP)
 #: Docker's names for EC2's architectures.
@@ -294,7 +294,7 @@ class Ec2Provider:
         if ordering and ((ids := self._groups()) or self._known_subnets):
             default = {"group-name": ["default"], "vpc-id": [subnet.vpc for subnet in self._known_subnets]}
             if groups := self._api.security_groups({"group-id": ids} if ids else default, optional=True):
-                refuse_closed(groups, [subnet.cidr for subnet in self._known_subnets], ports, params)
+                refuse_blocking_groups(groups, [subnet.cidr for subnet in self._known_subnets], ports, params)
         return []
 
     @cached_property

@@ -54,7 +54,7 @@ def blocked_ports(
     return [port for port in ports if not is_open(*port)]
 
 
-def refuse_closed(
+def refuse_blocking_groups(
     groups: Sequence[SecurityGroup], subnets: Collection[str], ports: Sequence[tuple[str, int]], params: Params
 ) -> None:
     """Raise a UsageError if the groups block SSH, or one of the ports between the nodes."""

@@ -16,7 +16,7 @@ from swarmbook.docker.api import Engine, local_engine
 from swarmbook.docker.host_engine import check_engine_available, ensure_engine, running_engine
 from swarmbook.docker.local import own_environment
 from swarmbook.images import Recipe, ensure_image, has_verified_image, node_image
-from swarmbook.images.pins import ALWAYS, keeping_version, pin, pinned, recipe_of
+from swarmbook.images.pins import ALWAYS, pin, pinned, recipe_of, with_deployed_version
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
 from swarmbook.model.health import MachineState
@@ -199,7 +199,7 @@ class LabProvider(Provider):
         def prepare(recipe: Recipe) -> tuple[str, bool]:
             tag = pinned(folder, recipe)
             if tag == recipe.tag:
-                return ensure_image(engine, keeping_version(folder, recipe, [engine]))
+                return ensure_image(engine, with_deployed_version(folder, recipe, [engine]))
             # Never rebuild a pinned image that is missing here. The existing nodes supply it instead.
             return tag if has_verified_image(engine, tag) else "", False
 

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from swarmbook.agent.client import Client
 from swarmbook.agent.commit_index import UNLOGGED, Index, sample
-from swarmbook.model.archive import clocks_disagree, index_text, number_at, read_index
+from swarmbook.model.archive import clocks_disagree, index_text, last_seqno_before, read_index
 
 UUID = "a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef"
 STATUS = ["wsrep_cluster_state_uuid", UUID]
@@ -41,7 +41,7 @@ def test_an_outage_is_covered_only_if_nothing_was_committed(tmp_path: Path) -> N
     for second, number in ((100, 5), (200, 5), (300, 6)):
         Index(tmp_path).add(UUID, number, second + 0.8, second + 0.81, 86400)
     index = read_index(recorded(tmp_path))
-    assert [number_at(index, second) for second in (100, 150, 201, 250, 301)] == [None, 5, 5, None, 6]
+    assert [last_seqno_before(index, second) for second in (100, 150, 201, 250, 301)] == [None, 5, 5, None, 6]
 
 
 def test_a_line_torn_by_a_power_cut_is_ignored(tmp_path: Path) -> None:
@@ -100,6 +100,6 @@ def test_the_index_is_exact_however_slowly_the_members_sample(
         text += recorded(writer.folder)
     index = read_index(index_text(read_index(text)))
     for second in range(27):
-        number = number_at(index, second)
+        number = last_seqno_before(index, second)
         assert number is None or committed(second - 1) <= number <= committed(second)
         assert not clocks_disagree(index, second)

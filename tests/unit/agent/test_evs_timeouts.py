@@ -48,7 +48,7 @@ def test_postponing_restarts_the_wait_for_stability() -> None:
     assert policy.next_timeouts("one", True, 2 * SETTLED_S, 3) == SHORT["fast"]
 
 
-def test_a_closed_connection_shortens_only_the_short_timeouts() -> None:
+def test_a_closed_connection_does_not_shorten_the_long_timeouts() -> None:
     policy = TimeoutPolicy("lan")
     policy.next_timeouts("one", True, 0.0, 3)
     assert policy.next_timeouts("one", True, SETTLED_S - 1, 3, True) is None, (

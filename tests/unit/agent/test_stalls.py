@@ -42,7 +42,7 @@ def test_members_leave_one_at_a_time():
     assert leaving == ["b"]
 
 
-def test_a_fault_counts_only_after_its_time():
+def test_a_fault_counts_only_after_its_grace_period():
     for fault, limit_s in stalls.LEAVE_AFTER_S.items():
         assert [stalls.lasting_fault({fault: each}) for each in (limit_s - 1, limit_s)] == ["", fault]
 

@@ -20,7 +20,7 @@ def waiting(name, seqno=5, members="abc", **more):
     return replace(Report(name, State.WAITING, f"ticket-{name}", tuple(members), data), **more)
 
 
-def test_a_member_that_only_another_member_lists_is_waited_for():
+def test_startup_waits_for_a_member_known_only_to_a_peer():
     decision = decide(waiting("a", members="ab"), [waiting("b", members="abc")], Orders())
     assert (decision.action, decision.waits_for) == (Action.WAIT, ("c",))
 
@@ -101,7 +101,7 @@ def test_diverged_data_is_recognized(seqno, own, uuid, theirs, expected):
     assert diverged(Data(Condition.SOUND, Position(UUID, seqno), own), uuid, theirs) is expected
 
 
-def test_a_new_history_does_not_claim_forks_that_its_data_never_reached():
+def test_a_new_history_omits_divergence_points_beyond_its_position():
     earlier = (Position(UUID, 2), "0")
     data = Data(Condition.UNSAFE, Position(UUID, 5), (earlier, FORK, (Position(OTHER, 9), "2")))
     assert decide(waiting("a", data=data), [], Orders(chosen=data.position)).forks == (earlier,)

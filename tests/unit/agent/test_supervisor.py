@@ -164,7 +164,7 @@ def test_a_joiner_still_reports_the_position_that_it_had_reached(member, files, 
         assert [member.boot(*others).position for others in ([], [serving()], [])] == [position] * 3
 
 
-def test_an_incomplete_state_transfer_never_passes_for_data(member):
+def test_an_incomplete_state_transfer_is_never_treated_as_valid_data(member):
     member.write({**data(20), "data/.sst/part": "", "data/app/t.ibd": "", "reached": f"{OLD}:9"})
     for _ in member.power_cuts(serving()):
         report = member.boot()
@@ -179,7 +179,7 @@ def test_an_order_to_bootstrap_starts_at_most_one_server(member, option):
         assert not (served and member.server)
 
 
-def test_a_new_history_has_its_fork_and_no_old_write_sets(member):
+def test_a_new_history_records_its_divergence_point_and_drops_old_write_sets(member):
     member.write({**data(9), "data/galera.cache": "old", "recover": f"{OLD}:9 {FOREVER} new-history"})
     for served in member.power_cuts():
         report = member.boot()

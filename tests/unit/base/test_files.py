@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.base.files import read_settled, write_atomic, write_private
+from swarmbook.base.files import read_when_saved, write_atomic, write_private
 from swarmbook.record.notebooks import read_notebook
 
 
@@ -94,7 +94,7 @@ def test_a_notebook_that_is_being_saved_is_read_completely(tmp_path: Path) -> No
                 stream.write(part)
                 stream.flush()
 
-    for read in (read_settled, lambda path: read_notebook(path) and text):
+    for read in (read_when_saved, lambda path: read_notebook(path) and text):
         file.write_text("")
         editor = threading.Thread(target=save)
         editor.start()
@@ -105,4 +105,4 @@ def test_a_notebook_that_is_being_saved_is_read_completely(tmp_path: Path) -> No
 def test_a_file_that_stays_invalid_is_returned_unchanged(tmp_path: Path) -> None:
     file = tmp_path / "n.ipynb"
     file.write_text("{")
-    assert read_settled(file) == "{"
+    assert read_when_saved(file) == "{"

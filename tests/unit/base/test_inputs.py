@@ -59,7 +59,7 @@ def read(file: Path) -> object:
 
 @pytest.mark.parametrize("name", SAMPLES)
 @pytest.mark.parametrize(("encoding", "newline"), [("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-32", "\r")])
-def test_encodings_and_line_endings(tmp_path: Path, name: str, encoding: str, newline: str) -> None:
+def test_supported_encodings_and_line_endings_are_read(tmp_path: Path, name: str, encoding: str, newline: str) -> None:
     file = tmp_path / name
     file.write_text(SAMPLES[name])
     expected = read(file)
@@ -84,7 +84,7 @@ def test_oversized_input_is_refused_briefly(tmp_path: Path, case: str) -> None:
     assert words in message and name in message and len(message) < 1000 and caught.value.exit_code == 2
 
 
-def test_a_long_list_of_mistakes_ends_with_the_number_of_the_others(tmp_path: Path) -> None:
+def test_a_truncated_error_list_counts_the_omitted_errors(tmp_path: Path) -> None:
     (tmp_path / "params.yaml").write_text(f"packages: [{'-x, ' * 100}]")
     with pytest.raises(UsageError, match="and 70 more"):
         read(tmp_path / "params.yaml")

@@ -403,7 +403,7 @@ def _trials() -> Iterator[tuple[str, Trial]]:
             )
     yield "send_images, reading", lambda error, *_: transfer.send_images(engine(error), ["a"], {"b": Engine(Broken(error), "b")})  # fmt: skip
     yield "connect", _connect
-    for method in _methods(ConsulApi, "read_back", "with_token"):
+    for method in _methods(ConsulApi, "wait_for_key", "with_token"):
         yield f"ConsulApi.{method}", of(_consul, method)
     for method in _methods(Prometheus):
         yield f"Prometheus.{method}", of(_prometheus, method)

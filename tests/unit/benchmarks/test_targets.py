@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from benchmarks.build import Measured, Size
-from benchmarks.targets import obstacle, targets
+from benchmarks.targets import describe_bottleneck, targets
 
 
 def size(nodes: int, fresh_s: float, least_s: float, again_s: float, floor_s: float = 0.0) -> Size:
@@ -19,7 +19,9 @@ def size(nodes: int, fresh_s: float, least_s: float, again_s: float, floor_s: fl
     [(9.0, 5.0, ""), (15.0, 12.0, "CPU: 12.0 s"), (15.0, 4.0, "waiting: 11.0 s")],
 )
 def test_the_bottleneck_of_a_missed_target_is_named(wall_s: float, least_s: float, words: str) -> None:
-    assert obstacle(wall_s, least_s, 10.0).startswith(words) and bool(words) == bool(obstacle(wall_s, least_s, 10.0))
+    assert describe_bottleneck(wall_s, least_s, 10.0).startswith(words) and bool(words) == bool(
+        describe_bottleneck(wall_s, least_s, 10.0)
+    )
 
 
 def test_each_target_has_a_verdict() -> None:

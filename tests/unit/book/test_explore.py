@@ -93,7 +93,7 @@ def test_a_command_runs_on_the_chosen_node_and_its_output_is_masked(shown: list[
 
 
 @pytest.mark.parametrize("number", PHASES)
-def test_inspection_cells_run_valid_commands_and_only_for_a_reader(
+def test_inspection_cells_are_valid_and_run_only_interactively(
     root: Path, number: str, shown: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     commands: list[str] = []

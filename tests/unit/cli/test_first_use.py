@@ -57,13 +57,13 @@ def test_params_fits_the_terminal_and_takes_a_search_word():
         ("run --only 40 -p hosts=[web.a.invalid,web.b.invalid]", "NAME=USER@ADDRESS"),
     ],
 )
-def test_a_slip_gets_the_right_command(line, advice):
+def test_a_mistyped_command_gets_a_suggestion(line, advice):
     cli("init . --runbooks")
     cli("new check_prices")
     assert advice in cli(line, 2)
 
 
-def test_a_number_outside_a_project_points_to_the_project():
+def test_a_notebook_number_outside_a_project_gives_a_hint_about_the_project():
     assert "SWARMBOOK_HOME" in cli(f"run {file('p.yaml', 'cluster: shop')} --only 40", 2)
 
 

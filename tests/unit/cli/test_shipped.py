@@ -141,7 +141,7 @@ def contents(folder: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.parametrize("commit", ["b696059", "2463755"])
-def test_an_unchanged_project_of_an_earlier_version_becomes_a_new_one(
+def test_upgrading_an_unedited_project_gives_the_same_files_as_init(
     old_project: Callable[[str], Path], commit: str
 ) -> None:
     project = old_project(commit)

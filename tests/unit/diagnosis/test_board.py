@@ -36,7 +36,7 @@ def labels(row: Row | None, was_healthy: set[tuple[str, str]] | None = None) -> 
     return [str(part) for part in card.parts]
 
 
-def test_labels_from_a_missing_to_a_healthy_node() -> None:
+def test_labels_describe_each_node_state_from_missing_to_healthy() -> None:
     assert labels(None) == ["· not there", "·", "·", "·", "·"]
     assert labels(BARE) == [
         "✔ answers",

@@ -17,7 +17,7 @@ from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import load_params
 
 PARAMS = Path(__file__).parents[3] / "params"
-#: What a shipped file needs in addition to its production profile.
+#: The parameters that a sample file lacks to meet all production requirements.
 COMPLETED = {"backup_repository": "s3:s3.example.com/backups", "with_backups": True}
 
 

@@ -19,7 +19,7 @@ import pytest
 
 from swarmbook.images import releases
 from swarmbook.images.pins import download_notice, pin, recipe_of
-from swarmbook.images.releases import DEFAULT, build_of, reachable
+from swarmbook.images.releases import DEFAULT, dockerfile_and_arguments, reachable
 from swarmbook.params import Params
 
 VERSION = "1.22.5"
@@ -205,8 +205,8 @@ def test_the_consul_build_depends_on_source_version_and_connectivity(
 ) -> None:
     monkeypatch.setattr(releases, "reachable", lambda _: pytest.fail("no probe needed") if online is None else online)
     expected = ("Dockerfile", {"CONSUL_VERSION": release}) if release else ("Dockerfile.package", {})
-    assert build_of("consul", source, version) == expected
-    assert build_of("galera", "", "") == ("Dockerfile", {})
+    assert dockerfile_and_arguments("consul", source, version) == expected
+    assert dockerfile_and_arguments("galera", "", "") == ("Dockerfile", {})
 
 
 def test_the_licence_is_shown_until_the_cluster_has_its_image(tmp_path):
@@ -314,7 +314,7 @@ def test_the_package_comes_from_the_archive_once_it_has_left_the_mirror(
 # -- starting ----------------------------------------------------------------------------------------------------------
 
 
-def test_a_server_starts_with_its_data_after_weeks_off(root: Path, tmp_path: Path) -> None:
+def test_a_consul_server_keeps_its_data_after_weeks_of_downtime(root: Path, tmp_path: Path) -> None:
     """Run the entrypoint below a temporary folder, without the commands that need the image's user."""
     files = {
         "etc/swarmbook/consul/node.json": "{}",

@@ -90,7 +90,7 @@ def test_ansible_resolves_the_same_hosts(tmp_path: Path, case: str) -> None:
         ("i.ini", "a1\n", "group_vars was not read; to include its variables, import the output of: ansible-inventory"),
     ],
 )
-def test_whatever_is_not_imported_is_named_without_its_value(tmp_path: Path, name: str, text: str, note: str) -> None:
+def test_skipped_settings_are_reported_without_their_values(tmp_path: Path, name: str, text: str, note: str) -> None:
     (tmp_path / "group_vars").mkdir()
     (tmp_path / name).write_text(text)
     done = CliRunner().invoke(main, ["hosts", "--from", str(tmp_path / name)])

@@ -126,7 +126,7 @@ def test_a_step_records_its_materials_only_if_its_checks_pass(
     evidence = Evidence(folder, cluster, Signing(cluster))
     chapter = Chapter(cluster.root / "none.ipynb", {}, "03", "build_swarm")
     evidence.began([chapter], {"nodes": ["sw1", "sw2"]})
-    evidence.chapter_began(chapter)
+    evidence.notebook_began(chapter)
 
     def step_with(ok: bool, version: str) -> Any:
         made = make_step(
@@ -148,7 +148,7 @@ def test_a_step_records_its_materials_only_if_its_checks_pass(
         step_with(False, "27")(book)  # a failed step records no materials
     record = ChapterRecord("03", "build_swarm", "completed", notebook=chapter.notebook)
     (folder / "summary.json").write_text("{}")
-    evidence.chapter_ended(record)
+    evidence.notebook_ended(record)
     assert "signed by" in evidence.ended(RunResult(folder, "completed", 0, 1.0, (record,)))
     events = [e for e in read_chain((folder / FILE).read_bytes()).events if e["event"] == "material"]
     assert [(e["host"], e["version"]) for e in events] == [(n, v) for v in ("26.0", "26.1") for n in ("sw1", "sw2")]

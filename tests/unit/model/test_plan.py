@@ -183,7 +183,7 @@ def test_an_unknown_or_unlisted_step_may_change_nothing() -> None:
 # -- changes -----------------------------------------------------------------------------------------------------------
 
 
-def test_a_change_rejects_an_invalid_action_or_things() -> None:
+def test_a_change_rejects_an_invalid_action_or_invalid_fields() -> None:
     for action in ("wipe", "wipe-disk", None):
         with pytest.raises(TypeError, match="not an Action"):
             Change("sw1", action)  # type: ignore[arg-type]

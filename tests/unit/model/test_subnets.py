@@ -29,7 +29,7 @@ SUBNETS = Params().subnets()
         ({"dst": "default", "gateway": "10.200.0.1"}, "10.200.0.1"),
     ],
 )
-def test_which_routes_conflict_with_the_overlay_subnet(route, conflict):
+def test_route_conflicts_with_the_overlay_subnet_are_detected(route, conflict):
     assert read_routes({"routes": [json.dumps([route])]}).conflict("10.200.0.0/24") == conflict
 
 
@@ -40,7 +40,7 @@ def test_a_refusal_names_the_node_and_a_free_subnet():
 
 
 @given(st.lists(st.tuples(st.integers(0, 255), st.integers(8, 26)), max_size=6))
-def test_both_suggestions_can_be_followed_together(attached):
+def test_the_suggested_subnet_and_address_pool_do_not_overlap(attached):
     node = Networks(tuple(str(IPv4Network(f"10.{second}.0.0/{size}", strict=False)) for second, size in attached))
     suggested = {name: subnet_advice(name, SUBNETS, [node]).rpartition(" ")[2] for name in SUBNETS}
     assert not any(map(node.conflict, suggested.values()))

@@ -61,7 +61,7 @@ def test_every_entry_is_reached_and_has_its_own_title(section: Section) -> None:
         assert title_of(section, PLACEHOLDER.sub(r"<\1>", id)) == PLACEHOLDER.sub(r"<\1>", title)
 
 
-def test_placeholders_and_unknown_ids() -> None:
+def test_title_lookup_handles_placeholders_and_unknown_ids() -> None:
     assert title_of("check", "for the nodes, 10.0.0.0/8 alone") == "ports restricted to the nodes, 10.0.0.0/8"
     assert title_of("check", "{x} is") == "role of {x}"
     assert title_of("check", "my own disk is") == "my own disk is"
@@ -99,6 +99,6 @@ def test_diff_and_report_display_titles(tmp_path: Path) -> None:
         assert "missing (FAILED, expected active)" in text
 
 
-def test_a_row_that_lists_many_hosts_displays_the_titles_of_their_values() -> None:
+def test_a_merged_row_shows_display_titles_for_its_values() -> None:
     table = CheckTable(Check(f"n{n}", "clock", "close", f"{n} s apart at most", True) for n in range(5))
     assert ", ".join(f"n{n}: at most {n} s apart" for n in range(5)) in table.to_html()

@@ -75,7 +75,7 @@ def reads(code: ast.AST | str | None, scope: Scope, visited: set[ast.AST | str])
                 yield node.attr
 
 
-def read_by(notebook: Path) -> set[str]:
+def parameters_read_by(notebook: Path) -> set[str]:
     cells = json.loads(notebook.read_text())["cells"]
     tree = ast.parse("\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "code"))
     return set(reads(tree, scope_of(tree), set()))
@@ -84,8 +84,8 @@ def read_by(notebook: Path) -> set[str]:
 @pytest.mark.parametrize("notebook", sorted((ROOT / "notebooks").glob("*.ipynb")), ids=lambda path: path.stem)
 def test_a_notebook_declares_what_its_steps_read(notebook: Path) -> None:
     view = Params().view(notebook.name[:2])
-    assert {name for name in read_by(notebook) if not hasattr(view, name)} == set()
+    assert {name for name in parameters_read_by(notebook) if not hasattr(view, name)} == set()
 
 
-def test_the_walk_finds_a_parameter_that_only_one_drill_fault_reads() -> None:
-    assert "consul_management_token" in read_by(ROOT / "notebooks" / "30_drill.ipynb")
+def test_the_source_scan_finds_a_parameter_that_only_one_drill_fault_reads() -> None:
+    assert "consul_management_token" in parameters_read_by(ROOT / "notebooks" / "30_drill.ipynb")

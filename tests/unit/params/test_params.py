@@ -386,7 +386,7 @@ def test_a_phase_declares_what_its_module_reads(root: Path, place: str, phases: 
         assert read & set(Params.model_fields) <= declared, file
 
 
-def test_readers_lists_every_phase_module(root: Path) -> None:
+def test_the_table_of_parameter_readers_covers_every_phase_module(root: Path) -> None:
     modules = {path.stem for path in (root / "swarmbook" / "phases").iterdir() if not path.name.startswith("__")}
     assert modules == {place.partition("/")[0] for place in READERS} | SHARED
 

@@ -23,7 +23,7 @@ def with_columns(**columns):
         ("date", "datetime"), ("timestamp", "timestamp(3)"), ("enum('a')", "enum('b','a')"),
     ],
 )  # fmt: skip
-def test_only_the_change_to_the_smaller_type_narrows(small, large):
+def test_only_a_change_to_a_smaller_type_counts_as_narrowing(small, large):
     assert narrows(Column(large), Column(small)) and not narrows(Column(small), Column(large))
 
 
@@ -38,7 +38,7 @@ def test_only_the_change_to_the_smaller_type_narrows(small, large):
         (Column("text", collation="latin1_bin"), Column("text", collation="utf8mb4_bin")),
     ],
 )
-def test_other_changes_that_can_lose_values(old, new):
+def test_other_lossy_column_changes_are_detected(old, new):
     assert narrows(old, new)
 
 

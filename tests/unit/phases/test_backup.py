@@ -36,7 +36,7 @@ from swarmbook.model.archive import Segment
 from swarmbook.model.archive import tags_of as segment_tags
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.pitr import Obstacle, Part, Refusal, RestorePlan
-from swarmbook.model.snapshots import Snapshot, kept_by, read_snapshots, select_snapshot, tags_of
+from swarmbook.model.snapshots import Snapshot, read_snapshots, retained_snapshots, select_snapshot, tags_of
 from swarmbook.params import Params
 from swarmbook.phases.backup.restore_test import compare_checksums
 from swarmbook.phases.backup.step import Backups, TakeBackup
@@ -252,11 +252,11 @@ def test_a_snapshot_is_selected_by_latest_or_a_unique_id() -> None:
     assert select_snapshot([], "latest", "lab/galera") is None
 
 
-def test_kept_by_applies_the_retention_policy() -> None:
+def test_the_retention_policy_selects_the_backups_to_keep() -> None:
     backups = [snapshot(hours) for hours in (0, 48, 96, 24 * 40, 24 * 42, 24 * 44)]
-    assert kept_by("", backups) == backups == kept_by(Params().backup_keep, backups)
-    assert kept_by("2 last", backups) == kept_by("2 daily", backups) == backups[-2:]
-    assert kept_by("1 last, 2 monthly", backups) == [backups[2], backups[-1]]
+    assert retained_snapshots("", backups) == backups == retained_snapshots(Params().backup_keep, backups)
+    assert retained_snapshots("2 last", backups) == retained_snapshots("2 daily", backups) == backups[-2:]
+    assert retained_snapshots("1 last, 2 monthly", backups) == [backups[2], backups[-1]]
 
 
 # -- backup (phase 26) ---------------------------------------------------------------------------------------------------
@@ -465,7 +465,7 @@ def test_an_unreachable_target_is_refused_with_the_nearest_alternative() -> None
             planned(replace(seen, replay_plan=replace(gap, why=why)), restore_to="2030-01-01 00:00:00")
 
 
-def test_the_plan_warns_of_an_approximate_cut() -> None:
+def test_the_plan_warns_if_the_restore_point_is_approximate() -> None:
     seen = RestoreState({"sw1": DATA}, snapshot(7), 1, replay_plan=RestorePlan(snapshot(7), "7-7", (), NOW))
     assert "WARNING" in sentence(planned(seen, restore_to="2030-01-02 03:04:05")[1])
 

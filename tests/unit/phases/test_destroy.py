@@ -14,12 +14,12 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.components.host.disk_probe import Disk
 from swarmbook.model.change import Action, Change, Word
-from swarmbook.model.health import EngineBefore
+from swarmbook.model.health import OriginalEngineState
 from swarmbook.params import Params
 from swarmbook.phases.destroy import destroy
 from swarmbook.phases.destroy import step as module
 from swarmbook.phases.destroy.commands import COMMANDS, _empty
-from swarmbook.phases.destroy.plan import plan_destroy, refuse_mounted, refuse_stopped_engine, refuse_taken
+from swarmbook.phases.destroy.plan import plan_destroy, refuse_foreign_mount, refuse_mounted, refuse_stopped_engine
 from swarmbook.phases.destroy.probe import Installation, installation_probe
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.probe import Probe
@@ -36,7 +36,7 @@ INSTALLED = Installation(
     images=("swarmbook/galera:1",),
     data="/srv/galera data",
     files=("/etc/docker/swarmbook", "/etc/swarmbook"),
-    engine_before=EngineBefore.ABSENT,
+    engine_before=OriginalEngineState.ABSENT,
     disk="/dev/sdb",
     layers=("gpt:swarmbook-docker", "btrfs:docker"),
     firewall=True,
@@ -95,18 +95,18 @@ def test_the_plan_names_the_folders_to_be_emptied() -> None:
     assert sentence(change) == (
         "Docker Engine setup reverted (state afterwards: absent); /var/lib/docker, /var/lib/containerd, /opt/containerd emptied"
     )
-    held = replace(INSTALLED, engine_before=EngineBefore.HELD)
+    held = replace(INSTALLED, engine_before=OriginalEngineState.HELD)
     (change,) = (c for c in plan_destroy({"sw1": held}) if c.action is Action.SET_BACK_ENGINE)
     assert sentence(change) == "Docker Engine setup reverted (state afterwards: stopped, data kept)"
 
 
-@pytest.mark.parametrize("before", [EngineBefore.RUNNING, EngineBefore.HELD, None])
-def test_a_stopped_engine_is_not_treated_as_empty(before: EngineBefore | None) -> None:
+@pytest.mark.parametrize("before", [OriginalEngineState.RUNNING, OriginalEngineState.HELD, None])
+def test_a_stopped_engine_is_not_treated_as_empty(before: OriginalEngineState | None) -> None:
     down = Installation(files=("/etc/docker/swarmbook", "/etc/swarmbook"), engine_before=before)
     with raises(Code.UNEXPECTED, "swarmbook ssh sw1 systemctl start docker"):
         refuse_stopped_engine("sw1", down)
     refuse_stopped_engine("sw1", replace(down, engine_running=True))
-    refuse_stopped_engine("sw1", replace(down, engine_before=EngineBefore.ABSENT))
+    refuse_stopped_engine("sw1", replace(down, engine_before=OriginalEngineState.ABSENT))
     refuse_stopped_engine("sw1", replace(down, files=("/etc/swarmbook",)))  # a run killed after the revert
     refuse_stopped_engine("sw1", Installation())
 
@@ -117,7 +117,7 @@ def test_deletion_does_not_cross_a_mount_point() -> None:
         refuse_mounted("sw1", mounted)
     assert "umount /var/lib/docker/volumes/x/_data" in str(refused.value.next)
     refuse_mounted("sw1", INSTALLED)
-    refuse_mounted("sw1", replace(mounted, engine_before=EngineBefore.HELD))  # nothing is emptied there
+    refuse_mounted("sw1", replace(mounted, engine_before=OriginalEngineState.HELD))  # nothing is emptied there
 
 
 def test_emptying_a_folder_leaves_what_is_mounted_below_it(tmp_path: Path) -> None:
@@ -240,19 +240,19 @@ def test_an_action_of_another_step_touches_nothing(home: Path) -> None:
 
 
 def test_a_layout_is_not_undone_if_something_else_is_mounted_in_its_place() -> None:
-    refuse_taken("sw1", Disk("/dev/sdb"))
+    refuse_foreign_mount("sw1", Disk("/dev/sdb"))
     with raises(Code.MOUNT_POINT_TAKEN, "sw1", "nfs files:/export", "undo_storage: false"):
-        refuse_taken("sw1", Disk("/dev/sdb", foreign_mount="nfs files:/export"))
+        refuse_foreign_mount("sw1", Disk("/dev/sdb", foreign_mount="nfs files:/export"))
 
 
-@pytest.mark.parametrize("before", EngineBefore)
-def test_an_engine_is_reverted_to_its_original_state(before: EngineBefore) -> None:
+@pytest.mark.parametrize("before", OriginalEngineState)
+def test_an_engine_is_reverted_to_its_original_state(before: OriginalEngineState) -> None:
     (script,) = commands(Action.SET_BACK_ENGINE, before.value)
     assert "mv -f /etc/docker/daemon.json.before-swarmbook /etc/docker/daemon.json;" in script
     # An engine with foreign data loses only the swarm's bridge. An emptied engine loses all its interfaces.
     assert ("docker network rm docker_gwbridge" in script) is not before.ours
-    assert ("systemctl restart docker.service" in script) is (before is EngineBefore.RUNNING)
-    assert ("systemctl disable -q --now docker.service" in script) is (before is not EngineBefore.RUNNING)
+    assert ("systemctl restart docker.service" in script) is (before is OriginalEngineState.RUNNING)
+    assert ("systemctl disable -q --now docker.service" in script) is (before is not OriginalEngineState.RUNNING)
 
 
 def test_undoing_the_layout_restarts_an_enabled_engine_on_the_system_disk() -> None:

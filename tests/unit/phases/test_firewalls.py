@@ -115,7 +115,7 @@ OPEN = [Port("tcp", 2377, "swarm")]
 
 def test_open_ports_fail_only_after_the_firewall_is_installed() -> None:
     def row(params: Params, opened: list[Port], *, before: bool = False) -> tuple[bool, Code, str]:
-        check = outside.judge_outside(params.view("05"), NODES[0], opened, before_wall=before)
+        check = outside.evaluate_open_ports(params.view("05"), NODES[0], opened, before_wall=before)
         return check.ok, check.code, check.seen
 
     assert row(PARAMS, []) == (True, Code.CHECK_FAILED, "shut")
@@ -135,7 +135,7 @@ def test_open_ports_fail_only_after_the_firewall_is_installed() -> None:
     ],
 )
 def test_ports_that_cannot_be_scanned_are_not_reported_as_closed(node: Node, why: str) -> None:
-    check = outside.judge_outside(PARAMS.view("05"), node, OPEN, before_wall=False)
+    check = outside.evaluate_open_ports(PARAMS.view("05"), node, OPEN, before_wall=False)
     assert check.ok and check.seen.startswith("not looked at") and why in check.seen
 
 

@@ -17,7 +17,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from swarmbook.agent.status import Status, metrics
 from swarmbook.api.selection import selected
 from swarmbook.base.codes import Code
-from swarmbook.components.ca_rotation import alarm_days
+from swarmbook.components.ca_rotation import expiry_alert_days
 from swarmbook.components.monitoring.api import _alert, _series
 from swarmbook.components.monitoring.config import node_targets, prometheus_yml, rules_yaml
 from swarmbook.components.monitoring.services import document
@@ -83,9 +83,9 @@ def test_the_rules_follow_the_parameters() -> None:
     text = rules_yaml(SHOP.model_copy(update={"watch_alert_for": 3}))
     assert "@{" not in text
     assert "vector(2)" in text and "vector(3)" in text and "for: 3s" in text
-    assert alarm_days(SHOP) == 14
-    assert alarm_days(SHOP.model_copy(update={"certificate_renew_days": 4})) == 2
-    assert alarm_days(SHOP.model_copy(update={"certificate_renew_days": 0})) == 0
+    assert expiry_alert_days(SHOP) == 14
+    assert expiry_alert_days(SHOP.model_copy(update={"certificate_renew_days": 4})) == 2
+    assert expiry_alert_days(SHOP.model_copy(update={"certificate_renew_days": 0})) == 0
 
 
 def test_prometheus_is_configured_with_all_scrape_jobs() -> None:

@@ -42,7 +42,7 @@ def creating_step(seen: Any = 0, **other: Any) -> Step[Any, Any]:
     return make_step("making", **{**options, **other})
 
 
-def as_seen(ahead: Forecast, params: Params, seen: Any) -> Any:
+def assume_observed_state(ahead: Forecast, params: Params, seen: Any) -> Any:
     return seen
 
 
@@ -60,7 +60,7 @@ def test_absent_nodes_are_assumed(book: PlannedBook) -> None:
     book.ahead.absent = {"sw2"}
     assert [node.name for node in book.nodes] == ["sw1", "sw2"]
     assert (book.ready(), list(book.fleet.hosts)) == (["sw1"], ["sw1"])
-    plan_step(book, creating_step(("sw1",), assume=as_seen))
+    plan_step(book, creating_step(("sw1",), assume=assume_observed_state))
     assert book.ahead.steps[-1].assumed == ("sw2",)
     book.ahead.absent = {"sw1", "sw2"}
 
@@ -78,9 +78,9 @@ def test_a_missing_prerequisite_is_accepted_only_if_an_earlier_step_has_changes(
         raise OutOfOrder("run 03 first")
 
     with pytest.raises(OutOfOrder):  # no earlier step creates it, so the run would stop here too
-        plan_step(book, creating_step(observe=missing_prerequisite, assume=as_seen))
+        plan_step(book, creating_step(observe=missing_prerequisite, assume=assume_observed_state))
     plan_step(book, creating_step(("sw1",)))
-    plan_step(book, creating_step(observe=missing_prerequisite, assume=as_seen))
+    plan_step(book, creating_step(observe=missing_prerequisite, assume=assume_observed_state))
     assert book.ahead.steps[-1].assumed == ("sw1", "sw2")
 
 
@@ -214,7 +214,7 @@ def test_a_missing_notebook_is_reported(from_nothing: Callable[..., Plan], home:
         from_nothing()
 
 
-def test_untouched_discards_new_secrets_and_certificates(cluster: Cluster) -> None:
+def test_staged_secrets_and_certificates_are_discarded_unless_committed(cluster: Cluster) -> None:
     kept = cluster.secret("one").reveal()
     before = {path: path.read_bytes() for path in cluster.folder.rglob("*") if path.is_file()}
     with cluster.read_only():

@@ -36,7 +36,7 @@ from swarmbook.components.swarm.probe import LocalSwarmState
 from swarmbook.components.swarm.state import Swarm
 from swarmbook.docker.types import SwarmNode
 from swarmbook.model.change import Change
-from swarmbook.model.health import EngineBefore, Role, SwarmState
+from swarmbook.model.health import OriginalEngineState, Role, SwarmState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.subnets import Networks
 from swarmbook.params import Params
@@ -474,7 +474,7 @@ def test_monitoring_plans_match_their_cases(file: Path) -> None:
             services.document(params, "lab", tags, secrets, configs),
             dict.fromkeys(configs.values(), "text"),
             dict.fromkeys(secrets.values(), "secret"),
-            identities={node: services.node_line(node, "192.0.2.1", 8501, "manager") for node in params.nodes},
+            identities={node: services.node_identity_line(node, "192.0.2.1", 8501, "manager") for node in params.nodes},
         )
         for key, names in (("secrets", secrets), ("configs", configs)):
             given = observed.get(key, ())
@@ -501,7 +501,7 @@ def test_destroy_plans_match_their_cases(file: Path) -> None:
                 **{
                     key: tuple(value)
                     if isinstance(value, list)
-                    else EngineBefore(value)
+                    else OriginalEngineState(value)
                     if key == "engine_before"
                     else value
                     for key, value in (raw or {}).items()

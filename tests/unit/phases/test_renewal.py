@@ -71,7 +71,7 @@ def _answer(agent: bytes = b"", members: str = "") -> str:
     return f"agent\n {base64.b64encode(agent).decode()}\nmembers\n {members}\n"
 
 
-def test_a_renewed_certificate_beside_the_data_counts_as_current(book: Book) -> None:
+def test_a_certificate_renewed_in_the_data_folder_counts_as_current(book: Book) -> None:
     probe = renewal._expiry_probe("")
     leaf = book.authority(Purpose.REPLICATION).sign("x", ["x"], KeyUsage.PEER, timedelta(days=9))
     assert probe.answer(_answer(), "sw1") == {}

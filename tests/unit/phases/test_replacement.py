@@ -21,7 +21,7 @@ from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
 
-def test_a_book_over_fewer_nodes_shares_the_transcript(node: Callable[..., Node]) -> None:
+def test_a_book_for_a_subset_of_nodes_shares_the_transcript(node: Callable[..., Node]) -> None:
     cluster = Cluster("lab")
     cluster.save_nodes([node("sw1"), node("sw2"), node("sw3")], "lab")
     book = Book("23", Params(nodes=["sw1", "sw2", "sw3"], replace=["sw2"]))

@@ -107,7 +107,7 @@ def test_a_password_rotates_in_two_stages(open_cluster: Callable[..., Book]) -> 
     assert book.cluster.secret("galera-password").reveal() == second and two_stages(book) == []
 
 
-def test_all_cas_overlap_except_the_engines_ca(open_cluster: Callable[..., Book]) -> None:
+def test_old_and_new_cas_overlap_except_for_the_engine_ca(open_cluster: Callable[..., Book]) -> None:
     book = open_cluster("engine", "consul", "replication", "database")
     assert [name for _, name in planned(book)] == ["engine", "consul", "replication", "database"]
     stages = {purpose: book.authority(purpose).stage for purpose in Purpose}
@@ -142,7 +142,7 @@ def test_observing_again_does_not_rotate_again(open_cluster: Callable[..., Book]
         ("gossip-key", {"without": ["sw9"]}, "sw9"),
     ],
 )
-def test_an_unrotatable_credential_is_refused_by_name_and_skipped_by_all(
+def test_an_unrotatable_credential_is_refused_if_named_and_otherwise_skipped(
     open_cluster: Callable[..., Book], name: str, params: dict[str, Any], why: str
 ) -> None:
     book = open_cluster(name, **params)
@@ -228,7 +228,7 @@ def test_a_declared_users_password_rotates_alone_in_two_stages(open_cluster: Cal
     assert secrets_of(book) == after
 
 
-def test_all_includes_the_generated_passwords_of_declared_users(open_cluster: Callable[..., Book]) -> None:
+def test_rotating_everything_includes_generated_passwords_of_declared_users(open_cluster: Callable[..., Book]) -> None:
     book = open_cluster("all", mariadb_users=["report", "etl=env:ETL"])
     assert {name for _, name in planned(book)} - ROTATIONS.keys() == {"password of report"}
 

@@ -14,7 +14,7 @@ import pytest
 
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
-from swarmbook.diagnosis.status import how_to_reach, tunnel_command
+from swarmbook.diagnosis.status import connection_instructions, tunnel_command
 from swarmbook.model.node import Endpoint, Jump, Node
 from swarmbook.params import Params
 from swarmbook.ssh.keys import generate_key
@@ -31,7 +31,7 @@ def _command_values(tree: ast.AST) -> Iterator[ast.FormattedValue]:
     for node in ast.walk(tree):
         if isinstance(node, ast.keyword) and node.arg == "next":
             yield from (part for part in ast.walk(node.value) if isinstance(part, ast.FormattedValue))
-        if isinstance(node, ast.FunctionDef) and node.name in ("how_to_reach", "by_ssh", "env", "tunnel"):
+        if isinstance(node, ast.FunctionDef) and node.name in ("connection_instructions", "by_ssh", "env", "tunnel"):
             yield from (part for part in ast.walk(node) if isinstance(part, ast.FormattedValue))
 
 
@@ -91,7 +91,7 @@ def test_the_ssh_config_is_updated_after_the_folder_is_moved(odd: Cluster, tmp_p
 def test_connection_instructions_can_be_pasted_into_a_shell(odd: Cluster) -> None:
     params = Params(nodes=["sw1", "sw2"], mariadb_port=3306, mariadb_admin="dba")
     book = Book("", params, cluster=odd)
-    text = how_to_reach(book) + "\n" + tunnel_command(odd, odd.nodes[0], [3306])
+    text = connection_instructions(book) + "\n" + tunnel_command(odd, odd.nodes[0], [3306])
     words = [word for line in text.splitlines() for word in shlex.split(line, comments=True)]
     files = [word for word in words if str(odd.folder) in word]
     assert len(files) >= 5 and all("  " not in word and word.count(SPECIAL_NAME) == 1 for word in files)

@@ -209,7 +209,7 @@ def test_a_list_of_subnets_is_balanced_by_zone(account: Account) -> None:
     assert {each["SubnetId"] for each in account.instances()} <= set(subnets)
 
 
-def test_a_cluster_in_one_zone_stays_there_and_grows_into_others(account: Account) -> None:
+def test_existing_nodes_keep_their_zone_and_new_nodes_use_other_zones(account: Account) -> None:
     subnets = subnets_in(account, "ab")
     assert grow(account, "n1", "n2", ec2_subnet=subnets[0], ec2_encrypted=False) == "aa"
     provider = account.provider(ec2_subnets=subnets)

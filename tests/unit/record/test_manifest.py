@@ -99,8 +99,8 @@ def test_host_keys_are_recorded_once_they_are_known(home: Path, cluster: Cluster
     evidence = Evidence(folder, fresh)
     evidence.began([], {})
     fresh.save_nodes(cluster.nodes, "lab")
-    evidence.chapter_ended(ChapterRecord("01", "provision", "completed"))
-    evidence.chapter_ended(ChapterRecord("02", "post_provision", "completed"))
+    evidence.notebook_ended(ChapterRecord("01", "provision", "completed"))
+    evidence.notebook_ended(ChapterRecord("02", "post_provision", "completed"))
     one, two = (event for event in read_chain((folder / FILE).read_bytes()).events if event["event"] == "chapter")
     assert "host_keys" not in two and "addresses" not in two
     record = read_record(folder)
@@ -172,7 +172,7 @@ def test_the_key_is_deleted_with_its_cluster_but_the_allowed_signers_are_kept(
 ) -> None:
     recorded(cluster, "one", signing=Signing(cluster))
     key = Signing(cluster).own_key
-    monkeypatch.setattr(Evidence, "chapter_ended", lambda self, record: cluster.remove())
+    monkeypatch.setattr(Evidence, "notebook_ended", lambda self, record: cluster.remove())
     folder = recorded(cluster, "two", signing=Signing(cluster))
     assert (folder / "manifest.json.sig").exists()
     assert not key.exists() and not key.with_suffix(".pub").exists() and key.with_name("allowed_signers").exists()

@@ -38,10 +38,10 @@ def killed(cluster: Cluster, home: Path) -> Callable[..., Path]:
         chapters = [Chapter(home / "none.ipynb", {}, number, f"n{number}") for number in numbers]
         evidence.began(chapters, parameters or PARAMETERS)
         for chapter in chapters:
-            evidence.chapter_began(chapter)
+            evidence.notebook_began(chapter)
             if chapter.number not in completed:
                 break
-            evidence.chapter_ended(ChapterRecord(chapter.number, chapter.name, "completed"))
+            evidence.notebook_ended(ChapterRecord(chapter.number, chapter.name, "completed"))
         return folder
 
     return make
@@ -159,7 +159,7 @@ def test_the_new_run_links_to_the_resumed_one(killed: Callable[..., Path], clust
     folder.mkdir()
     evidence = Evidence(folder, cluster, None, parent)
     evidence.began([Chapter(home / "none.ipynb", {}, "01", "a", before=True)], PARAMETERS)
-    evidence.chapter_ended(ChapterRecord("01", "a", "completed", proof="drifted"))
+    evidence.notebook_ended(ChapterRecord("01", "a", "completed", proof="drifted"))
     run, chapter = read_chain((folder / FILE).read_bytes()).events
     assert run["parent"] == asdict(parent.link())
     assert (chapter["status"], chapter["proof"]) == ("completed", "drifted")

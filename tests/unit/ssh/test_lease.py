@@ -146,7 +146,7 @@ def test_a_run_waits_for_a_stale_lease_from_its_own_folder(
     assert acquire_when_free(take).holder is None
 
 
-def test_a_lease_from_another_copy_fails_immediately(
+def test_a_lease_held_from_another_project_copy_is_refused_immediately(
     take: Callable[..., Lease], fleet: Callable[..., Fleet], tmp_path: Path
 ) -> None:
     here, copy = Cluster("lab"), Cluster("lab", tmp_path / "copy")

@@ -111,7 +111,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.monitoring.access:login_of": [("galera_sw1",)],
     "swarmbook.phases.monitoring.verify:listeners": [()],
     "swarmbook.phases.monitoring.step:on_node": [(Params(),)],
-    "swarmbook.phases.firewalls.apply:unanswered_from": [([NODES[1]], PORTS)],
+    "swarmbook.phases.firewalls.apply:unreachable_ports_probe": [([NODES[1]], PORTS)],
     "swarmbook.components.host.packages:added_packages": [(), ("/dev/disk/by-id/second",)],
     "swarmbook.components.host.packages:removable_packages": [("debian", ["docker.io", "lvm2"]), ("rhel", ["lvm2"])],
 }  # fmt: skip
@@ -245,7 +245,7 @@ def _valid_answer() -> Iterator[tuple[str, Probe[Any], str]]:
 GOOD = {id: (probe, good) for id, probe, good in _valid_answer()}
 
 
-def put_into(line: str, payload: str) -> Iterator[str]:
+def inject_payload(line: str, payload: str) -> Iterator[str]:
     """The line with a payload in place of each of its words, or of each string in its JSON."""
     try:
         data = json.loads(line)
@@ -285,7 +285,7 @@ def test_one_malicious_value_in_a_valid_answer_is_harmless(id: str, tmp_path: Pa
         if not line.startswith(" ") or len(line) > 2000:
             continue
         for payload in SHORT[at % 4 :: 4]:  # a different quarter of the payloads for each line
-            for changed in put_into(line[1:], payload.replace("MARKER", str(marker))):
+            for changed in inject_payload(line[1:], payload.replace("MARKER", str(marker))):
                 strings += parsed_strings(probe, "\n".join([*lines[:at], f" {changed}", *lines[at + 1 :]])) or []
                 if len(strings) > 20_000:
                     assert_not_executed(strings, marker)

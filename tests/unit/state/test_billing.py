@@ -41,7 +41,7 @@ def test_refused_orders_are_not_reported(tmp_path):
     assert billing_notice(cluster) == ""
 
 
-def test_a_notebook_outside_a_run_states_the_cost_until_the_database_serves(tmp_path, capsys):
+def test_an_interactive_build_reports_costs_until_the_database_is_up(tmp_path, capsys):
     cluster = Cluster("lab", tmp_path)
     record_orders(cluster, {"sw1": (0.09, 0)}, NODES)
 

@@ -29,7 +29,7 @@ def test_only_the_certificates_are_read_from_any_common_format(home):
         assert read(home, content) == pem
 
 
-def test_a_file_without_a_few_certificates_is_refused(home):
+def test_an_unusable_ca_file_is_refused(home):
     ca = private_ca(home)
     for content in (None, b"", ca.key.read_bytes(), ca.file.read_bytes() * 150):
         with pytest.raises(UsageError, match="alert_ca_file"):

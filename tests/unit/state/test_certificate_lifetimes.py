@@ -30,7 +30,7 @@ def test_certificates_last_three_years_and_page_a_month_ahead(sample, root, open
     ("actual", "days", "changes"),
     [(0, 1460, True), (90, 1460, True), (1460, 1460, False), (30, 1460, False), (90, 365, False)],
 )
-def test_long_certificates_replace_only_the_swarms_default(actual, days, changes):
+def test_a_long_certificate_lifetime_overrides_only_the_swarm_default(actual, days, changes):
     info = {"LocalNodeState": "active", "Cluster": {"Spec": {"CAConfig": {"NodeCertExpiry": actual * 86400 * 10**9}}}}
     swarm = Swarm({"sw1": _parse_local({"swarm": [json.dumps(info)], "routes": []})}, id="s" if actual else "")
     plan = form.plan(Params(nodes=["sw1"], swarm_managers=1, certificate_days=days), swarm)

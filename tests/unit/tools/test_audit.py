@@ -81,7 +81,7 @@ def test_a_vulnerability_is_accepted_by_any_of_its_names(tool: ModuleType, monke
     assert tool.read_report({"dependencies": [VULNERABLE]}).vulnerable == ()
 
 
-def test_if_reachable_tolerates_missing_data_but_not_vulnerabilities(
+def test_the_if_reachable_option_tolerates_missing_data_but_not_vulnerabilities(
     tool: ModuleType, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     mock_pip_audit(monkeypatch, tool, [UNKNOWN])

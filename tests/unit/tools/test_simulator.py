@@ -78,7 +78,7 @@ def test_simulator_finds_a_cluster_that_never_recovers():
     assert finds_violation(never_restarts, "no recovery")
 
 
-def test_simulator_finds_an_election_that_opens_too_many_members(monkeypatch):
+def test_simulator_finds_an_election_with_several_writable_members(monkeypatch):
     monkeypatch.setattr(election, "_as_reader", lambda *_: election.Decision(election.Action.OPEN))
     assert finds_violation(current_rules, "rule 3")
 

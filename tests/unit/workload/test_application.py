@@ -390,7 +390,7 @@ def test_a_percentile_is_always_one_of_the_values(values: list[float], percent: 
     assert result in values and sum(each <= result for each in values) >= len(values) * percent / 100 - 1e-6
 
 
-def test_writers_lists_each_change_of_writer() -> None:
+def test_each_change_of_writer_is_listed() -> None:
     assert writers([(5.0, "b"), (1.0, "a"), (1.1, "a"), (5.2, "b"), (9.0, "a")]) == ((1.0, "a"), (5.0, "b"), (9.0, "a"))
     assert Read(1.0, False, TOTAL).total == TOTAL
 

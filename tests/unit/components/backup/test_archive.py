@@ -280,7 +280,7 @@ SPANS = st.lists(st.tuples(st.integers(1, 40), st.integers(0, 8)).map(lambda eac
 
 
 @given(SPANS, st.integers(0, 50), st.integers(0, 50))
-def test_lacking_returns_exactly_the_numbers_that_no_segment_covers(
+def test_missing_spans_are_exactly_the_numbers_that_no_segment_covers(
     spans: list[Span], after: int, through: int
 ) -> None:
     archived = {number for first, last in spans for number in range(first, last + 1)}

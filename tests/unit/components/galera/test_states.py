@@ -13,7 +13,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.galera import states as galera_states
 from swarmbook.components.galera.probe import Galera, Member, Wsrep
-from swarmbook.components.galera.states import read_shifts, show_state_timeline, timeline
+from swarmbook.components.galera.states import parse_state_changes, show_state_timeline, timeline
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 
@@ -26,10 +26,10 @@ def test_state_changes_are_parsed_from_docker_log_lines() -> None:
 2026-11-25T12:00:02.000000000Z JOINER
 2026-11-25T12:00:03.123456789Z DONOR/DESYNCED
 """
-    assert read_shifts(output) == [(NOON + 2.0, "Joiner"), (NOON + 3.123456, "Donor")], (
+    assert parse_state_changes(output) == [(NOON + 2.0, "Joiner"), (NOON + 3.123456, "Donor")], (
         "the earlier states are shown as starting"
     )
-    assert read_shifts("") == []
+    assert parse_state_changes("") == []
 
 
 def test_the_timeline_merges_samples_and_logs_during_bootstrap_and_join() -> None:
@@ -106,7 +106,7 @@ def test_no_timeline_is_drawn_without_samples(home: Path, shown: list[str]) -> N
     assert shown == []
 
 
-def test_no_member_replaces_a_bootstrap_node_that_has_left() -> None:
+def test_a_removed_bootstrap_node_is_not_replaced_by_another_member() -> None:
     """Otherwise that member's specification would change, and it would be restarted unnecessarily."""
     serving = Member(data=True, running=True, healthy=True, spec="s", wsrep=Wsrep("Synced", "Primary", True, 2, "u"))
     down = Member(data=True, spec="s")

@@ -17,9 +17,9 @@ from swarmbook.components.host.packages import (
     AddedPackages,
     packages_to_keep,
     record_file,
-    recording_install,
     removable_packages,
     removal_script,
+    with_package_tracking,
 )
 from swarmbook.ssh.commands import Script
 
@@ -76,7 +76,7 @@ def host(tmp_path: Path) -> Callable[[Script], subprocess.CompletedProcess[str]]
 
 
 def install(*packages: str) -> Script:
-    return recording_install("debian", packages, FAMILIES["debian"].install)
+    return with_package_tracking("debian", packages, FAMILIES["debian"].install)
 
 
 def read_record(tmp_path: Path) -> list[str]:
@@ -225,9 +225,9 @@ echo "installed slirp4netns" >> "$DATA/installed"
     for name in ("rpm", "dnf"):
         (tmp_path / "bin" / name).chmod(0o755)
     (tmp_path / "installed").write_text("installed bash\n")
-    rpm = recording_install("rhel", ["docker-ce", "bash"], FAMILIES["rhel"].install)
+    rpm = with_package_tracking("rhel", ["docker-ce", "bash"], FAMILIES["rhel"].install)
     (tmp_path / "kill").touch()
     assert host(rpm).returncode == -signal.SIGKILL
     # After a killed installation, only the explicitly requested packages can be attributed to swarmbook.
-    assert host(recording_install("rhel", ["lvm2"], FAMILIES["rhel"].install)).returncode == 0
+    assert host(with_package_tracking("rhel", ["lvm2"], FAMILIES["rhel"].install)).returncode == 0
     assert read_record(tmp_path) == ["purge docker-ce", "purge lvm2"]

@@ -18,7 +18,7 @@ from swarmbook.components.host.readiness import (
     PACKAGE_MANAGER_USERS,
     STARTING,
     USERS_SCRIPT,
-    run_with_packages,
+    run_package_command,
     wait_for_first_boot,
 )
 from swarmbook.ssh.commands import sh
@@ -56,39 +56,39 @@ def _short_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_the_command_runs_at_once_if_the_package_manager_is_idle() -> None:
     host: Any = Host([""])
-    run_with_packages(host, INSTALL, 60)
+    run_package_command(host, INSTALL, 60)
     assert host.ran == [INSTALL]
 
 
 def test_a_busy_package_manager_is_awaited() -> None:
     host: Any = Host(["unattended-upgr (process 431)", "dpkg (process 500)", ""])
-    run_with_packages(host, INSTALL, 60)
+    run_package_command(host, INSTALL, 60)
     assert host.ran == [INSTALL]
 
 
 def test_the_command_is_retried_if_the_lock_is_taken_after_the_check() -> None:
     host: Any = Host([""], [LOCKED, LOCKED, ""])
-    run_with_packages(host, INSTALL, 60)
+    run_package_command(host, INSTALL, 60)
     assert host.ran == [INSTALL] * 3
 
 
 @pytest.mark.parametrize("make", [lambda: Host(["dpkg (process 500)"]), lambda: Host([""], [LOCKED])])
 def test_a_lock_timeout_names_the_process(make: Callable[[], Any]) -> None:
     with raises(Code.PACKAGES_LOCKED, "sw1", "process", "wait_timeout"):
-        run_with_packages(make(), INSTALL, 0.01)
+        run_package_command(make(), INSTALL, 0.01)
 
 
 def test_no_wait_is_shown_while_our_own_command_runs():
     host, shown = Host(["dpkg (process 500)", ""]), []
     host.run = lambda *_, **__: shown.append(activity.now())
-    run_with_packages(host, INSTALL, 60)
+    run_package_command(host, INSTALL, 60)
     assert shown == [[]]
 
 
 def test_other_failures_are_not_retried() -> None:
     host: Any = Host([""], ["exit 100\nE: Unable to locate package jq"])
     with raises(Code.COMMAND_FAILED, "Unable to locate package"):
-        run_with_packages(host, INSTALL, 60)
+        run_package_command(host, INSTALL, 60)
     assert host.ran == [INSTALL]
 
 

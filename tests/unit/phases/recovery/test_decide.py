@@ -14,7 +14,7 @@ from swarmbook.agent.history import NOTHING
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.model.change import Action, Change, Word, typed
-from swarmbook.phases.recovery.decide import Loss, MemberState, Position, Verdict, decide, loss_of, overrule
+from swarmbook.phases.recovery.decide import Loss, MemberState, Position, Verdict, decide, lost_transactions, overrule
 from swarmbook.phases.recovery.step import Outage, Recover
 from swarmbook.render.changes import sentence
 
@@ -177,25 +177,25 @@ def test_incidents_from_other_projects_are_decided_safely(
 # -- an operator's choice -----------------------------------------------------------------------------------------------
 
 
-def test_loss_of_counts_the_transactions_that_a_choice_discards() -> None:
+def test_the_loss_estimate_counts_the_discarded_transactions() -> None:
     members = {"sw1": crashed(40), "sw2": crashed(57), "sw3": WAS_AT_30}
-    assert loss_of(members, {}, "sw2") == Loss(0, "no other member is ahead")
-    assert loss_of(members, {}, "sw1").transactions == 17
-    assert loss_of({**members, "sw3": UNREACHED}, {}, "sw2").transactions is None
-    assert loss_of({**members, "sw3": crashed(9, B)}, {}, "sw2").transactions is None
-    assert loss_of({"sw1": crashed(40)}, {"sw1": Position(A, 50)}, "sw1").transactions == 10
-    assert loss_of({"sw1": crashed(40), "sw2": EMPTY}, {"sw2": Position(A, 44)}, "sw1").transactions is None
+    assert lost_transactions(members, {}, "sw2") == Loss(0, "no other member is ahead")
+    assert lost_transactions(members, {}, "sw1").transactions == 17
+    assert lost_transactions({**members, "sw3": UNREACHED}, {}, "sw2").transactions is None
+    assert lost_transactions({**members, "sw3": crashed(9, B)}, {}, "sw2").transactions is None
+    assert lost_transactions({"sw1": crashed(40)}, {"sw1": Position(A, 50)}, "sw1").transactions == 10
+    assert lost_transactions({"sw1": crashed(40), "sw2": EMPTY}, {"sw2": Position(A, 44)}, "sw1").transactions is None
     # Recorded positions count as lost even if their member is now behind them or has no usable data.
     behind = {"sw1": crashed(91), "sw2": crashed(88), "sw3": WAS_AT_30}
-    assert loss_of(behind, {"sw2": Position(A, 102)}, "sw1").transactions == 11
-    assert loss_of(behind, {"sw3": Position(A, 97)}, "sw1").transactions == 6
-    assert loss_of(behind, {"sw2": Position(B, 2)}, "sw1").transactions is None
+    assert lost_transactions(behind, {"sw2": Position(A, 102)}, "sw1").transactions == 11
+    assert lost_transactions(behind, {"sw3": Position(A, 97)}, "sw1").transactions == 6
+    assert lost_transactions(behind, {"sw2": Position(B, 2)}, "sw1").transactions is None
 
 
 @pytest.mark.parametrize("other", [UNKNOWN_POSITION, UNREACHED])
 @pytest.mark.parametrize("recorded", [30, 44])
 def test_a_recorded_position_does_not_bound_the_loss_of_an_unknown_member(other: MemberState, recorded: int) -> None:
-    loss = loss_of({"sw1": crashed(40), "sw2": other}, {"sw2": Position(A, recorded)}, "sw1")
+    loss = lost_transactions({"sw1": crashed(40), "sw2": other}, {"sw2": Position(A, recorded)}, "sw1")
     assert loss.transactions is None
     assert "the position of sw2 is unknown" in loss.why
 

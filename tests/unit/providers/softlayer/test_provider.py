@@ -334,7 +334,7 @@ def test_an_order_with_a_lost_response_is_found_by_name_without_a_mark(
     assert not any(guest.spec.get("userData") for guest in cloud.guests.values())
 
 
-def test_an_unanswered_order_that_was_not_placed_is_repeated_only_by_the_next_run(
+def test_a_lost_order_is_not_retried_until_the_next_run(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     cloud.faults.add(Fault("http-500", ORDER, times=1))
@@ -922,6 +922,6 @@ def test_a_price_that_differs_from_the_approved_plan_orders_nothing(
     assert len(provision.machines(steps(confirm="ORDER")).changes) == 3
 
 
-def test_costs_money_is_true_for_softlayer_and_priced_labs(params: Callable[..., Params], home: Path) -> None:
+def test_softlayer_and_priced_labs_count_as_paid_providers(params: Callable[..., Params], home: Path) -> None:
     assert costs_money(params()) and not costs_money(Params()) and costs_money(Params(lab_hourly_cost=0.1))
     assert isinstance(provider_for(Book("01", params(), cluster=Cluster("lab", home))), SoftLayerProvider)
