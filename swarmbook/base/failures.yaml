@@ -425,7 +425,7 @@ name-differs:
   codes: [name-differs]
   means: Releases up to 0.2.0 required each hostname to match the name in `nodes`.
   fix: |
-    Run the command again with this release, which accepts any hostname.
+    Use this release, which accepts any hostname.
   test: tests/unit/base/test_catalog.py::test_the_code_of_an_earlier_release_is_still_explained
 
 security-group-closed:
@@ -513,7 +513,7 @@ engine-does-not-start:
 engine-stopped:
   title: Docker is not running on a node
   codes: [engine-stopped]
-  means: Docker was stopped or has crashed, so all of the node's services are down. A majority of nodes keeps working.
+  means: Docker was stopped or has crashed, so all of the node's services are down. The other nodes continue if they have quorum.
   fix: |
     Run `swarmbook run PARAMS --from 03` to start Docker and wait for the node's services. If Docker stops again, read its log with `swarmbook ssh NODE journalctl -u docker -n 50`.
   test: tests/live/test_by_hand.py::test_the_break_it_exercise_is_detected_and_repaired
@@ -582,7 +582,7 @@ founding-failed:
 member-down:
   title: A member is not running
   codes: [member-down]
-  means: Docker Engine is stopped on the member's node, the node is drained, the member's service was scaled down, or MariaDB exits right after starting. A majority of members keeps working.
+  means: Docker Engine is stopped on the member's node, the node is drained, the member's service was scaled down, or MariaDB exits right after starting. The other members continue if they have quorum.
   fix: |
     Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS` to restart Docker and the member. This command does not overwrite the member's data with an empty database.
   test: tests/live/test_hardship.py::test_a_stopped_member_is_reported_and_started_again

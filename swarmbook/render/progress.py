@@ -115,7 +115,7 @@ def line(seconds: float) -> str:
 
 def work() -> str:
     """Describe the current activity in one line."""
-    activity_file = [mask(f"{where}: {what}" if where else what) for where, what in activity.now()]
-    text = "; ".join(" ".join(words.split()) for words in activity_file) or "working"
+    activities = [mask(f"{where}: {what}" if where else what) for where, what in activity.now()]
+    text = "; ".join(" ".join(words.split()) for words in activities) or "working"
     # Mask before truncating, because a truncated secret would not be recognized.
     return truncate(text, _MAX_LENGTH)

@@ -152,7 +152,7 @@ def kill_sequences(seed: int) -> list[KillSequence]:
         rng.shuffle(pool)
         pool.sort(
             key=lambda kill: kill.moment == "inside"
-        )  # draw() pops from the end, so the builds get the kills inside cells, which need work to interrupt
+        )  # draw() pops from the end. Builds get the in-cell kills, because their cells have work to interrupt
 
     def draw(counts: dict[str, int]) -> tuple[Kill, ...]:
         return tuple(

@@ -244,7 +244,7 @@ def test_a_certificate_is_accepted_only_for_its_own_purpose(
 
 
 def test_the_engine_accepts_the_operators_certificate(lab: Lab, tmp_path: Path) -> None:
-    """The positive control for the previous test."""
+    """The positive control for the test of certificate purposes."""
     address = address_of(lab, "a1")
     with chain(tmp_path, operator(CertificateAuthority(lab.folder / "pki" / "engine", ""))) as file:
         assert accepts(address, 2376, file, request=b"GET /info HTTP/1.0\r\n\r\n")

@@ -92,7 +92,7 @@ def assert_usable(lab, source):
 
 @contextlib.contextmanager
 def ordering(lab, *servers):
-    """Insert into the first server that accepts writes, and assert that every member has each acknowledged row once."""
+    """Insert rows on whichever server is writable. Assert that each member has every acknowledged row once."""
     journal, done = [], threading.Event()
     login = {"user": "app", "password": PASSWORD.encode(), "database": "app", "autocommit": True, "ssl_disabled": True}
 

@@ -15,7 +15,7 @@ ROWS = "SET wsrep_sync_wait = 1; SELECT GROUP_CONCAT(id ORDER BY id) FROM app.ke
 
 @pytest.fixture(scope="module")
 def released(make_lab, tmp_path_factory):
-    """A lab built by the release, with the release's notebooks, and the GTID at which its table had the rows 1 and 2."""
+    """A lab built by an earlier release, and the GTID at which its table held only rows 1 and 2."""
     lab = make_lab(NODES, swarm_managers=3, lab_disk_gb=4, mariadb_port=SQL, wait_timeout=240, mariadb_binlog_days=1)
     book = Release(RELEASE, lab, tmp_path_factory.mktemp("release")).swarmbook
     book("run")

@@ -23,7 +23,7 @@ def outside(docker_engine, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def released(outside, make_lab, tmp_path_factory):
-    """The release has built the cluster, archived the rows 1 to 3 and written a kit. At ``gtid``, row 3 was missing."""
+    """An earlier release's cluster, with a kit and rows 1 to 3 archived. ``gtid`` precedes row 3."""
     lab = make_lab(NODES, swarm_managers=1, mariadb_port=3306, with_notebooks=[40], **parameters(outside), **ACCOUNTS)
     release = Release(RELEASE, lab, tmp_path_factory.mktemp("release"))
     shutil.copy(release.source / "examples" / "40_check_disk.ipynb", lab.home / "notebooks")

@@ -173,7 +173,7 @@ def test_a_restore_leaves_out_a_transaction_that_was_still_running(lab: Lab) -> 
 
 @pytest.fixture(scope="module")
 def history(lab: Lab) -> tuple[Model, list[int]]:
-    """A long workload with every kind of event, and its seconds in the order in which they are tried."""
+    """A long workload with every kind of event, and the times to restore to, in order."""
     model = start_workload(lab)
     events = ["switch-writer", "archive"] * 3 + ["backup", "replace"]
     seconds: set[int] = set()

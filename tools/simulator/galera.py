@@ -21,7 +21,7 @@ class Group:
 
     uuid: str
     log: list[int]
-    members: dict[Member, str]  # with the ticket of each
+    members: dict[Member, str]  # each member's ticket
     ended: bool = False
 
     def intact(self) -> bool:

@@ -76,9 +76,9 @@ def prove(book: Book) -> CheckTable:
         role = "server" if name in servers else "client"
         rows.append(equal(name, "member", f"alive {role}", _describe_member(members.get(name))))
         if role == "server":
-            wait_for_key = "the same" if answer.stored == value else answer.stored
+            read_back = "the same" if answer.stored == value else answer.stored
             rows.append(equal(name, "follows leader", leader or "one leader", answer.leader or "none"))
-            rows.append(equal(name, "KV write read back", "the same", wait_for_key))
+            rows.append(equal(name, "KV write read back", "the same", read_back))
         listens = " ".join(sorted({a.rpartition("://")[2] for a in answer.agent_info.get("DNSAddrs") or []}))
         nameservers = answer.state.nameservers
         rows += [

@@ -48,7 +48,7 @@ class Member:
         return SimpleNamespace(**json.loads(supervisor.REPORT.read_text()))
 
     def power_cuts(self, *others):
-        """Start the server, then restore each state that a power cut could leave. Yield whether it may have served."""
+        """Start the server, then restore each possible disk state after a power cut. Yield whether it may have served."""
         with contextlib.closing(Disk(self.root)) as disk:
             self.disk = disk
             self.boot(*others)

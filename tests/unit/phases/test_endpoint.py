@@ -102,9 +102,9 @@ def test_the_endpoint_has_one_service_per_role_and_publishes_ports_on_request() 
 
 def test_the_firewall_opens_published_endpoint_ports_to_clients() -> None:
     ports = SHOP.model_copy(update={"endpoint_writer_port": 3307, "endpoint_reader_port": 3308})
-    natural_sort_key = {port.number: port for port in cluster_ports(ports)}
-    assert Users.CLIENTS in natural_sort_key[3307].users
-    assert Users.CLIENTS in natural_sort_key[3308].users
+    by_number = {port.number: port for port in cluster_ports(ports)}
+    assert Users.CLIENTS in by_number[3307].users
+    assert Users.CLIENTS in by_number[3308].users
     assert {3307, 3308}.isdisjoint(port.number for port in cluster_ports(SHOP))
 
 

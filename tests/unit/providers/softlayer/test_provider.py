@@ -462,7 +462,7 @@ def test_a_cluster_of_the_same_name_in_another_folder_removes_nothing(
 def test_one_proof_of_ownership_is_enough(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud, home: Path, proof: str
 ) -> None:
-    """Without tags, as after an interrupted run. Earlier releases wrote a mark without a fingerprint."""
+    """The instances lack tags, as after an interrupted run. Earlier releases stored no key fingerprint."""
     up(nodes=["sw1"], swarm_managers=1)
     (guest,) = cloud.guests.values()
     guest.tags.clear()
