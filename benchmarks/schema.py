@@ -79,8 +79,7 @@ def _longest_pause(lab: DrillLab, action: Callable[[], object], first: Callable[
 
 def _alter(lab: DrillLab, options: argparse.Namespace) -> tuple[float, float]:
     rows = (
-        f"INSERT INTO t SELECT seq + {n}, seq, REPEAT('x', 180) FROM seq_1_to_20000"
-        for n in range(0, 10**6, 20_000)  # noqa: S608
+        f"INSERT INTO t SELECT seq + {n}, seq, REPEAT('x', 180) FROM seq_1_to_20000" for n in range(0, 10**6, 20_000)
     )
     lab.sql(lab.writer, ";".join([_BEAT, f"CREATE TABLE t {_TABLE}", *rows]))
     _wait_for_readers(lab)

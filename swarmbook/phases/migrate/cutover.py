@@ -13,7 +13,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.users import NATIVE, password_hash
 from swarmbook.components.sql.target import Target
-from swarmbook.phases.migrate.replication import catch_up, table_patterns
+from swarmbook.phases.migrate.replication import catch_up, replica_state, table_patterns
 from swarmbook.phases.migrate.source import Source, addresses_of, connect
 
 #: Seconds for which the source must log nothing after it has become read-only.
@@ -103,14 +103,6 @@ def obstacle_to_way_back(source: Source) -> str:
     return next((reason for reason, applies in obstacles.items() if applies), "")
 
 
-def replica_state(source: Source) -> str:
-    """Describe the source's replication from the cluster."""
-    status = source.server.record("SHOW SLAVE STATUS")
-    if (status.get("Slave_IO_Running"), status.get("Slave_SQL_Running")) == ("Yes", "Yes"):
-        return "running"
-    return f"stopped: {status.get('Last_IO_Error') or status.get('Last_SQL_Errno') or 'no error'}"
-
-
 def start_way_back(source: Source, target: Target, position: str) -> None:
     """Make the source replicate the cluster's transactions after a position, through the writer endpoint."""
     book, secret, server = target.book, Secret("way back", password()[:32]), source.server
@@ -136,7 +128,7 @@ def start_way_back(source: Source, target: Target, position: str) -> None:
     latest = target.server.value("SELECT WSREP_LAST_SEEN_GTID()")
     wait_for(
         "the source replicates from the cluster",
-        lambda: (server.value("SELECT MASTER_GTID_WAIT(%s, 1)", latest) == 0, replica_state(source)),
+        lambda: (server.value("SELECT MASTER_GTID_WAIT(%s, 1)", latest) == 0, replica_state(server)),
         timeout_s=book.params.wait_timeout,
         where=str(source.address),
         next="the cutover is complete; let the source reach endpoint_writer_port (see mariadb_clients), and repeat the command",

@@ -11,14 +11,15 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.components.backup.pipes import MYSQL
-from swarmbook.components.galera.agents import ask_agents
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import sql_command
+from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.migrate.copy import checksums, require_equal
 from swarmbook.phases.migrate.source import Source, addresses_of, ca_of, password_of, snapshot
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import line
 
 START_OVER = "to copy the data again, repeat the command with --stage abandon, and then with --stage replicate"
 
@@ -117,13 +118,19 @@ def catch_up(target: Target, position: str, timeout_s: float = 0) -> None:
         before = applied()
 
 
+def replica_state(server: Server) -> str:
+    """Return ``running`` if a server replicates, and otherwise the reason why it does not."""
+    status = server.record("SHOW SLAVE STATUS")
+    if (status.get("Slave_IO_Running"), status.get("Slave_SQL_Running")) == ("Yes", "Yes"):
+        return "running"
+    return line(f"stopped: {status.get('Last_IO_Error') or status.get('Last_SQL_Errno') or 'no error'}")
+
+
 def wait_for_replica(target: Target) -> None:
-    """Wait until the agent reports that the replica runs."""
+    """Wait until the agent has started the replica."""
 
     def runs() -> tuple[bool, str]:
-        agent = ask_agents(target.book, require_all=False).get(target.node)
-        replica = agent.replica if agent else None
-        return (replica.state == "runs", replica.state) if replica else (False, "not started")
+        return (state := replica_state(target.server)) == "running", state
 
     wait_for(
         "the cluster replicates from the source", runs, timeout_s=target.book.params.wait_timeout, where=target.node,

@@ -100,7 +100,7 @@ def _current_checks(source: Source, target: Target, progress: Progress) -> list[
         replica = target.agent.replica
         lag = f"{replica.seconds} s" if replica and replica.seconds is not None else "unknown"
         return [
-            equal("cluster", "replication", "runs", replica.state if replica else "none"),
+            equal("cluster", "replication", "running", replication.replica_state(target.server)),
             Check("cluster", "replication lag", "-", lag, True),
             equal("cluster", "writable members", 0, sum(not agent.read_only for agent in target.agents.values())),
         ]
@@ -119,7 +119,9 @@ def _current_checks(source: Source, target: Target, progress: Progress) -> list[
         equal("source", "commits after the cutover", "none", ",".join(later) or "none"),
     ]
     if not cutover.obstacle_to_way_back(source):
-        rows.append(equal("source", "replication from the cluster", "running", cutover.replica_state(source)))
+        rows.append(
+            equal("source", "replication from the cluster", "running", replication.replica_state(source.server))
+        )
     return rows
 
 
