@@ -131,7 +131,7 @@ approved-another-plan:
   codes: [approved-another-plan]
   means: Usually the parameters or the cluster changed after the plan was approved.
   fix: |
-    Repeat `swarmbook plan`, review the plan, and pass its checksum to `--approve`.
+    Repeat your `swarmbook plan` command, review the plan, and pass its checksum to `--approve`.
   test: tests/live/test_hardship.py::test_a_rebuild_follows_an_approved_plan
 
 approval-missing:
@@ -471,7 +471,7 @@ ports-closed:
 wall-taken-back:
   title: The firewall blocked required traffic and was rolled back
   codes: [wall-taken-back]
-  means: With the new rules, an SSH login or a connection between two nodes failed. If swarmbook cannot reach a node, that node rolls back its own rules within `wait_timeout` seconds.
+  means: The new rules blocked SSH or traffic between nodes, and were rolled back. If swarmbook cannot reach a node, that node rolls back its own rules within `wait_timeout` seconds.
   fix: |
     `swarmbook ls` lists the node addresses that the firewall allows. If a node sends traffic from a different address, set that address in `private_addresses`. You can also set `firewall: never` and protect the cluster's ports with an external firewall.
   test: tests/live/test_attacks.py::test_a_firewall_that_blocks_ssh_is_rolled_back_automatically
@@ -786,7 +786,7 @@ standby-cannot-read:
   codes: [standby-cannot-read]
   means: The source cluster is unreachable, rejects the standby's login, or has purged binary logs that the standby needs. The first step of notebook 28 shows the replication error.
   fix: |
-    Check the source with `swarmbook status SOURCE_PARAMS`:
+    Run `swarmbook status SOURCE_PARAMS`, then check these causes:
 
     - The standby's nodes must reach `mariadb_port` on the source's nodes. If the source has a firewall, add the standby's network to the source's `mariadb_clients`.
     - If the error is "Could not find GTID state requested", the standby was disconnected for longer than `mariadb_binlog_days`. Restore a new backup of the source on the standby, then run `swarmbook standby PARAMS`.

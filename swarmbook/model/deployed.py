@@ -12,7 +12,7 @@ from urllib.parse import quote
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 
-__all__ = ["Kind", "Material", "reported_material"]
+__all__ = ["Kind", "Material", "parse_deployed_software"]
 
 _WORD = re.compile(r"[0-9A-Za-z][0-9A-Za-z._:+~^/@-]{0,127}")
 _DIGEST = re.compile(r"sha256:([0-9a-f]{64})")
@@ -76,7 +76,9 @@ class Material:
         return cls(str(data["host"]), Kind(data["kind"]), *words)
 
 
-def reported_material(host: str, kind: Kind, name: str, version: str, *, id: str = "", origin: str = "") -> Material:
+def parse_deployed_software(
+    host: str, kind: Kind, name: str, version: str, *, id: str = "", origin: str = ""
+) -> Material:
     """Validate the values that a host reported, and build a :class:`Material`. ``id`` has the form ``sha256:...``.
 
     Raises:

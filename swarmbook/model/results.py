@@ -204,7 +204,7 @@ def count_changes(steps: Iterable[StepRecord], noun: bool = True) -> str:
 
 
 def unknown_effects_flag(steps: Iterable[StepRecord]) -> dict[str, bool]:
-    """Return the JSON flag for unknown effects, which make a count of changes incomplete; empty if there are none."""
+    """Return the JSON entry that flags unknown effects; empty if there are none."""
     return {"unknown_effects": True} if any(step.unknown_effects for step in steps) else {}
 
 

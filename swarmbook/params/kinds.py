@@ -160,7 +160,7 @@ HookTarget = Annotated[
         4096,
     ),
 ]
-#: A URL without credentials. A service that needs more has its own kind.
+#: A URL without credentials. URLs with other requirements have their own patterns.
 ServiceUrl = Annotated[
     str,
     kind(

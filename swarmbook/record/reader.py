@@ -173,7 +173,7 @@ class _RecordBuilder:
         self._last = 0.0
         for event in events:
             self._last = _time(event.get("time")) or self._last
-            getattr(self, f"_see_{event.get('event')}", self._ignore)(event)
+            getattr(self, f"_handle_{event.get('event')}", self._ignore)(event)
 
     def record(self, folder: Path) -> Record:
         run, end = self._run, self._end
@@ -226,25 +226,25 @@ class _RecordBuilder:
     def _ignore(self, event: Event) -> None:
         """Ignore an event that a record does not need, or that a later version of swarmbook added."""
 
-    def _see_run(self, event: Event) -> None:
+    def _handle_run(self, event: Event) -> None:
         self._run = event
-        self._see_nodes(event)
+        self._handle_nodes(event)
         for chapter in event.get("chapters") or ():
             number, name = str(chapter["number"]), str(chapter["name"])
             notebook = str(chapter.get("notebook") or f"{number}_{name}.ipynb")
             self._chapters[number] = ChapterRecord(number, name, states.NOT_RUN, notebook=notebook)
 
-    def _see_nodes(self, event: Event) -> None:
+    def _handle_nodes(self, event: Event) -> None:
         """Update the nodes' host keys and addresses, which run and notebook events include when they have changed."""
         if "host_keys" in event:
             self._host_keys = _texts(event["host_keys"] or {})
         if "addresses" in event:
             self._addresses = _texts(event["addresses"] or {})
 
-    def _see_end(self, event: Event) -> None:
+    def _handle_end(self, event: Event) -> None:
         self._end = event
 
-    def _see_chapter(self, event: Event) -> None:
+    def _handle_chapter(self, event: Event) -> None:
         number, name = str(event.get("number")), str(event.get("name"))
         known = self._chapters.get(number) or ChapterRecord(number, name, "", notebook=f"{number}_{name}.ipynb")
         self._chapters[number] = replace(
@@ -253,10 +253,10 @@ class _RecordBuilder:
             seconds=float(event.get("seconds") or 0),
             proof=str(event.get("proof") or ""),
         )
-        self._see_nodes(event)
+        self._handle_nodes(event)
         self._open = None
 
-    def _see_step(self, event: Event) -> None:
+    def _handle_step(self, event: Event) -> None:
         title, status = str(event.get("title")), str(event.get("status") or states.COMPLETED)
         number, chapter = str(event.get("number")), str(event.get("chapter"))
         if number not in self._chapters:
@@ -275,11 +275,11 @@ class _RecordBuilder:
             self._steps[self._open] = step.counted(Counts.from_json(event)).with_caveats(event)
             self._open = None
 
-    def _see_check(self, event: Event) -> None:
+    def _handle_check(self, event: Event) -> None:
         if self._open is not None:
             self._checked.setdefault(self._open, []).append(read_check(event))
 
-    def _see_command(self, event: Event) -> None:
+    def _handle_command(self, event: Event) -> None:
         seconds = float(event.get("seconds") or 0)
         host, text, tail = (str(event.get(key) or "") for key in ("host", "text", "tail"))
         began = _time(event.get("time")) - seconds  # the event is written when the command has ended
@@ -288,7 +288,7 @@ class _RecordBuilder:
         if self._open is not None:
             self._ran.setdefault(self._open, []).append(command)
 
-    def _see_plan(self, event: Event) -> None:
+    def _handle_plan(self, event: Event) -> None:
         if "digest" in event:
             changes = int(event.get("changes") or 0)
             self._plan = HeldPlan(str(event["digest"]), changes, bool(event.get("partial")))
@@ -296,15 +296,15 @@ class _RecordBuilder:
             changed = (RecordedChange.from_json(change) for change in event.get("changes") or ())
             self._planned.setdefault(self._open, []).extend(changed)
 
-    def _see_material(self, event: Event) -> None:
+    def _handle_material(self, event: Event) -> None:
         material = Material.from_json(event)
         self._materials[material.host, material.kind, material.name] = material
 
-    def _see_approval(self, event: Event) -> None:
+    def _handle_approval(self, event: Event) -> None:
         time, word, by, how = (str(event.get(key) or "") for key in ("time", "word", "by", "how"))
         self._approvals.append(Approved(time, word, by, how, tuple(str(line) for line in event.get("what") or ())))
 
-    def _see_failure(self, event: Event) -> None:
+    def _handle_failure(self, event: Event) -> None:
         if event.get("what") == ledger.TORN:
             return
         number, what, detail, code = (str(event.get(key) or "") for key in ("number", "what", "detail", "code"))

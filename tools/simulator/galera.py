@@ -89,7 +89,7 @@ class Galera:
         for each in self.members:
             each.state, each.ticket = State.PRIMARY, f"first-{each.name}"
         first = self.members[0]
-        self._install(first.uuid, [], self.members)
+        self._install_view(first.uuid, [], self.members)
         self.commit(first, Row(1, MemberId(first.ticket, first.name)))
         first.read_only = False
 
@@ -156,14 +156,14 @@ class Galera:
             member.saved_view = None
         self.crash(member)
         if group and remaining:
-            self._install(group.uuid, group.log, remaining, group)
+            self._install_view(group.uuid, group.log, remaining, group)
 
     def bootstrap(self, member: Member) -> None:
         """Start a primary component with only this member."""
         member.state = State.PRIMARY
-        self._install(member.uuid, member.log, [member])
+        self._install_view(member.uuid, member.log, [member])
 
-    def _install(self, uuid: str, log: list[int], members: list[Member], previous: Group | None = None) -> None:
+    def _install_view(self, uuid: str, log: list[int], members: list[Member], previous: Group | None = None) -> None:
         if previous:
             previous.ended = True
         if all(each.state is not State.PRIMARY for each in members):  # joiners without a donor give up
@@ -196,13 +196,13 @@ class Galera:
             each.view = ()
             equal = each.condition is Condition.SOUND and (each.uuid, len(each.log)) == (best.uuid, len(best.log))
             each.state = State.PRIMARY if equal else State.JOINING
-        self._install(best.uuid, best.log, resuming)
+        self._install_view(best.uuid, best.log, resuming)
 
     def _handle_member_loss(self, member: Member, group: Group) -> None:
         """Evict the unreachable members, and continue if more than half of the view remains."""
         reachable = [each for each in group.members if each.group is group and each.partition == member.partition]
         if not group.ended and 2 * len(reachable) > len(group.members):
-            self._install(group.uuid, group.log, reachable, group)
+            self._install_view(group.uuid, group.log, reachable, group)
         elif member.state is State.PRIMARY:
             member.state, member.group = State.NON_PRIMARY, None
             member.long_statement = member.read_lock = False  # the server closes its sessions
@@ -218,7 +218,7 @@ class Galera:
                 self.apply(member)
                 member.transfer = "running"
             member.state = State.JOINING
-            self._install(groups[0].uuid, groups[0].log, [*groups[0].members, member], groups[0])
+            self._install_view(groups[0].uuid, groups[0].log, [*groups[0].members, member], groups[0])
         elif member.state is State.JOINING:
             self.crash(member)  # after pc.wait_prim_timeout
         elif last and not last.ended:
@@ -228,7 +228,7 @@ class Galera:
             if len(returned) == len(last.members):
                 for each in returned:
                     each.state = State.PRIMARY
-                self._install(last.uuid, last.log, returned, last)
+                self._install_view(last.uuid, last.log, returned, last)
 
     def _transfer(self, member: Member, group: Group) -> None:
         """Advance a state transfer by one stage. Galera compares only the UUID and the sequence number."""

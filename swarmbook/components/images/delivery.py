@@ -21,7 +21,7 @@ from swarmbook.images import Recipe, ensure_image, has_verified_image
 from swarmbook.images.builder import foreign_architecture
 from swarmbook.images.contents import image_sbom
 from swarmbook.images.pins import ALWAYS, current_tag, pin, pinned, recipe_of, with_deployed_version
-from swarmbook.model.deployed import Kind, Material, reported_material
+from swarmbook.model.deployed import Kind, Material, parse_deployed_software
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
 from swarmbook.ssh.probe import Probe, number, word
@@ -72,7 +72,7 @@ def image_materials(engines: Mapping[str, Engine], tags: Mapping[str, Iterable[s
         rows = []
         for tag in tags[node]:
             name, _, version = tag.rpartition(":")
-            rows.append(reported_material(node, Kind.IMAGE, name, version, id=engines[node].image_id(tag)))
+            rows.append(parse_deployed_software(node, Kind.IMAGE, name, version, id=engines[node].image_id(tag)))
         return rows
 
     return [material for rows in fan_out(materials_on, {node: node for node in tags}).values() for material in rows]

@@ -35,7 +35,7 @@ from swarmbook.components.monitoring.silences import planned_restart
 from swarmbook.components.swarm.autolock import refuse_key_to_worker, unlock_manager
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
-from swarmbook.model.deployed import Kind, Material, reported_material
+from swarmbook.model.deployed import Kind, Material, parse_deployed_software
 from swarmbook.model.health import OriginalEngineState, SwarmState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
@@ -196,7 +196,7 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         return rows
 
     def materials(self, book: Book, wanted: DesiredEngines, seen: Mapping[str, Engine]) -> list[Material]:
-        return [reported_material(name, Kind.SERVER, "docker", engine.version) for name, engine in seen.items()]
+        return [parse_deployed_software(name, Kind.SERVER, "docker", engine.version) for name, engine in seen.items()]
 
     def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Engine] | None) -> Mapping[str, Engine]:
         # Ignore the current data file system: notebook 02 may not have mounted the second disk yet.

@@ -26,7 +26,7 @@ from swarmbook.components.galera.sql import VERIFY_SCHEMA, address_of, connect
 from swarmbook.components.galera.tables import check_replicated, tables_of
 from swarmbook.components.swarm.connectivity import overlay_checks
 from swarmbook.model.checks import Check, CheckTable, equal
-from swarmbook.model.deployed import Kind, reported_material
+from swarmbook.model.deployed import Kind, parse_deployed_software
 from swarmbook.phases.galera.accounts import drift
 from swarmbook.render.drawing import Card, Part, topology
 from swarmbook.ssh.fleet import fan_out
@@ -93,7 +93,7 @@ def state(book: Book) -> CheckTable:
     # Debian's build reports "11.8.6-MariaDB-0+deb13u1 from Debian".
     versions = {name: report.version.partition(" ")[0] for name, report in reports.items()}
     book.transcript.deployed(
-        reported_material(name, Kind.SERVER, "mariadb", version) for name, version in versions.items()
+        parse_deployed_software(name, Kind.SERVER, "mariadb", version) for name, version in versions.items()
     )
     uuids = {report.status["wsrep_cluster_state_uuid"] for report in reports.values()}
     rows = []

@@ -14,7 +14,7 @@ from swarmbook.components.host.distros import FAMILIES, OS_RELEASE, Family, fami
 from swarmbook.components.host.readiness import run_package_command
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
-from swarmbook.model.deployed import Kind, Material, reported_material
+from swarmbook.model.deployed import Kind, Material, parse_deployed_software
 from swarmbook.params import Params
 from swarmbook.phases.post_provision.disks import keeps_filesystem
 from swarmbook.ssh.commands import Script, lines, sh
@@ -221,10 +221,10 @@ class Software(Step[Mapping[str, System], DesiredSoftware]):
             versions = host.ask(_versions(family, wanted.packages[host.name]), timeout_s=book.params.wait_timeout)
             id, kind = release.get("ID", ""), Kind.DEB if family.name == "debian" else Kind.RPM
             # Debian testing has no version number.
-            system = reported_material(
+            system = parse_deployed_software(
                 host.name, Kind.SERVER, id, release.get("VERSION_ID") or release.get("VERSION_CODENAME", "none")
             )
-            return [system, *(reported_material(host.name, kind, *package, origin=id) for package in versions)]
+            return [system, *(parse_deployed_software(host.name, kind, *package, origin=id) for package in versions)]
 
         return [material for rows in book.fleet.each(host_materials, seen).values() for material in rows]
 

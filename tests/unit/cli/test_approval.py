@@ -122,7 +122,7 @@ def cli(*arguments: str) -> tuple[int, str]:
     return done.exit_code, done.output
 
 
-def test_the_plan_command_prints_checks_and_saves_a_plan(book: Path, home: Path) -> None:
+def test_the_plan_command_can_print_check_and_save_a_plan(book: Path, home: Path) -> None:
     file = home / "plan.json"
     code, output = cli("plan", str(book), "--out", str(file))
     assert code == 0 and "requires ORDER" in output and "digest sha256:" in output

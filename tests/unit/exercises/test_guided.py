@@ -1,4 +1,4 @@
-"""The checks of the hard way and the experiments, as far as they work without a lab."""
+"""The checks in the exercise notebooks that can be tested without a lab."""
 
 from __future__ import annotations
 

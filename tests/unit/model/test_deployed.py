@@ -17,7 +17,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.host.distros import FAMILIES
 from swarmbook.components.images.delivery import image_materials
 from swarmbook.model.checks import Check
-from swarmbook.model.deployed import Kind, Material, reported_material
+from swarmbook.model.deployed import Kind, Material, parse_deployed_software
 from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.results import Chapter, ChapterRecord, RunResult
 from swarmbook.model.rundir import RunFolder
@@ -39,12 +39,21 @@ DIGEST = "sha256:" + "ab" * 32
 
 def test_a_material_has_a_package_url_and_survives_json() -> None:
     for material, uri in (
-        (reported_material("sw1", Kind.SERVER, "consul", "1.20.6"), "pkg:generic/consul@1.20.6"),
-        (reported_material("sw1", Kind.DEB, "lvm2", "2.03.16-2", origin="debian"), "pkg:deb/debian/lvm2@2.03.16-2"),
-        (reported_material("sw1", Kind.DEB, "x", "1:2~rc1+b1", origin="debian"), "pkg:deb/debian/x@1%3A2~rc1%2Bb1"),
-        (reported_material("sw1", Kind.RPM, "x", "2^git1-3.el9", origin="rocky"), "pkg:rpm/rocky/x@2%5Egit1-3.el9"),
+        (parse_deployed_software("sw1", Kind.SERVER, "consul", "1.20.6"), "pkg:generic/consul@1.20.6"),
         (
-            reported_material("sw1", Kind.IMAGE, "swarmbook/galera", "0123", id=DIGEST),
+            parse_deployed_software("sw1", Kind.DEB, "lvm2", "2.03.16-2", origin="debian"),
+            "pkg:deb/debian/lvm2@2.03.16-2",
+        ),
+        (
+            parse_deployed_software("sw1", Kind.DEB, "x", "1:2~rc1+b1", origin="debian"),
+            "pkg:deb/debian/x@1%3A2~rc1%2Bb1",
+        ),
+        (
+            parse_deployed_software("sw1", Kind.RPM, "x", "2^git1-3.el9", origin="rocky"),
+            "pkg:rpm/rocky/x@2%5Egit1-3.el9",
+        ),
+        (
+            parse_deployed_software("sw1", Kind.IMAGE, "swarmbook/galera", "0123", id=DIGEST),
             "pkg:docker/swarmbook/galera@0123",
         ),
     ):
@@ -64,10 +73,10 @@ def test_a_material_has_a_package_url_and_survives_json() -> None:
 )
 def test_an_invalid_name_version_or_id_is_refused(invalid: tuple[str, str]) -> None:
     with pytest.raises(WorldError) as caught:
-        reported_material("sw1", Kind.SERVER, *invalid)
+        parse_deployed_software("sw1", Kind.SERVER, *invalid)
     assert caught.value.code is Code.ANSWER_REFUSED and "\x1b" not in str(caught.value)
     with pytest.raises(WorldError):
-        reported_material("sw1", Kind.IMAGE, "a", "1", id="sha256:short")
+        parse_deployed_software("sw1", Kind.IMAGE, "a", "1", id="sha256:short")
 
 
 def test_images_are_recorded_with_their_ids() -> None:
@@ -136,7 +145,7 @@ def test_a_step_records_its_materials_only_if_its_checks_pass(
             type(made),
             "materials",
             lambda self, book, wanted, seen: [
-                reported_material(n, Kind.SERVER, "docker", version) for n in ("sw1", "sw2")
+                parse_deployed_software(n, Kind.SERVER, "docker", version) for n in ("sw1", "sw2")
             ],
         )
         return made
@@ -166,4 +175,4 @@ def test_a_step_records_its_materials_only_if_its_checks_pass(
 def test_materials_are_ignored_outside_a_run() -> None:
     transcript = Transcript()
     assert not transcript.recorded
-    transcript.deployed([reported_material("sw1", Kind.SERVER, "docker", "26")])
+    transcript.deployed([parse_deployed_software("sw1", Kind.SERVER, "docker", "26")])

@@ -54,7 +54,7 @@ def test_the_registry_matches_the_notebook_headings_and_step_names(root: Path, n
 
 
 @pytest.mark.parametrize("section", ["check", "value"])
-def test_every_entry_is_reached_and_has_its_own_title(section: Section) -> None:
+def test_every_title_entry_is_used_and_distinct(section: Section) -> None:
     entries = titles()[section]
     assert len(set(entries.values())) == len(entries)
     for id, title in entries.items():

@@ -67,7 +67,7 @@ def test_the_shared_socket_is_left_to_the_container(tmp_path: Path) -> None:
     assert settings_of(params_for(tmp_path, "[client-server]\nsocket=/run/a\nport=3306\n")) == settings_of(Params())
 
 
-def test_an_empty_parameter_value_is_an_empty_string_or_a_flag() -> None:
+def test_a_setting_without_a_value_becomes_an_empty_string_or_a_flag() -> None:
     params = Params(mariadb_settings=as_entries({"sql_mode": "", "slow_query_log": None}))
     assert settings_of(params).splitlines()[2:] == ["sql_mode=", "slow_query_log"]
 

@@ -45,7 +45,7 @@ def listening() -> Iterator[int]:
 
 
 @pytest.fixture
-def refusing() -> Iterator[int]:
+def refusing_port() -> Iterator[int]:
     """Yield a bound port with no listener."""
     with socket.socket() as bound:
         bound.bind(("127.0.0.1", 0))
@@ -58,8 +58,8 @@ def run_probe(probe: Any) -> Any:
     return probe.answer(result.stdout.replace(f"{_RUN}/swarmbook-", "/run/swarmbook-"), "sw1")
 
 
-def test_the_probe_distinguishes_open_and_refused_ports(listening: int, refusing: int) -> None:
-    tests = [LinkTest("sw2", "tcp", listening), LinkTest("sw2", "tcp", refusing)]
+def test_the_probe_distinguishes_open_and_refused_ports(listening: int, refusing_port: int) -> None:
+    tests = [LinkTest("sw2", "tcp", listening), LinkTest("sw2", "tcp", refusing_port)]
     answers = run_probe(_run_tests("sw1", tests, {"sw2": "127.0.0.1"}, 1500))
     assert (answers.reached, answers.refused) == (frozenset(tests[:1]), frozenset(tests[1:]))
 
@@ -119,7 +119,7 @@ def links(listening: bool = True) -> Links:
     return found
 
 
-def test_successful_tests_count_as_reached() -> None:
+def test_successful_connections_are_reported_as_reachable() -> None:
     found = links()
     found.take({"sw1": RoundResults(frozenset({TCP, FULL}))}, {"sw2": {("sw1", 4789)}})
     assert found.over and str(found) == "4 of 4 connection tests succeeded"
