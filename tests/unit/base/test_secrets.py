@@ -334,7 +334,7 @@ def test_a_secret_split_across_stream_chunks_is_masked(values: list[str], data: 
     assert shown == mask(text)
 
 
-# -- encoding, from the reference to the login ---
+# -- character encoding of passwords ---
 
 #: One sample of each class of printable characters. Leading and trailing spaces are part of the value.
 PRINTABLE = {

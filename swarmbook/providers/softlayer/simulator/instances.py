@@ -45,7 +45,7 @@ class LabInstances:
         self._cache: dict[str, Machine] = {}
         self._cached_at = float("-inf")
 
-    # -- the protocol ------------------------------------------------------------------------------------------
+    # -- the Machines interface ------------------------------------------------------------------------------------------
 
     def begin(self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str) -> None:
         self._run_in_background(id, lambda: self._create(id, fqdn, public_keys, second_disk_gb, user_data))
