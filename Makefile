@@ -137,6 +137,7 @@ BENCH_NEEDS = $(if $(filter hosts,$(WHAT)),ssh,$(if $(filter build,$(WHAT)),,roo
 NEEDS_ratio := mmdebstrap
 NEEDS_operate := sysbench stress-ng
 NEEDS_backup := restic
+NEEDS_rounds := restic rclone
 NEEDS_sizing := sysbench
 # Each of these variables becomes the option of the same name.
 BENCH_OPTIONS = $(foreach each,NODES REPEAT ONLY GB TRANSACTIONS HOSTS FAULTS,$(if $($(each)),$(call option,$(each)) $($(each)))) \
@@ -144,7 +145,7 @@ BENCH_OPTIONS = $(foreach each,NODES REPEAT ONLY GB TRANSACTIONS HOSTS FAULTS,$(
 option = --$(shell echo $(1) | tr A-Z a-z)
 
 .PHONY: bench
-bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, backup, sizing, transfers, plugins, schema, hosts, ratio or first_hour; see docs/performance.md)
+bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, backup, rounds, sizing, transfers, plugins, schema, hosts, ratio or first_hour; see docs/performance.md)
 	@tools/needs.sh $(BENCH_NEEDS)
 	@$(BIN)/python -m benchmarks.$(WHAT) $(AGAINST) $(BENCH_OPTIONS)
 

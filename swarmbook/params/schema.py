@@ -340,7 +340,7 @@ class Params(BaseModel):
         "repository password, required to read any backup: generate, env:NAME or file:PATH",
     )
     backup_ca_file: LocalPath = _p(
-        "", "11 12 13 26 27", "CA certificate of the repository's HTTPS server; empty: trust the public CAs"
+        "", "11 12 13 15 26 27", "CA certificate of the repository's HTTPS server; empty: trust the public CAs"
     )
     backup_keep: RetentionPolicy = _p(
         "3 last, 7 daily, 4 weekly, 6 monthly",
