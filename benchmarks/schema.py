@@ -78,9 +78,8 @@ def _longest_pause(lab: DrillLab, action: Callable[[], object], first: Callable[
 
 
 def _alter(lab: DrillLab, options: argparse.Namespace) -> tuple[float, float]:
-    rows = (
-        f"INSERT INTO t SELECT seq + {n}, seq, REPEAT('x', 180) FROM seq_1_to_20000" for n in range(0, 10**6, 20_000)
-    )
+    insert = "INSERT INTO t SELECT seq + {}, seq, REPEAT('x', 180) FROM seq_1_to_20000"
+    rows = map(insert.format, range(0, 10**6, 20_000))
     lab.sql(lab.writer, ";".join([_BEAT, f"CREATE TABLE t {_TABLE}", *rows]))
     _wait_for_readers(lab)
     online = _longest_pause(lab, lambda: _swarmbook("alter", options.params, "ALTER TABLE t MODIFY k BIGINT NOT NULL"))
