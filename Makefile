@@ -1,4 +1,4 @@
-# The same few commands for a person and for CI. Each sets up what it needs in .venv.
+# Targets for developers and CI. Each target installs its dependencies in .venv.
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 MAKEFLAGS += --no-print-directory
@@ -6,20 +6,20 @@ MAKEFLAGS += --no-print-directory
 PYTHON ?= python3
 PARAMS ?= params/lab.yaml
 BIN := .venv/bin
-# The book itself has no hash; its build backend is among the locked.
+# swarmbook itself has no hash. Its build backend is in the lock file.
 SELF := -m pip install -q --disable-pip-version-check --no-deps --no-build-isolation --no-index -e .
-# Where Python is to write no bytecode, each command would compile all that it imports again. pip would use one core, and compile what no
-# run imports. The pattern leaves out large packages of which little or nothing is imported. Files for another Python version are skipped.
+# Precompile on all cores: if bytecode caching is disabled, every command would recompile its imports. pip would use only
+# one core. The pattern excludes large packages that are barely imported. Files for another Python version are skipped.
 COMPILED = -m compileall -qq -j 0 -x '/(tests|debugpy|setuptools|moto|libcloud|mypyc?|playwright|lexers)/' swarmbook $(@D)/lib || true
 READY := .venv/.ready
 DEV := .venv/.ready-dev
-# JupyterLab has an environment of its own: beside it, every kernel of a run would start more slowly.
+# JupyterLab has its own environment, because it slows the start of every kernel.
 BOOK := .venv-book/.ready
 # The RO-Crate validator has its own environment, because it requires a different version of rich than SoftLayer.
 CRATE := .venv-crate/.ready
 # The validator's JSON-LD contexts are not part of this repository: see tests/unit/ro-crate/README.md.
 CRATE_CONTEXTS ?= ../shared/data/ro-crate
-# Sphinx has one, too; it stands on .venv, whose packages it sees, and adds its own.
+# Sphinx has its own environment, which can also import the packages in .venv.
 SITE := .venv-docs/.ready
 # What codespell checks; its settings are in pyproject.toml.
 WORDS := README.md CONTRIBUTING.md CHANGELOG.md docs notebooks examples tools benchmarks swarmbook tests params
@@ -32,9 +32,9 @@ help: ## list these targets
 run: $(READY) ## build and verify the cluster in params/lab.yaml, and leave it running (PARAMS=FILE)
 	@$(BIN)/swarmbook run $(PARAMS)
 
-# git runs its filter at every `git status`: a copy, so that no branch that someone checks out brings another one.
-# The terminal begins in the book's folder, wherever the file browser is: what notebooks give to type names params/lab.yaml. And it is no
-# login shell, which would set PATH anew.
+# Git runs the filter at every `git status`. Use a copy, so that checking out a branch cannot replace the filter.
+# Terminals start in the project folder, because the notebooks' commands use relative paths such as params/lab.yaml.
+# They are not login shells, which would reset PATH.
 .PHONY: book
 book: $(BOOK) ## open the notebooks in JupyterLab
 	@[ ! -d .git ] || { cp tools/clean_notebook.py .git/ && git config filter.notebook.clean 'python3 .git/clean_notebook.py'; } || true
@@ -47,8 +47,8 @@ docs: $(SITE) ## build the documentation site in site/, with the results of a ru
 	@tools/needs.sh npm
 	@.venv-docs/bin/python -m tools.site $(if $(RUN),--run "$(RUN)")
 
-# A skipped test is a failed one here: what a test needs of the system, tools/needs.sh installs or names.
-# How many files of live tests run side by side. On two cores, two take two thirds of the time that one after the other takes.
+# A skipped test counts as a failure. tools/needs.sh installs or lists the required system programs.
+# The number of live test files that run in parallel. On two cores, running two at once saves a third of the time.
 AT_ONCE := 2
 # One more test process than cores, because the main job and many other tests spend time waiting.
 WORKERS = $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 1)))
@@ -177,7 +177,7 @@ release: $(DEV) $(SITE) ## build, test and tag a release in dist/ without publis
 	@tools/needs.sh ssh npm
 	@$(BIN)/python tools/release.py $(VERSION) $(if $(SIGNING_KEY),--signing-key $(SIGNING_KEY))
 
-# The newest of everything, by hash, for every supported Python at once; to change as little as can be: make lock UPGRADE=
+# Locks the newest versions by hash, for all supported Pythons. To keep the current versions: make lock UPGRADE=
 UPGRADE := --upgrade
 .PHONY: lock
 lock: $(READY)
@@ -187,7 +187,7 @@ lock: $(READY)
 audit: $(DEV) ## check the locked dependencies for known vulnerabilities with pip-audit
 	@$(BIN)/python tools/audit.py $(AUDIT)
 
-# Only what running needs, so that a first `make run` is soon there; tests and checks add theirs.
+# Only the runtime dependencies, so that the first `make run` starts quickly. Tests and checks install their own.
 $(READY): pyproject.toml requirements/run.txt
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null || { echo "swarmbook needs Python 3.10 or newer as $(PYTHON); another one: make PYTHON=python3.12 ..."; exit 2; }
 	@$(PYTHON) -c 'import venv, ensurepip' 2>/dev/null || { echo "$(PYTHON) lacks venv: apt-get install python3-venv"; exit 2; }

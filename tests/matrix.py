@@ -108,6 +108,8 @@ EXCLUDED = {
     "alert_smtp",
     "alert_smtp_password",
     "standby_of",
+    "alert_ca_file",
+    "backup_ca_file",
     "migrate_dump",
     "migrate_from",
     "migrate_password",

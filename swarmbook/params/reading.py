@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import difflib
-import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -76,8 +75,8 @@ def load_params(
     values, lines, mistakes = read_flat(text)
     overrides, override_mistakes = parse_overrides(given, lambda name: only_plain and any(reads(n, name) for n in own))
     mistakes += override_mistakes
-    # An empty file may have been truncated. A document marker shows that it is empty on purpose.
-    if not (values or overrides or mistakes or path is None or only_plain or re.search("^---", text, re.MULTILINE)):
+    # An empty file may have been truncated.
+    if not (values or overrides or mistakes or path is None or only_plain):
         fix = "set at least the cluster name, such as cluster: lab"
         mistakes.append(Mistake(1, "cluster", "the file contains no parameters", fix))
     elif names_cluster and "cluster" not in values | overrides:

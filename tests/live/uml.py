@@ -253,6 +253,7 @@ class Machine(Host):
         quiet: bool = False,
         most: int = MAX_OUTPUT_BYTES,
         flow: Flow = Flow(),  # noqa: B008 - frozen
+        root: bool | None = None,
     ) -> Output:
         """Run a command through the shared folder. All of a host's commands and probes use this method."""
         assert flow == Flow(), "file transfers are not supported"

@@ -1,4 +1,4 @@
-# What wakes a person, and what that person does. Phase 24 puts the parameters in for the words in @{...}:
+# The alert rules. Phase 24 replaces these placeholders:
 #   @{for}       watch_alert_for: how long something has to be wrong
 #   @{members}   members that are wanted
 #   @{managers}  managers, and so Consul servers, that are wanted
@@ -8,7 +8,7 @@
 #   @{verified}  hours between test restores: 26, or 8 days with scheduled backups
 #   @{verify}    the options of `swarmbook backup` for a test restore
 #   @{scheduled} twice backup_hours
-# Labels: severity "page" wakes a person at night, "ticket" waits for the morning. Annotations: what is wrong; next, the command to type.
+# Severity "page" is urgent, and "ticket" can wait until morning. The annotations give the problem and the next command.
 groups:
   - name: wanted
     rules:
@@ -19,8 +19,8 @@ groups:
 
   - name: galera
     rules:
-      # One member fewer: the database still serves, and the next failure may end that. Over the servers' own word, the largest that any says;
-      # where none says anything, the size is 0.
+      # The database serves with a member missing, but may not survive another failure. Uses the largest cluster size that
+      # any server reports, or 0 if no server responds.
       - alert: GaleraSizeBelowWanted
         expr: (max(mysql_global_status_wsrep_cluster_size) or vector(0)) < on() swarmbook:members_wanted
         for: "@{for}"
@@ -80,7 +80,7 @@ groups:
           what: "The member on {{ $labels.node }} has set aside data with transactions that the cluster lacks."
           next: "swarmbook explain diverged-data"
 
-      # Members that cannot keep up make all others wait. More than a fifth of the time, over the last half minute, is felt by applications.
+      # A slow member pauses all others. Applications notice pauses that exceed 20% of the last 30 seconds.
       - alert: GaleraFlowControl
         expr: rate(mysql_global_status_wsrep_flow_control_paused_ns[30s]) / 1e9 > 0.2
         for: "@{for}"
@@ -98,8 +98,8 @@ groups:
           what: "{{ $labels.member }} has reached max_connections and refuses new clients."
           next: "swarmbook explain too-many-connections"
 
-      # Where there is an election (20), and no member says that it is the writer: applications wait at the endpoint and then fail.
-      # A standby has none, and shall have none.
+      # Writer election is enabled (notebook 20), but no member reports the writer role. Clients wait, and then fail.
+      # A standby is expected to have no writer.
       - alert: WriterMissing
         expr: >-
           sum(swarmbook_member_writer) == 0 and on() max(max_over_time(swarmbook_member_term[15m])) > 0
@@ -110,8 +110,8 @@ groups:
           what: "No member accepts writes."
           next: "swarmbook explain no-writer"
 
-      # There are never two (decision 0035), as far as agents have a say. So the servers themselves are asked: if two of them take writes,
-      # someone has opened one by hand, or an agent hangs, and writes go astray now.
+      # The agents never report two writers (decision 0035), so this rule checks the servers. Two writable servers mean that
+      # someone has turned off read_only, or that an agent hangs.
       - alert: WriterDoubled
         expr: count(mysql_global_variables_read_only == 0) > 1 and on() max(swarmbook_member_term) > 0
         for: "@{for}"
@@ -122,7 +122,7 @@ groups:
 
   - name: standby
     rules:
-      # No member follows the other cluster, or it is out of reach: what is committed there from now on is there alone.
+      # No member replicates from the source cluster, or the source is unreachable. Its new commits do not reach the standby.
       - alert: StandbyStopped
         expr: max(swarmbook_member_follows) > 0 unless on() max(swarmbook_member_replica_runs) > 0
         for: "@{for}"
@@ -131,7 +131,7 @@ groups:
           what: "The standby is not replicating from its source."
           next: "swarmbook explain standby-cannot-read"
 
-      # A replica that is so far behind cannot keep up, or a schema change runs: a takeover now would have to wait for as long, or lose it.
+      # The replica is too slow, or is applying a schema change. A takeover would have to wait for the backlog, or lose it.
       - alert: StandbyBehind
         expr: max(swarmbook_member_replica_behind_seconds) > 60
         for: "@{for}"
@@ -142,8 +142,8 @@ groups:
 
   - name: nodes
     rules:
-      # A full disk stops the engine, raft and the database at once. A tenth left, or full within four hours at the pace of the last one;
-      # by less than that no pace is known: a minute of imports, drawn out to hours, would wake someone for nothing.
+      # A full disk stops the engine, Raft and the database. Fires at 10% free, or if the last hour's growth would fill the disk
+      # within four hours. With a shorter history, a brief import would cause a false alarm.
       # A test restore would distort the prediction, and stops by itself at 15% free.
       - alert: DiskFilling
         expr: >-
@@ -168,7 +168,7 @@ groups:
           what: "The clock of {{ $labels.node }} differs from the others, so this period cannot be restored by time."
           next: "swarmbook ssh {{ $labels.node }} timedatectl"
 
-      # A run renews certificates in time; one that gets this old says that no run has come to its end for weeks. No page: there are days left.
+      # Runs renew certificates early, so this alert means that no run has completed for weeks. It is not urgent yet.
       - alert: CertificateDays
         expr: (swarmbook_certificate_end_seconds - time()) / 86400 < @{days}
         for: "@{for}"
@@ -186,7 +186,7 @@ groups:
           what: "The first {{ $labels.purpose }} certificate expires in {{ printf \"%.0f\" $value }} days."
           next: "swarmbook run PARAMS; if the CA expires too: swarmbook rotate PARAMS {{ $labels.purpose }}"
 
-      # What is not asked is not watched: every other rule is blind there.
+      # The other rules cannot detect problems on a target that is not scraped.
       - alert: TargetDown
         expr: up{job!="alertmanager"} == 0 or mysql_up == 0
         for: "@{for}"
@@ -232,8 +232,8 @@ groups:
 
   - name: raft
     rules:
-      # Each manager carries a server of Consul, so one whose server is silent is likely gone for the swarm's raft too. The engine's own
-      # metrics would be one more port of its API; they are not switched on.
+      # Each manager runs a Consul server, so an unresponsive server suggests that the swarm has lost that manager. The engine's
+      # own metrics are disabled, because they would need another open port.
       - alert: SwarmManagersLost
         expr: (count(up{job="consul"} == 1) or vector(0)) < on() swarmbook:managers_wanted
         for: "@{for}"
@@ -242,7 +242,7 @@ groups:
           what: "{{ $value }} of @{managers} managers respond."
           next: "swarmbook status PARAMS; if a machine is permanently lost: swarmbook replace PARAMS NODE"
 
-      # Without a leader Consul takes no registration and answers no read but a stale one: too many servers are gone.
+      # Too many servers are down. Without a leader, Consul rejects registrations and serves only stale reads.
       - alert: RaftNoLeader
         expr: max(swarmbook_consul_leader) == 0
         for: "@{for}"
@@ -310,7 +310,7 @@ groups:
           what: "The last scheduled backup is more than @{scheduled} hours old."
           next: "swarmbook run PARAMS --only 11"
 
-      # `swarmbook archive` runs each minute where a timer was set up. What was committed since is on the members alone.
+      # A timer runs `swarmbook archive` every minute. Commits since the last run exist only on the members.
       - alert: ArchiveAge
         expr: time() - max(swarmbook_archive_last_seconds{database="@{database}"}) > 600
         for: "@{for}"

@@ -30,6 +30,9 @@ T = TypeVar("T")
 _FILL_SUFFIX = "swarmbook-drill"
 #: The name in the data folder to which a member's data is moved to force an SST. It is removed once all members serve.
 _ASIDE = "data.drill"
+_FREEZE = """pid=$(docker top $(@!{running} -q) -o pid,comm | awk -v name=@{program} '$2 == name { print $1; exit }')
+kill -STOP $pid && echo $pid"""
+_SIGNAL = "kill @{signal} @{pid} && echo sent"
 
 
 def machines_of(book: Book) -> Machines:
@@ -206,14 +209,11 @@ for pass in 1 2; do sync -f @{folder}; LC_ALL=C cat /dev/urandom 2>&1 >> @{folde
 
     def freeze_until_replaced(self, nodes: Sequence[str], program: str, service: str = "") -> None:
         """Send SIGSTOP to a program in a service's containers, by default the members', and wait until it is killed."""
-        script = """pid=$(docker top $(@!{running} -q) -o pid,comm | awk -v name=@{program} '$2 == name { print $1; exit }')
-kill -STOP $pid && echo $pid"""
         running = {node: docker_ps_command(service or service_name(self.book.params, node)) for node in nodes}
-        pids = {node: int(self.run(node, sh(script, running=running[node], program=program))) for node in nodes}
+        pids = {node: int(self.run(node, sh(_FREEZE, running=running[node], program=program))) for node in nodes}
 
         def send(signal: str) -> list[str]:
-            script = "kill @{signal} @{pid} && echo sent"
-            return [node for node in nodes if self.output_of(node, sh(script, signal=signal, pid=pids[node]))]
+            return [node for node in nodes if self.output_of(node, sh(_SIGNAL, signal=signal, pid=pids[node]))]
 
         try:
             self.until(f"the frozen {program} has been killed", lambda: (not (alive := send("-0")), alive))

@@ -17,6 +17,7 @@ from swarmbook.ssh.commands import sh
 
 #: Seconds for which a fault lasts. This exceeds the longest acceptable write pause.
 _HOLD_S = 25
+_FREEZE_DISK = "fsfreeze --freeze @{mount} && sleep @{seconds} && fsfreeze --unfreeze @{mount}"
 _SESSIONS = "SELECT ID FROM information_schema.PROCESSLIST WHERE "
 
 
@@ -129,8 +130,7 @@ def fill_disk(role: str, lab: DrillLab) -> list[str]:
 
 def hang_disk(lab: DrillLab) -> list[str]:
     """Block all writes to the writer's data disk. One script also ends the fault, in case the drill is killed."""
-    script = "fsfreeze --freeze @{mount} && sleep @{seconds} && fsfreeze --unfreeze @{mount}"
-    lab.run(lab.writer, sh(script, mount=lab.data_disk(lab.writer), seconds=_HOLD_S))
+    lab.run(lab.writer, sh(_FREEZE_DISK, mount=lab.data_disk(lab.writer), seconds=_HOLD_S))
     return [lab.writer]
 
 

@@ -100,7 +100,7 @@ def _access_findings(source: Source) -> Iterator[Finding]:
     if not lacking and not source.is_mariadb:
         routines = (each for each in objects_of(source.server, source.databases) if each.kind not in ("TABLE", "VIEW"))
         arrows = [
-            str(each) for each in routines if re.search(r"->>?\s*['\"]\$", definition_of(source.server, each).sql)
+            str(each) for each in routines if re.search(r"->>?\s*['\"][$]", definition_of(source.server, each).sql)
         ]
         yield Finding("stored programs with -> or ->>", arrows, "use JSON_EXTRACT", Blocks.COPY)
     try:

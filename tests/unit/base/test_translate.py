@@ -212,6 +212,7 @@ ADAPTERS = {
 #: Modules that use a library only on local files and values. Their exceptions are converted by the caller (a step,
 #: open_book, the notebook runner or a command), which is also tested with every exception.
 WITHIN = {
+    "swarmbook.state.ca_files": "reads a CA file, and reports an invalid one",
     "swarmbook.components.sql.server": "Server.errors converts the driver's exceptions",
     "swarmbook.phases.migrate.source": "uses Server.errors",
     "swarmbook.phases.migrate.copy": "uses Server.errors",

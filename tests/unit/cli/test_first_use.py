@@ -70,7 +70,6 @@ def test_a_notebook_number_outside_a_project_gives_a_hint_about_the_project():
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("---\n", Params()),
         ("backup_keep:\nssh_jump:\npackages:\ntakeover: no", Params(backup_keep="")),
         ("restore_to: 2026-11-28 14:03:07", Params(restore_to="2026-11-28 14:03:07")),
     ],

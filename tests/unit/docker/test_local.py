@@ -105,7 +105,7 @@ def test_a_lab_is_not_created_on_a_cluster_node(provider: LabProvider, monkeypat
 
 
 @pytest.mark.parametrize(
-    ("text", "subject"), [("", "cluster"), ("# nothing\n", "cluster"), ("\n\n", "cluster"), ("---\n", "(file)")]
+    ("text", "subject"), [("", "cluster"), ("# nothing\n", "cluster"), ("\n\n", "cluster"), ("---\n", "cluster")]
 )
 def test_an_empty_parameter_file_is_refused(tmp_path: Path, text: str, subject: str) -> None:
     (tmp_path / "empty.yaml").write_text(text)

@@ -137,9 +137,9 @@ def test_any_text_inserted_at_any_position_is_rejected_or_harmless(name: str, da
     check(name, valid[:at] + inserted + valid[at:])
 
 
-@pytest.mark.parametrize("name", STRING_PARAMETERS)
+@pytest.mark.parametrize("name", [name for name in STRING_PARAMETERS if name != "alter_sql"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r", "\u2028", "\x85"])
-def test_a_newline_is_always_rejected(name: str, end: str, tmp_path: Path) -> None:
+def test_a_newline_is_rejected_except_in_sql(name: str, end: str, tmp_path: Path) -> None:
     """This includes a trailing newline, which Python's ``$`` would allow, in files and in notebook cells."""
     value: Any = VALID[name] + end
     assert not accepted(name, value) and not accepted(name, end) and not accepted(name, end + VALID[name])

@@ -45,7 +45,17 @@ def test_member_secrets_are_not_matched_by_name_prefix() -> None:
 
 def test_scale_and_replace_count_as_destructive_phases() -> None:
     """Their plans and records must be authenticated, and a resumed run must not remove the new machine."""
-    assert [phase.number for phase in PHASES.values() if phase.removes] == ["21", "23", "25", "27", "28", "90", "91"]
+    assert [phase.number for phase in PHASES.values() if phase.removes] == [
+        "14",
+        "15",
+        "21",
+        "23",
+        "25",
+        "27",
+        "28",
+        "90",
+        "91",
+    ]
     done = frozenset({"23", "01"})
     parent = Parent(Path("runs/lab/x"), "x", "lab", "failed", "", {}, ("23", "01", "02"), done)
     assert parent.left() == ["01", "02"]

@@ -21,7 +21,7 @@ from swarmbook.cli import main, status
 
 ROOT = Path(__file__).resolve().parents[3]
 #: Values for the placeholders that the parser validates.
-VALUES = {"NN": "07", "COMMAND": "run", "swarm.conf": os.devnull}
+VALUES = {"NN": "07", "WHAT": "database", "@{verify}": "--verify", "COMMAND": "run", "swarm.conf": os.devnull}
 
 
 def texts() -> Iterator[tuple[str, str]]:
@@ -84,6 +84,7 @@ def next_commands() -> Iterator[tuple[str, str]]:
     """Yield the commands in the ``next`` line of every error and alert, except those that contain a computed value."""
     package = ROOT / "swarmbook"
     rules = (package / "components" / "monitoring" / "rules.yaml").read_text(encoding="utf-8")
+    rules = rules.replace("{{ $labels.purpose }}", "WHAT")
     lines = [("rules.yaml", re.sub("{{.*?}}", "sw1", line)) for line in re.findall(r'next: "(.*)"', rules)]
     for file in package.rglob("*.py"):
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):

@@ -132,7 +132,7 @@ def test_an_unexpected_lease_response_is_reported(take: Callable[..., Lease], tm
 
 
 def fake_book(fleet: Fleet, cluster: Cluster) -> Book:
-    return cast("Book", SimpleNamespace(asked=list(fleet), cluster=cluster))
+    return cast("Book", SimpleNamespace(asked=list(fleet), cluster=cluster, standalone=False))
 
 
 def test_a_run_waits_for_a_stale_lease_from_its_own_folder(
