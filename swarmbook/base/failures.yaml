@@ -255,7 +255,7 @@ drill-needs-lab:
   codes: [drill-needs-lab]
   means: "Drills and challenges kill members, cut network links and fill disks, so they require `provider: lab`. A challenge also requires exactly three members."
   fix: |
-    Use a lab, such as `params/lab.yaml`.
+    Use a lab: `swarmbook drill params/lab.yaml`.
   test: tests/live/test_no_lab.py::test_a_drill_is_for_labs_only
 
 rolling-under-way:
