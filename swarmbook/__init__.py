@@ -58,6 +58,8 @@ def __dir__() -> list[str]:
 
 sys.meta_path.insert(0, MovedModules())
 _extensions.register(
+    phases="swarmbook.model.phases:PHASES",
+    rotations="swarmbook.model.phases:ROTATIONS",
     services="swarmbook.components.services:ClusterServices",
     adapt_examples="swarmbook.params.names:for_cluster",
     check_parameters="swarmbook.params.checks:cross_checks",

@@ -25,7 +25,8 @@ from swarmbook.base.translate import translate_errors
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
 from swarmbook.model.notebooks import INJECTED, OwnNotebook, reference
-from swarmbook.model.phases import PHASES, phase_of
+from swarmbook.model.phases import PHASES
+from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder, approvers_file, home
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
 from swarmbook.params.names import for_cluster

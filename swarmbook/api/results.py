@@ -6,9 +6,9 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from swarmbook.model.phases import plan_title
 from swarmbook.model.plan import Plan
 from swarmbook.model.record import Record
+from swarmbook.model.registry import plan_title
 from swarmbook.render.changes import sentence
 
 if TYPE_CHECKING:

@@ -11,8 +11,9 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import join_with_verb, shell_quoted
 from swarmbook.model.notebooks import Notebooks, reference, references
-from swarmbook.model.phases import PHASES, ROTATIONS, Kind, PhaseId, numbers_of, rotation_phases
+from swarmbook.model.phases import PHASES, ROTATIONS, PhaseId, rotation_phases
 from swarmbook.model.plan import Plan, read_plan
+from swarmbook.model.registry import Kind, numbers_of
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, differing, params_from_record
 from swarmbook.params.overrides import OPTION

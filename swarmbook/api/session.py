@@ -28,8 +28,9 @@ from swarmbook.base.text import many, shell_quoted
 from swarmbook.model.change import typed
 from swarmbook.model.checks import CheckTable
 from swarmbook.model.notebooks import OwnNotebook, notebook_path
-from swarmbook.model.phases import PHASES, Kind, PhaseId, phase_of
+from swarmbook.model.phases import PHASES, PhaseId
 from swarmbook.model.plan import Approval, Plan
+from swarmbook.model.registry import Kind, phase_of
 from swarmbook.model.rundir import RunFolder, approvers_file, home
 from swarmbook.params import Params
 from swarmbook.params.accounts import parse_user, password_name

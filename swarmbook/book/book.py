@@ -18,7 +18,7 @@ from swarmbook.book.result import StepResult
 from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.notebooks import OwnNotebook
-from swarmbook.model.phases import phase_of
+from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params

@@ -7,7 +7,7 @@ from typing import TypeVar
 
 from swarmbook.base import probe_cache
 from swarmbook.book.book import Book
-from swarmbook.model.phases import Kind, phase_of
+from swarmbook.model.registry import Kind, phase_of
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, understood
 

@@ -29,8 +29,8 @@ from swarmbook.book.result import Displayed, StepResult
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.model.deployed import Material
-from swarmbook.model.phases import Kind, PhaseId, phase_of, plan_title
 from swarmbook.model.plan import Plan
+from swarmbook.model.registry import Kind, phase_of, plan_title
 from swarmbook.model.rundir import RunFolder
 from swarmbook.model.step_output import UNCALLED_MIME, uncalled_warning
 from swarmbook.params import Params
@@ -185,12 +185,9 @@ class Step(ABC, Generic[Seen, Wanted]):
 
     def _lock_nodes(self, book: Book, what: str) -> contextlib.AbstractContextManager[None]:
         """Lock the nodes, unless this phase creates or removes the machines that would hold the locks."""
-        phase = phase_of(book.phase)
-        return (
-            contextlib.nullcontext()
-            if phase.orders_machines or PhaseId.PROVISION in phase.undoes
-            else leased(book, what)
-        )
+        if any(phase_of(number).orders_machines for number in (book.phase, *phase_of(book.phase).undoes)):
+            return contextlib.nullcontext()
+        return leased(book, what)
 
     def _run_stage(self, book: Book, held: Plan | None = None) -> tuple[list[Change], Wanted, Seen]:
         with book.asking():

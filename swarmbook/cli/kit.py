@@ -31,8 +31,9 @@ from swarmbook.cli.common import (
 from swarmbook.cli.run import record_options
 from swarmbook.cli.shipped import copy_to
 from swarmbook.components.backup.repository import contents_of, repository_address
-from swarmbook.model.phases import Kind, PhaseId, numbers_of
+from swarmbook.model.phases import PhaseId
 from swarmbook.model.pitr import coverage_of
+from swarmbook.model.registry import Kind, numbers_of
 from swarmbook.params import Params, params_from_record
 from swarmbook.params.overrides import parse_overrides
 from swarmbook.state import kit as kits

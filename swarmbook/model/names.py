@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from swarmbook.base.codes import Code
+from swarmbook.base.extensions import extension
 from swarmbook.base.secrets import exempt_names
 from swarmbook.model import states
 from swarmbook.model.change import Action
 from swarmbook.model.ledger import EVENTS
-from swarmbook.model.phases import PHASES, ROTATIONS
+from swarmbook.model.registry import PHASES
 
 _FILES = (
     "ledger.jsonl",
@@ -33,7 +34,7 @@ def exempt_names_from_masking(more: Iterable[str] = ()) -> None:
 def _built_in_names() -> Iterator[str]:
     yield from _FILES
     yield from EVENTS
-    yield from ROTATIONS
+    yield from extension("rotations")
     yield from (code.value for code in Code)
     yield from (action.value for action in Action)
     yield from (word for name, word in vars(states).items() if name.isupper() and isinstance(word, str))

@@ -22,7 +22,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_when_saved
 from swarmbook.model import effects
-from swarmbook.model.phases import PHASES
+from swarmbook.model.registry import PHASES
 from swarmbook.model.rundir import home
 
 #: The number or path of a notebook, or several of them.

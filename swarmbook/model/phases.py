@@ -1,4 +1,4 @@
-"""The registry of phases, with one entry per notebook.
+"""The cluster's phases, with one entry per notebook.
 
 A new built-in notebook is one entry below, one folder (or file) in ``swarmbook/phases``, and one notebook.
 """
@@ -6,9 +6,11 @@ A new built-in notebook is one entry below, one folder (or file) in ``swarmbook/
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
-from enum import Enum
 from types import MappingProxyType
+
+from swarmbook.model.registry import Kind, Phase, StepEntry, phase_of, plan_title, step_title
+
+__all__ = ["PHASES", "ROTATIONS", "Kind", "PhaseId", "phase_of", "plan_title", "rotation_phases", "step_title"]
 
 
 class PhaseId:
@@ -42,97 +44,6 @@ class PhaseId:
     DRILL = "30"
     DESTROY = "90"
     CANCEL = "91"
-
-
-class Kind(Enum):
-    """The purpose of a phase."""
-
-    START = "start"  # shows what would be built, and changes nothing
-    BUILD = "build"  # `swarmbook run` runs these, in order
-    CARE = "care"  # maintains an existing cluster, and runs only on request
-    TAKE_AWAY = "take-away"  # destroys, after a confirmation
-    OWN = "own"  # a user's notebook
-
-
-@dataclass(frozen=True)
-class StepEntry:
-    """A step of a built-in notebook.
-
-    Args:
-        function: The step's path below ``swarmbook.phases``. Its cell calls ``module.function(book)``.
-        title: The step's heading in the notebook, which reports and progress lines also display.
-        id: The step's ID in JSON output and run records, if it differs from the title. Never change a released ID,
-            because ``swarmbook diff`` uses it to match runs.
-        in_plan: The step's ID in plans (``Step.name``) and the title to display there, if the two differ.
-    """
-
-    function: str
-    title: str
-    id: str = ""
-    in_plan: tuple[str, str] | None = None
-
-    @property
-    def module(self) -> str:
-        """The name of the step's module below ``swarmbook.phases``."""
-        return self.function.partition(".")[0]
-
-
-@dataclass(frozen=True)
-class Phase:
-    """One notebook and its properties.
-
-    Args:
-        number: Two digits, which determine the order.
-        name: The notebook's file is ``NUMBER_NAME.ipynb``.
-        kind: Its purpose.
-        steps: The steps, in order.
-        log_sources: The log sections to search after a failure, most likely first (see ``diagnosis/logs.sh``).
-        orders_machines: It creates machines, which may cost money.
-        wipes_disks: It may wipe disks that the parameters name.
-        component: The component that it adds to the report's diagram.
-        database_available: The database is available afterwards, so a run that ends here prints how to connect.
-        verifies: It only checks the cluster. ``swarmbook verify`` runs these phases.
-        prints_results: Its findings are its purpose, so a run that ends here prints them.
-        undoes: The numbers of the phases whose work it removes.
-        deletes_machines: It may remove machines, after a confirmation.
-        replaces_data: It may replace a database's data, after a confirmation.
-        discards_commits: It may discard transactions, after a confirmation that includes their number.
-        promotes: It may promote a standby to accept writes, after a confirmation.
-        shrinks: It removes nodes that the parameters no longer list.
-    """
-
-    number: str
-    name: str
-    kind: Kind
-    steps: tuple[StepEntry, ...]
-    log_sources: tuple[str, ...] = ()
-    orders_machines: bool = False
-    wipes_disks: bool = False
-    component: str = ""
-    database_available: bool = False
-    verifies: bool = False
-    prints_results: bool = False
-    undoes: tuple[str, ...] = ()
-    deletes_machines: bool = False
-    replaces_data: bool = False
-    discards_commits: bool = False
-    promotes: bool = False
-    shrinks: bool = False
-
-    @property
-    def removes(self) -> bool:
-        """Whether the phase removes something that no later run can restore.
-
-        Plans and records of such a phase must be authenticated.
-        """
-        return (
-            bool(self.undoes) or self.deletes_machines or self.discards_commits or self.replaces_data or self.promotes
-        )
-
-    @property
-    def file(self) -> str:
-        """The notebook's file name."""
-        return f"{self.number}_{self.name}.ipynb"
 
 
 _MACHINE_LOGS = ("node", "disk", "kernel", "system")
@@ -231,13 +142,13 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         ), _GALERA_LOGS, database_available=True),
         Phase(PhaseId.SCALE, "scale", Kind.CARE, (
             StepEntry("scale.shrink", "Remove the surplus nodes", id="Let them go", in_plan=("shrink", "node removal")),
-        ), _GALERA_LOGS, deletes_machines=True, shrinks=True),
+        ), _GALERA_LOGS, deletes_machines=True, shrinks=True, runs_first=True),
         Phase(PhaseId.ROLLING, "rolling_change", Kind.CARE, (
             StepEntry("rolling.roll", "Process one node at a time", id="Each in turn"),
         ), _GALERA_LOGS),
         Phase(PhaseId.REPLACE_NODE, "replace_node", Kind.CARE, (
             StepEntry("replacement.discard", "Discard the old machine", in_plan=("discard", "machine removal")),
-        ), _MACHINE_LOGS, deletes_machines=True),
+        ), _MACHINE_LOGS, deletes_machines=True, runs_first=True),
         Phase(PhaseId.MONITORING, "watch", Kind.CARE, (
             StepEntry(
                 "monitoring.admit", "Create the monitoring credentials", id="Let the watchers in",
@@ -263,7 +174,7 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         Phase(PhaseId.RESTORE, "restore", Kind.CARE, (
             StepEntry("restore.snapshots", "List the restorable backups", id="What can be restored"),
             StepEntry("restore.restore", "Restore the backup", id="Fetch, prepare, put in place"),
-        ), _GALERA_LOGS, replaces_data=True),
+        ), _GALERA_LOGS, replaces_data=True, runs_first=True),
         Phase(PhaseId.STANDBY, "standby", Kind.CARE, (
             StepEntry(
                 "standby.lag", "Show the replication status",
@@ -274,7 +185,7 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         ), _GALERA_LOGS, promotes=True),
         Phase(PhaseId.ROTATE, "rotate", Kind.CARE, (
             StepEntry("rotation.begin", "Generate new secrets", id="Make new ones"),
-        ), ("swarm", "engine", "node")),
+        ), ("swarm", "engine", "node"), runs_first=True),
         Phase(PhaseId.DRILL, "drill", Kind.CARE, (
             StepEntry("drill.parts", "Review the fault", id="Who would be hit"),
             StepEntry("drill.drill", "Inject the fault", id="Do it"),
@@ -282,17 +193,13 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         Phase(PhaseId.DESTROY, "destroy_swarm", Kind.TAKE_AWAY, (
             StepEntry("destroy.doomed", "See what would be removed"),
             StepEntry("destroy.destroy", "Remove the cluster"),
-        ), ("node", "swarm", "engine", "disk", "kernel"), undoes=_ON_SWARM),
+        ), ("node", "swarm", "engine", "disk", "kernel"), undoes=_ON_SWARM, runs_first=True),
         Phase(PhaseId.CANCEL, "cancel_instances", Kind.TAKE_AWAY, (
             StepEntry("provision.doomed", "See what would be removed"),
             StepEntry("provision.cancel", "Delete the machines", id="Cancel"),
         ), ("node", "disk", "kernel"), undoes=(PhaseId.PROVISION, PhaseId.POST_PROVISION, *_ON_SWARM)),
     )
 })  # fmt: skip
-
-#: The entry for a cell that the reader has added to a built-in notebook.
-CUSTOM_CELL = StepEntry("", "Custom cell", id="A cell of one's own")
-_STEPS = (CUSTOM_CELL, *(step for phase in PHASES.values() for step in phase.steps))
 
 #: The credentials that phase 29 rotates, each with the phases that deploy it. Phase 29 itself deploys the rest.
 ROTATIONS: Mapping[str, tuple[str, ...]] = MappingProxyType({
@@ -313,28 +220,3 @@ ROTATIONS: Mapping[str, tuple[str, ...]] = MappingProxyType({
 def rotation_phases(names: Iterable[str]) -> list[str]:
     """List the phases that rotate and deploy the named :data:`ROTATIONS`."""
     return [PhaseId.ROTATE, *sorted({number for name in names for number in ROTATIONS[name]})]
-
-
-def numbers_of(*kinds: Kind) -> list[str]:
-    """List the numbers of the phases of the given kinds, in order."""
-    return [phase.number for phase in PHASES.values() if phase.kind in kinds]
-
-
-def phase_of(reference: str) -> Phase:
-    """Return a built-in phase by its number, or a phase without special properties for any other reference."""
-    return PHASES.get(reference) or Phase(reference, "", Kind.OWN, ())
-
-
-def step_id(title: str) -> str:
-    """Return the ID of the step with this notebook heading. A user's heading is its own ID."""
-    return next((step.id for step in _STEPS if step.id and step.title == title), title)
-
-
-def step_title(id: str) -> str:
-    """Return the title of the step that has this ID in a run record."""
-    return next((step.title for step in _STEPS if step.id and step.id == id), id)
-
-
-def plan_title(id: str) -> str:
-    """Return the title of the step that has this ID in a plan."""
-    return dict(step.in_plan for step in _STEPS if step.in_plan).get(id, id)

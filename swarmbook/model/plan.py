@@ -21,7 +21,7 @@ from swarmbook.base.files import write_atomic
 from swarmbook.model.change import WAITS, Action, Change, Word
 from swarmbook.model.formats import Format
 from swarmbook.model.notebooks import MAX_BYTES
-from swarmbook.model.phases import PhaseId
+from swarmbook.model.registry import phase_of
 
 #: The name of the plan file in a run's folder.
 FILE = "plan.json"
@@ -175,8 +175,9 @@ class Plan:
 
         The file sorts them by number, but ``rebuild`` starts with 90.
         """
-        first = (PhaseId.SCALE, PhaseId.REPLACE_NODE, PhaseId.RESTORE, PhaseId.ROTATE, PhaseId.DESTROY)
-        return list(self.sequence) or sorted(self.notebooks, key=lambda number: (number not in first, number))
+        return list(self.sequence) or sorted(
+            self.notebooks, key=lambda number: (not phase_of(number).runs_first, number)
+        )
 
     def words(self) -> dict[Word, list[Change]]:
         """Return the changes that need approval, by confirmation word."""

@@ -12,7 +12,7 @@ from swarmbook.base.text import many
 from swarmbook.model import states
 from swarmbook.model.checks import Check
 from swarmbook.model.notebooks import OwnNotebook
-from swarmbook.model.phases import step_title
+from swarmbook.model.registry import step_title
 from swarmbook.model.transcript import Command
 
 

@@ -17,7 +17,7 @@ from pydantic import ConfigDict, TypeAdapter, ValidationError
 from swarmbook.base.errors import UsageError
 from swarmbook.base.inputs import compose_yaml
 from swarmbook.model.notebooks import Declared, OwnNotebook, numbered
-from swarmbook.model.phases import PHASES
+from swarmbook.model.registry import PHASES
 from swarmbook.params.flat import Mistake, value_of
 from swarmbook.params.kinds import SecretReference
 from swarmbook.params.schema import Params

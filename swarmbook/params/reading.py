@@ -17,7 +17,7 @@ from swarmbook.base.inputs import BadInput, listed, read_input
 from swarmbook.base.secrets import REFERENCE
 from swarmbook.base.text import many, shell_quoted, truncate
 from swarmbook.model.notebooks import Notebooks, OwnNotebook, reference, references
-from swarmbook.model.phases import PHASES
+from swarmbook.model.registry import PHASES
 from swarmbook.params.flat import RETIRED, Mistake, read_flat
 from swarmbook.params.kinds import (
     DESCRIPTIONS,

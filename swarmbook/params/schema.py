@@ -11,7 +11,7 @@ from typing import Annotated, Any, Literal, cast
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from swarmbook.model.phases import PHASES
+from swarmbook.model.registry import PHASES
 from swarmbook.params.guarded import Guarded
 
 # isort: off

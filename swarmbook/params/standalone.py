@@ -8,7 +8,7 @@ from typing import Any
 
 from swarmbook.base.errors import ParameterError
 from swarmbook.model.notebooks import OwnNotebook
-from swarmbook.model.phases import PHASES
+from swarmbook.model.registry import PHASES
 from swarmbook.model.rundir import home
 from swarmbook.params.kinds import suggest_node_name
 from swarmbook.params.own import RUN_SETTINGS, declarations, is_default, own_notebook

@@ -13,8 +13,8 @@ from typing import Any
 
 from swarmbook.base.text import truncate
 from swarmbook.model.checks import Check, Table
-from swarmbook.model.phases import step_title
 from swarmbook.model.record import Record
+from swarmbook.model.registry import step_title
 from swarmbook.model.released_checks import title_of
 from swarmbook.record.reader import read_unbroken
 

@@ -16,7 +16,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_when_saved
 from swarmbook.model import states
 from swarmbook.model.notebooks import OwnNotebook
-from swarmbook.model.phases import step_id
+from swarmbook.model.registry import step_id
 from swarmbook.model.results import StepRecord
 from swarmbook.model.step_output import output_warning, read_outputs, uncalled_warning
 

@@ -11,8 +11,8 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.text import shell_quoted
 from swarmbook.model import states
 from swarmbook.model.ledger import Chain
-from swarmbook.model.phases import PHASES
 from swarmbook.model.record import Link
+from swarmbook.model.registry import PHASES
 from swarmbook.record.reader import from_chain, read_unbroken
 
 

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import FILE, Plan, read_plan
+from swarmbook.model.registry import PHASES
 from swarmbook.params.own import PREFIX, is_default
 from swarmbook.record.approvals import signatures_of
 from swarmbook.record.audit import audit

@@ -14,9 +14,9 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
 from swarmbook.model.ledger import Chain, read_run
-from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.plan import Plan
+from swarmbook.model.registry import PHASES
 from swarmbook.record import chain as links
 from swarmbook.record import manifest
 from swarmbook.record.audit import audit

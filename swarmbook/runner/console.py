@@ -17,7 +17,7 @@ from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import many, truncate
 from swarmbook.model import states
-from swarmbook.model.phases import step_title
+from swarmbook.model.registry import step_title
 from swarmbook.model.results import count_changes
 
 if TYPE_CHECKING:

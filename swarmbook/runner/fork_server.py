@@ -19,7 +19,7 @@ import time
 from typing import Any
 
 from swarmbook.base.process import blocked_imports
-from swarmbook.model.phases import PhaseId
+from swarmbook.model.registry import Kind, numbers_of
 
 #: The poll interval, in seconds, that detects a kernel that has exited while one of its children keeps its pipe open.
 _POLL_S = 1.0
@@ -31,7 +31,8 @@ def serve(preload: bool = True) -> None:
     """Fork a kernel for each request. This returns only in a kernel, when that kernel has finished."""
     gc.disable()  # imported objects are never freed; each kernel enables the collector again
     if preload:
-        _warm(PhaseId.PROVISION)  # takes about as long as the runner's own startup; importing all phases would delay it
+        # The first phase loads in about the time that the runner takes to start. Loading all phases would delay it.
+        _warm(numbers_of(Kind.BUILD)[0])
     # A headless notebook needs no debugger, and importing it takes a tenth of a second.
     with blocked_imports("debugpy"):
         from ipykernel.kernelapp import launch_new_instance

@@ -17,7 +17,7 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.translate import translate_errors
 from swarmbook.model import states
 from swarmbook.model.ledger import Ledger
-from swarmbook.model.phases import CUSTOM_CELL, step_title
+from swarmbook.model.registry import CUSTOM_CELL, step_title
 from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
 from swarmbook.record.evidence import BY_HAND, Evidence

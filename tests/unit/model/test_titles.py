@@ -12,8 +12,9 @@ import pytest
 from swarmbook.base.errors import CheckFailed
 from swarmbook.book.step import Step
 from swarmbook.model.checks import Check, CheckTable
-from swarmbook.model.phases import PHASES, plan_title, step_id, step_title
+from swarmbook.model.phases import PHASES
 from swarmbook.model.record import Record
+from swarmbook.model.registry import plan_title, step_id, step_title
 from swarmbook.model.released_checks import PLACEHOLDER, Section, title_of, titles
 from swarmbook.model.results import ChapterRecord, StepRecord
 from swarmbook.phases.planner import steps_of

@@ -1,0 +1,153 @@
+"""The runbook core's view of the built-in phases, which the extension point ``phases`` supplies."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from enum import Enum
+from typing import cast
+
+from swarmbook.base.extensions import extension
+
+
+class Kind(Enum):
+    """The purpose of a phase."""
+
+    START = "start"  # shows what would be built, and changes nothing
+    BUILD = "build"  # `swarmbook run` runs these, in order
+    CARE = "care"  # maintains an existing cluster, and runs only on request
+    TAKE_AWAY = "take-away"  # destroys, after a confirmation
+    OWN = "own"  # a user's notebook
+
+
+@dataclass(frozen=True)
+class StepEntry:
+    """A step of a built-in notebook.
+
+    Args:
+        function: The step's path below ``swarmbook.phases``. Its cell calls ``module.function(book)``.
+        title: The step's heading in the notebook, which reports and progress lines also display.
+        id: The step's ID in JSON output and run records, if it differs from the title. Never change a released ID,
+            because ``swarmbook diff`` uses it to match runs.
+        in_plan: The step's ID in plans (``Step.name``) and the title to display there, if the two differ.
+    """
+
+    function: str
+    title: str
+    id: str = ""
+    in_plan: tuple[str, str] | None = None
+
+    @property
+    def module(self) -> str:
+        """The name of the step's module below ``swarmbook.phases``."""
+        return self.function.partition(".")[0]
+
+
+@dataclass(frozen=True)
+class Phase:
+    """One notebook and its properties.
+
+    Args:
+        number: Two digits, which determine the order.
+        name: The notebook's file is ``NUMBER_NAME.ipynb``.
+        kind: Its purpose.
+        steps: The steps, in order.
+        log_sources: The log sections to search after a failure, most likely first (see ``diagnosis/logs.sh``).
+        orders_machines: It creates machines, which may cost money.
+        wipes_disks: It may wipe disks that the parameters name.
+        component: The component that it adds to the report's diagram.
+        database_available: The database is available afterwards, so a run that ends here prints how to connect.
+        verifies: It only checks the cluster. ``swarmbook verify`` runs these phases.
+        prints_results: Its findings are its purpose, so a run that ends here prints them.
+        undoes: The numbers of the phases whose work it removes.
+        deletes_machines: It may remove machines, after a confirmation.
+        replaces_data: It may replace a database's data, after a confirmation.
+        discards_commits: It may discard transactions, after a confirmation that includes their number.
+        promotes: It may promote a standby to accept writes, after a confirmation.
+        shrinks: It removes nodes that the parameters no longer list.
+        runs_first: In a run, it precedes the phases that have lower numbers.
+    """
+
+    number: str
+    name: str
+    kind: Kind
+    steps: tuple[StepEntry, ...]
+    log_sources: tuple[str, ...] = ()
+    orders_machines: bool = False
+    wipes_disks: bool = False
+    component: str = ""
+    database_available: bool = False
+    verifies: bool = False
+    prints_results: bool = False
+    undoes: tuple[str, ...] = ()
+    deletes_machines: bool = False
+    replaces_data: bool = False
+    discards_commits: bool = False
+    promotes: bool = False
+    shrinks: bool = False
+    runs_first: bool = False
+
+    @property
+    def removes(self) -> bool:
+        """Whether the phase removes something that no later run can restore.
+
+        Plans and records of such a phase must be authenticated.
+        """
+        return (
+            bool(self.undoes) or self.deletes_machines or self.discards_commits or self.replaces_data or self.promotes
+        )
+
+    @property
+    def file(self) -> str:
+        """The notebook's file name."""
+        return f"{self.number}_{self.name}.ipynb"
+
+
+class _RegisteredPhases(Mapping[str, Phase]):
+    """Loads the table on first use, because the table's module imports this module."""
+
+    def __getitem__(self, number: str) -> Phase:
+        return cast("Phase", extension("phases")[number])
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(extension("phases"))
+
+    def __len__(self) -> int:
+        return len(extension("phases"))
+
+
+#: The built-in phases by number, in order.
+PHASES: Mapping[str, Phase] = _RegisteredPhases()
+#: The entry for a cell that the reader has added to a built-in notebook.
+CUSTOM_CELL = StepEntry("", "Custom cell", id="A cell of one's own")
+
+
+@functools.cache
+def _steps() -> list[StepEntry]:
+    return [CUSTOM_CELL, *(step for phase in PHASES.values() for step in phase.steps)]
+
+
+def numbers_of(*kinds: Kind) -> list[str]:
+    """List the numbers of the phases of the given kinds, in order."""
+    return [phase.number for phase in PHASES.values() if phase.kind in kinds]
+
+
+def phase_of(reference: str) -> Phase:
+    """Return a built-in phase by its number, or a phase without special properties for any other reference."""
+    return PHASES.get(reference) or Phase(reference, "", Kind.OWN, ())
+
+
+def step_id(title: str) -> str:
+    """Return the ID of the step with this notebook heading. A user's heading is its own ID."""
+    return next((step.id for step in _steps() if step.id and step.title == title), title)
+
+
+def step_title(id: str) -> str:
+    """Return the title of the step that has this ID in a run record."""
+    return next((step.title for step in _steps() if step.id and step.id == id), id)
+
+
+def plan_title(id: str) -> str:
+    """Return the title of the step that has this ID in a plan."""
+    return dict(step.in_plan for step in _steps() if step.in_plan).get(id, id)
