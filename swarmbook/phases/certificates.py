@@ -48,7 +48,7 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
             continue
         authority = book.authority(purpose)
         found.append(check("cluster", f"{purpose.value}: its CA", authority.certificate, _ca_advice(book, authority)))
-        leaves = [file for file in _leaves(folder) if file.stem in in_use]
+        leaves = [file for file in _leaf_certificate_files(folder) if file.stem in in_use]
         found += [check(file.stem, f"{purpose.value}: certificate", file.read_bytes()) for file in leaves]
     return found
 
@@ -83,7 +83,7 @@ def summary(cluster: Cluster) -> str:
     for purpose in Purpose:
         folder = cluster.pki_folder / purpose.value
         if CertificateAuthority.exists(folder):
-            days = [days_left(file.read_bytes()) for file in _leaves(folder)]
+            days = [days_left(file.read_bytes()) for file in _leaf_certificate_files(folder)]
             expired |= min(days, default=0) < 0
             first = f"{_describe_days(min(days), 'day')}, " if days else ""
             parts.append(
@@ -94,7 +94,7 @@ def summary(cluster: Cluster) -> str:
     )
 
 
-def _leaves(folder: Path) -> list[Path]:
+def _leaf_certificate_files(folder: Path) -> list[Path]:
     return [file for file in sorted(folder.glob("*.pem")) if file.stem != "ca" and not file.stem.startswith("ca-")]
 
 

@@ -14,7 +14,7 @@ from swarmbook.ssh.commands import sh
 
 __all__ = ["from_containers", "servers_found"]
 
-_QUERY = sh(
+_LOOKUP_SCRIPT = sh(
     "getent ahostsv4 consul.service.consul | cut -d' ' -f1 | sort -u | tr '\\n' ' '; echo; "
     "sed -n 's/^nameserver //p' /etc/resolv.conf"
 )
@@ -56,14 +56,11 @@ def from_containers(book: Book) -> CheckTable:
 
 
 def _query_in_containers(book: Book) -> dict[str, list[str]]:
-    """Run the query in a separate container on every node, and return the output, including errors.
-
-    The containers use Docker's default network.
-    """
+    """Run the lookup in a new container on each node's default network. Return the output, including errors."""
     command = sh(
         "docker run --rm --label @{label} --entrypoint sh @{image} -c @{script} 2>&1",
         label=f"{stack.CLUSTER_LABEL}={book.cluster.name}",
         image=deployed_image(book, "consul"),
-        script=_QUERY,
+        script=_LOOKUP_SCRIPT,
     )
     return book.fleet.each(lambda host: host.run(command, check=False).stdout.splitlines())

@@ -25,14 +25,13 @@ from swarmbook.ssh.commands import Script, sh
 
 __all__ = ["shell", "show", "show_file", "show_member", "sql", "terminal"]
 
-#: Seconds that a command may take to show a configuration.
-_SHOW_S = 10
+_SHOW_TIMEOUT_S = 10
 _HEADLESS = "This cell runs only in an interactive session, such as JupyterLab."
 
 
 def show(book: Book, command: str) -> None:
     """Display the output of a read-only command on the first node, also in a headless run."""
-    _show(book, book.params.nodes[0], sh("sh -c @{command}", command=command))
+    _show_script_output(book, book.params.nodes[0], sh("sh -c @{command}", command=command))
 
 
 def show_member(book: Book, command: str) -> None:
@@ -46,12 +45,12 @@ docker exec "$c" sh -c @{command}""",
         running=running,
         command=command,
     )
-    _show(book, node, script)
+    _show_script_output(book, node, script)
 
 
 def show_file(path: Path) -> None:
     """Display a file on this computer."""
-    with _reporting():
+    with _printing_errors():
         _print(path.read_text("utf-8", "replace"))
 
 
@@ -60,7 +59,7 @@ def shell(book: Book, command: str, node: str = "") -> None:
     if not book.interactive:
         _print(_HEADLESS)
         return
-    with _reporting():
+    with _printing_errors():
         (done,) = book.run(command, node or book.params.nodes[0], check=False).to_dict("records")
         _print_output(done["host"], done["stdout"], done["stderr"], done["exit_code"])
 
@@ -70,7 +69,7 @@ def sql(book: Book, query: str, member: str = "all") -> None:
     if not book.interactive:
         _print(_HEADLESS)
         return
-    with _reporting():
+    with _printing_errors():
         _print(book.sql(query, member=member).to_string(index=False, max_rows=200))
 
 
@@ -90,7 +89,7 @@ def terminal(book: Book, command: str) -> None:
     }
     _print("# on this computer")
     with (
-        _reporting(),
+        _printing_errors(),
         subprocess.Popen(
             ["sh", "-c", command],
             cwd=book.cluster.root,
@@ -111,10 +110,10 @@ def terminal(book: Book, command: str) -> None:
         _print(output.rstrip() + (f"\n# exit code {process.returncode}" if process.returncode else ""))
 
 
-def _show(book: Book, node: str, script: Script) -> None:
-    with _reporting():
+def _show_script_output(book: Book, node: str, script: Script) -> None:
+    with _printing_errors():
         done = book.fleet[node].run(
-            script, check=False, quiet=True, timeout_s=scaled(_SHOW_S, book.params.wait_timeout)
+            script, check=False, quiet=True, timeout_s=scaled(_SHOW_TIMEOUT_S, book.params.wait_timeout)
         )
         _print_output(node, done.stdout, done.stderr, done.exit)
 
@@ -125,7 +124,7 @@ def _print_output(node: str, stdout: str, stderr: str, exit_code: int) -> None:
 
 
 @contextlib.contextmanager
-def _reporting() -> Iterator[None]:
+def _printing_errors() -> Iterator[None]:
     try:
         yield
     except (SwarmbookError, OSError, subprocess.TimeoutExpired) as error:

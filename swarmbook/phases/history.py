@@ -18,7 +18,7 @@ from swarmbook.render.drawing import HERE, busy, timeline, with_control_host
 
 __all__ = ["course"]
 
-Work = Sequence[tuple[str, float, float]]
+WorkSpans = Sequence[tuple[str, float, float]]
 
 
 @look(hosts=0)
@@ -29,7 +29,7 @@ def course(book: Book) -> Table:
         WorldError: The hash chain of the run's ledger is broken.
     """
     folder = RunFolder.of_this_process()
-    work = of_run(folder.path) if folder else book.transcript.work_since(0, book.opened)
+    work = work_spans_of_run(folder.path) if folder else book.transcript.work_since(0, book.opened)
     if work:
         title = f"Timeline of {'this run' if folder else 'this notebook'}"
         show_picture(timeline(work, title), f"{title}: the table below")
@@ -43,7 +43,7 @@ def course(book: Book) -> Table:
     return Table(["host", "commands", "busy seconds"], rows)
 
 
-def of_run(folder: Path) -> Work:
+def work_spans_of_run(folder: Path) -> WorkSpans:
     """Return the host, start and end of each command in a run's ledger, and of the local work.
 
     Times are in seconds since the start of the run, which may still be in progress.

@@ -35,22 +35,20 @@ from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, a
 __all__ = ["renew"]
 
 #: A certificate that expires within this time counts as expired. ``galera-certificates`` uses the same margin.
-LATE = timedelta(hours=1)
+EXPIRY_MARGIN = timedelta(hours=1)
 #: Seconds to wait for members that were down because of an expired certificate to find each other. Notebook 07 handles
 #: any that do not.
 _REJOIN_TIMEOUT_S = 60
 #: Skips a stopped engine. Notebook 03 starts it later, and its containers then load the new files.
 _SKIP_IF_ENGINE_STOPPED = sh("set -e; systemctl is-active -q docker.service || exit 0")
-_VOLUMES = "/var/lib/docker/volumes"
-_VOLUME = re.compile(re.escape(_VOLUMES) + r"/([A-Za-z0-9_.-]+)-data/_data")
+_VOLUMES_FOLDER = "/var/lib/docker/volumes"
+_DATA_VOLUME_PATH = re.compile(re.escape(_VOLUMES_FOLDER) + r"/([A-Za-z0-9_.-]+)-data/_data")
 
 
 class CertificateHolder(NamedTuple):
     """A service that uses a certificate on a node: the Consul agent or a database member.
 
-    Args:
-        folder: The folder that receives a renewed certificate.
-        cluster: The database's name; empty for the Consul agent.
+    ``folder`` receives the renewed certificate. ``cluster`` is the database's name, or empty for the Consul agent.
     """
 
     folder: str
@@ -67,7 +65,7 @@ class DesiredCertificates:
 Expiries = Mapping[CertificateHolder, datetime]
 
 
-class Renew(Step[Mapping[str, Expiries], DesiredCertificates]):
+class RenewCertificates(Step[Mapping[str, Expiries], DesiredCertificates]):
     """Renew the expired certificates of Consul agents and members in place."""
 
     name = "certificates that have ended"
@@ -77,7 +75,7 @@ class Renew(Step[Mapping[str, Expiries], DesiredCertificates]):
 
     def want(self, book: Book, seen: Mapping[str, Expiries]) -> DesiredCertificates:
         return DesiredCertificates({
-            host: {holder: files for holder in _expired_holders(expiries) if (files := _renewed(book, host, holder))}
+            host: {holder: files for holder in _expired_holders(expiries) if (files := _renewed_files(book, host, holder))}
             for host, expiries in seen.items()
         })  # fmt: skip
 
@@ -86,7 +84,7 @@ class Renew(Step[Mapping[str, Expiries], DesiredCertificates]):
             Change(
                 host,
                 Action.RENEW_IN_PLACE,
-                (_name(host, holder),),
+                (_holder_name(host, holder),),
                 because=f"expiry date: {seen[host][holder]:%Y-%m-%d}",
             )
             for host, holders in wanted.files.items()
@@ -99,12 +97,12 @@ class Renew(Step[Mapping[str, Expiries], DesiredCertificates]):
         with Todo(changes) as todo:
             names = {(change.host, change.name) for change in todo.take(Action.RENEW_IN_PLACE)}
         files = {
-            host: {holder: each for holder, each in holders.items() if (host, _name(host, holder)) in names}
+            host: {holder: each for holder, each in holders.items() if (host, _holder_name(host, holder)) in names}
             for host, holders in wanted.files.items()
             if any(host == each for each, _ in names)
         }
         ran = book.fleet.each(lambda host: host.ask(tasks), files)
-        book.fleet.each(lambda host: _put(host, files[host.name]), files)
+        book.fleet.each(lambda host: _upload_renewed_files(host, files[host.name]), files)
         # Reload all at once: a single service with a new certificate would reject all of its peers.
         book.fleet.each(
             lambda host: host.run(lines(_SKIP_IF_ENGINE_STOPPED, *map(_reload_script, files[host.name]))), files
@@ -112,12 +110,12 @@ class Renew(Step[Mapping[str, Expiries], DesiredCertificates]):
         agents = {
             host: [each for each in running if each.startswith(f"{stack.CONSUL}_")] for host, running in ran.items()
         }
-        _wait(book, agents, book.params.wait_timeout)
+        _wait_until_healthy(book, agents, book.params.wait_timeout)
         members = {
             host: [f"{each.cluster}_{host}" for each in holders if each.cluster] for host, holders in files.items()
         }
         with contextlib.suppress(WaitTimeout):
-            _wait(book, members, _REJOIN_TIMEOUT_S)
+            _wait_until_healthy(book, members, _REJOIN_TIMEOUT_S)
 
     def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Expiries] | None) -> Mapping[str, Expiries]:
         return seen or {}
@@ -125,7 +123,7 @@ class Renew(Step[Mapping[str, Expiries], DesiredCertificates]):
     def verify(self, wanted: DesiredCertificates, seen: Mapping[str, Expiries]) -> list[Check]:
         return [
             Check(
-                host, f"certificate of {_name(host, holder)}", "has not ended",
+                host, f"certificate of {_holder_name(host, holder)}", "has not ended",
                 f"expired {seen[host][holder]:%Y-%m-%d}", False,
             )
             for host, holders in wanted.files.items()
@@ -133,7 +131,7 @@ class Renew(Step[Mapping[str, Expiries], DesiredCertificates]):
         ] or [Check("cluster", "certificates in use", "none has ended", "none has ended", True)]  # fmt: skip
 
 
-renew = Renew()
+renew = RenewCertificates()
 
 
 # -- observing ---
@@ -152,7 +150,7 @@ for folder in @{volumes}/*-data/_data @!{own}; do
   [ -z "$end" ] || echo "$folder $end $(base64 -w0 "$folder/renewed/cert.pem" 2>/dev/null)"
 done | as members""",
         agent=AGENT,
-        volumes=_VOLUMES,
+        volumes=_VOLUMES_FOLDER,
         own=sh("@{path}/*", path=data_path) if data_path else sh(""),
     )
 
@@ -163,33 +161,32 @@ done | as members""",
         for folder, end, renewed in (each.split(" ") for each in facts["members"] if each):
             expiries = [datetime.fromtimestamp(number(end, 1 << 40), timezone.utc)]
             expiries += [expiry_of(base64.b64decode(renewed, validate=True))] if renewed else []
-            found[_holder(folder, data_path)] = max(expiries)
+            found[_holder_of_folder(folder, data_path)] = max(expiries)
         return found
 
     return Probe(script, read)
 
 
-def _holder(folder: str, data_path: str) -> CertificateHolder:
-    """Identify the database that a data folder belongs to."""
+def _holder_of_folder(folder: str, data_path: str) -> CertificateHolder:
     if data_path and folder.startswith(f"{data_path}/"):
         return CertificateHolder(folder, name(folder.removeprefix(f"{data_path}/")))
-    if not (found := _VOLUME.fullmatch(folder)):
+    if not (found := _DATA_VOLUME_PATH.fullmatch(folder)):
         raise ValueError(f"not a member's data directory: {folder[:80]!r}")
     return CertificateHolder(folder, name(found[1]))
 
 
 def _expired_holders(expiries: Expiries) -> Sequence[CertificateHolder]:
-    return [holder for holder, end in expiries.items() if end < datetime.now(timezone.utc) + LATE]
+    return [holder for holder, end in expiries.items() if end < datetime.now(timezone.utc) + EXPIRY_MARGIN]
 
 
-def _name(host: str, holder: CertificateHolder) -> str:
+def _holder_name(host: str, holder: CertificateHolder) -> str:
     return f"{holder.cluster}-{host}" if holder.cluster else f"{stack.CONSUL} agent"
 
 
 # -- renewing ---
 
 
-def _renewed(book: Book, host: str, holder: CertificateHolder) -> Mapping[str, bytes]:
+def _renewed_files(book: Book, host: str, holder: CertificateHolder) -> Mapping[str, bytes]:
     """Return a holder's renewed files, or nothing if swarmbook never issued it a certificate.
 
     A node receives only its own certificates, whatever it reports. A member belongs to the node whose name is the
@@ -198,7 +195,7 @@ def _renewed(book: Book, host: str, holder: CertificateHolder) -> Mapping[str, b
     if not holder.cluster:
         agent = _reissue(book, Purpose.CONSUL, host, KeyUsage.PEER)
         return {"cert.pem": agent.certificate, "key.pem": agent.key} if agent else {}
-    member = _name(host, holder)
+    member = _holder_name(host, holder)
     owner = max((node.name for node in book.nodes if member.endswith(f"-{node.name}")), key=len)
     peer, server = (
         _reissue(book, purpose, member, use)
@@ -219,10 +216,12 @@ def _reissue(book: Book, purpose: Purpose, name: str, use: KeyUsage) -> Leaf | N
     if not CertificateAuthority.exists(folder) or not stored.exists():
         return None
     life = timedelta(days=book.params.certificate_days)
-    return book.authority(purpose).leaf(name, alternative_names(stored.read_bytes()), use, life=life, renew=LATE)
+    return book.authority(purpose).leaf(
+        name, alternative_names(stored.read_bytes()), use, life=life, renew=EXPIRY_MARGIN
+    )
 
 
-def _put(host: Host, holders: Mapping[CertificateHolder, Mapping[str, bytes]]) -> None:
+def _upload_renewed_files(host: Host, holders: Mapping[CertificateHolder, Mapping[str, bytes]]) -> None:
     for holder, files in holders.items():
         folder = f"{holder.folder}/renewed" if holder.cluster else holder.folder
         # Write the certificate last, because its presence marks the holder as renewed.
@@ -240,7 +239,7 @@ def _reload_script(holder: CertificateHolder) -> Script:
             "docker ps -q --filter @{ours} | xargs -r docker rm -f >/dev/null",
             ours=f"label=com.docker.stack.namespace={stack.CONSUL}",
         )
-    found = _VOLUME.fullmatch(holder.folder)
+    found = _DATA_VOLUME_PATH.fullmatch(holder.folder)
     return sh(
         "for c in $(docker ps -q --filter @{source}); do\n"
         "  ! docker exec $c test -e /run/galera/ready || docker exec $c galera-certificates reload >/dev/null\ndone",
@@ -248,9 +247,7 @@ def _reload_script(holder: CertificateHolder) -> Script:
     )
 
 
-def _wait(book: Book, services: Mapping[str, Sequence[str]], timeout_s: float) -> None:
-    """Wait until the services are healthy on their nodes."""
-
+def _wait_until_healthy(book: Book, services: Mapping[str, Sequence[str]], timeout_s: float) -> None:
     def all_healthy() -> tuple[bool, str]:
         found = book.fleet.each(lambda host: host.ask(tasks, quiet=True), services)
         unhealthy = [

@@ -38,7 +38,7 @@ class Others:
     managers: Mapping[str, bool] = field(default_factory=dict)
 
 
-class Discard(Step[Others, Params]):
+class DiscardMachines(Step[Others, Params]):
     """Remove the machines of the nodes in ``replace``. Notebooks 01 to 08 create new machines with the same names.
 
     Raises:
@@ -137,4 +137,4 @@ class Discard(Step[Others, Params]):
         ahead.absent |= ahead.deleted
 
 
-discard = Discard()
+discard = DiscardMachines()

@@ -25,9 +25,9 @@ from swarmbook.state.pki import CertificateAuthority, Purpose, Stage
 
 __all__ = ["begin", "two_stages"]
 
-_PASSWORD_OF = "password of "  # noqa: S105 - the start of a name
+_USER_PASSWORD_PREFIX = "password of "  # noqa: S105 - the start of a name
 #: The credentials that each book has rotated, so that the observation after `apply` does not plan them again.
-_DONE: WeakKeyDictionary[Book, set[str]] = WeakKeyDictionary()
+_ROTATED: WeakKeyDictionary[Book, set[str]] = WeakKeyDictionary()
 
 
 @dataclass(frozen=True)
@@ -55,11 +55,11 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
 
     def observe(self, book: Book) -> frozenset[str]:
         require_swarm(book)
-        return frozenset(_DONE.get(book, ()))
+        return frozenset(_ROTATED.get(book, ()))
 
     def want(self, book: Book, seen: frozenset[str]) -> Sequence[PendingRotation]:
         return [
-            PendingRotation(name, name not in seen and _ROTATORS[_kind(name)](book, name))
+            PendingRotation(name, name not in seen and _ROTATORS[_credential_kind(name)](book, name))
             for name in _selected_credentials(book)
         ]
 
@@ -86,9 +86,9 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
             if purpose.value in (*names, *ended):
                 book.authority(purpose).tidy()
         for name in ended:
-            if _kind(name) == "password":
-                book.cluster.delete_previous_secret(_password_of(book, name))
-        _DONE.setdefault(book, set()).update(names, ended)
+            if _credential_kind(name) == "password":
+                book.cluster.delete_previous_secret(_password_secret_name(book, name))
+        _ROTATED.setdefault(book, set()).update(names, ended)
 
     def verify(self, wanted: Sequence[PendingRotation], seen: frozenset[str]) -> list[Check]:
         return [
@@ -119,7 +119,7 @@ def _selected_credentials(book: Book) -> Sequence[str]:
     params = book.params
 
     def passwords(users: Iterable[str]) -> list[str]:
-        return ["password" if user == params.mariadb_user else _PASSWORD_OF + user for user in users]
+        return ["password" if user == params.mariadb_user else _USER_PASSWORD_PREFIX + user for user in users]
 
     if "all" in params.rotate:
         return [
@@ -136,7 +136,7 @@ def _selected_credentials(book: Book) -> Sequence[str]:
             raise UsageError(
                 f"{name} cannot be rotated: {why}",
                 where=f"cluster {book.cluster.name}",
-                next=_ADVICE[name if name in _ADVICE else _PASSWORD_OF],
+                next=_ADVICE_IF_NOT_ROTATABLE[name if name in _ADVICE_IF_NOT_ROTATABLE else _USER_PASSWORD_PREFIX],
             )
     return chosen
 
@@ -151,8 +151,8 @@ def _reason_not_rotatable(book: Book, name: str) -> str:
     if name == "unlock-key" and not params.swarm_autolock:
         return "swarm_autolock is off"
     reference = {"password": params.mariadb_password, "gossip-key": params.consul_gossip_key}.get(name, "generate")
-    if name.startswith(_PASSWORD_OF):
-        if (user := name.removeprefix(_PASSWORD_OF)) not in users_of(params):
+    if name.startswith(_USER_PASSWORD_PREFIX):
+        if (user := name.removeprefix(_USER_PASSWORD_PREFIX)) not in users_of(params):
             return f"{user} is not in mariadb_users"
         reference = users_of(params)[user]
     if reference != "generate":
@@ -162,8 +162,8 @@ def _reason_not_rotatable(book: Book, name: str) -> str:
     return ""
 
 
-_ADVICE = {
-    _PASSWORD_OF: (
+_ADVICE_IF_NOT_ROTATABLE = {
+    _USER_PASSWORD_PREFIX: (
         "name a user in mariadb_users, or put a new password in the variable or file that the user's entry names; "
         "then: swarmbook run PARAMS"
     ),
@@ -218,7 +218,7 @@ def _rotate_tokens(book: Book, name: str) -> bool:
 
 
 def _rotate_password(book: Book, name: str) -> bool:
-    secret_name = _password_of(book, name)
+    secret_name = _password_secret_name(book, name)
     if book.cluster.previous_secret(secret_name):
         book.cluster.delete_previous_secret(secret_name)
         return True
@@ -249,9 +249,9 @@ _ROTATORS: Mapping[str, Callable[[Book, str], bool]] = {
 }
 
 
-def _kind(name: str) -> str:
-    return "password" if name.startswith(_PASSWORD_OF) else name
+def _credential_kind(name: str) -> str:
+    return "password" if name.startswith(_USER_PASSWORD_PREFIX) else name
 
 
-def _password_of(book: Book, name: str) -> str:
-    return password_name(book.params, name.partition(_PASSWORD_OF)[2] or book.params.mariadb_user)
+def _password_secret_name(book: Book, name: str) -> str:
+    return password_name(book.params, name.partition(_USER_PASSWORD_PREFIX)[2] or book.params.mariadb_user)

@@ -40,8 +40,8 @@ from swarmbook.ssh.probe import number, understood
 from swarmbook.ssh.upload import put_all
 from swarmbook.state.pki import Purpose
 
-_CONFIG = "node.json"
-_MANAGEMENT = "management"
+_CONFIG_FILE = "node.json"
+_MANAGEMENT_ACL_NAME = "management"
 
 
 def _gossip_key_fingerprint(desired: DesiredConsul) -> str:
@@ -49,21 +49,17 @@ def _gossip_key_fingerprint(desired: DesiredConsul) -> str:
 
 
 @dataclass(frozen=True)
-class Agents:
+class ConsulState:
     """The observed state of Consul.
 
     Args:
-        nodes: The state of each node.
         specs: The definition hash of each service in the stack.
-        secrets: The names of the swarm's secrets.
         leader: The Raft leader; empty if there is none.
         token_accepted: Whether Consul accepts the management token. Assumed to be true while there is no leader.
-        tokens: The fingerprints of the existing tokens.
-        keys: The fingerprints of the gossip keys that the agents accept; empty if Consul does not report them.
+        gossip_key_fingerprints: The fingerprints of the gossip keys that the agents accept; empty if Consul does not report them.
         managers: The swarm managers, each of which runs a server.
-        version: The Consul version in the image; empty if no node has the image.
-        version: Of the Consul that the image holds; empty while no node has it.
-        deployed: The version that the servers' service runs; empty if Consul is not deployed.
+        image_version: Empty if no node has the image.
+        deployed_version: The version that the servers' service runs; empty if Consul is not deployed.
     """
 
     nodes: Mapping[str, NodeState]
@@ -71,14 +67,14 @@ class Agents:
     secrets: frozenset[str] = frozenset()
     leader: str = ""
     token_accepted: bool = True
-    tokens: frozenset[str] = frozenset()
-    keys: frozenset[str] = frozenset()
+    token_fingerprints: frozenset[str] = frozenset()
+    gossip_key_fingerprints: frozenset[str] = frozenset()
     managers: tuple[str, ...] = ()
-    version: tuple[int, ...] = ()
-    deployed: tuple[int, ...] = ()
+    image_version: tuple[int, ...] = ()
+    deployed_version: tuple[int, ...] = ()
 
 
-class Deploy(Step[Agents, DesiredConsul]):
+class DeployConsul(Step[ConsulState, DesiredConsul]):
     """Deploy Consul, wait for a leader, and give every agent its own token.
 
     Raises:
@@ -87,16 +83,16 @@ class Deploy(Step[Agents, DesiredConsul]):
 
     name = "Consul"
 
-    def observe(self, book: Book) -> Agents:
+    def observe(self, book: Book) -> ConsulState:
         manager = require_swarm(book)
         engines = book.engines()
         image = image_of(book, "consul")
-        lacking = nodes_without_image(engines, image)
-        listed = engines[manager].swarm_nodes()
-        labels = {node.labels.get("name"): node.labels.get("consul", "") for node in listed}
-        drained = {node.labels.get("name") for node in listed if node.availability != "active"}
-        named = (node.labels.get("name", "") for node in listed if node.role is Role.MANAGER)
-        managers = tuple(sorted(filter(None, named)))
+        without_image = nodes_without_image(engines, image)
+        swarm_nodes = engines[manager].swarm_nodes()
+        labels = {node.labels.get("name"): node.labels.get("consul", "") for node in swarm_nodes}
+        drained = {node.labels.get("name") for node in swarm_nodes if node.availability != "active"}
+        manager_names = (node.labels.get("name", "") for node in swarm_nodes if node.role is Role.MANAGER)
+        managers = tuple(sorted(filter(None, manager_names)))
         if not managers:
             raise WorldError(
                 "the swarm has no manager with the name label that notebook 03 sets",
@@ -105,40 +101,40 @@ class Deploy(Step[Agents, DesiredConsul]):
             )
 
         def observe_host(host: Host) -> NodeState:
-            probe = node_probe(host.name not in lacking, labels.get(host.name, ""), host.name in drained)
+            probe = node_probe(host.name not in without_image, labels.get(host.name, ""), host.name in drained)
             return ask_cached(book, host, probe)
 
         nodes = book.fleet.each(observe_host)
-        leader, known, tokens, keys = "", True, frozenset[str](), frozenset[str]()
+        leader, accepted, tokens, keys = "", True, frozenset[str](), frozenset[str]()
         server = next((name for name, state in nodes.items() if state.running == f"{STACK}_server"), None)
         if server is not None:
             consul = api(book, server)
             if leader := consul.leader():
-                known, tokens = retry_while_busy(
+                accepted, tokens = retry_while_busy(
                     book, "Consul lists its tokens", lambda: (token_accepted(consul), known_tokens(consul))
                 )
                 keys = gossip.known_keys(consul)
-        engine_with_image = next((engine for name, engine in engines.items() if name not in lacking), None)
-        return Agents(
+        engine_with_image = next((engine for name, engine in engines.items() if name not in without_image), None)
+        return ConsulState(
             nodes,
             stack.specs(engines[manager], STACK),
             engines[manager].secrets(),
             leader,
-            known,
+            accepted,
             tokens,
             keys,
             managers,
-            _version(engine_with_image, image) if engine_with_image is not None else (),
+            _consul_version_of(engine_with_image, image) if engine_with_image is not None else (),
             _deployed_version(engines, manager),
         )
 
-    def want(self, book: Book, seen: Agents) -> DesiredConsul:
+    def want(self, book: Book, seen: ConsulState) -> DesiredConsul:
         nameservers = {name: state.nameservers for name, state in seen.nodes.items()}
         image = image_of(book, "consul")
-        return desired_consul(book, nameservers, seen.managers, seen.version, image)
+        return desired_consul(book, nameservers, seen.managers, seen.image_version, image)
 
-    def plan(self, wanted: DesiredConsul, seen: Agents) -> list[Change]:
-        _refuse_version(wanted, seen)
+    def plan(self, wanted: DesiredConsul, seen: ConsulState) -> list[Change]:
+        _refuse_unsupported_version(wanted, seen)
         changes = stack.plan_secrets(wanted.secrets, seen.secrets)
         for name, state in seen.nodes.items():
             config = wanted.configs[name]
@@ -165,49 +161,51 @@ class Deploy(Step[Agents, DesiredConsul]):
         # that a changed secret means a changed key.
         new_key = (
             not seen.secrets >= wanted.secrets.keys()
-            if not seen.keys
-            else seen.keys != {_gossip_key_fingerprint(wanted)}
+            if not seen.gossip_key_fingerprints
+            else seen.gossip_key_fingerprints != {_gossip_key_fingerprint(wanted)}
         )
         if seen.leader and new_key:
             changes.append(Change("cluster", Action.GOSSIP_KEY))
         if not seen.token_accepted:
-            changes.append(Change("cluster", Action.TOKEN, (_MANAGEMENT,)))
+            changes.append(Change("cluster", Action.TOKEN, (_MANAGEMENT_ACL_NAME,)))
         for name, token in wanted.tokens.items():
-            if token.fingerprint not in seen.tokens:
+            if token.fingerprint not in seen.token_fingerprints:
                 changes.append(Change("cluster", Action.TOKEN, (name,)))
-            elif has_replaced_token(token, seen.tokens):
+            elif has_replaced_token(token, seen.token_fingerprints):
                 changes.append(Change("cluster", Action.REMOVE_TOKEN, (name,)))
         if old := stack.replaced_secrets(seen.secrets, wanted.secrets):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
         return changes + replacements(wanted.rotating_cas)
 
-    def apply(self, book: Book, wanted: DesiredConsul, seen: Agents, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredConsul, seen: ConsulState, changes: list[Change]) -> None:
         manager = require_swarm(book)
         with Todo(changes) as todo:
             todo.take(Action.REPLACE_AUTHORITY)  # done in stages by `advance`
             ensure_images(book, {c.host: ["consul"] for c in todo.take(Action.IMAGES)})
-            if not seen.version:  # no node had the image, so the configuration was rendered without knowing the version
+            if (
+                not seen.image_version
+            ):  # no node had the image, so the configuration was rendered without knowing the version
                 image = image_of(book, "consul")
-                seen = replace(seen, version=_version(book.engine(min(seen.nodes)), image))
+                seen = replace(seen, image_version=_consul_version_of(book.engine(min(seen.nodes)), image))
                 wanted = self.want(book, seen)
-                _refuse_version(wanted, seen)
+                _refuse_unsupported_version(wanted, seen)
             servers = [name for name, config in wanted.configs.items() if config["server"]]
             # The first node may be a new replacement that has no agent yet.
             api_server = next((name for name in servers if seen.nodes[name].running == f"{STACK}_server"), servers[0])
             stack.create_secrets(book, manager, todo.take(Action.SECRET), wanted.secrets, {})
             files = {c.host: c.paths for c in todo.take(Action.PUT_FILES)}
-            book.fleet.each(lambda host: _put(host, wanted, files[host.name], formed=bool(seen.leader)), files)
+            book.fleet.each(lambda host: _upload_files(host, wanted, files[host.name], formed=bool(seen.leader)), files)
             tokens = [change.name for change in todo.take(Action.TOKEN)]
             replaced = [*tokens, *(change.name for change in todo.take(Action.REMOVE_TOKEN))]
             new_key = bool(todo.take(Action.GOSSIP_KEY))
             if seen.leader:  # create tokens first: an agent that starts without its token caches it as unknown
                 bootstrap_acl(book, api_server)  # a killed run may have stopped right after the leader election
-                _make_tokens(book, wanted, api_server, tokens)
+                _create_tokens(book, wanted, api_server, tokens)
             if new_key:  # the running agents must have the key before any agent starts with it
                 gossip.install_key(book, api(book, api_server), wanted.gossip)
             labels = todo.take(Action.LABEL)
             if labels:
-                book.fleet[manager].run(lines(sh("set -e"), *map(_label, labels)))
+                book.fleet[manager].run(lines(sh("set -e"), *map(_label_command, labels)))
             deployed = [change.service for change in todo.take(Action.DEPLOY)]
             if deployed:
                 stack.deploy(book, manager, STACK, wanted.document)
@@ -215,9 +213,9 @@ class Deploy(Step[Agents, DesiredConsul]):
                 wait_for_updates(book, manager, changed)
             api_server = bootstrap_acl(book, api_server)
             if not seen.leader:
-                _make_tokens(book, wanted, api_server, tokens)
+                _create_tokens(book, wanted, api_server, tokens)
             for change in todo.take(Action.RESTART_AGENT):  # one at a time, so that Raft keeps its quorum
-                _restart(book.fleet[change.host], change.service)
+                _restart_agent(book.fleet[change.host], change.service)
                 # The other agents still report a stopped agent as alive for a while.
                 wait_for_container(book, book.fleet[change.host], change.service)
                 wait_for_agents(book, {name: api(book, name) for name in servers})
@@ -233,7 +231,7 @@ class Deploy(Step[Agents, DesiredConsul]):
             if new_key:
                 gossip.remove_other_keys(book, api(book, api_server), wanted.gossip)
 
-    def verify(self, wanted: DesiredConsul, seen: Agents) -> list[Check]:
+    def verify(self, wanted: DesiredConsul, seen: ConsulState) -> list[Check]:
         rows = []
         for name, config in wanted.configs.items():
             role = "server" if config["server"] else "client"
@@ -243,15 +241,21 @@ class Deploy(Step[Agents, DesiredConsul]):
                 equal(name, "agent runs", f"{STACK}_{role}", state.running or "none"),
                 equal(name, f"files in {FOLDER} that differ", "none", " ".join(sorted(stale)) or "none"),
             ]
-        known = [token for token in wanted.tokens.values() if token.fingerprint in seen.tokens]
+        known = [token for token in wanted.tokens.values() if token.fingerprint in seen.token_fingerprints]
         return [
             *rows,
-            *version_check(seen.version),
-            *raft_check(seen.version, wanted.configs, wanted.raft_risk_accepted),
+            *version_check(seen.image_version),
+            *raft_check(seen.image_version, wanted.configs, wanted.raft_risk_accepted),
             Check("cluster", "raft leader", "one", seen.leader or "none", bool(seen.leader)),
             equal("cluster", "tokens and policies", len(wanted.tokens), len(known)),
             # Consul does not list the keys while an agent is down.
-            Check("cluster", "gossip keys", "one", str(len(seen.keys) or "unknown"), len(seen.keys) < 2),
+            Check(
+                "cluster",
+                "gossip keys",
+                "one",
+                str(len(seen.gossip_key_fingerprints) or "unknown"),
+                len(seen.gossip_key_fingerprints) < 2,
+            ),
             stack.replaced_secrets_check(seen.secrets, wanted.secrets),
         ]
 
@@ -261,14 +265,14 @@ class Deploy(Step[Agents, DesiredConsul]):
     def files(self, book: Book, wanted: DesiredConsul) -> Mapping[str, str]:
         return {f"stack-{STACK}.yaml": stack.file(wanted.cluster, STACK, wanted.document)}
 
-    def assume(self, ahead: Forecast, params: Params, seen: Agents | None) -> Agents:
+    def assume(self, ahead: Forecast, params: Params, seen: ConsulState | None) -> ConsulState:
         # Notebook 03 will have sent the image to nodes that do not exist yet.
-        known = seen or Agents({})
+        known = seen or ConsulState({})
         nodes = {name: known.nodes.get(name) or NodeState(image=True) for name in params.nodes}
         return replace(known, nodes=nodes, managers=tuple(sorted({*known.managers, *ahead.managers})))
 
 
-deploy = Deploy()
+deploy = DeployConsul()
 
 #: Settings that an agent reads only at its first start. Ignoring them keeps a new node from restarting the others.
 _FIRST_START_SETTINGS = ("retry_join", "bootstrap_expect")
@@ -279,13 +283,16 @@ def _without_first_start_settings(config: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _stale_files(state: NodeState, config: Mapping[str, Any], private_files: Mapping[str, bytes]) -> list[str]:
-    """List the files on a node that differ from their desired contents."""
     stale = [
         file for file, content in private_files.items() if state.files.get(file) != hashlib.sha256(content).hexdigest()
     ]
     return [
         *stale,
-        *([_CONFIG] if _without_first_start_settings(state.config) != _without_first_start_settings(config) else []),
+        *(
+            [_CONFIG_FILE]
+            if _without_first_start_settings(state.config) != _without_first_start_settings(config)
+            else []
+        ),
     ]
 
 
@@ -302,9 +309,9 @@ def _refuse_taken_ports(name: str, state: NodeState, config: Mapping[str, Any]) 
         )
 
 
-def _refuse_version(desired: DesiredConsul, agents: Agents) -> None:
-    refuse_open_raft(agents.version, desired.configs, desired.raft_risk_accepted)
-    refuse_version_change(agents.version, agents.deployed, desired.version_requested)
+def _refuse_unsupported_version(desired: DesiredConsul, agents: ConsulState) -> None:
+    refuse_open_raft(agents.image_version, desired.configs, desired.raft_risk_accepted)
+    refuse_version_change(agents.image_version, agents.deployed_version, desired.version_requested)
 
 
 def _deployed_version(engines: Mapping[str, Engine], manager: str) -> tuple[int, ...]:
@@ -315,33 +322,29 @@ def _deployed_version(engines: Mapping[str, Engine], manager: str) -> tuple[int,
     service = engines[manager].stack_services(STACK).get("server")
     image = service.labels.get("com.docker.stack.image", "") if service else ""
     engine_with_image = next((engine for engine in engines.values() if has_verified_image(engine, image)), None)
-    return _version(engine_with_image, image) if engine_with_image is not None else ()
+    return _consul_version_of(engine_with_image, image) if engine_with_image is not None else ()
 
 
-def _version(engine: Engine, image: str) -> tuple[int, ...]:
-    """Return the Consul version in an image, which determines the format of the agents' configuration.
-
-    Raises:
-        WorldError: The image's version label is missing or invalid.
-    """
+def _consul_version_of(engine: Engine, image: str) -> tuple[int, ...]:
+    """Return the Consul version in an image, which determines the format of the agents' configuration."""
     text = engine.image_labels(image).get(CONSUL_VERSION, "")
     with understood(engine.name):
         return tuple(number(part) for part in text.split("."))
 
 
-def _put(host: Host, desired: DesiredConsul, paths: tuple[str, ...], *, formed: bool) -> None:
+def _upload_files(host: Host, desired: DesiredConsul, paths: tuple[str, ...], *, formed: bool) -> None:
     files = {}
     for path in paths:
         file = posixpath.relpath(path, FOLDER)
         config = dict(desired.configs[host.name])
         if formed:  # a server that joins later must not try to bootstrap a cluster
             config.pop("bootstrap_expect", None)
-        content = json.dumps(config, indent=2).encode() if file == _CONFIG else desired.private[host.name][file]
+        content = json.dumps(config, indent=2).encode() if file == _CONFIG_FILE else desired.private[host.name][file]
         files[path] = content, 0o644 if file == PUBLIC_CA else 0o600
     put_all(host, files)
 
 
-def _label(change: Change) -> Script:
+def _label_command(change: Change) -> Script:
     return sh(
         "docker node update --label-add @{label} $(docker node ls -q --filter @{filter})",
         label=change.label,
@@ -349,13 +352,13 @@ def _label(change: Change) -> Script:
     )
 
 
-def _restart(host: Host, service: str) -> None:
+def _restart_agent(host: Host, service: str) -> None:
     select = f"label=com.docker.swarm.service.name={service}"
     host.run(sh("docker rm -f $(docker ps -q --filter @{select})", select=select))
 
 
-def _make_tokens(book: Book, desired: DesiredConsul, server: str, names: list[str]) -> None:
+def _create_tokens(book: Book, desired: DesiredConsul, server: str, names: list[str]) -> None:
     consul = api(book, server)
     for name in names:
-        if name != _MANAGEMENT:  # `bootstrap_acl` has already created this token
+        if name != _MANAGEMENT_ACL_NAME:  # `bootstrap_acl` has already created this token
             write_token(book, consul, desired.tokens[name])

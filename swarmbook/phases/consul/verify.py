@@ -19,17 +19,14 @@ from swarmbook.model.health import Role
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
 
 
-class _Answers(NamedTuple):
-    """The responses of one Consul agent.
-
-    Holds its leader, its settings, its stored key, the status of an unauthorized request, and its node's state.
-    """
+class _AgentReport(NamedTuple):
+    """The responses of one Consul agent. ``anonymous_status`` is the HTTP status of a request without a token."""
 
     leader: str
     agent_info: Mapping[str, Any]
-    stored: str
+    test_key_value: str
     anonymous_status: int
-    state: NodeState
+    node_state: NodeState
 
 
 @look(traces="one key in Consul's KV store")
@@ -50,19 +47,19 @@ def prove(book: Book) -> CheckTable:
     key, value = "swarmbook/verify", str(uuid.uuid4())
     retry_while_busy(book, "Consul stores a test key", lambda: first.put(f"kv/{key}", value.encode()))
 
-    def ask(name: str) -> _Answers:
+    def query_agent(name: str) -> _AgentReport:
         agent = consul[name]
-        address = agent.get("agent/self")
-        return _Answers(
+        info = agent.get("agent/self")
+        return _AgentReport(
             agent.leader(),
-            {**address["DebugConfig"], "Version": address["Config"]["Version"]},
+            {**info["DebugConfig"], "Version": info["Config"]["Version"]},
             agent.wait_for_key(key, value) if name in servers else "",
             agent.anonymous_status(f"kv/{key}"),
             ask_cached(book, book.fleet[name], node_probe()),
         )
 
     try:
-        answers = fan_out(ask, {name: name for name in consul}, HOSTS_AT_ONCE)
+        answers = fan_out(query_agent, {name: name for name in consul}, HOSTS_AT_ONCE)
     finally:
         first.request("DELETE", f"kv/{key}")
     book.transcript.deployed(
@@ -76,11 +73,11 @@ def prove(book: Book) -> CheckTable:
         role = "server" if name in servers else "client"
         rows.append(equal(name, "member", f"alive {role}", _describe_member(members.get(name))))
         if role == "server":
-            read_back = "the same" if answer.stored == value else answer.stored
+            read_back = "the same" if answer.test_key_value == value else answer.test_key_value
             rows.append(equal(name, "follows leader", leader or "one leader", answer.leader or "none"))
             rows.append(equal(name, "KV write read back", "the same", read_back))
         listens = " ".join(sorted({a.rpartition("://")[2] for a in answer.agent_info.get("DNSAddrs") or []}))
-        nameservers = answer.state.nameservers
+        nameservers = answer.node_state.nameservers
         rows += [
             equal(
                 name,

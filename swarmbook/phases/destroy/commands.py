@@ -17,11 +17,11 @@ from swarmbook.ssh.commands import Script, lines, sh
 
 #: Removes the rules and bridges that a stopped engine leaves behind. DOCKER_OUTPUT and DOCKER_POSTROUTING are kept: on
 #: a machine that is itself a container, they provide its DNS.
-_UNDO_NETWORK = sh(
+_REMOVE_DOCKER_NETWORKING = sh(
     """for link in docker0 docker_gwbridge; do ip link delete $link 2>/dev/null || true; done
 iptables-save 2>/dev/null | grep -vE '(DOCKER|DOCKER-[A-Z0-9-]+)( |$)|docker0|docker_gwbridge' | iptables-restore 2>/dev/null || true"""
 )
-_SETTINGS = "/etc/docker/daemon.json"
+_DAEMON_JSON = "/etc/docker/daemon.json"
 
 
 def _leave_swarm(change: Change, installation: Installation) -> list[Script]:
@@ -56,8 +56,8 @@ def _restore_engine(change: Change, installation: Installation) -> list[Script]:
             # have already been restored.
             "if [ -e @{before} ]; then mv -f @{before} @{settings}; elif grep -qsF @{ours} @{settings}; then rm -f @{settings}; fi",
             ours=f"{ENGINE_FILES[0]}/",
-            before=f"{_SETTINGS}.before-swarmbook",
-            settings=_SETTINGS,
+            before=f"{_DAEMON_JSON}.before-swarmbook",
+            settings=_DAEMON_JSON,
         ),
         sh("rm -rf @{files}", files=ENGINE_FILES[:2]),
         sh("rmdir /etc/systemd/system/docker.service.d /etc/cni/net.d /etc/cni 2>/dev/null || true"),
@@ -72,14 +72,14 @@ def _restore_engine(change: Change, installation: Installation) -> list[Script]:
         script += [
             sh("systemctl disable -q --now docker.service docker.socket containerd.service 2>/dev/null || true"),
             sh("umount -q /var/lib/docker/overlay2/*/merged /var/run/docker/netns/* 2>/dev/null || true"),
-            *(_empty(folder) for folder in emptied),
+            *(_empty_folder_command(folder) for folder in emptied),
             sh("rmdir /opt/containerd 2>/dev/null || true"),
-            _UNDO_NETWORK,
+            _REMOVE_DOCKER_NETWORKING,
         ]
     return [lines(*script)]
 
 
-def _empty(folder: str) -> Script:
+def _empty_folder_command(folder: str) -> Script:
     """Empty one of the engine's directories. Fail before deleting anything if a file system is mounted below it."""
     return sh(
         """left=$(findmnt -rn -o TARGET | awk -v below=@{below} 'index($0, below) == 1')
@@ -126,7 +126,7 @@ def _remove_packages(change: Change, installation: Installation) -> list[Script]
 
 
 #: In plan order. The layout is removed late, so that a repeated run can still find its disk.
-COMMANDS: Mapping[Action, Callable[[Change, Installation], list[Script]]] = {
+REMOVAL_COMMANDS: Mapping[Action, Callable[[Change, Installation], list[Script]]] = {
     Action.LEAVE_SWARM: _leave_swarm,
     Action.REMOVE_CONTAINERS: _remove_containers,
     Action.REMOVE_VOLUMES: _remove_volumes,

@@ -12,10 +12,10 @@ from swarmbook.components.host.disk_probe import Disk
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.health import OriginalEngineState
-from swarmbook.phases.destroy.probe import ENGINE_DATA_DIRS, RECORD, Installation
+from swarmbook.phases.destroy.probe import ENGINE_DATA_DIRS, STATE_FOLDER, Installation
 
 
-def refuse_mounted(host: str, installation: Installation) -> None:
+def refuse_nested_mounts(host: str, installation: Installation) -> None:
     """Refuse to empty the engine's directories while a file system is mounted below them and would be emptied too."""
     if installation.mounts and _state_to_restore(installation).ours:
         raise WorldError(
@@ -28,10 +28,7 @@ def refuse_mounted(host: str, installation: Installation) -> None:
 
 
 def refuse_foreign_mount(host: str, disk: Disk) -> None:
-    """Refuse to remove a disk layout while another file system is mounted in its place.
-
-    That file system must be unmounted first.
-    """
+    """Refuse to remove a disk layout while another file system is mounted in its place."""
     if disk.foreign_mount:
         raise WorldError(
             f"another file system is mounted at {MOUNT_POINT} on {host}; nothing was removed",
@@ -46,7 +43,7 @@ def refuse_foreign_mount(host: str, disk: Disk) -> None:
 def refuse_stopped_engine(host: str, installation: Installation) -> None:
     """Refuse to continue if a stopped engine also holds the owner's objects, because swarmbook's cannot be listed."""
     # If only the record is left, an earlier run has already removed swarmbook's objects and restored the engine.
-    if installation.engine_running or set(installation.files) <= {RECORD} or _state_to_restore(installation).ours:
+    if installation.engine_running or set(installation.files) <= {STATE_FOLDER} or _state_to_restore(installation).ours:
         return
     raise WorldError(
         f"Docker is not running on {host}, so the objects that swarmbook created cannot be listed; nothing was removed",
@@ -71,7 +68,7 @@ def _state_to_restore(installation: Installation) -> OriginalEngineState:
 
 def reason_to_keep_engine(installation: Installation) -> str:
     """Return the reason why a node's engine stays installed, or an empty string."""
-    if not set(installation.files) - {RECORD} and installation.engine_before is None:
+    if not set(installation.files) - {STATE_FOLDER} and installation.engine_before is None:
         return "" if not installation.user_objects else "because it contains other objects"
     if _state_to_restore(installation) is OriginalEngineState.ABSENT:
         return ""

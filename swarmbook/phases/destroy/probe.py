@@ -29,10 +29,8 @@ class Installation:
         volumes: The volumes that have the cluster's label, and those of swarmbook's stacks.
         images: The tags of the images that swarmbook sent.
         data: The member's data folder, if it exists and has swarmbook's marker.
-        files: swarmbook's files and folders.
         engine_before: The engine's state before swarmbook configured it; None if there is no record.
         disk: The second disk, if it has a swarmbook layout that is to be removed.
-        layers: The layers on that disk.
         user_objects: The owner's containers, volumes and images in the engine.
         running: Whether one of the owner's containers is running.
         mounts: File systems below the engine's directories that the engine did not mount.
@@ -41,7 +39,6 @@ class Installation:
         packages: The packages to remove, of those that swarmbook installed.
         keep_config_of: The packages whose configuration files are kept.
         retained_packages: The packages that stay installed, each with the reason.
-        repository_files: The package manager's files to remove.
         family: The OS family; empty if no packages are to be removed.
         other_cluster: The name of a different cluster that the node belongs to. Nothing is removed from such a node.
     """
@@ -71,30 +68,27 @@ class Installation:
 
 
 #: Removed last, because the engine's original state is needed until everything else is gone.
-RECORD = "/etc/swarmbook"
+STATE_FOLDER = "/etc/swarmbook"
 #: The states of an engine that is stopped or in no swarm. An engine that is locked or has an expired certificate is
 #: still in a swarm.
 _NOT_IN_SWARM = (SwarmState.INACTIVE, SwarmState.NONE)
-ENGINE_FILES = ("/etc/docker/swarmbook", DROP_IN, RECORD)
+ENGINE_FILES = ("/etc/docker/swarmbook", DROP_IN, STATE_FOLDER)
 #: The data directories of the engine and containerd. They are emptied if they hold only swarmbook's objects.
 ENGINE_DATA_DIRS = (MOUNT_POINT, "/var/lib/containerd", "/opt/containerd")
 
 
 #: The mounts that the engine itself creates below its directories.
-_OWN_MOUNTS = re.compile(
+_ENGINE_MOUNTS = re.compile(
     r"/(overlay2|rootfs/overlayfs)/[^/]+(/merged)?|/containers/[^/]+/(mounts/.+|shm)|/btrfs(/.+)?|/io\.containerd\..+"
 )
 #: Separates a name from its labels in a listing. Names cannot contain a slash.
-_SEPARATOR = "/"
+_LABEL_SEPARATOR = "/"
 
 
 def installation_probe(cluster: str, data: str, stacks: Sequence[str] = ()) -> Probe[Installation]:
     """Build a probe that lists swarmbook's objects on a node, and the owner's objects in its engine.
 
-    Args:
-        cluster: The cluster's name.
-        data: The members' data folder; empty if there is none.
-        stacks: The names of swarmbook's stacks.
+    ``data`` is the members' data folder, or empty if there is none. ``stacks`` names swarmbook's stacks.
     """
     # The script fails if a running engine does not respond, so that a failed listing is not mistaken for an empty one.
     # The contents of a stopped engine are read from the disk.
@@ -156,11 +150,11 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
 
         running = foreign and any(facts["up"])
         for line in filter(None, facts["containers"]):
-            found, state, label, service = line.split(_SEPARATOR, 3)
+            found, state, label, service = line.split(_LABEL_SEPARATOR, 3)
             is_ours = classify("container", found, label == cluster or (our_swarm and bool(service)))
             running = running or (state == "running" and not is_ours)
         for line in filter(None, facts["volumes"]):
-            found, label, stack = line.split(_SEPARATOR, 2)
+            found, label, stack = line.split(_LABEL_SEPARATOR, 2)
             classify("volume", found, label == cluster or (our_swarm and stack in stacks))
         for tag in filter(None, facts["images"]):
             classify("image", tag, tag.startswith((PREFIX, "swarmbook/")))  # the second prefix is from earlier versions
@@ -191,4 +185,4 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
 def _is_foreign_mount(mount: str) -> bool:
     """Tell whether a mount is below one of the engine's directories, and was not created by the engine."""
     folder = next((folder for folder in ENGINE_DATA_DIRS if mount.startswith(f"{folder}/")), None)
-    return folder is not None and not _OWN_MOUNTS.fullmatch(mount.removeprefix(folder))
+    return folder is not None and not _ENGINE_MOUNTS.fullmatch(mount.removeprefix(folder))

@@ -21,12 +21,12 @@ from swarmbook.components.host.readiness import run_package_command
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.phases.destroy.commands import COMMANDS
+from swarmbook.phases.destroy.commands import REMOVAL_COMMANDS
 from swarmbook.phases.destroy.plan import (
     plan_destroy,
     reason_to_keep_engine,
     refuse_foreign_mount,
-    refuse_mounted,
+    refuse_nested_mounts,
     refuse_stopped_engine,
 )
 from swarmbook.phases.destroy.probe import Installation, installation_probe
@@ -36,7 +36,7 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, names
 
 
-def _observe(book: Book) -> dict[str, Installation]:
+def _observe_installations(book: Book) -> dict[str, Installation]:
     if not book.cluster.exists():
         return {}
     params = book.params
@@ -52,7 +52,7 @@ def _observe(book: Book) -> dict[str, Installation]:
         if installation.other_cluster:
             return installation
         refuse_stopped_engine(host.name, installation)
-        refuse_mounted(host.name, installation)
+        refuse_nested_mounts(host.name, installation)
         return _with_packages(book, host, _with_disk(book, host, installation))
 
     return book.fleet.each(observe_host)
@@ -98,7 +98,7 @@ def _with_packages(book: Book, host: Host, installation: Installation) -> Instal
     )
 
 
-def _tasks(*flags: str) -> Probe[tuple[str, ...]]:
+def _task_containers_probe(*flags: str) -> Probe[tuple[str, ...]]:
     # Fail if the engine does not respond, because the tasks may still exist.
     script = sh(
         """tasks=$(docker ps @{flags} --filter label=com.docker.swarm.service.name --format '{{.Names}}') || exit 1
@@ -109,7 +109,7 @@ echo "$tasks" | as tasks""",
 
 
 #: The containers of the swarm's services on a node: the running ones, and all of them.
-_RUNNING_TASKS, _ALL_TASKS = _tasks(), _tasks("--all")
+_RUNNING_TASKS, _ALL_TASKS = _task_containers_probe(), _task_containers_probe("--all")
 #: Minimum timeout in seconds. It exceeds a member's stop grace period of 180 s, after which the engine kills the task.
 _STOP_TIMEOUT_S = 200
 
@@ -139,7 +139,7 @@ class Destroy(Step[Mapping[str, Installation], None]):
     asks_nodes = False
 
     def observe(self, book: Book) -> Mapping[str, Installation]:
-        return _observe(book)
+        return _observe_installations(book)
 
     def want(self, book: Book, seen: Mapping[str, Installation]) -> None:
         return None
@@ -150,7 +150,7 @@ class Destroy(Step[Mapping[str, Installation], None]):
     def apply(self, book: Book, wanted: None, seen: Mapping[str, Installation], changes: list[Change]) -> None:
         hosts = by_host(changes)
         services = [service for change in hosts.pop("cluster", []) for service in change.names]
-        refuse_unknown([change for host_changes in hosts.values() for change in host_changes], COMMANDS)
+        refuse_unknown([change for host_changes in hosts.values() for change in host_changes], REMOVAL_COMMANDS)
         if services:
             manager = next(host for host, installation in seen.items() if installation.services)
             # Stop the services cleanly first, so that each member flushes its buffer pool. Leaving the swarm would kill
@@ -165,7 +165,7 @@ class Destroy(Step[Mapping[str, Installation], None]):
 
         def apply_to_host(host: Host) -> None:
             for change in hosts[host.name]:
-                for command in COMMANDS[change.action](change, seen[host.name]):
+                for command in REMOVAL_COMMANDS[change.action](change, seen[host.name]):
                     if change.action is Action.REMOVE_PACKAGES:
                         run_package_command(host, command, max(120, book.params.wait_timeout))
                     else:
@@ -202,5 +202,5 @@ destroy = Destroy()
 @look()
 def doomed(book: Book) -> Table:
     """List everything that notebook 90 would remove, without changing anything."""
-    changes = plan_destroy(_observe(book))
+    changes = plan_destroy(_observe_installations(book))
     return Table(["where", "will be removed"], [[change.host, sentence(change)] for change in changes])

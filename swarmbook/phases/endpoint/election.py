@@ -19,7 +19,7 @@ from swarmbook.params import Params
 #: Seconds that running members get to elect a new writer.
 _ELECTION_TIMEOUT_S = 20
 #: The election table, which has one row. Only one member's claim can succeed for each term.
-_TABLE = (
+_CREATE_ELECTION_TABLE = (
     "CREATE DATABASE IF NOT EXISTS swarmbook; CREATE TABLE IF NOT EXISTS swarmbook.writer (id TINYINT NOT NULL PRIMARY KEY, "
     "term BIGINT UNSIGNED NOT NULL, uuid CHAR(36) NOT NULL, name VARCHAR(128) NOT NULL, asked VARCHAR(128) NOT NULL DEFAULT '', "
     "why VARCHAR(128) NOT NULL DEFAULT '', since DATETIME(3) NOT NULL) ENGINE=InnoDB"
@@ -30,7 +30,7 @@ _INSERT_FIRST_WRITER = (
 )
 
 
-class Elect(Step[Mapping[str, AgentStatus], Params]):
+class ElectWriter(Step[Mapping[str, AgentStatus], Params]):
     """Start the writer election, which fences all members except the writer.
 
     Raises:
@@ -76,7 +76,7 @@ class Elect(Step[Mapping[str, AgentStatus], Params]):
             for change in todo.take(Action.ELECT):
                 member = change.name
                 node = next(node for node in seen if member_name(wanted, node) == member)
-                sql = f"{_TABLE}; {_INSERT_FIRST_WRITER.format(member=member)}"
+                sql = f"{_CREATE_ELECTION_TABLE}; {_INSERT_FIRST_WRITER.format(member=member)}"
                 book.fleet[node].run(sql_command(seen[node].container, sql))
         self._wait_until_settled(book, wanted.wait_timeout)
 
@@ -126,4 +126,4 @@ class Elect(Step[Mapping[str, AgentStatus], Params]):
         return seen or {node: AgentStatus("", reader=True) for node in params.members()}
 
 
-elect = Elect()
+elect = ElectWriter()

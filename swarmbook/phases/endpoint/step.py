@@ -103,7 +103,7 @@ def desired_endpoint(params: Params, cluster: str, image: str) -> DesiredStack:
     return DesiredStack(params, document, configs)
 
 
-class Deploy(StackStep[EndpointState, DesiredStack]):
+class DeployEndpoint(StackStep[EndpointState, DesiredStack]):
     """Start two HAProxy containers on every node, one for the writer and one for the readers.
 
     Raises:
@@ -163,7 +163,7 @@ class Deploy(StackStep[EndpointState, DesiredStack]):
         ]
 
 
-_HEALTH = ("starting", "healthy", "unhealthy")
+_HEALTH_STATUSES = ("starting", "healthy", "unhealthy")
 
 
 def _containers_probe(params: Params) -> Probe[tuple[Mapping[str, str], str]]:
@@ -186,10 +186,10 @@ elif [ @{port} != 0 ]; then { @!{holder}; } | as taken; fi""",
         for role in ROLES:
             if role in facts:
                 status = "".join(facts[role]).strip()
-                health[role] = status if status in _HEALTH else "unknown"
+                health[role] = status if status in _HEALTH_STATUSES else "unknown"
         return health, line("".join(facts.get("taken", ())))
 
     return Probe(lines(*parts), read)
 
 
-deploy = Deploy()
+deploy = DeployEndpoint()

@@ -32,7 +32,7 @@ class _Backend:
 
     member: str
     read_only: bool
-    tls: str
+    tls_version: str
 
 
 def resolve_names_probe(params: Params) -> Probe[Mapping[str, tuple[str, ...]]]:
@@ -63,7 +63,7 @@ def _identify_backend(cursor: Any) -> _Backend:
 def _fresh_agent_statuses(book: Book) -> Mapping[str, AgentStatus]:
     """Query the agents, and retry while a Synced member is not reported as a reader.
 
-    An agent whose last check is over a second old reports its member as no reader. This happens on busy machines.
+    An agent whose last check is over a second old does not report its member as a reader. This happens on busy machines.
     """
     agents: dict[str, AgentStatus] = {}
 
@@ -92,7 +92,7 @@ def prove(book: Book) -> CheckTable:
     names = book.fleet.each(lambda host: host.ask(resolve_names_probe(params)), book.ready())
     if follows := next((agent.follows for agent in agents.values() if agent.follows), ""):
         return _standby_checks(book, agents, names, follows)
-    writer, agents, results = _test_until_writer_matches(book)
+    writer, agents, results = _round_trip_to_elected_writer(book)
     rows = []
     count = len(names)
     for node, (writer_backend, reader_backend, row) in results.items():
@@ -113,7 +113,7 @@ def prove(book: Book) -> CheckTable:
                 _describe_reader(reader_backend, params, agents),
             ),
             equal(node, "a row of the writer's, read by the reader", "there", "there" if row else "not there"),
-            equal(node, "TLS, both names verified", "TLSv1.3, TLSv1.3", f"{writer_backend.tls}, {reader_backend.tls}"),
+            equal(node, "TLS, both names verified", "TLSv1.3, TLSv1.3", f"{writer_backend.tls_version}, {reader_backend.tls_version}"),
         ]  # fmt: skip
     for node, agent in agents.items():
         member = member_name(params, node)
@@ -125,13 +125,10 @@ def prove(book: Book) -> CheckTable:
     return CheckTable(rows)
 
 
-def _test_until_writer_matches(
+def _round_trip_to_elected_writer(
     book: Book,
 ) -> tuple[str, Mapping[str, AgentStatus], Mapping[str, tuple[_Backend, _Backend, bool]]]:
-    """Return the elected writer, the agents' status, and the members that the endpoint connects to.
-
-    Retries if the writer has just changed.
-    """
+    """Return the elected writer, the agents' statuses and the round trip's results. Retry if the writer has changed."""
     attempts: list[tuple[str, Mapping[str, AgentStatus], Mapping[str, tuple[_Backend, _Backend, bool]]]] = []
 
     def poll() -> tuple[bool, str]:
@@ -168,7 +165,7 @@ def _standby_checks(
                 node, f"{endpoint_name(params, 'reader')} leads to", "a member that is Synced",
                 _describe_reader(reader_backend, params, agents),
             ),
-            equal(node, "TLS, the name verified", "TLSv1.3", reader_backend.tls),
+            equal(node, "TLS, the name verified", "TLSv1.3", reader_backend.tls_version),
         ]  # fmt: skip
     for node, agent in agents.items():
         rows.append(equal(node, f"takes writes while it follows {follows}", "no", "no" if agent.read_only else "yes"))

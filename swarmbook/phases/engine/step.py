@@ -50,22 +50,21 @@ _RECORD = "/etc/swarmbook/engine-before"
 
 
 @dataclass(frozen=True)
-class Target:
+class DesiredEngine:
     """The desired configuration of one node's engine.
 
     Args:
-        node: The node.
         leaf: The API's certificate and key.
         settings: The text of daemon.json, including the settings that swarmbook does not manage.
         drop_in: The text of the systemd drop-in. None until an engine is installed, because it needs the start command.
-        commands: The commands that install the engine; empty if it is installed.
+        install_commands: Empty if the engine is already installed.
     """
 
     node: Node
     leaf: Leaf = field(repr=False)
     settings: str = ""
     drop_in: str | None = None
-    commands: tuple[Script, ...] = ()
+    install_commands: tuple[Script, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -73,19 +72,17 @@ class DesiredEngines:
     """The desired configuration of all engines.
 
     Args:
-        params: The parameters.
-        issuer: The PEM certificate of the CA generation that signs the engines' certificates.
-        trusted: The PEM bundle of all CA generations that the engines trust.
-        targets: The configuration of each node.
+        issuer_certificate: The PEM certificate of the CA generation that signs the engines' certificates.
+        ca_bundle: The PEM bundle of all CA generations that the engines trust.
     """
 
     params: Params
-    issuer: bytes
-    trusted: bytes
-    targets: Mapping[str, Target]
+    issuer_certificate: bytes
+    ca_bundle: bytes
+    targets: Mapping[str, DesiredEngine]
 
 
-class Configure(Step[Mapping[str, Engine], DesiredEngines]):
+class ConfigureEngines(Step[Mapping[str, Engine], DesiredEngines]):
     """Install the engine if it is missing, merge its settings, protect its API with mutual TLS, and start it."""
 
     name = "Docker Engine"
@@ -112,8 +109,8 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         return DesiredEngines(book.params, authority.certificate, authority.bundle, targets)
 
     @staticmethod
-    def _target(params: Params, node: Node, engine: Engine, leaf: Leaf) -> Target:
-        _refuse_swarm(node.name, engine)
+    def _target(params: Params, node: Node, engine: Engine, leaf: Leaf) -> DesiredEngine:
+        _refuse_foreign_swarm(node.name, engine)
         if engine.swarm is SwarmState.LOCKED:
             refuse_key_to_worker(params, node.name)
         require_supported_engine(node.name, engine.version)
@@ -121,18 +118,18 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         driver = driver_for(params.storage_driver, engine.driver, engine.settings)
         settings = settings_for(params, node, engine.nameservers, driver)
         release = engine.release or {"ID": "debian", "VERSION_CODENAME": "stable"}
-        return Target(
+        return DesiredEngine(
             node,
             leaf,
             merge_settings(node.name, engine.settings, settings, engine.options),
-            _drop_in(params, node, engine.start_line) if engine.start_line else None,
+            _drop_in_text(params, node, engine.start_line) if engine.start_line else None,
             () if engine.version else tuple(install_engine(node.name, release, params.docker_source)),
         )
 
     def plan(self, wanted: DesiredEngines, seen: Mapping[str, Engine]) -> list[Change]:
         changes = []
         for name, engine in seen.items():
-            host_changes = _plan(wanted, wanted.targets[name], engine)
+            host_changes = _plan_node(wanted, wanted.targets[name], engine)
             if engine.active and (host_changes or engine.unloaded_changes):
                 because = "" if host_changes else "an earlier run changed its settings, but stopped before the restart"
                 host_changes.append(Change(name, Action.RESTART, because=because))
@@ -145,7 +142,7 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
 
     def apply(self, book: Book, wanted: DesiredEngines, seen: Mapping[str, Engine], changes: list[Change]) -> None:
         hosts = by_host(changes)
-        refuse_unknown([change for host_changes in hosts.values() for change in host_changes], _APPLY)
+        refuse_unknown([change for host_changes in hosts.values() for change in host_changes], _ACTION_HANDLERS)
 
         def prepare(host: Host) -> None:
             # Record the original state before the first change, so that notebook 90 can undo an interrupted run.
@@ -156,7 +153,7 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
                     )
                 )
             for change in hosts[host.name]:
-                _APPLY[change.action](book, host, wanted, seen[host.name])
+                _ACTION_HANDLERS[change.action](book, host, wanted, seen[host.name])
 
         try:
             book.fleet.each(prepare, hosts)
@@ -216,10 +213,10 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
             )
 
 
-configure = Configure()
+configure = ConfigureEngines()
 
 
-def _refuse_swarm(name: str, engine: Engine) -> None:
+def _refuse_foreign_swarm(name: str, engine: Engine) -> None:
     """Refuse to configure an engine that is in its owner's swarm, even if the engine is stopped."""
     if engine.drop_in or (engine.swarm in (SwarmState.INACTIVE, SwarmState.NONE) and not engine.foreign_swarm):
         return
@@ -233,19 +230,19 @@ def _refuse_swarm(name: str, engine: Engine) -> None:
     )
 
 
-def _plan(desired: DesiredEngines, target: Target, engine: Engine) -> list[Change]:
+def _plan_node(desired: DesiredEngines, target: DesiredEngine, engine: Engine) -> list[Change]:
     name, params = target.node.name, desired.params
     changes = []
     if not engine.version:
         changes.append(Change(name, Action.INSTALL_ENGINE, (params.docker_source,)))
     names = api_names(target.node)
     key_and_ca_match = (engine.authority.encode(), engine.key) == (
-        desired.trusted,
+        desired.ca_bundle,
         hashlib.sha256(target.leaf.key).hexdigest(),
     )
     if engine.certificate.encode() != target.leaf.certificate or not key_and_ca_match:
         renew = timedelta(days=params.certificate_renew_days)
-        reason = reason_to_renew(engine.certificate.encode(), desired.issuer, names, KeyUsage.SERVER, renew)
+        reason = reason_to_renew(engine.certificate.encode(), desired.issuer_certificate, names, KeyUsage.SERVER, renew)
         why = reason or ("a new certificate was issued" if key_and_ca_match else "its key or CA does not match")
         because = why if engine.certificate else ""
         changes.append(Change(name, Action.CERTIFICATE, tuple(names), because=because))
@@ -261,7 +258,7 @@ def _plan(desired: DesiredEngines, target: Target, engine: Engine) -> list[Chang
     return changes
 
 
-def _drop_in(params: Params, node: Node, start_line: str) -> str:
+def _drop_in_text(params: Params, node: Node, start_line: str) -> str:
     port = params.docker_api_port
     return drop_in_for(start_line, Endpoint(api_address(node, port), port))
 
@@ -270,7 +267,7 @@ def _drop_in(params: Params, node: Node, start_line: str) -> str:
 
 
 def _install(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
-    for command in desired.targets[host.name].commands:
+    for command in desired.targets[host.name].install_commands:
         run_package_command(host, command, book.params.wait_timeout)
 
 
@@ -279,7 +276,7 @@ def _put_certificate(book: Book, host: Host, desired: DesiredEngines, engine: En
     put_all(
         host,
         {
-            f"{FOLDER}/ca.pem": (desired.trusted, 0o644),
+            f"{FOLDER}/ca.pem": (desired.ca_bundle, 0o644),
             f"{FOLDER}/key.pem": (leaf.key, 0o600),
             f"{FOLDER}/cert.pem": (leaf.certificate, 0o644),
         },
@@ -298,10 +295,7 @@ def _put_settings(book: Book, host: Host, desired: DesiredEngines, engine: Engin
 
 
 def _record_original_state(engine: Engine) -> Script:
-    """Record Docker's original state and save its settings.
-
-    Notebook 90 uses the record to decide what to undo, and restores the settings.
-    """
+    """Record Docker's original state and save its settings, so that notebook 90 can restore both."""
     was = OriginalEngineState.STOPPED if engine.version else OriginalEngineState.ABSENT
     return sh(
         """mkdir -p @{folder}
@@ -322,14 +316,14 @@ was=@{was}
     )
 
 
-def _listen(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _put_drop_in(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
     # The start command of a newly installed engine has not been probed yet.
     line = engine.start_line or host.ask(ENGINE).start_line
     host.run(save_settings())
-    host.put(DROP_IN, _drop_in(desired.params, host.node, line))
+    host.put(DROP_IN, _drop_in_text(desired.params, host.node, line))
 
 
-def _enable(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _enable_at_boot(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
     # This only creates a link for the next boot, so systemd does not need to reload.
     host.run(sh("systemctl enable -q --no-reload docker.service"))
 
@@ -346,12 +340,12 @@ def _defer_restart(book: Book, host: Host, desired: DesiredEngines, engine: Engi
     """Do nothing: restarts run one at a time, after every node has been prepared."""
 
 
-_APPLY: Mapping[Action, Callable[[Book, Host, DesiredEngines, Engine], None]] = {
+_ACTION_HANDLERS: Mapping[Action, Callable[[Book, Host, DesiredEngines, Engine], None]] = {
     Action.INSTALL_ENGINE: _install,
     Action.CERTIFICATE: _put_certificate,
     Action.SETTINGS: _put_settings,
-    Action.LISTEN: _listen,
-    Action.ENABLE: _enable,
+    Action.LISTEN: _put_drop_in,
+    Action.ENABLE: _enable_at_boot,
     Action.START: _start,
     Action.RESTART: _defer_restart,
     Action.UNLOCK: _unlock,

@@ -26,13 +26,13 @@ from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
 
-#: Seconds for the first attempt at a connection between two nodes. A dropped connection takes all of it.
+#: Timeout for the first attempt at a connection between two nodes. A blocked port always takes this long.
 _CONNECT_TIMEOUT_S = 2
-_NEW_RULES = f"{RULES}.new"
+_NEW_RULES_FILE = f"{RULES}.new"
 
 #: Loads the rules before the network is up and before any service listens. Restarting Debian's nftables.service flushes
 #: all tables, so this unit restarts with it.
-_UNIT = f"""[Unit]
+_SYSTEMD_UNIT = f"""[Unit]
 Description=swarmbook's wall: the cluster's ports are for its nodes
 DefaultDependencies=no
 After=nftables.service
@@ -54,7 +54,7 @@ WantedBy=sysinit.target
 #: Restores the last confirmed rules, or removes the table if there are none.
 _ROLLBACK = sh(
     "rm -f @{new}; nft delete table inet @{table}; [ ! -e @{rules} ] || nft -f @{rules}",
-    new=_NEW_RULES,
+    new=_NEW_RULES_FILE,
     table=TABLE,
     rules=RULES,
 )
@@ -70,11 +70,11 @@ def load_rules(host: Host, rules: str) -> None:
         CommandFailed: The kernel rejected the rules. Nothing was loaded.
     """
     host.run(sh("install -d -m 700 @{folder}", folder=FOLDER))
-    host.put(_NEW_RULES, rules, mode=0o600)
+    host.put(_NEW_RULES_FILE, rules, mode=0o600)
     host.run(
         lines(
             sh("set -e"),
-            sh("nft -c -f @{new}", new=_NEW_RULES),
+            sh("nft -c -f @{new}", new=_NEW_RULES_FILE),
             sh(
                 """if systemctl is-active -q @{timer}; then systemctl start @{service} || true; systemctl stop @{timer}; fi
 systemctl reset-failed @{timer} @{service} 2>/dev/null || true""",
@@ -87,7 +87,7 @@ systemctl reset-failed @{timer} @{service} 2>/dev/null || true""",
                 seconds=int(host.timeout_s),
                 fall=_ROLLBACK,
             ),
-            sh("nft -f @{new}", new=_NEW_RULES),
+            sh("nft -f @{new}", new=_NEW_RULES_FILE),
         )
     )
 
@@ -100,7 +100,7 @@ def roll_back(host: Host) -> None:
                 "if systemctl is-active -q @{timer}; then systemctl start @{service} || true; systemctl stop @{timer}; fi; rm -f @{new}",
                 timer=f"{UNDO}.timer",
                 service=f"{UNDO}.service",
-                new=_NEW_RULES,
+                new=_NEW_RULES_FILE,
             ),
             timeout_s=10,
         )
@@ -114,7 +114,7 @@ def confirm_all(book: Book, names: Sequence[str]) -> None:
     """
 
     def confirm(host: Host) -> None:
-        host.put(UNIT_FILE, _UNIT)
+        host.put(UNIT_FILE, _SYSTEMD_UNIT)
         if not host.run(sh("systemctl is-active -q @{timer}", timer=f"{UNDO}.timer"), check=False).ok:
             raise _rolled_back_error(
                 host.name,
@@ -129,7 +129,7 @@ def confirm_all(book: Book, names: Sequence[str]) -> None:
                     timer=f"{UNDO}.timer",
                     seconds=int(host.timeout_s),
                 ),
-                sh("mv -f @{new} @{rules}", new=_NEW_RULES, rules=RULES),
+                sh("mv -f @{new} @{rules}", new=_NEW_RULES_FILE, rules=RULES),
                 sh("@!{listed} > @{loaded}", listed=TABLE_HASH, loaded=LOADED),
                 sh("systemctl daemon-reload && systemctl enable -q @{unit}", unit=UNIT),
                 sh("systemctl restart @{unit}", unit=UNIT),

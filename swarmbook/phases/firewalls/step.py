@@ -33,8 +33,6 @@ class DesiredFirewalls:
     """The desired state of the nodes' firewalls.
 
     Args:
-        enabled: Whether the firewall is enabled.
-        ports: The cluster's ports.
         clients: The networks that may connect to each client port, by port number.
         rules: The nftables rules of each node.
         host_rules: The rules that each node's own firewall needs.
@@ -112,7 +110,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
                     changes.append(Change(host, Action.REMOVE_WALL, (TABLE, *FILES)))
                 continue
             _require_nftables(host, firewall)
-            if why := _difference(wanted.rules[host], firewall):
+            if why := _describe_drift(wanted.rules[host], firewall):
                 because = "" if not firewall.installed else why
                 changes.append(Change(host, Action.WALL, wanted.port_rules(), because=because))
             required = wanted.host_rules.get(host, ())
@@ -151,7 +149,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
             ]
         rows = []
         for host, firewall in seen.items():
-            why = _difference(wanted.rules[host], firewall)
+            why = _describe_drift(wanted.rules[host], firewall)
             rows.append(
                 Check(host, "wall", "loaded, unchanged, and at boot", why or "loaded, unchanged, and at boot", not why)
             )
@@ -206,7 +204,7 @@ def _require_nftables(host: str, firewall: FirewallState) -> None:
         )
 
 
-def _difference(rules: str, firewall: FirewallState) -> str:
+def _describe_drift(rules: str, firewall: FirewallState) -> str:
     """Describe how a firewall differs from the desired rules, or return an empty string."""
     if not firewall.loaded:
         return "not loaded"

@@ -31,29 +31,25 @@ from swarmbook.state.pki import KeyUsage, Purpose
 
 #: Earlier versions created a network login for root.
 _RETIRED_ACCOUNTS = ("root",)
-_FILE = "/run/swarmbook-logins.sql"
+_SQL_FILE = "/run/swarmbook-logins.sql"
 #: The changes that take access away from the user that they name. An open session would keep that access.
-_RESTRICTING = (Action.REMOVE_LOGIN, Action.RESET_GRANTS, Action.REVOKE, Action.LOCK_LOGIN, Action.DROP_USER)
+_RESTRICTING_ACTIONS = (Action.REMOVE_LOGIN, Action.RESET_GRANTS, Action.REVOKE, Action.LOCK_LOGIN, Action.DROP_USER)
 
 
 @dataclass(frozen=True)
 class DesiredAccounts:
-    """The accounts that should exist.
+    """The accounts that should exist, and the databases, users and grants that the parameters declare.
 
-    Args:
-        logins: The accounts, by name.
-        admins: The prefix of administrators' certificate subjects.
-        issued: The name of a newly issued administrator certificate, or empty if it is unchanged.
-        declared: The databases, users and grants from the parameters.
+    ``new_admin_certificate`` names the administrator's certificate if it was just issued, and is otherwise empty.
     """
 
     logins: Mapping[str, Login] = field(repr=False)
-    admins: str
-    issued: str = ""
+    admin_subject_prefix: str
+    new_admin_certificate: str = ""
     declared: Declared = field(default_factory=Declared)
 
 
-class Accounts(Step[Logins, DesiredAccounts]):
+class SetUpAccounts(Step[Logins, DesiredAccounts]):
     """Set up the database accounts.
 
     Creates the declared databases, users and grants, sets up the certificates of swarmbook and the administrator, and
@@ -71,7 +67,7 @@ class Accounts(Step[Logins, DesiredAccounts]):
         return 1
 
     def observe(self, book: Book) -> Logins:
-        names = [*_names(book.params), *_RETIRED_ACCOUNTS]
+        names = [*_account_names(book.params), *_RETIRED_ACCOUNTS]
         for node in book.ready(book.params.members()):
             host, service = book.fleet[node], service_name(book.params, node)
             logins = host.ask(logins_of(service, names, _admin_subject_prefix(book.params)))
@@ -107,8 +103,8 @@ class Accounts(Step[Logins, DesiredAccounts]):
             for name, login in wanted.logins.items()
             if seen.by_name.get(name) != login
         ]
-        if wanted.issued:  # generated files are saved only if the plan has a change
-            changes.append(Change("here", Action.ISSUE, (wanted.issued,)))
+        if wanted.new_admin_certificate:  # generated files are saved only if the plan has a change
+            changes.append(Change("here", Action.ISSUE, (wanted.new_admin_certificate,)))
         changes += plan_declared(wanted.declared, seen.catalog, seen.by_name)
         return changes + [Change("cluster", Action.REMOVE_LOGIN, (name,)) for name in _obsolete_accounts(wanted, seen)]
 
@@ -121,10 +117,10 @@ class Accounts(Step[Logins, DesiredAccounts]):
         if not (to_set or to_drop or declared):
             return
         host = book.fleet[seen.node]
-        host.put(_FILE, account_statements(to_set, to_drop) + declared, mode=0o600)
-        host.run(run_sql_file_command(seen.container, _FILE))
-        if users := sorted({change.user for change in changes if change.action in _RESTRICTING}):
-            _end_sessions(book, users)
+        host.put(_SQL_FILE, account_statements(to_set, to_drop) + declared, mode=0o600)
+        host.run(run_sql_file_command(seen.container, _SQL_FILE))
+        if users := sorted({change.user for change in changes if change.action in _RESTRICTING_ACTIONS}):
+            _kill_sessions(book, users)
 
     def verify(self, wanted: DesiredAccounts, seen: Logins) -> list[Check]:
         rows = [*_login_checks(wanted.logins, seen), *declared_checks(wanted.declared, seen.catalog)]
@@ -135,16 +131,16 @@ class Accounts(Step[Logins, DesiredAccounts]):
         return seen or Logins("", {})
 
 
-accounts = Accounts()
+accounts = SetUpAccounts()
 
 
-def _end_sessions(book: Book, users: Sequence[str]) -> None:
+def _kill_sessions(book: Book, users: Sequence[str]) -> None:
     """Kill the users' sessions on every member, after that member has applied the changes to their accounts."""
     # The removed account is root@'%'. Keep the sessions of the local root account, which swarmbook uses.
     kills = "".join(f"KILL USER '{user}';" for user in users if user != "root")
     sql = f"SET SESSION wsrep_sync_wait = 1; SELECT COUNT(*) FROM mysql.wsrep_cluster; {kills}"  # noqa: S608 - validated
 
-    def end(host: Host) -> None:
+    def kill_on_member(host: Host) -> None:
         # A member that is not Synced may reject the wait. Its sessions are killed all the same.
         script = sh(
             "for c in $(@!{running} -q); do echo @{sql} | docker exec -i $c mariadb --force; done",
@@ -153,10 +149,10 @@ def _end_sessions(book: Book, users: Sequence[str]) -> None:
         )
         host.run(script, check=False)
 
-    book.fleet.each(end, book.ready(book.params.members()))
+    book.fleet.each(kill_on_member, book.ready(book.params.members()))
 
 
-def drift(book: Book) -> list[Check]:
+def account_drift_checks(book: Book) -> list[Check]:
     """Compare the declared databases, users and grants with the server's, without generating a password."""
     seen = accounts.observe(book)
     with book.cluster.read_only():
@@ -185,9 +181,10 @@ def _obsolete_accounts(wanted: DesiredAccounts, seen: Logins) -> list[str]:
     return [
         name
         for name, login in seen.by_name.items()
-        if name not in wanted.logins and (name in _RETIRED_ACCOUNTS or login.subject.startswith(wanted.admins))
+        if name not in wanted.logins
+        and (name in _RETIRED_ACCOUNTS or login.subject.startswith(wanted.admin_subject_prefix))
     ]
 
 
-def _names(params: Params) -> list[str]:
+def _account_names(params: Params) -> list[str]:
     return list(filter(None, (VERIFIER, *users_of(params), params.mariadb_admin)))

@@ -22,7 +22,7 @@ from swarmbook.components.galera.wait_synced import SyncWait, ask_members
 from swarmbook.components.monitoring.silences import planned_restart
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
-from swarmbook.phases.galera.plan import REUNION_S
+from swarmbook.phases.galera.plan import RESUME_TIMEOUT_S
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 
@@ -42,7 +42,7 @@ class MemberOperations:
         command = create_folder_command(self._params, f"{stack.CLUSTER_LABEL}={self._desired.cluster}")
         self._book.fleet.each(lambda host: host.run(command), folders)
 
-    def set_aside(self, name: str, folder: str) -> None:
+    def move_failed_bootstrap_aside(self, name: str, folder: str) -> None:
         """Move an unfinished bootstrap aside, together with the log of its failure."""
         self._remove_services([name])
         self._book.fleet[name].run(
@@ -91,7 +91,7 @@ class MemberOperations:
         self._book.samples.append((time.time(), first, "not running"))
         self._book.samples += [(time.time(), name, "starting") for name in others]
         try:
-            self.wait([first, *others], founder=first)
+            self.wait_until_synced([first, *others], founder=first)
         except SwarmbookError:
             save_log(self._book, first)
             # A restart would only fill the log, because the marker is consumed. The data is kept, and the next run
@@ -103,7 +103,7 @@ class MemberOperations:
     def bootstrap_restored(self, name: str) -> None:
         """Bootstrap the cluster from the data that a restore installed on a node.
 
-        The member gets the same order as in a recovery. It is valid only for this position and for ``wait_timeout``.
+        The member gets a ``recover`` file, as in a recovery. It is valid only at this position, for ``wait_timeout``.
         """
         folder, host = data_folder(self._params), self._book.fleet[name]
         forget_positions(self._book.cluster, self._params.mariadb_cluster_name)
@@ -117,7 +117,7 @@ class MemberOperations:
         host.run(write_order)
         try:
             self._deploy([name])
-            self.wait([name], founder=name)
+            self.wait_until_synced([name], founder=name)
         except SwarmbookError:
             save_log(self._book, name)
             self._remove_services([name])
@@ -168,7 +168,7 @@ class MemberOperations:
         while names:
             wave, names = names[: max(donors, 1)], names[max(donors, 1) :]
             self._deploy(wave)
-            self.wait(wave)
+            self.wait_until_synced(wave)
             donors += len(wave)
 
     def update(self, names: Iterable[str]) -> None:
@@ -182,17 +182,16 @@ class MemberOperations:
             with planned_restart(self._book):
                 self._deploy([name])
                 try:
-                    self.wait([name], updating=True)
+                    self.wait_until_synced([name], updating=True)
                 except WorldError as error:
                     if not isinstance(error, WaitTimeout):  # a slow member may be receiving an SST
                         self._roll_back(name, error)
                     raise
 
     def _roll_back(self, name: str, error: WorldError) -> None:
-        """Roll back a member that fails to start, unless a later MariaDB series may have opened its data.
+        """Roll back a member that fails to start, and raise an error that describes the original failure.
 
-        Raises:
-            WorldError: The rollback succeeded. The error describes the original failure.
+        Does nothing if a later MariaDB series may have opened the member's data.
         """
         before = self._observed.members[name].wsrep
         if before is None or before.series != self._params.mariadb_version:
@@ -205,7 +204,7 @@ class MemberOperations:
                 "docker service rollback --detach @{service} >/dev/null", service=service_name(self._params, name)
             )
             self._book.fleet[self._manager].run(rollback)
-            self.wait([name], updating=True)
+            self.wait_until_synced([name], updating=True)
         except SwarmbookError:
             return  # the original startup error is more useful
         raise WorldError(
@@ -218,10 +217,7 @@ class MemberOperations:
         ) from None
 
     def _wait_until_others_stable(self, name: str) -> None:
-        """Wait until the other members can serve without a member that is about to stop.
-
-        Stopping it is unsafe while another member is lagging.
-        """
+        """Wait until no other member is lagging, so that the member on ``name`` can stop safely."""
         others = [node for node, member in self._observed.members.items() if node != name and member.spec]
         wait_for(
             f"the other members are Synced and free of flow control, so that the member on {name} can restart",
@@ -233,7 +229,7 @@ class MemberOperations:
             first_s=0.2,
         )
 
-    def wait(self, names: list[str], *, founder: str = "", updating: bool = False) -> None:
+    def wait_until_synced(self, names: list[str], *, founder: str = "", updating: bool = False) -> None:
         """Wait until the members on these nodes are Synced. See :class:`SyncWait`."""
         if names:
             observed = self._observed.members
@@ -248,13 +244,13 @@ class MemberOperations:
         """
         members: dict[str, Member] = {}
 
-        def serving() -> tuple[bool, str]:
+        def any_member_serves() -> tuple[bool, str]:
             members.update(ask_members(self._book, self._params, self._observed.members))
             return any(member.synced for member in members.values()), ""
 
         try:
-            timeout_s = min(within_s, REUNION_S, self._params.wait_timeout)
-            wait_for("a member is serving again", serving, timeout_s=timeout_s, first_s=0.2)
+            timeout_s = min(within_s, RESUME_TIMEOUT_S, self._params.wait_timeout)
+            wait_for("a member is serving again", any_member_serves, timeout_s=timeout_s, first_s=0.2)
         except WaitTimeout:
             raise no_serving_member_error(members) from None
 

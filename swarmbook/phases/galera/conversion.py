@@ -20,7 +20,7 @@ _MAX_NAME_LENGTH = 64 - len(KEPT)
 # ALTER TABLE would convert each member's own rows, which differ. So one member's rows are copied into a new table.
 # The table has no name during the copy, so that the application gets an error instead of losing a write.
 # An interrupted conversion continues at the copy. A failed copy gives the original its name back.
-_CONVERT = f"""SET NAMES utf8mb4, sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00',
+_CONVERT_SQL = f"""SET NAMES utf8mb4, sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00',
   max_statement_time = 0, group_concat_max_len = 1048576//
 SET @db = _utf8mb4 x'{{database}}', @name = _utf8mb4 x'{{table}}'//
 SET @table = CONCAT('`', REPLACE(@db, '`', '``'), '`.`', REPLACE(@name, '`', '``'))//
@@ -60,7 +60,7 @@ class Unconverted:
     node: str = ""
 
 
-def _highest_counter(book: Book, table: Table) -> int:
+def _highest_auto_increment(book: Book, table: Table) -> int:
     """Return the table's highest AUTO_INCREMENT counter on any member, because each member has issued its own IDs."""
     names = ", ".join(f"_utf8mb4 x'{name.encode().hex()}'" for name in (table.table, table.table + KEPT))
     query = (
@@ -77,14 +77,14 @@ def _highest_counter(book: Book, table: Table) -> int:
 def _convert_command(service: str, table: Table, counter: int) -> Script:
     return sh(
         "printf '%s' @{statements} | docker exec -i $(@!{running} -q | head -n 1) mariadb --database=mysql --delimiter=//",
-        statements=_CONVERT.format(
+        statements=_CONVERT_SQL.format(
             database=table.database.encode().hex(), table=table.table.encode().hex(), counter=counter
         ),
         running=docker_ps_command(service),
     )
 
 
-class Convert(Step[Unconverted, Params]):
+class ConvertTables(Step[Unconverted, Params]):
     """Convert MyISAM and Aria tables to InnoDB if ``mariadb_convert_tables`` is set.
 
     Each new table holds the writer's rows.
@@ -136,7 +136,9 @@ class Convert(Step[Unconverted, Params]):
         with Todo(changes) as todo:
             for change in todo.take(Action.CONVERT_TABLE):
                 table = seen.tables[change.table]
-                script = _convert_command(service_name(wanted, change.host), table, _highest_counter(book, table))
+                script = _convert_command(
+                    service_name(wanted, change.host), table, _highest_auto_increment(book, table)
+                )
                 book.fleet[change.host].run(script, timeout_s=wanted.verify_timeout)
 
     def verify(self, wanted: Params, seen: Unconverted) -> list[Check]:
@@ -147,4 +149,4 @@ class Convert(Step[Unconverted, Params]):
         return seen or Unconverted({})
 
 
-convert = Convert()
+convert = ConvertTables()

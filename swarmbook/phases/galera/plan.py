@@ -17,7 +17,7 @@ from swarmbook.model.change import Action, Change
 from swarmbook.params import Params
 
 #: Seconds that running members with data get to form a primary component again, such as after a node returns.
-REUNION_S = 60
+RESUME_TIMEOUT_S = 60
 
 
 def token_name(cluster: str) -> str:
@@ -26,10 +26,7 @@ def token_name(cluster: str) -> str:
 
 
 def retired_secrets(cluster: str) -> list[str]:
-    """List the names of the secrets that earlier versions gave to the members.
-
-    These secrets hold passwords, which now stay with the operator.
-    """
+    """List the password secrets that earlier versions gave to the members. Passwords now stay with the operator."""
     return [f"{cluster}-root-password", f"{cluster}-password"]
 
 
@@ -127,20 +124,20 @@ def _refuse_downgrade(params: Params, members: Mapping[str, Member]) -> None:
     later = {
         name: member.wsrep.series
         for name, member in members.items()
-        if member.wsrep and _series_key(member.wsrep.series) > _series_key(params.mariadb_version)
+        if member.wsrep and _series_sort_key(member.wsrep.series) > _series_sort_key(params.mariadb_version)
     }
     if later:
         raise UsageError(
             f"MariaDB {params.mariadb_version} cannot use data written by a later version; no member was changed",
             where=", ".join(later),
-            wanted=f"mariadb_version: '{max(later.values(), key=_series_key)}'",
+            wanted=f"mariadb_version: '{max(later.values(), key=_series_sort_key)}'",
             seen=f"mariadb_version: '{params.mariadb_version}'",
             next="restore the previous mariadb_version; to downgrade, export the data with mariadb-dump and import it into a new cluster",
             code=Code.NO_DOWNGRADE,
         )
 
 
-def _series_key(series: str) -> tuple[int, ...]:
+def _series_sort_key(series: str) -> tuple[int, ...]:
     return tuple(int(part) for part in series.split(".") if part.isdecimal())
 
 
@@ -170,6 +167,6 @@ def _plan_startup(first: str, members: Mapping[str, Member], folder: tuple[str, 
         some_run = any(member.running for member in with_data)
         if len(with_data) > 1 and some_run and all(member.spec for member in with_data):
             # The members resume by themselves once all of them have reported.
-            return [Change("cluster", Action.REUNITE, (str(REUNION_S),))]
+            return [Change("cluster", Action.REUNITE, (str(RESUME_TIMEOUT_S),))]
         raise no_serving_member_error(members)
     return [Change(first, Action.BOOTSTRAP)]

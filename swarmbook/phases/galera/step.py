@@ -83,7 +83,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
             {name: members[name] for name in probes},
             client.secrets(),
             client.configs(),
-            _has_token(book),
+            _has_current_token(book),
             tuple(sorted(set(specs) - {*params.members(), *params.without})),
             tuple(sorted(set(specs) & set(params.without))),
             bool(load_positions(book.cluster, params.mariadb_cluster_name)),
@@ -120,7 +120,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
                 operations.remove_markers(change.host, change.path)
             operations.write_member_lists({c.host: (c.path, *c.names) for c in todo.take(Action.LIST_MEMBERS)})
             for change in todo.take(Action.SET_ASIDE):
-                operations.set_aside(change.host, change.path)
+                operations.move_failed_bootstrap_aside(change.host, change.path)
             joining = [c.host for c in todo.take(Action.JOIN_CLUSTER)]
             # With init scripts, the others join afterwards by state transfer, because the scripts may run for hours.
             awaited = [c.host for c in todo.take(Action.AWAIT_MEMBER)]
@@ -130,17 +130,19 @@ class Bootstrap(Step[Galera, GaleraStack]):
             for change in todo.take(Action.FOUND_RESTORED):
                 operations.bootstrap_restored(change.host)
             for change in todo.take(Action.AWAIT_FIRST):
-                operations.wait([change.host], founder="" if seen.members[change.host].bootstrapped else change.host)
+                operations.wait_until_synced(
+                    [change.host], founder="" if seen.members[change.host].bootstrapped else change.host
+                )
             for change in todo.take(Action.REUNITE):
                 operations.wait_for_resume(change.seconds)
             if not together:
                 operations.join(joining)
-                operations.wait(awaited)
+                operations.wait_until_synced(awaited)
             operations.update([c.host for c in todo.take(Action.UPDATE_MEMBER)])
             for change in todo.take(Action.REMOVE_SECRETS):
                 stack.remove_secrets(book, require_swarm(book), change.names)
             if new_token:  # no member uses the old token any more
-                delete_replaced_tokens(book, api(book, wanted.params.nodes[0]), [_token(book)])
+                delete_replaced_tokens(book, api(book, wanted.params.nodes[0]), [_consul_token(book)])
         with book.asking():
             return self._observe(book, operations.synced)  # reuse the states of the members that were just awaited
 
@@ -152,7 +154,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
         stack.create_secrets(book, manager, todo.take(Action.SECRET), wanted.secrets, labels)
         stack.create_configs(book, manager, todo.take(Action.CONFIG), wanted.settings, labels)
         for change in todo.take(Action.TOKEN):
-            token = _token(book)
+            token = _consul_token(book)
             assert change.name == token.name
             write_token(book, api(book, wanted.params.nodes[0]), token)
 
@@ -213,7 +215,7 @@ def _network_exists_probe(network: str) -> Probe[bool]:
     )
 
 
-def _token(book: Book) -> Token:
+def _consul_token(book: Book) -> Token:
     """Return the token with which members register in Consul."""
     cluster = book.params.mariadb_cluster_name
     names = [cluster, *(endpoint_name(book.params, role) for role in ROLES)]
@@ -225,11 +227,11 @@ def _token(book: Book) -> Token:
     )
 
 
-def _has_token(book: Book) -> bool | None:
+def _has_current_token(book: Book) -> bool | None:
     """Tell whether Consul has the members' current token and no old one. Return None if Consul does not respond."""
     try:
         with book.cluster.read_only():  # observing must not generate a token
-            token, known = _token(book), list_tokens(book, book.ready()[0])
+            token, known = _consul_token(book), list_tokens(book, book.ready()[0])
     except WorldError:
         return None
     return token.fingerprint in known and not has_replaced_token(token, known)

@@ -27,14 +27,14 @@ from swarmbook.components.galera.tables import check_replicated, tables_of
 from swarmbook.components.swarm.connectivity import overlay_checks
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.deployed import Kind, parse_deployed_software
-from swarmbook.phases.galera.accounts import drift
+from swarmbook.phases.galera.accounts import account_drift_checks
 from swarmbook.render.drawing import Card, Part, topology
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line, number
 
 #: The walkthrough's three status variables, and those that show whether the member is usable.
-_STATUS = (
+_STATUS_VARIABLES = (
     "wsrep_local_state_comment",
     "wsrep_cluster_size",
     "wsrep_cluster_state_uuid",
@@ -44,7 +44,6 @@ _STATUS = (
     "wsrep_last_committed",
     "wsrep_provider_version",
 )
-_SCHEMA = VERIFY_SCHEMA
 #: Seconds that an agent may take to make a Synced member writable, even under load.
 _WRITABLE_TIMEOUT_S = 30
 
@@ -52,18 +51,18 @@ _WRITABLE_TIMEOUT_S = 30
 @dataclass(frozen=True)
 class _MemberReport:
     status: dict[str, str]
-    cipher: str
-    flush: str
-    plaintext: str
+    tls_version: str
+    flush_log_setting: str
+    plaintext_login: str
     version: str
     writable: bool
 
 
-def _members(book: Book) -> int:
+def _member_count(book: Book) -> int:
     return len(book.params.members())
 
 
-@look(hosts=_members)
+@look(hosts=_member_count)
 def state(book: Book) -> CheckTable:
     """Check every member's Galera state and TLS settings, compare the members' schemas, and report account drift.
 
@@ -72,12 +71,12 @@ def state(book: Book) -> CheckTable:
     members = book.params.members()
     network = overlay_checks(book, {name: docker_ps_command(service_name(book.params, name)) for name in members})
     if not all(row.ok for row in network):  # queries might hang, and their failures would hide the cause
-        return _with_advice(network)
+        return _table_with_next_commands(network)
 
     def query_member(host: Host) -> _MemberReport:
         address = address_of(book, host.name)
         with connect(book, host.name, at=address) as connection, connection.cursor() as cursor:
-            names = ", ".join(f"'{name}'" for name in (*_STATUS, "Ssl_version"))
+            names = ", ".join(f"'{name}'" for name in (*_STATUS_VARIABLES, "Ssl_version"))
             cursor.execute(f"SHOW STATUS WHERE Variable_name IN ({names})")
             status = {str(key): line(str(value)) for key, value in cursor.fetchall()}
             cursor.execute("SELECT @@innodb_flush_log_at_trx_commit, VERSION(), @@read_only")
@@ -114,11 +113,11 @@ def state(book: Book) -> CheckTable:
                 name,
                 "TLS, certificate verified",
                 "TLSv1.2 or newer",
-                report.cipher or "none",
-                report.cipher in ("TLSv1.2", "TLSv1.3"),
+                report.tls_version or "none",
+                report.tls_version in ("TLSv1.2", "TLSv1.3"),
             ),
-            equal(name, "a login without TLS", "refused", report.plaintext),
-            equal(name, "innodb_flush_log_at_trx_commit", 1, report.flush),
+            equal(name, "a login without TLS", "refused", report.plaintext_login),
+            equal(name, "innodb_flush_log_at_trx_commit", 1, report.flush_log_setting),
             Check(name, "versions, to know", "-", f"{versions[name]}, Galera {_galera_version(status)}", True),
         ]
     if all(row.ok for row in rows):
@@ -139,19 +138,19 @@ def state(book: Book) -> CheckTable:
         book.fleet.each(lambda host: host.ask(events_of(service_name(book.params, host.name))), writers)
     )
     if any(report.status["wsrep_ready"] == "ON" for report in reports.values()):
-        rows += drift(book)
+        rows += account_drift_checks(book)
     folder = data_folder(book.params)
     rows += diverged_datadir_checks(
         folder, book.fleet.each(lambda host: host.ask(diverged_datadirs_probe(folder)), members)
     )
     show_picture(
-        topology([_card(name, report) for name, report in reports.items()], "The members"),
+        topology([_member_card(name, report) for name, report in reports.items()], "The members"),
         "the members: the table below",
     )
-    return _with_advice(rows + network)
+    return _table_with_next_commands(rows + network)
 
 
-def _with_advice(rows: list[Check]) -> CheckTable:
+def _table_with_next_commands(rows: list[Check]) -> CheckTable:
     codes = dict.fromkeys(row.code for row in rows if not row.ok and row.code is not Code.CHECK_FAILED)
     return CheckTable(rows, next="; then: ".join(f"swarmbook explain {code}" for code in codes))
 
@@ -165,13 +164,13 @@ def _position(report: _MemberReport) -> tuple[str, int]:
     return report.status["wsrep_cluster_state_uuid"], number(report.status["wsrep_last_committed"])
 
 
-def _card(name: str, report: _MemberReport) -> Card:
+def _member_card(name: str, report: _MemberReport) -> Card:
     status = report.status
     values = {
         "state": (status["wsrep_local_state_comment"], "Synced"),
         "component": (status["wsrep_cluster_status"], "Primary"),
         "ready": (status["wsrep_ready"], "ON"),
-        "plaintext": (report.plaintext, "refused"),
+        "plaintext": (report.plaintext_login, "refused"),
     }
     return Card(
         name,
@@ -182,7 +181,7 @@ def _card(name: str, report: _MemberReport) -> Card:
     )
 
 
-def _writable(cursors: Mapping[str, Any]) -> list[str]:
+def _writable_members(cursors: Mapping[str, Any]) -> list[str]:
     writable = []
     for name, cursor in cursors.items():
         cursor.execute("SELECT @@read_only")
@@ -195,7 +194,7 @@ def _wait_for_writable(cursors: Mapping[str, Any], timeout_s: float) -> list[str
     """Return the writable members, allowing for the agent's short delay after a member becomes Synced."""
 
     def poll() -> tuple[bool, list[str]]:
-        writable = _writable(cursors)
+        writable = _writable_members(cursors)
         return len(writable) in (1, len(cursors)), writable
 
     try:
@@ -239,7 +238,7 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
         behind = wait_for("all members have applied the source's transactions", poll, timeout_s=timeout_s)
     except WaitTimeout:
         behind = poll()[1]
-    writable = _writable(cursors)
+    writable = _writable_members(cursors)
     expected = ", ".join(f"{domain}: {count}" for domain, count in sorted(target.items())) or "nothing yet"
     return [
         equal("cluster", f"members that take writes while it follows {source}", "none", " ".join(writable) or "none"),
@@ -253,7 +252,7 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
     ]  # fmt: skip
 
 
-@look(hosts=_members, traces=f"the database {_SCHEMA}, which held one test row from each writable member")
+@look(hosts=_member_count, traces=f"the database {VERIFY_SCHEMA}, which held one test row from each writable member")
 def replication(book: Book) -> CheckTable:
     """Write a test row, read it on all members, and delete it.
 
@@ -275,22 +274,22 @@ def replication(book: Book) -> CheckTable:
         if not writable_check.ok:
             return CheckTable([writable_check])
         first = cursors[writable[0]]
-        first.execute(f"CREATE DATABASE IF NOT EXISTS {_SCHEMA}")
+        first.execute(f"CREATE DATABASE IF NOT EXISTS {VERIFY_SCHEMA}")
         first.execute(
-            f"CREATE TABLE IF NOT EXISTS {_SCHEMA}.canary (run CHAR(20), member VARCHAR(64), PRIMARY KEY (run, member)) ENGINE=InnoDB"
+            f"CREATE TABLE IF NOT EXISTS {VERIFY_SCHEMA}.canary (run CHAR(20), member VARCHAR(64), PRIMARY KEY (run, member)) ENGINE=InnoDB"
         )
         run = f"{time.time_ns():020d}"
         try:
             for name in writable:
                 # Use causal reads, which wait until this member has applied all earlier commits.
                 cursors[name].execute("SET SESSION wsrep_sync_wait = 7")
-                cursors[name].execute(f"INSERT INTO {_SCHEMA}.canary VALUES (%s, %s)", (run, name))  # noqa: S608
+                cursors[name].execute(f"INSERT INTO {VERIFY_SCHEMA}.canary VALUES (%s, %s)", (run, name))  # noqa: S608
                 connections[name].commit()
             rows = [writable_check]
             for name, cursor in cursors.items():
                 cursor.execute("SET SESSION wsrep_sync_wait = 7")
                 cursor.execute(
-                    f"SELECT member FROM {_SCHEMA}.canary WHERE run = %s ORDER BY member",  # noqa: S608
+                    f"SELECT member FROM {VERIFY_SCHEMA}.canary WHERE run = %s ORDER BY member",  # noqa: S608
                     (run,),
                 )
                 actual = [row[0] for row in cursor.fetchall()]
@@ -300,4 +299,4 @@ def replication(book: Book) -> CheckTable:
                 connections[name].commit()
             return CheckTable(rows)
         finally:
-            first.execute(f"DROP DATABASE IF EXISTS {_SCHEMA}")
+            first.execute(f"DROP DATABASE IF EXISTS {VERIFY_SCHEMA}")

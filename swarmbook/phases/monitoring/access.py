@@ -30,21 +30,17 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
-_FILE = "/run/swarmbook-watch.sql"
+_SQL_FILE = "/run/swarmbook-watch.sql"
 #: The format of a stored password hash. Any other value counts as no usable password.
-_HASH = re.compile(r"\*[0-9A-F]{40}")
-#: The account's authentication method, for display.
-_AUTHENTICATION = "a password over TLS, to read status and variables"
+_PASSWORD_HASH = re.compile(r"\*[0-9A-F]{40}")
+_AUTHENTICATION_LABEL = "a password over TLS, to read status and variables"
 
 
 @dataclass(frozen=True)
 class AccountState:
-    """The monitoring account, as a member reports it.
+    """The monitoring account, as the member in ``container`` on ``node`` reports it.
 
-    Args:
-        container: The ID of the member's container.
-        hash: The password hash; empty if the account is missing, locked, or does not require TLS.
-        node: The member's node.
+    ``hash`` is the password hash. It is empty if the account is missing, locked, or does not require TLS.
     """
 
     container: str
@@ -64,31 +60,27 @@ class AccessState:
 class DesiredAccess:
     """The desired password hash and Consul tokens."""
 
-    hash: str = field(repr=False)
+    password_hash: str = field(repr=False)
     tokens: Sequence[Token]
 
 
-_SCRIPT = """c=$(@!{running} -q | head -n 1)
+_ACCOUNT_SCRIPT = """c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || exit 0
 echo "$c" | as container
 docker exec "$c" mariadb --batch --raw --skip-column-names -e @{query} 2>/dev/null | as login"""
-_QUERY = (
+_ACCOUNT_QUERY = (
     f"SELECT JSON_COMPACT(Priv) FROM mysql.global_priv WHERE Host = '%' AND User = '{LOGIN}'; "  # noqa: S608
     "SELECT 'whole'"
 )
 
 
-def login_of(service: str) -> Probe[AccountState | None]:
+def account_probe(service: str) -> Probe[AccountState | None]:
     """Build a probe for the account on the member of a service. It returns None if the member is not serving."""
-    return Probe(sh(_SCRIPT, running=docker_ps_command(service), query=_QUERY), read_login)
+    return Probe(sh(_ACCOUNT_SCRIPT, running=docker_ps_command(service), query=_ACCOUNT_QUERY), parse_account)
 
 
-def read_login(facts: Facts) -> AccountState | None:
-    """Parse the output of :func:`login_of`.
-
-    Raises:
-        ValueError: The output is malformed.
-    """
+def parse_account(facts: Facts) -> AccountState | None:
+    """Parse the output of :func:`account_probe`, or raise ValueError if it is malformed."""
     rows = [each for each in facts.get("login", ()) if each]
     if rows[-1:] != ["whole"]:
         return None
@@ -97,13 +89,13 @@ def read_login(facts: Facts) -> AccountState | None:
         priv = json.loads(row)
         if int(priv.get("ssl_type", 0)) > 0 and priv.get("account_locked") is not True:
             stored = str(priv.get("authentication_string", ""))
-            if _HASH.fullmatch(stored):
+            if _PASSWORD_HASH.fullmatch(stored):
                 register(stored)
                 found = stored
     return AccountState(container_id("".join(facts["container"])), found)
 
 
-def password_hash(password: Secret) -> str:
+def hash_password(password: Secret) -> str:
     """Return the password hash that the server stores: SHA-1, applied twice.
 
     See https://mariadb.com/kb/en/authentication-plugin-mysql_native_password/. The exporter's driver supports this
@@ -115,9 +107,11 @@ def password_hash(password: Secret) -> str:
     return made
 
 
-def statements(hash: str) -> str:
+def create_account_sql(hashed_password: str) -> str:
     """Build the SQL that creates the account. Reading status and variables needs no privileges."""
-    authentication = f"IDENTIFIED VIA mysql_native_password USING '{hash}' REQUIRE SSL WITH MAX_USER_CONNECTIONS 4"
+    authentication = (
+        f"IDENTIFIED VIA mysql_native_password USING '{hashed_password}' REQUIRE SSL WITH MAX_USER_CONNECTIONS 4"
+    )
     return (
         f"CREATE USER IF NOT EXISTS '{LOGIN}'@'%' {authentication};\n"
         f"ALTER USER '{LOGIN}'@'%' {authentication} ACCOUNT UNLOCK;\n"
@@ -141,9 +135,9 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
         require_consul(book)
         params = book.params
         for node in book.ready(params.members()):
-            found = book.fleet[node].ask(login_of(service_name(params, node)), quiet=True)
+            found = book.fleet[node].ask(account_probe(service_name(params, node)), quiet=True)
             if found is not None:
-                return AccessState(replace(found, node=node), _token_marks(book))
+                return AccessState(replace(found, node=node), _token_fingerprints(book))
         raise OutOfOrder(
             "the monitoring account cannot be created, because no member is serving",
             where=", ".join(params.members()),
@@ -152,14 +146,14 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
         )
 
     def want(self, book: Book, seen: AccessState) -> DesiredAccess:
-        return DesiredAccess(password_hash(password_of(book)), tokens(book))
+        return DesiredAccess(hash_password(password_of(book)), tokens(book))
 
     def plan(self, wanted: DesiredAccess, seen: AccessState) -> list[Change]:
         changes = [
             Change("cluster", Action.TOKEN, (token.name,)) for token in wanted.tokens if not _is_current(token, seen)
         ]
-        if seen.account.hash != wanted.hash:
-            changes.append(Change("cluster", Action.LOGIN, (LOGIN, _AUTHENTICATION)))
+        if seen.account.hash != wanted.password_hash:
+            changes.append(Change("cluster", Action.LOGIN, (LOGIN, _AUTHENTICATION_LABEL)))
         return changes
 
     def apply(self, book: Book, wanted: DesiredAccess, seen: AccessState, changes: list[Change]) -> None:
@@ -173,12 +167,12 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
             delete_replaced_tokens(book, consul, made)
             if todo.take(Action.LOGIN):
                 host, container = book.fleet[seen.account.node], seen.account.container
-                host.put(_FILE, statements(wanted.hash), mode=0o600)
+                host.put(_SQL_FILE, create_account_sql(wanted.password_hash), mode=0o600)
                 host.run(
                     sh(
                         "trap 'rm -f '@{file} EXIT; docker exec -i @{container} mariadb < @{file}",
                         container=container,
-                        file=_FILE,
+                        file=_SQL_FILE,
                     )
                 )
 
@@ -186,12 +180,12 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
         login = (
             "no such login"
             if not seen.account.hash
-            else _AUTHENTICATION
-            if seen.account.hash == wanted.hash
+            else _AUTHENTICATION_LABEL
+            if seen.account.hash == wanted.password_hash
             else "another"
         )
         return [
-            equal("cluster", f"{LOGIN}@'%' is let in by", _AUTHENTICATION, login),
+            equal("cluster", f"{LOGIN}@'%' is let in by", _AUTHENTICATION_LABEL, login),
             *(
                 equal(
                     "cluster",
@@ -207,7 +201,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
         return seen or AccessState(AccountState(""))
 
 
-def _token_marks(book: Book) -> frozenset[str]:
+def _token_fingerprints(book: Book) -> frozenset[str]:
     try:
         with book.cluster.read_only():  # observing must not store a new token
             return list_tokens(book, book.ready()[0])

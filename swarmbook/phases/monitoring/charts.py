@@ -12,7 +12,7 @@ from swarmbook.model.checks import Table
 from swarmbook.render.curves import Curve, curves
 
 #: Each chart's title, query, unit, and the label that names its curves.
-PICTURES = (
+CHARTS = (
     ("Cluster size reported by each member", "mysql_global_status_wsrep_cluster_size", "", "node"),
     ("Commits applied per second", "rate(mysql_global_status_wsrep_last_committed[1m])", "/s", "node"),
     (
@@ -28,28 +28,28 @@ PICTURES = (
         "node",
     ),
 )
-_SECONDS = 900
-_POINTS = 120
+_TIME_RANGE_S = 900
+_MAX_POINTS = 120
 
 
 @look(hosts=0)
 def pictures(book: Book) -> Table:
     """Chart the metrics of the last 15 minutes, or since Prometheus started."""
-    step_s = max(book.params.watch_interval, _SECONDS / _POINTS)
+    step_s = max(book.params.watch_interval, _TIME_RANGE_S / _MAX_POINTS)
     rows = []
     with prometheus(book) as client:
-        for title, query, unit, label in PICTURES:
-            found = client.query_range(query, _SECONDS, step_s)
+        for title, query, unit, label in CHARTS:
+            found = client.query_range(query, _TIME_RANGE_S, step_s)
             now = time.time()
             drawn = [
                 Curve(each.labels.get(label, ""), [(at - now, value) for at, value in each.points]) for each in found
             ]
             if drawn:
                 show_picture(curves(drawn, title, unit), f"{title}: the table below")
-            rows += [[title, curve.name, *_figures(each)] for curve, each in zip(drawn, found)]
+            rows += [[title, curve.name, *_min_max_and_last(each)] for curve, each in zip(drawn, found)]
     return Table(["metric", "node", "minimum", "maximum", "current"], rows)
 
 
-def _figures(found: Series) -> list[str]:
+def _min_max_and_last(found: Series) -> list[str]:
     values = [value for _, value in found.points]
     return [f"{value:.2f}".rstrip("0").rstrip(".") for value in (min(values), max(values), values[-1])]

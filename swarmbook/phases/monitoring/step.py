@@ -22,8 +22,8 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe
 
 _IDENTITY_FILE = f"{FOLDER}/node"
-#: The README in the folder whose metrics the node exporter publishes.
-_README = "/etc/swarmbook/metrics/README"
+#: The node exporter publishes the metrics in this file's folder.
+_README_FILE = "/etc/swarmbook/metrics/README"
 _README_TEXT = (
     "Metrics of this node's own programs: each *.prom here, which anyone may read, is passed on to Prometheus.\n"
 )
@@ -34,7 +34,7 @@ class NodeServices:
     """The monitoring services on a node.
 
     Args:
-        identity: The node's identity line.
+        identity: The contents of the node's identity file.
         running: The services that have a running container on the node.
         healthy: Whether Prometheus runs on the node and is healthy.
     """
@@ -51,7 +51,7 @@ class MonitoringState(StackState):
     nodes: Mapping[str, NodeServices]
 
 
-def on_node(params: Params) -> Probe[NodeServices]:
+def node_services_probe(params: Params) -> Probe[NodeServices]:
     """Build a probe for the monitoring services on a node."""
     prometheus = monitoring_service(params, "prometheus")
     script = sh(
@@ -73,7 +73,7 @@ c=$(@!{prometheus} -q | head -n 1)
     return Probe(script, read)
 
 
-def not_running(state: MonitoringState) -> list[str]:
+def services_not_running(state: MonitoringState) -> list[str]:
     """Describe the services that are not running yet."""
     problems = [
         f"{node}: no node-exporter" for node, services in state.nodes.items() if "node-exporter" not in services.running
@@ -85,7 +85,7 @@ def not_running(state: MonitoringState) -> list[str]:
     return problems
 
 
-class Deploy(StackStep[MonitoringState, DesiredMonitoring]):
+class DeployMonitoring(StackStep[MonitoringState, DesiredMonitoring]):
     """Start Prometheus and the mysqld exporter on a manager, and a node exporter on every node.
 
     Raises:
@@ -102,7 +102,9 @@ class Deploy(StackStep[MonitoringState, DesiredMonitoring]):
         return image_nodes(params)
 
     def observe_services(self, book: Book) -> MonitoringState:
-        return MonitoringState(book.fleet.each(lambda host: host.ask(on_node(book.params), quiet=True), book.ready()))
+        return MonitoringState(
+            book.fleet.each(lambda host: host.ask(node_services_probe(book.params), quiet=True), book.ready())
+        )
 
     def want(self, book: Book, seen: MonitoringState) -> DesiredMonitoring:
         return desired_monitoring(book)
@@ -116,22 +118,22 @@ class Deploy(StackStep[MonitoringState, DesiredMonitoring]):
 
     def prepare(self, book: Book, wanted: DesiredMonitoring, seen: MonitoringState, todo: Todo) -> None:
         for change in todo.take(Action.PUT_FILES):
-            book.fleet[change.host].put(_README, _README_TEXT)
+            book.fleet[change.host].put(_README_FILE, _README_TEXT)
             book.fleet[change.host].put(_IDENTITY_FILE, wanted.identities[change.host])
 
     def plan_waits(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Change]:
-        return [Change("cluster", Action.AWAIT_WATCH)] if not_running(seen) else []
+        return [Change("cluster", Action.AWAIT_WATCH)] if services_not_running(seen) else []
 
     def wait(self, book: Book) -> None:
         goal = "Prometheus and the exporters are running"
-        self.wait_for_rollout(book, goal, "prometheus", lambda: not_running(self.observe_services(book)))
+        self.wait_for_rollout(book, goal, "prometheus", lambda: services_not_running(self.observe_services(book)))
 
     def verify(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Check]:
         return [
             *self.check_definitions(wanted, seen),
-            equal("cluster", "does not run yet", "none", "; ".join(not_running(seen)) or "none"),
+            equal("cluster", "does not run yet", "none", "; ".join(services_not_running(seen)) or "none"),
             stack.replaced_secrets_check(seen.secrets, wanted.secrets),
         ]
 
 
-deploy = Deploy()
+deploy = DeployMonitoring()

@@ -14,25 +14,21 @@ from swarmbook.components.monitoring.config import JOBS
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
-from swarmbook.ssh.probe import Facts, Probe, line
+from swarmbook.ssh.probe import Probe, line
 
 #: The monitoring ports. None of them may be open on a node's own addresses.
-_PORTS = (PORT, 9100, 9104)
+_MONITORING_PORTS = (PORT, 9100, 9104)
 #: Seconds, in addition to two scrape intervals, to wait for a target or a rule.
-_SLACK_S = 30
+_EXTRA_WAIT_S = 30
 
 
-def listeners() -> Probe[tuple[str, ...]]:
+def listeners_probe() -> Probe[tuple[str, ...]]:
     """Build a probe for listeners on the monitoring ports in the node's own network namespace."""
-    filters = " or ".join(f"sport = :{port}" for port in _PORTS)
+    filters = " or ".join(f"sport = :{port}" for port in _MONITORING_PORTS)
     return Probe(
         sh("ss -Hltn @{filters} | awk '{print $4}' | as there", filters=f"( {filters} )"),
-        lambda facts: _parse_listeners(facts),
+        lambda facts: tuple(line(each) for each in facts["there"] if each),
     )
-
-
-def _parse_listeners(facts: Facts) -> tuple[str, ...]:
-    return tuple(line(each) for each in facts["there"] if each)
 
 
 def expected_targets(params: Params) -> Mapping[str, Sequence[str]]:
@@ -62,7 +58,7 @@ def prove(book: Book) -> CheckTable:
     # A firing alert does not fail this step: it shows that monitoring works.
     summary = "; ".join(f"{alert.name} {alert.node}".strip() for alert in firing)
     rows.append(Check("cluster", "alerts that fire now", "any", summary or "none", True))
-    for node, found in book.fleet.each(lambda host: host.ask(listeners()), book.ready()).items():
+    for node, found in book.fleet.each(lambda host: host.ask(listeners_probe()), book.ready()).items():
         rows.append(equal(node, "what watches, on the node's own addresses", "nothing", ", ".join(found) or "nothing"))
     return CheckTable(rows)
 
@@ -72,7 +68,7 @@ def _wait_for_targets(book: Book, client: Prometheus) -> list[Target]:
     expected = Counter((job, node) for job, nodes in expected_targets(book.params).items() for node in nodes)
     last: list[Target] = []
 
-    def done() -> tuple[bool, str]:
+    def all_targets_up() -> tuple[bool, str]:
         last[:] = client.targets()
         up = Counter((target.job, target.node) for target in last if target.health == "up")
         rules = [name for name, health in client.rules() if health == "unknown"]
@@ -87,8 +83,8 @@ def _wait_for_targets(book: Book, client: Prometheus) -> list[Target]:
     try:
         wait_for(
             "all Prometheus targets are up",
-            done,
-            timeout_s=min(book.params.wait_timeout, 2 * book.params.watch_interval + _SLACK_S),
+            all_targets_up,
+            timeout_s=min(book.params.wait_timeout, 2 * book.params.watch_interval + _EXTRA_WAIT_S),
             where=client.node,
             next="swarmbook run PARAMS --only 24",
             first_s=0.2,

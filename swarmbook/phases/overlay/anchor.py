@@ -25,19 +25,14 @@ from swarmbook.params import Params
 from swarmbook.phases.overlay.discovery import ensure_discovery
 from swarmbook.phases.overlay.endpoints import anchor_stack
 
-_SERVICE = "anchor"
+_SERVICE_NAME = "anchor"
 #: Exits promptly on SIGTERM. A waiting shell handles the signal, whereas ``sleep`` as PID 1 ignores it.
 _IDLE_COMMAND = 'trap "exit 0" TERM; sleep infinity & wait'
 
 
 @dataclass(frozen=True)
 class AnchorState:
-    """The observed state of the anchor service.
-
-    Args:
-        spec: The hash of the service's definition; empty if the service does not exist.
-        labelled_nodes: The nodes that are labelled to run the service.
-    """
+    """The hash of the anchor service's definition (empty without the service), and the nodes labelled to run it."""
 
     spec: str = ""
     labelled_nodes: frozenset[str] = field(default_factory=frozenset)
@@ -54,7 +49,7 @@ class DesiredAnchor:
     @property
     def spec(self) -> str:
         """The hash of the service's definition."""
-        return str(self.document["services"][_SERVICE]["deploy"]["labels"][stack.SPEC_LABEL])
+        return str(self.document["services"][_SERVICE_NAME]["deploy"]["labels"][stack.SPEC_LABEL])
 
 
 def desired_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
@@ -78,13 +73,13 @@ def desired_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
     }
     document = {
         "version": "3.12",
-        "services": {_SERVICE: stack.with_spec_labels(cluster, service)},
+        "services": {_SERVICE_NAME: stack.with_spec_labels(cluster, service)},
         "networks": {"overlay": {"external": True, "name": params.overlay_network}},
     }
     return DesiredAnchor(name, tuple(params.nodes), document)
 
 
-class Anchor(Step[AnchorState, DesiredAnchor]):
+class DeployAnchor(Step[AnchorState, DesiredAnchor]):
     """Keep every node attached to the overlay network, even when its other containers stop.
 
     Raises:
@@ -95,7 +90,7 @@ class Anchor(Step[AnchorState, DesiredAnchor]):
 
     def observe(self, book: Book) -> AnchorState:
         engine, name = book.engine(require_swarm(book)), anchor_stack(book.params.overlay_network)
-        return AnchorState(stack.specs(engine, name).get(_SERVICE, ""), labelled_nodes(engine, name))
+        return AnchorState(stack.specs(engine, name).get(_SERVICE_NAME, ""), labelled_nodes(engine, name))
 
     def want(self, book: Book, seen: AnchorState) -> DesiredAnchor:
         return desired_anchor(book.params, book.cluster.name, image_of(book, "consul"))
@@ -103,7 +98,7 @@ class Anchor(Step[AnchorState, DesiredAnchor]):
     def plan(self, wanted: DesiredAnchor, seen: AnchorState) -> list[Change]:
         changes = plan_labels(wanted.stack, wanted.nodes, seen.labelled_nodes)
         if seen.spec != wanted.spec:
-            changes.append(Change("cluster", Action.DEPLOY, (f"{wanted.stack}_{_SERVICE}",)))
+            changes.append(Change("cluster", Action.DEPLOY, (f"{wanted.stack}_{_SERVICE_NAME}",)))
         return changes
 
     def apply(self, book: Book, wanted: DesiredAnchor, seen: AnchorState, changes: list[Change]) -> None:
@@ -122,7 +117,7 @@ class Anchor(Step[AnchorState, DesiredAnchor]):
         return [
             equal(
                 "cluster",
-                f"service {wanted.stack}_{_SERVICE}",
+                f"service {wanted.stack}_{_SERVICE_NAME}",
                 expected,
                 expected if seen.spec == wanted.spec else "another",
             ),
@@ -141,4 +136,4 @@ class Anchor(Step[AnchorState, DesiredAnchor]):
         return replace(seen or AnchorState(), labelled_nodes=(seen or AnchorState()).labelled_nodes - ahead.absent)
 
 
-anchor = Anchor()
+anchor = DeployAnchor()

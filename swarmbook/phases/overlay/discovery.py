@@ -17,18 +17,18 @@ from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine
-from swarmbook.phases.overlay.endpoints import ping_from, wait_for_anchors
-from swarmbook.phases.overlay.pings import Pair
+from swarmbook.phases.overlay.endpoints import ping_probe, wait_for_anchors
+from swarmbook.phases.overlay.pings import NodePair
 from swarmbook.ssh.commands import sh
 
 #: Seconds to allow for normal discovery, which usually takes less than one second.
-_DISCOVERY_S = 3.0
+_DISCOVERY_GRACE_S = 3.0
 #: Maximum number of anchors to restart. Missed announcements affect only a few pairs, and restarts do not help if a
 #: firewall blocks all traffic.
 _MAX_RESTARTS = 3
 
 
-def choose_anchor_to_restart(unreachable: Collection[Pair], restarted: Collection[str]) -> str:
+def choose_anchor_to_restart(unreachable: Collection[NodePair], restarted: Collection[str]) -> str:
     """Return the node that appears in the most unreachable pairs and has not been restarted yet, or an empty string."""
     affected = Counter(name for pair in sorted(unreachable) for name in pair if name not in restarted)
     return affected.most_common(1)[0][0] if affected else ""
@@ -54,12 +54,12 @@ def ensure_discovery(book: Book, network: str, manager: Engine) -> None:
         for source, target in unreachable:
             targets.setdefault(source, {})[target] = endpoints[target].address
         answers = book.fleet.each(
-            lambda host: host.ask(ping_from(endpoints[host.name], targets[host.name], None), quiet=True), targets
+            lambda host: host.ask(ping_probe(endpoints[host.name], targets[host.name], None), quiet=True), targets
         )
         unreachable.difference_update(
             (source, target) for source, answer in answers.items() for target, result in answer.items() if result.small
         )
-        if unreachable and time.monotonic() - since > _DISCOVERY_S:
+        if unreachable and time.monotonic() - since > _DISCOVERY_GRACE_S:
             name = choose_anchor_to_restart(unreachable, restarted)
             if not name or len(restarted) == _MAX_RESTARTS:
                 return True, ""

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine, SwarmNode, Task
-from swarmbook.phases.overlay.pings import PingResult, pings, read_pings
+from swarmbook.phases.overlay.pings import PingResult, parse_ping_replies, ping_script
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
 
@@ -72,21 +72,16 @@ def wait_for_anchors(
     return endpoints
 
 
-def ping_from(source: OverlayEndpoint, others: Mapping[str, str], mtu: int | None) -> Probe[dict[str, PingResult]]:
-    """Ping other addresses from a container's network namespace.
+def ping_probe(source: OverlayEndpoint, others: Mapping[str, str], mtu: int | None) -> Probe[dict[str, PingResult]]:
+    """Build a probe that pings the addresses in ``others`` from a container's network namespace.
 
-    The container is not affected, unless its node has no ping program.
-
-    Args:
-            source: The container to ping from.
-            others: The target addresses, by node.
-            mtu: The network's MTU in bytes, or None to send only small packets.
+    It uses the node's ping program, or the container's if the node has none. See :func:`ping_script` for ``mtu``.
     """
     command = sh(
         """if command -v nsenter && command -v ping; then run="nsenter --net --target @{pid}"; else run="docker exec @{container}"; fi >/dev/null
 $run sh -c @{pings} | as came""",
         pid=source.pid,
         container=source.container,
-        pings=pings(others, mtu),
+        pings=ping_script(others, mtu),
     )
-    return Probe(command, lambda facts: read_pings(facts["came"], others))
+    return Probe(command, lambda facts: parse_ping_replies(facts["came"], others))

@@ -7,21 +7,15 @@ from dataclasses import dataclass
 
 from swarmbook.ssh.commands import Script, lines, sh
 
-#: Size of the IP and ICMP headers, in bytes.
-_HEADERS = 28
-#: A payload size that every network carries, in bytes.
-_SMALL = 64
+#: The IP and ICMP headers.
+_HEADER_BYTES = 28
+#: A payload size that every network carries.
+_SMALL_PAYLOAD_BYTES = 64
 
 
 @dataclass(frozen=True)
 class PingResult:
-    """The pings that one node's container received replies to from another node's container.
-
-    Args:
-        small: A small packet.
-        full_size: A packet as large as the network's MTU.
-        oversized: A packet that is one byte larger than the MTU.
-    """
+    """Which pings got a reply: a small packet, a packet as large as the MTU, and a packet one byte larger."""
 
     small: bool = False
     full_size: bool = False
@@ -29,30 +23,28 @@ class PingResult:
 
 
 #: Source, target.
-Pair = tuple[str, str]
+NodePair = tuple[str, str]
 
 # Runs in the background, so that all pings are concurrent.
-_PING = """({ ping -q -c 1 @{wait} -M do -s @{size} @{address} >/dev/null 2>&1 && echo @{name} @{what}; } || true) &"""
+_PING_COMMAND = (
+    """({ ping -q -c 1 @{wait} -M do -s @{size} @{address} >/dev/null 2>&1 && echo @{name} @{what}; } || true) &"""
+)
 #: The kernel rejects an oversized packet immediately. With -W, ping would still wait for a reply; with -w it exits
 #: after one interval.
 _EXPECT_REPLY, _EXPECT_REJECTION = ("-W", "1"), ("-w", "1", "-i", "0.02")
 
 
-def pings(addresses: Mapping[str, str], mtu: int | None) -> Script:
+def ping_script(addresses: Mapping[str, str], mtu: int | None) -> Script:
     """Ping every address with a small packet, a packet that fits the MTU, and a packet that exceeds it.
 
-    The DF flag is set to prevent fragmentation.
-
-    Args:
-            addresses: The target addresses, by node.
-            mtu: The network's MTU in bytes, or None to send only small packets.
+    The DF flag is set to prevent fragmentation. If ``mtu`` is None, only small packets are sent.
     """
-    sizes = {"small": _SMALL}
+    sizes = {"small": _SMALL_PAYLOAD_BYTES}
     if mtu is not None:
-        sizes |= {"full": mtu - _HEADERS, "more": mtu - _HEADERS + 1}
+        sizes |= {"full": mtu - _HEADER_BYTES, "more": mtu - _HEADER_BYTES + 1}
     commands = [
         sh(
-            _PING,
+            _PING_COMMAND,
             wait=_EXPECT_REJECTION if kind == "more" else _EXPECT_REPLY,
             size=size,
             address=address,
@@ -65,7 +57,7 @@ def pings(addresses: Mapping[str, str], mtu: int | None) -> Script:
     return lines(*commands, sh("wait"))
 
 
-def read_pings(answer: Iterable[str], targets: Iterable[str]) -> dict[str, PingResult]:
-    """Parse the output of :func:`pings`, which has one line ``NODE SIZE`` for each reply."""
+def parse_ping_replies(answer: Iterable[str], targets: Iterable[str]) -> dict[str, PingResult]:
+    """Parse the output of :func:`ping_script`, which has one line ``NODE SIZE`` for each reply."""
     replies = {tuple(line.split()) for line in answer}
     return {name: PingResult(*((name, size) in replies for size in ("small", "full", "more"))) for name in targets}

@@ -32,7 +32,6 @@ VXLAN_BYTES = 50
 #: https://github.com/moby/moby/blob/v26.1.4/libnetwork/drivers/overlay/encryption.go
 ESP_BYTES = 26
 _ESP_ALIGNMENT = 4
-#: The default MTU of a network interface, in bytes.
 _DEFAULT_MTU = 1500
 #: This option sets the underlay MTU. The overlay driver subtracts the VXLAN overhead itself.
 _MTU_OPTION = "com.docker.network.driver.mtu"
@@ -55,7 +54,7 @@ class Network:
 
 
 @dataclass(frozen=True)
-class Overlay:
+class OverlayState:
     """The observed state of the overlay and of the nodes' links.
 
     Args:
@@ -73,10 +72,12 @@ class Overlay:
     engines: Mapping[str, str] = field(default_factory=dict)
 
 
-_LINKS = sh("@!{routes}; ip -j -4 addr | as addresses; { @!{esp} && echo yes; } | as esp", routes=ROUTES, esp=HAS_ESP)
+_NODE_NETWORK_SCRIPT = sh(
+    "@!{routes}; ip -j -4 addr | as addresses; { @!{esp} && echo yes; } | as esp", routes=ROUTES, esp=HAS_ESP
+)
 
 
-def links(address: str) -> Probe[tuple[Networks, int, bool]]:
+def node_network_probe(address: str) -> Probe[tuple[Networks, int, bool]]:
     """Build a probe for a node's routed networks, the MTU of the interface with ``address``, and ESP support."""
 
     def read(facts: Facts) -> tuple[Networks, int, bool]:
@@ -84,7 +85,7 @@ def links(address: str) -> Probe[tuple[Networks, int, bool]]:
         mtu = next(i["mtu"] for i in interfaces if any(a.get("local") == address for a in i["addr_info"]))
         return read_routes(facts), number(mtu, 1 << 20), any(facts["esp"])
 
-    return Probe(_LINKS, read)
+    return Probe(_NODE_NETWORK_SCRIPT, read)
 
 
 def inner_mtu(underlay_mtu: int, encrypted: bool) -> int:
@@ -95,7 +96,7 @@ def inner_mtu(underlay_mtu: int, encrypted: bool) -> int:
     return mtu - mtu % _ESP_ALIGNMENT
 
 
-def network_named(name: str) -> Probe[Network | None]:
+def swarm_network_probe(name: str) -> Probe[Network | None]:
     """Build a probe for a swarm network. It returns None if the network does not exist."""
 
     def read(facts: Facts) -> Network | None:
@@ -116,11 +117,11 @@ def find_network(book: Book, manager: str) -> Network | None:
     Raises:
         WorldError: The swarm has no leader.
     """
-    probe = network_named(book.params.overlay_network)
+    probe = swarm_network_probe(book.params.overlay_network)
     return ask_cached(book, book.fleet[manager], probe) or ask_with_leader(book, manager, probe)
 
 
-class Create(Step[Overlay, Network]):
+class CreateOverlay(Step[OverlayState, Network]):
     """Create the overlay network.
 
     Raises:
@@ -130,20 +131,20 @@ class Create(Step[Overlay, Network]):
 
     name = "overlay network"
 
-    def observe(self, book: Book) -> Overlay:
+    def observe(self, book: Book) -> OverlayState:
         manager = require_swarm(book)
         addresses = {node.name: node.private_address for node in book.nodes}
-        seen = book.fleet.each(lambda host: host.ask(links(addresses[host.name])))
+        seen = book.fleet.each(lambda host: host.ask(node_network_probe(addresses[host.name])))
         routes = {name: found for name, (found, _, _) in seen.items()}
         mtu = {name: found for name, (_, found, _) in seen.items()}
         esp = {name: found for name, (_, _, found) in seen.items()}
         engines = {node.name: node.engine for node in book.engine(manager).swarm_nodes() if node.name in seen}
-        return Overlay(routes, mtu, find_network(book, manager), esp, engines)
+        return OverlayState(routes, mtu, find_network(book, manager), esp, engines)
 
-    def want(self, book: Book, seen: Overlay) -> Network:
+    def want(self, book: Book, seen: OverlayState) -> Network:
         return desired_network(book.params, seen)
 
-    def plan(self, wanted: Network, seen: Overlay) -> list[Change]:
+    def plan(self, wanted: Network, seen: OverlayState) -> list[Change]:
         if wanted.encrypted and (conflict := incompatible_engines(seen.engines)):
             raise WorldError(
                 "the nodes' Docker versions cannot share an encrypted overlay",
@@ -185,7 +186,7 @@ class Create(Step[Overlay, Network]):
         encrypted = (_ENCRYPTED_OPTION,) if wanted.encrypted else ()
         return [Change("cluster", Action.CREATE_NETWORK, (wanted.name, wanted.subnet, str(wanted.mtu), *encrypted))]
 
-    def apply(self, book: Book, wanted: Network, seen: Overlay, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: Network, seen: OverlayState, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             for change in todo.take(Action.CREATE_NETWORK):
                 name, subnet, encrypted = change.name, change.subnet, change.options.split()
@@ -202,7 +203,7 @@ class Create(Step[Overlay, Network]):
                     )
                 )
 
-    def verify(self, wanted: Network, seen: Overlay) -> list[Check]:
+    def verify(self, wanted: Network, seen: OverlayState) -> list[Check]:
         actual = seen.network or Network(wanted.name, "none", 0, "no")
         return [
             equal(
@@ -215,11 +216,11 @@ class Create(Step[Overlay, Network]):
             equal("cluster", "encrypted", "yes" if wanted.encrypted else "no", "yes" if actual.encrypted else "no"),
         ]
 
-    def assume(self, ahead: Forecast, params: Params, seen: Overlay | None) -> Overlay:
-        return seen or Overlay({}, dict.fromkeys(params.nodes, _DEFAULT_MTU))
+    def assume(self, ahead: Forecast, params: Params, seen: OverlayState | None) -> OverlayState:
+        return seen or OverlayState({}, dict.fromkeys(params.nodes, _DEFAULT_MTU))
 
 
-def desired_network(params: Params, observed: Overlay) -> Network:
+def desired_network(params: Params, observed: OverlayState) -> Network:
     """Return the network that the parameters describe.
 
     The default MTU is the smallest node MTU minus the overhead. With ``overlay_encrypted: auto``, an existing network
@@ -239,4 +240,4 @@ def desired_network(params: Params, observed: Overlay) -> Network:
     return Network(params.overlay_network, str(ipaddress.ip_network(params.overlay_subnet)), mtu, encrypted=encrypted)
 
 
-create = Create()
+create = CreateOverlay()

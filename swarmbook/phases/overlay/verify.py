@@ -13,21 +13,27 @@ from swarmbook.book.step import look
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.checks import CheckTable, equal
-from swarmbook.phases.overlay.endpoints import OverlayEndpoint, anchor_stack, ping_from, wait_for_anchors
-from swarmbook.phases.overlay.pings import Pair, PingResult
+from swarmbook.phases.overlay.endpoints import OverlayEndpoint, anchor_stack, ping_probe, wait_for_anchors
+from swarmbook.phases.overlay.pings import NodePair, PingResult
 from swarmbook.phases.overlay.step import find_network
 
 #: Nodes learn addresses through gossip, so the first pings can fail. Once small packets pass, a full-sized packet is
 #: retried for this many seconds in case it was merely lost.
-_RETRY_S = 10.0
+_FULL_SIZE_RETRY_S = 10.0
 
 
-def pending(results: Mapping[Pair, PingResult], since: Mapping[Pair, float], now: float) -> list[Pair]:
+def undecided_pairs(
+    results: Mapping[NodePair, PingResult], since: Mapping[NodePair, float], now: float
+) -> list[NodePair]:
     """List the undecided pairs: no packet has passed yet, or the full-sized packet may merely have been lost.
 
     ``since`` holds the time at which each pair's first small packet passed, on the same clock as ``now``.
     """
-    return [pair for pair, result in results.items() if not result.full_size and now - since.get(pair, now) < _RETRY_S]
+    return [
+        pair
+        for pair, result in results.items()
+        if not result.full_size and now - since.get(pair, now) < _FULL_SIZE_RETRY_S
+    ]
 
 
 @look()
@@ -66,7 +72,7 @@ def reach(book: Book) -> CheckTable:
             source,
             f"{found.mtu} bytes to {target}, and {found.mtu + 1}",
             "passes, does not",
-            f"{_describe(result.full_size)}, {_describe(result.oversized)}",
+            f"{_describe_ping(result.full_size)}, {_describe_ping(result.oversized)}",
         )
         for (source, target), result in results.items()
     )
@@ -74,19 +80,19 @@ def reach(book: Book) -> CheckTable:
 
 def _ping_until_decided(
     book: Book, find: Callable[[], Mapping[str, OverlayEndpoint]], mtu: int
-) -> dict[Pair, PingResult]:
+) -> dict[NodePair, PingResult]:
     """Ping in rounds, repeating only the pairs that are still undecided."""
     names = book.ready()
     results = {(source, target): PingResult() for source in names for target in names if source != target}
-    since: dict[Pair, float] = {}
+    since: dict[NodePair, float] = {}
 
     def one_round() -> tuple[bool, str]:
         endpoints = find()  # look up in every round, because an update of the anchor replaces its containers
         targets: dict[str, dict[str, str]] = {}
-        for source, target in pending(results, since, time.monotonic()):
+        for source, target in undecided_pairs(results, since, time.monotonic()):
             targets.setdefault(source, {})[target] = endpoints[target].address
         answers = book.fleet.each(
-            lambda host: host.ask(ping_from(endpoints[host.name], targets[host.name], mtu)), targets
+            lambda host: host.ask(ping_probe(endpoints[host.name], targets[host.name], mtu)), targets
         )
         now = time.monotonic()
         for source, answer in answers.items():
@@ -95,7 +101,7 @@ def _ping_until_decided(
                 results[source, target] = PingResult(before.small or result.small, result.full_size, result.oversized)
                 if result.small:
                     since.setdefault((source, target), now)
-        left = pending(results, since, now)
+        left = undecided_pairs(results, since, now)
         return not left, "; ".join(f"{source} cannot reach {target}" for source, target in left[:10])
 
     with contextlib.suppress(WaitTimeout):  # the table shows the latest results
@@ -103,5 +109,5 @@ def _ping_until_decided(
     return results
 
 
-def _describe(passes: bool) -> str:
+def _describe_ping(passes: bool) -> str:
     return "passes" if passes else "does not"

@@ -24,8 +24,7 @@ from swarmbook.render.changes import describe_layers
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.hosts import Host
 
-#: Seconds to wait for a named disk to appear.
-_SETTLE_S = 10
+_DISK_APPEAR_TIMEOUT_S = 10
 
 
 @dataclass(frozen=True)
@@ -33,7 +32,6 @@ class Target:
     """The desired state of one node's disk.
 
     Args:
-        layout: The layout to create.
         whole_disk: Whether the file system uses the whole disk, without a partition.
         layers: The missing layers, from the bottom up.
         wipe: Whether the disk must be wiped first.
@@ -59,13 +57,13 @@ def _configured_devices(book: Book) -> dict[str, str]:
     return {node.name: node.disk if chosen == "auto" else chosen for node in book.nodes}
 
 
-class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
+class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
     """Lay out the second disk and mount it at ``/var/lib/docker``.
 
     Raises:
-            WorldError: A disk is missing or cannot be identified, or the node does not support the layout.
-            ForeignData: A disk holds foreign data and its node is not in ``wipe_disks``, or the mount point is not
-                empty. No node was changed.
+        WorldError: A disk is missing or cannot be identified, or the node does not support the layout.
+        ForeignData: A disk holds foreign data and its node is not in ``wipe_disks``, or the mount point is not
+            empty. No node was changed.
         ConfirmationMissing: A disk is to be wiped, and the parameter ``confirm`` is not ``DESTROY``.
     """
 
@@ -75,10 +73,10 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
         named = _configured_devices(book)
         if book.params.storage_layout == "existing":  # the disks are left alone, so skip the detection
 
-            def keeps_filesystem(host: Host) -> Disk:
+            def probe_filesystem_only(host: Host) -> Disk:
                 return replace(host.ask(second_disk(named[host.name] or "/dev/null")), device="")
 
-            return book.fleet.each(keeps_filesystem)
+            return book.fleet.each(probe_filesystem_only)
         return book.fleet.each(lambda host: _probe_disk(host, named[host.name]))
 
     def want(self, book: Book, seen: Mapping[str, Disk]) -> DesiredDisks:
@@ -88,7 +86,7 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
         return [
             change
             for name, target in wanted.targets.items()
-            for change in _plan(wanted.params, name, target, seen[name])
+            for change in _plan_disk(wanted.params, name, target, seen[name])
         ]
 
     def apply(self, book: Book, wanted: DesiredDisks, seen: Mapping[str, Disk], changes: list[Change]) -> None:
@@ -109,12 +107,12 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
                 rows.append(Check(name, f"under {MOUNT_POINT}", "left alone", disk.current_filesystem, True))
                 continue
             layout = wanted.targets[name].layout
-            bare = disk.content == layout.layers[1:]
+            whole_disk = disk.content == layout.layers[1:]
             rows.append(
                 equal(
                     name,
                     f"{layout.name} on {disk.device} ({gib(disk.size)})",
-                    describe_layers(layout.on(bare)),
+                    describe_layers(layout.on(whole_disk)),
                     describe_layers(disk.content, disk.unfinished),
                 )
             )
@@ -127,7 +125,7 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
         return {name: (seen or {}).get(name) or Disk(device, size=1) for name in params.nodes}
 
 
-lay_out = LayOut()
+lay_out = LayOutDisks()
 
 
 def desired_disks(params: Params, disks: Mapping[str, Disk]) -> DesiredDisks:
@@ -138,7 +136,7 @@ def desired_disks(params: Params, disks: Mapping[str, Disk]) -> DesiredDisks:
         ForeignData: A disk holds foreign data, and its node is not in ``wipe_disks``.
     """
     managed = {name: disk for name, disk in disks.items() if not keeps_filesystem(params, name, disk)}
-    return DesiredDisks(params, {name: _target(params, name, disk) for name, disk in managed.items()})
+    return DesiredDisks(params, {name: _desired_disk(params, name, disk) for name, disk in managed.items()})
 
 
 def keeps_filesystem(params: Params, name: str, disk: Disk) -> bool:
@@ -148,23 +146,23 @@ def keeps_filesystem(params: Params, name: str, disk: Disk) -> bool:
     return params.storage_layout == "existing"
 
 
-def _target(params: Params, name: str, disk: Disk) -> Target:
+def _desired_disk(params: Params, name: str, disk: Disk) -> Target:
     _require_second_disk(name, disk)
     layout = _choose_layout(params, name, disk)
-    bare, content, unfinished = disk.ignores_partitions, disk.content, disk.unfinished
+    whole_disk, content, unfinished = disk.ignores_partitions, disk.content, disk.unfinished
     wipe = bool(content) and layout not in layouts.matching(content)
     if wipe:
         _require_wipe_allowed(params, name, disk)
         content, unfinished = (), False
     elif content and content[0] != layouts.TABLE:  # keep a layout that was created without partition support
-        bare = True
-    missing = layout.on(bare)[len(layouts.complete_layers(content, unfinished)) :]
+        whole_disk = True
+    missing = layout.on(whole_disk)[len(layouts.complete_layers(content, unfinished)) :]
     if missing:
-        _require_layout_support(params, name, disk, layout, bare)
-    return Target(layout, bare, missing, wipe)
+        _require_layout_support(params, name, disk, layout, whole_disk)
+    return Target(layout, whole_disk, missing, wipe)
 
 
-def _plan(params: Params, name: str, target: Target, disk: Disk) -> list[Change]:
+def _plan_disk(params: Params, name: str, target: Target, disk: Disk) -> list[Change]:
     layout, device = target.layout, disk.device
     changes = []
     if target.wipe:
@@ -206,8 +204,8 @@ def _plan(params: Params, name: str, target: Target, disk: Disk) -> list[Change]
         changes.append(Change(name, Action.MOUNT, (device, MOUNT_POINT)))
     elif not layout.has_mount_options(disk.options):
         changes.append(Change(name, Action.REMOUNT, (device, layout.options)))
-    elif disk.fstab != _fstab(layout):
-        changes.append(Change(name, Action.FSTAB, (device, _fstab(layout))))
+    elif disk.fstab != layouts.fstab_options(layout):
+        changes.append(Change(name, Action.FSTAB, (device, layouts.fstab_options(layout))))
     elif not disk.has_mount_dependency:
         changes.append(Change(name, Action.GUARD, (device,)))
     return changes
@@ -251,7 +249,7 @@ COMMANDS: Mapping[Action, Callable[[Target, Change], list[Script]]] = {
 
 def _mount_checks(name: str, layout: Layout, disk: Disk) -> list[Check]:
     at = MOUNT_POINT if disk.options else ", ".join(disk.mounts) or "nowhere"
-    entered = disk.fstab == _fstab(layout)
+    entered = disk.fstab == layouts.fstab_options(layout)
     return [
         equal(name, "mounted at", MOUNT_POINT, at),
         Check(name, "mount options", layout.options, disk.options, layout.has_mount_options(disk.options)),
@@ -262,10 +260,6 @@ def _mount_checks(name: str, layout: Layout, disk: Disk) -> list[Check]:
     ]
 
 
-def _fstab(layout: Layout) -> str:
-    return layouts.fstab_options(layout)
-
-
 def _probe_disk(host: Host, device: str) -> Disk:
     """Look up a node's second disk.
 
@@ -273,13 +267,16 @@ def _probe_disk(host: Host, device: str) -> Disk:
     """
     attempts: list[Disk] = []
 
-    def present() -> tuple[bool, str]:
+    def disk_is_present() -> tuple[bool, str]:
         attempts.append(host.ask(second_disk(device)))
         return not device or bool(attempts[-1].size), attempts[-1].absent
 
     with contextlib.suppress(WaitTimeout):  # planning reports the missing disk
         wait_for(
-            f"{device} appears on {host.name}", present, timeout_s=scaled(_SETTLE_S, host.timeout_s), where=host.name
+            f"{device} appears on {host.name}",
+            disk_is_present,
+            timeout_s=scaled(_DISK_APPEAR_TIMEOUT_S, host.timeout_s),
+            where=host.name,
         )
     return attempts[-1]
 
@@ -331,7 +328,7 @@ def _choose_layout(params: Params, name: str, disk: Disk) -> Layout:
     return layout
 
 
-def _require_layout_support(params: Params, name: str, disk: Disk, layout: Layout, bare: bool) -> None:
+def _require_layout_support(params: Params, name: str, disk: Disk, layout: Layout, whole_disk: bool) -> None:
     """Refuse a layout that the node does not support, before any node is changed."""
     kernel = layout.kernel_features if disk.kernel is None else frozenset(disk.kernel)
     if lacks := layout.kernel_features - kernel:
@@ -345,7 +342,7 @@ def _require_layout_support(params: Params, name: str, disk: Disk, layout: Layou
             next=f"storage_layout: {fits[0] if fits else 'existing'}"
             + (", or auto" if fits else f", with a file system at {MOUNT_POINT}"),
         )
-    if bare and PHYSICAL in layout.layers:
+    if whole_disk and PHYSICAL in layout.layers:
         raise WorldError(
             f"the kernel of {name} cannot read partitions on {disk.device}, and the layout {layout.name} requires a partition",
             where=f"{name}: {disk.device}",

@@ -60,11 +60,11 @@ class DesiredSoftware:
     families: Mapping[str, Family]
     packages: Mapping[str, tuple[str, ...]]
 
-    def missing(self, host: str, system: System) -> tuple[str, ...]:
+    def missing_packages(self, host: str, system: System) -> tuple[str, ...]:
         """List the packages that a node lacks."""
         return tuple(package for package in self.packages[host] if package not in system.installed)
 
-    def stale(self, system: System) -> str:
+    def reason_to_update(self, system: System) -> str:
         """Return the reason why a system needs an update, or an empty string."""
         if not self.update:
             return ""
@@ -125,7 +125,7 @@ def _package_query(params: Params, family: Family) -> Script:
     return lines(*script)
 
 
-def packages_on(params: Params) -> Probe[System]:
+def system_probe(params: Params) -> Probe[System]:
     """Build a probe for a node's operating system and packages. It downloads nothing."""
     script = sh(
         """@!{release}
@@ -158,7 +158,7 @@ def _versions(family: Family, packages: tuple[str, ...]) -> Probe[list[tuple[str
     return Probe(sh("@!{ask} | as versions", ask=family.versions_command(packages)), read)
 
 
-class Software(Step[Mapping[str, System], DesiredSoftware]):
+class InstallSoftware(Step[Mapping[str, System], DesiredSoftware]):
     """Install the missing packages, and update the system if requested.
 
     Raises:
@@ -171,7 +171,7 @@ class Software(Step[Mapping[str, System], DesiredSoftware]):
         params = book.params
         chosen = params.docker_disk
         named = {node.name: node.disk if chosen == "auto" else chosen for node in book.nodes}
-        probe = packages_on(params)
+        probe = system_probe(params)
 
         def observe_host(host: Host) -> System:
             system = host.ask(probe, timeout_s=params.wait_timeout)
@@ -188,9 +188,9 @@ class Software(Step[Mapping[str, System], DesiredSoftware]):
     def plan(self, wanted: DesiredSoftware, seen: Mapping[str, System]) -> list[Change]:
         changes = []
         for host, system in seen.items():
-            if reason := wanted.stale(system):
+            if reason := wanted.reason_to_update(system):
                 changes.append(Change(host, Action.UPDATE, because=reason))
-            if missing := wanted.missing(host, system):
+            if missing := wanted.missing_packages(host, system):
                 changes.append(Change(host, Action.INSTALL, missing))
         return changes
 
@@ -208,7 +208,7 @@ class Software(Step[Mapping[str, System], DesiredSoftware]):
     def verify(self, wanted: DesiredSoftware, seen: Mapping[str, System]) -> list[Check]:
         rows = []
         for host, system in seen.items():
-            packages, missing = " ".join(wanted.packages[host]), wanted.missing(host, system)
+            packages, missing = " ".join(wanted.packages[host]), wanted.missing_packages(host, system)
             actual = f"missing: {' '.join(missing)}" if missing else packages
             rows.append(Check(host, f"packages ({system.name})", packages, actual, not missing))
             if wanted.update:
@@ -241,4 +241,4 @@ def command_for(family: Family, change: Change) -> Script:
     return family.install_command(change.names)
 
 
-system = Software()
+system = InstallSoftware()

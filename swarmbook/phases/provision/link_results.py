@@ -15,19 +15,15 @@ _MAX_STALLED_ROUNDS = 2
 
 @dataclass(frozen=True)
 class LinkResults:
-    """The results of one node's connection tests.
+    """The results of one node's connection tests, by target node, and the MTU of its link in bytes.
 
-    Args:
-        closed: Unreachable ports, by target node.
-        full_size_arrived: Whether an unfragmented MTU-sized packet arrived, by target node. Empty if the node has no ``ping``.
-        mtu: The MTU of the node's link, in bytes.
-        tried: The number of ports tested, by target node.
+    ``full_size_arrived`` tells whether an unfragmented MTU-sized packet arrived. It is empty if ``ping`` is missing.
     """
 
-    closed: Mapping[str, tuple[Port, ...]] = field(default_factory=dict)
+    closed_ports: Mapping[str, tuple[Port, ...]] = field(default_factory=dict)
     full_size_arrived: Mapping[str, bool] = field(default_factory=dict)
     mtu: int = 0
-    tried: Mapping[str, int] = field(default_factory=dict)
+    ports_tested: Mapping[str, int] = field(default_factory=dict)
 
 
 class LinkTest(NamedTuple):
@@ -36,27 +32,21 @@ class LinkTest(NamedTuple):
     This is a tuple to save memory: a hundred nodes need 120,000 tests.
     """
 
-    to: str
+    target: str
     protocol: str
     port: int = 0
 
 
 @dataclass(frozen=True)
 class RoundResults:
-    """The results of one round of a node's tests. A test that is in none of the sets was not answered.
-
-    Args:
-        reached: Tests that reached the target.
-        refused: Connections that the target refused.
-        too_large: MTU-sized packets that were too large for the path.
-    """
+    """One round of a node's tests, grouped by outcome. A test that is in none of the sets was not answered."""
 
     reached: frozenset[LinkTest] = frozenset()
     refused: frozenset[LinkTest] = frozenset()
     too_large: frozenset[LinkTest] = frozenset()
 
 
-class Links:
+class LinkTestTracker:
     """The connection tests between a set of nodes, and their results. Pure.
 
     Args:
@@ -72,13 +62,16 @@ class Links:
         busy: Mapping[str, Collection[tuple[str, int]]],
     ) -> None:
         self._busy = {(name, *end) for name, ends in busy.items() for end in ends}
-        to = {name: self._tests_against(name, listening.get(name, ()), busy.get(name, ())) for name in addresses}
-        self.open: dict[str, set[LinkTest]] = {
-            name: {test for other in addresses if other != name for test in to[other]} for name in addresses
+        tests_by_target = {
+            name: self._tests_against(name, listening.get(name, ()), busy.get(name, ())) for name in addresses
+        }
+        self.pending: dict[str, set[LinkTest]] = {
+            name: {test for other in addresses if other != name for test in tests_by_target[other]}
+            for name in addresses
         }
         self._inconclusive: set[tuple[str, LinkTest]] = set()
-        self.full: dict[str, dict[str, bool]] = {name: {} for name in addresses}
-        self._all = {name: frozenset(tries) for name, tries in self.open.items()}
+        self.full_size_arrived: dict[str, dict[str, bool]] = {name: {} for name in addresses}
+        self._all_tests = {name: frozenset(tries) for name, tries in self.pending.items()}
         self._stalled_rounds = 0
 
     @staticmethod
@@ -89,58 +82,60 @@ class Links:
         ends = {*listening, *(end for end in busy if end[0] == "tcp")}
         return [*(LinkTest(name, protocol, port) for protocol, port in ends), LinkTest(name, "full")]
 
-    def take(self, answers: Mapping[str, RoundResults], arrived: Mapping[str, Collection[tuple[str, int]]]) -> None:
-        """Record the results of a round.
-
-        Args:
-            answers: The results, by sending node.
-            arrived: The sender and port of each received datagram, by receiving node.
-        """
-        before = self.left
+    def record_round(
+        self, answers: Mapping[str, RoundResults], arrived: Mapping[str, Collection[tuple[str, int]]]
+    ) -> None:
+        """Record each sender's results, and the sender and port of the datagrams that ``arrived`` at each node."""
+        before = self.pending_count
         for name, answer in answers.items():
             for test in answer.reached | answer.too_large:
                 if test.protocol == "full":
-                    self.full[name][test.to] = test in answer.reached
-            through = set(answer.reached) | {
+                    self.full_size_arrived[name][test.target] = test in answer.reached
+            succeeded = set(answer.reached) | {
                 test
-                for test in self.open[name]
-                if test.protocol == "udp" and (name, test.port) in arrived.get(test.to, ())
+                for test in self.pending[name]
+                if test.protocol == "udp" and (name, test.port) in arrived.get(test.target, ())
             }
             # A container's published port has a listener as soon as the container starts, but refuses connections until
             # the application listens too. Such a refusal is inconclusive, so it does not count as a blocked port.
-            inconclusive = {test for test in answer.refused if (test.to, test.protocol, test.port) in self._busy}
+            inconclusive = {test for test in answer.refused if (test.target, test.protocol, test.port) in self._busy}
             self._inconclusive |= {(name, test) for test in inconclusive}
-            self.open[name] -= through | inconclusive
-        self._stalled_rounds = 0 if self.left < before else self._stalled_rounds + 1
+            self.pending[name] -= succeeded | inconclusive
+        self._stalled_rounds = 0 if self.pending_count < before else self._stalled_rounds + 1
 
     @property
-    def left(self) -> int:
+    def pending_count(self) -> int:
         """The number of tests that have not succeeded yet."""
-        return sum(map(len, self.open.values()))
+        return sum(map(len, self.pending.values()))
 
     @property
-    def over(self) -> bool:
+    def finished(self) -> bool:
         """Whether all tests have succeeded, or the rounds have stopped making progress."""
-        return not self.left or self._stalled_rounds >= _MAX_STALLED_ROUNDS
+        return not self.pending_count or self._stalled_rounds >= _MAX_STALLED_ROUNDS
 
     def __str__(self) -> str:
-        total = sum(map(len, self._all.values()))
-        return f"{total - self.left} of {total} connection tests succeeded"
+        total = sum(map(len, self._all_tests.values()))
+        return f"{total - self.pending_count} of {total} connection tests succeeded"
 
     def results_of(self, name: str, ports: Sequence[Port], mtu: int) -> LinkResults:
         """Return the results of one node's tests."""
         blocked: dict[str, set[tuple[str, int]]] = defaultdict(set)
-        for test in self.open[name]:
+        for test in self.pending[name]:
             if test.protocol != "full":
-                blocked[test.to].add((test.protocol, test.port))
+                blocked[test.target].add((test.protocol, test.port))
         closed = {
             other: tuple(port for port in ports if (port.protocol, port.number) in blocked[other])
-            for other in self.open
+            for other in self.pending
             if other in blocked
         }
         conclusive = Counter(
-            test.to for test in self._all[name] if test.protocol != "full" and (name, test) not in self._inconclusive
+            test.target
+            for test in self._all_tests[name]
+            if test.protocol != "full" and (name, test) not in self._inconclusive
         )
         return LinkResults(
-            closed, self.full[name], mtu, {other: conclusive[other] for other in self.open if other != name}
+            closed,
+            self.full_size_arrived[name],
+            mtu,
+            {other: conclusive[other] for other in self.pending if other != name},
         )

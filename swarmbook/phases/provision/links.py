@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.components.firewall.ports import Port
 from swarmbook.model.node import Node
-from swarmbook.phases.provision.link_results import LinkResults, Links, LinkTest, RoundResults
+from swarmbook.phases.provision.link_results import LinkResults, LinkTest, LinkTestTracker, RoundResults
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.fleet import Fleet
 from swarmbook.ssh.hosts import Host
@@ -29,7 +29,7 @@ _MAX_SENDERS = 4
 #: Listeners exit after this many seconds without being polled, so a killed run does not leave them behind.
 _LISTENER_TTL_S = 60
 
-_FOLDER = re.compile(r"/run/swarmbook-preflight-[A-Za-z0-9]{6}")
+_LISTENER_FOLDER = re.compile(r"/run/swarmbook-preflight-[A-Za-z0-9]{6}")
 _PROTOCOL_AND_PORT = re.compile(r"(?P<protocol>tcp|udp)/(?P<number>[0-9]{1,5})")
 
 
@@ -37,19 +37,14 @@ _PROTOCOL_AND_PORT = re.compile(r"(?P<protocol>tcp|udp)/(?P<number>[0-9]{1,5})")
 
 
 @dataclass(frozen=True)
-class Listening:
-    """A node's test listeners.
-
-    Args:
-        folder: The directory in which received datagrams are stored.
-        ports: The protocol and port of each listener that started.
-    """
+class NodeListeners:
+    """The folder in which a node stores received datagrams, and the protocol and port of each listener that started."""
 
     folder: str
     ports: frozenset[tuple[str, int]]
 
 
-def _listen(address: str, free: Sequence[Port]) -> Probe[Listening]:
+def _start_listeners(address: str, free: Sequence[Port]) -> Probe[NodeListeners]:
     """Start background listeners on the free ports of the node's private address."""
     tcp = [port for port in free if port.protocol == "tcp"]
     script = [
@@ -83,12 +78,12 @@ echo $dir | as folder""",
                 sh("up u @{number} $pid_@!{word} udp", number=port.number, word=sh("@{number}", number=port.number))
             )
     script.append(sh("{ @!{waits}\n} | as up", waits=lines(*waits)) if waits else sh(": | as up"))
-    return Probe(lines(*script), _read_listening)
+    return Probe(lines(*script), _parse_listeners)
 
 
-def _read_listening(facts: Facts) -> Listening:
+def _parse_listeners(facts: Facts) -> NodeListeners:
     folder = "".join(facts["folder"])
-    if not _FOLDER.fullmatch(folder):
+    if not _LISTENER_FOLDER.fullmatch(folder):
         raise ValueError(f"unexpected directory: {folder[:80]!r}")
     ends = set()
     for line in filter(None, facts["up"]):
@@ -96,13 +91,13 @@ def _read_listening(facts: Facts) -> Listening:
         if match is None:
             raise ValueError(f"invalid port: {line[:80]!r}")
         ends.add((match["protocol"], number(match["number"], 65535)))
-    return Listening(folder, frozenset(ends))
+    return NodeListeners(folder, frozenset(ends))
 
 
 #: Runs the tests. Each input line for TCP has a name, an address and a port. Results are printed as soon as they are
 #: known, so that the reader sees progress. A lost ping is reported before it is retried, because both attempts together
 #: take longer than the idle timeout. A later `through` overrides `split`.
-_CONNECT = """while read -r name at port; do [ -z "$name" ] || (
+_TEST_SCRIPT = """while read -r name at port; do [ -z "$name" ] || (
   why=$( { exec 3<>"/dev/tcp/$at/$port"; } 2>&1 ) && said=through || case $why in *'Connection refused'*) said=refused ;; *'timed out'*) exit ;; *) said=barred ;; esac
   echo "$said $name tcp $port" ) & done <<< "$1"
 [ -z "$2" ] || (for pause in 0 0.1 0.1; do sleep $pause; while read -r at port; do [ -z "$at" ] || echo "$4" > "/dev/udp/$at/$port"; done <<< "$2"; done) 2>/dev/null &
@@ -121,15 +116,7 @@ def _run_tests(
     mtu: int,
     idle_timeout_s: int = _IDLE_TIMEOUT_S,
 ) -> Probe[RoundResults]:
-    """Run one node's tests concurrently.
-
-    Args:
-        own_name: The sender's name, which is the payload of its datagrams.
-        tests: The tests to run.
-        addresses: The nodes' addresses, by name.
-        mtu: The MTU of the sender's link.
-        idle_timeout_s: The round ends after this many seconds without a result.
-    """
+    """Run one node's tests concurrently. ``own_name`` is the payload of its datagrams, and ``mtu`` that of its link."""
     by_protocol = {kind: [test for test in tests if test.protocol == kind] for kind in ("tcp", "udp", "full")}
     script = sh(
         """export LC_ALL=C
@@ -138,10 +125,10 @@ group=$!
 while read -r -t @{silence} -u 4 line; do echo "$line"; done
 kill -KILL -- -$group 2>/dev/null
 true""",
-        connect=_CONNECT,
-        tcp="\n".join(f"{test.to} {addresses[test.to]} {test.port}" for test in by_protocol["tcp"]),
-        udp="\n".join(f"{addresses[test.to]} {test.port}" for test in by_protocol["udp"]),
-        full="\n".join(f"{test.to} {addresses[test.to]}" for test in by_protocol["full"]),
+        connect=_TEST_SCRIPT,
+        tcp="\n".join(f"{test.target} {addresses[test.target]} {test.port}" for test in by_protocol["tcp"]),
+        udp="\n".join(f"{addresses[test.target]} {test.port}" for test in by_protocol["udp"]),
+        full="\n".join(f"{test.target} {addresses[test.target]}" for test in by_protocol["full"]),
         own=own_name,
         size=mtu - 28,
         silence=idle_timeout_s,
@@ -177,7 +164,7 @@ true""",
 
 #: Kills the listeners recorded in ``$dir``, and removes the directory. Each command line is checked first, because a
 #: PID that a killed run left may have been reused.
-CLEAR = sh("""for pid in $(cat "$dir/pids" 2>/dev/null); do
+STOP_LISTENERS = sh("""for pid in $(cat "$dir/pids" 2>/dev/null); do
   case $(tr '\\0' ' ' < /proc/$pid/cmdline 2>/dev/null) in
     *systemd-socket-activate\\ *|/bin/sleep\\ infinity*|/bin/sh*cat*|cat*) kill -s KILL -- -$pid && while grep -q '^State:.[^Z]' /proc/$pid/status; do sleep 0.05; done ;;
   esac 2>/dev/null
@@ -185,21 +172,20 @@ done
 rm -rf "$dir\"""")
 
 
-def _clear(folder: str) -> Probe[None]:
-    """Stop a node's listeners."""
-    return Probe(sh("dir=@{folder}\n@!{clear}", folder=folder, clear=CLEAR), lambda facts: None)
+def _stop_listeners(folder: str) -> Probe[None]:
+    return Probe(sh("dir=@{folder}\n@!{clear}", folder=folder, clear=STOP_LISTENERS), lambda facts: None)
 
 
 # -- running the tests ---
 
 
-def _groups(names: Iterable[str], kernels: Mapping[str, str]) -> list[list[str]]:
+def _sender_groups(names: Iterable[str], kernels: Mapping[str, str]) -> list[list[str]]:
     """Group the senders so that only a few of those that share a computer send concurrently.
 
     ``kernels`` holds each node's boot ID, which is the same for all containers on one computer.
 
     Example:
-        >>> _groups(["sw1", "sw2"], {"sw1": "a", "sw2": "b"})
+        >>> _sender_groups(["sw1", "sw2"], {"sw1": "a", "sw2": "b"})
         [['sw1', 'sw2']]
     """
     groups: dict[int, list[str]] = defaultdict(list)
@@ -224,9 +210,6 @@ def check_links(
     """Test every port between every pair of nodes, and return the results by node.
 
     Args:
-        fleet: The SSH connections.
-        nodes: The nodes to test.
-        ports: The ports to test.
         busy: Ports that are already in use, by node. Only the TCP ports among them are tested.
         mtu: The MTU of each node's link, in bytes.
         kernels: The boot ID of each node's kernel.
@@ -240,26 +223,26 @@ def check_links(
         return {node.name: LinkResults(mtu=mtu[node.name]) for node in nodes}
     addresses = {node.name: node.private_address for node in nodes}
     free = {name: [port for port in ports if port not in busy[name] and name not in used] for name in addresses}
-    listeners: dict[str, Listening] = {}
+    listeners: dict[str, NodeListeners] = {}
 
     def listen(host: Host) -> None:
-        listeners[host.name] = host.ask(_listen(addresses[host.name], free[host.name]), timeout_s=timeout_s)
+        listeners[host.name] = host.ask(_start_listeners(addresses[host.name], free[host.name]), timeout_s=timeout_s)
 
-    def clear(host: Host) -> None:
-        host.ask(_clear(listeners[host.name].folder))
+    def stop_listening(host: Host) -> None:
+        host.ask(_stop_listeners(listeners[host.name].folder))
 
     try:
         fleet.each(listen, [name for name in addresses if free[name]])
-        links = Links(
+        links = LinkTestTracker(
             addresses,
             {name: listener.ports for name, listener in listeners.items()},
             {name: [(port.protocol, port.number) for port in ports if port in busy[name]] for name in addresses},
         )
 
-        def send(host: Host) -> RoundResults:
+        def run_tests(host: Host) -> RoundResults:
             probe = _run_tests(
                 host.name,
-                sorted(links.open[host.name]),
+                sorted(links.pending[host.name]),
                 addresses,
                 mtu[host.name],
                 int(scaled(_IDLE_TIMEOUT_S, timeout_s)),
@@ -268,15 +251,15 @@ def check_links(
 
         def one_round() -> tuple[bool, str]:
             answers: dict[str, RoundResults] = {}
-            for group in _groups((name for name in addresses if links.open[name]), kernels):
-                answers |= fleet.each(send, group)
-            links.take(
+            for group in _sender_groups((name for name in addresses if links.pending[name]), kernels):
+                answers |= fleet.each(run_tests, group)
+            links.record_round(
                 answers,
                 fleet.each(
                     lambda host: host.ask(_received_datagrams(listeners[host.name].folder), quiet=True), listeners
                 ),
             )
-            return links.over, str(links)
+            return links.finished, str(links)
 
         wait_for(
             "the port tests between the nodes have finished",
@@ -286,5 +269,5 @@ def check_links(
             next="the nodes are responding slowly; increase wait_timeout in the parameters",
         )
     finally:
-        fleet.each(clear, listeners)
+        fleet.each(stop_listening, listeners)
     return {name: links.results_of(name, ports, mtu[name]) for name in addresses}

@@ -9,7 +9,7 @@ from swarmbook.ssh.commands import sh
 #: Prints a word for each feature that is known to be missing. Installed tools are tried in a temporary network
 #: namespace. Before they are installed, the kernel's configuration and modules decide. If neither can be read, nothing
 #: is printed.
-NETFILTER = sh(
+NETFILTER_SCRIPT = sh(
     """config() { cat "/boot/config-$(uname -r)" || { [ -e /proc/config.gz ] || modprobe -q configs; zcat /proc/config.gz; }; } 2>/dev/null
 lacks() { config | awk -v key="CONFIG_$1=" 'index($0, key) == 1 { found = 1 } END { exit found || !NR }'; }
 takes() { unshare --net "$1" -w -t nat -A OUTPUT -m addrtype --dst-type LOCAL -m conntrack --ctstate NEW -j RETURN >/dev/null 2>&1; }
@@ -25,7 +25,7 @@ elif lacks NF_TABLES_INET || lacks NFT_FIB_INET; then echo nftables
 fi"""
 )
 
-_PROBLEMS = {
+_ADVICE_BY_FEATURE = {
     "modules": "Docker's iptables rules need the modules xt_addrtype and xt_conntrack; install them "
     "(RHEL family: dnf install kernel-modules-extra-$(uname -r); Ubuntu: apt-get install linux-modules-extra-$(uname -r))",
     "iptables-nft": "the kernel has no nftables for IPv4, so Docker needs the legacy iptables: "
@@ -38,8 +38,6 @@ _PROBLEMS = {
 def netfilter_problems(missing: Collection[str], *, firewall: bool) -> list[str]:
     """Describe each missing feature that the cluster needs, with its fix.
 
-    Args:
-        missing: The words that :data:`NETFILTER` printed.
-        firewall: Whether the node gets swarmbook's firewall.
+    ``missing`` holds the words that :data:`NETFILTER_SCRIPT` printed. nftables is needed only with ``firewall``.
     """
-    return [text for word, text in _PROBLEMS.items() if word in missing and (firewall or word != "nftables")]
+    return [text for word, text in _ADVICE_BY_FEATURE.items() if word in missing and (firewall or word != "nftables")]

@@ -25,7 +25,7 @@ from swarmbook.params import Params
 from swarmbook.phases.provision.link_results import LinkResults
 from swarmbook.phases.provision.links import check_links
 from swarmbook.phases.provision.netfilter import netfilter_problems
-from swarmbook.phases.provision.preflight_probe import DNS_TIMEOUT_S, Facts, node_facts_probe
+from swarmbook.phases.provision.preflight_probe import DNS_TIMEOUT_S, NodeFacts, node_facts_probe
 from swarmbook.ssh.hosts import Host
 
 #: Minimum free bytes on the root disk, for packages, logs, and container data outside volumes.
@@ -40,8 +40,8 @@ _OWN_PROCESSES = {"dockerd", "docker-proxy", "containerd", "consul", "mariadbd",
 _WILDCARD_ADDRESSES = {"0.0.0.0", "*", "::"}  # noqa: S104 - read, not bound
 
 
-def _gather_facts(host: Host, nodes: Sequence[Node], params: Params) -> Facts:
-    # also opens the connection, so that the login does not distort the clock reading
+def _gather_facts(host: Host, nodes: Sequence[Node], params: Params) -> NodeFacts:
+    # This also opens the connection, so that the login does not distort the clock reading.
     wait_for_first_boot(host, params.wait_timeout)
     facts = host.ask(node_facts_probe([node.name for node in nodes if node.name != host.name]))
     ports = (params.docker_api_port, params.consul_https_port)
@@ -51,7 +51,7 @@ def _gather_facts(host: Host, nodes: Sequence[Node], params: Params) -> Facts:
     )
 
 
-def ports_in_use(ports: Iterable[Port], facts: Facts, address: str) -> dict[Port, str]:
+def ports_in_use(ports: Iterable[Port], facts: NodeFacts, address: str) -> dict[Port, str]:
     """Return the ports that are already in use on ``address``, each with the process that holds it."""
     found = {}
     for port in ports:
@@ -65,7 +65,7 @@ def ports_in_use(ports: Iterable[Port], facts: Facts, address: str) -> dict[Port
 
 
 def preflight_checks(
-    params: Params, nodes: Sequence[Node], all_facts: Mapping[str, Facts], link_results: Mapping[str, LinkResults]
+    params: Params, nodes: Sequence[Node], all_facts: Mapping[str, NodeFacts], link_results: Mapping[str, LinkResults]
 ) -> list[Check]:
     """Compare each node's facts and link results with the requirements. Pure."""
     rows = []
@@ -79,14 +79,14 @@ def preflight_checks(
             other.name
             for other in nodes
             if _blocked_until_admitted(
-                params, node, all_facts[other.name], link_results[node.name].closed.get(other.name)
+                params, node, all_facts[other.name], link_results[node.name].closed_ports.get(other.name)
             )
         }
         rows += _link_checks(params, node, nodes, link_results[node.name], not_yet_admitted)
     return rows
 
 
-def _blocked_until_admitted(params: Params, node: Node, other: Facts, closed: Sequence[Port] | None) -> bool:
+def _blocked_until_admitted(params: Params, node: Node, other: NodeFacts, closed: Sequence[Port] | None) -> bool:
     """Tell whether another node's firewall blocks this node until notebook 03 admits it.
 
     This covers swarmbook's own firewall, and a ufw or firewalld that notebook 03 configures.
@@ -96,12 +96,12 @@ def _blocked_until_admitted(params: Params, node: Node, other: Facts, closed: Se
     return bool(other.allowed_addresses) and node.private_address not in other.allowed_addresses
 
 
-def _platform_checks(params: Params, node: Node, facts: Facts, architecture: str) -> list[Check]:
+def _platform_checks(params: Params, node: Node, facts: NodeFacts, architecture: str) -> list[Check]:
     """Check the platform requirements early, before any disk is formatted."""
-    netfilter = netfilter_problems(facts.netfilter, firewall=params.walled())
-    engine, problem = _engine(params, facts)
+    netfilter = netfilter_problems(facts.missing_netfilter_features, firewall=params.walled())
+    engine, problem = _engine_version_and_fix(params, facts)
     return [
-        _row(
+        _check_with_fix(
             node,
             "packet filtering",
             "supported by the kernel",
@@ -109,8 +109,8 @@ def _platform_checks(params: Params, node: Node, facts: Facts, architecture: str
             not netfilter,
             "; ".join(netfilter),
         ),
-        _row(node, "Docker version", f"{OLDEST_ENGINE} or later", engine, not problem, problem),
-        _row(
+        _check_with_fix(node, "Docker version", f"{OLDEST_ENGINE} or later", engine, not problem, problem),
+        _check_with_fix(
             node,
             "CPU architecture",
             "the same on all nodes",
@@ -118,31 +118,31 @@ def _platform_checks(params: Params, node: Node, facts: Facts, architecture: str
             facts.architecture == architecture,
             f"all nodes run the same images, so replace this host with an {architecture} host",
         ),
-        _row(
+        _check_with_fix(
             node,
             "cluster on this host",
             f"none, or {params.cluster}",
-            facts.owner or "no record",
-            facts.owner in ("", params.cluster),
+            facts.owning_cluster or "no record",
+            facts.owning_cluster in ("", params.cluster),
             f"use another host; if that cluster no longer uses this one: swarmbook ssh {node.name} rm /etc/swarmbook/cluster",
         ),
     ]
 
 
-def _engine(params: Params, facts: Facts) -> tuple[str, str]:
+def _engine_version_and_fix(params: Params, facts: NodeFacts) -> tuple[str, str]:
     """Describe the engine that the node has or would get, and say how to fix it if it is unsupported."""
     if params.storage_driver == "devicemapper":
         return (
             f"Docker {OLDEST_ENGINE} removed the devicemapper driver",
             "set storage_driver: overlay2 and storage_layout: lvm-xfs",
         )
-    if facts.engine:
+    if facts.engine_version:
         fix = "upgrade the engine, or remove its package and set docker_source: docker"
-        return facts.engine, fix if engine_too_old(facts.engine) else ""
+        return facts.engine_version, fix if engine_too_old(facts.engine_version) else ""
     if params.docker_source == "docker":
         return "to be installed from Docker's repository", ""
-    if lacks_engine_package(facts.release, facts.candidate):
-        return facts.candidate or "the system has no such package", "set docker_source: docker"
+    if lacks_engine_package(facts.release, facts.engine_package_version):
+        return facts.engine_package_version or "the system has no such package", "set docker_source: docker"
     return "to be installed from the system's packages", ""
 
 
@@ -150,39 +150,39 @@ def _inter_node_ports(params: Params) -> list[Port]:
     return [port for port in cluster_ports(params) if Users.NODES in port.users]
 
 
-def _row(
+def _check_with_fix(
     node: Node, name: str, expected: str, actual: str, ok: bool, fix: str, code: Code = Code.CHECK_FAILED
 ) -> Check:
     return Check(node.name, name, expected, actual if ok else f"{actual}; {fix}", ok, code)
 
 
-def _system_checks(node: Node, facts: Facts) -> list[Check]:
+def _system_checks(node: Node, facts: NodeFacts) -> list[Check]:
     system = facts.release.get("PRETTY_NAME", "unknown")
     try:
         family_of(node.name, facts.release)
         supported, fix = True, ""
     except WorldError as error:
         supported, fix = False, error.wanted or ""
-    lacking = sorted({"overlay", "VXLAN"} - facts.kernel)
+    lacking = sorted({"overlay", "VXLAN"} - facts.kernel_features)
     consequences = {
         "IPVS": "no virtual IPs, which swarmbook does not use",
         "ESP": "no encrypted overlays",
         "device-mapper": "no LVM layouts",
     }
     notes = [
-        f"{name} {'yes' if name in facts.kernel else f'no ({consequence})'}"
+        f"{name} {'yes' if name in facts.kernel_features else f'no ({consequence})'}"
         for name, consequence in consequences.items()
     ]
     return [
-        _row(
+        _check_with_fix(
             node,
             "system",
             "one that the book knows, with systemd",
             system,
-            supported and facts.init == "systemd",
-            fix or f"PID 1 is {facts.init}",
+            supported and facts.init_process == "systemd",
+            fix or f"PID 1 is {facts.init_process}",
         ),
-        _row(
+        _check_with_fix(
             node,
             "kernel",
             "overlay, VXLAN",
@@ -198,29 +198,29 @@ def _system_checks(node: Node, facts: Facts) -> list[Check]:
                     node.name,
                     "packages, to know",
                     "-",
-                    f"{facts.packages} is running; notebooks 02 and 03 wait for it",
+                    f"{facts.package_manager_user} is running; notebooks 02 and 03 wait for it",
                     True,
                 )
             ]
-            if facts.packages
+            if facts.package_manager_user
             else []
         ),
-        _row(
+        _check_with_fix(
             node,
             "free disk",
             "2 GiB or more on /",
-            gib(facts.free),
-            facts.free >= _MIN_FREE_BYTES,
+            gib(facts.free_bytes),
+            facts.free_bytes >= _MIN_FREE_BYTES,
             "free some disk space",
         ),
     ]
 
 
-def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Facts]) -> list[Check]:
+def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, NodeFacts]) -> list[Check]:
     facts, others = all_facts[node.name], [other for other in nodes if other.name != node.name]
     barred = ", ".join(f"{port} ({why})" for port, why in facts.forwarding_refused)
     forwarded = [
-        _row(
+        _check_with_fix(
             node,
             "SSH forwards connections",
             "to the engine's API and Consul's",
@@ -235,21 +235,21 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Fact
     # The nodes use each other's addresses, so a name that belongs to another host is harmless.
     elsewhere = {
         name: address
-        for name, address in facts.names.items()
+        for name, address in facts.resolved_names.items()
         if address not in _addresses_of(name, nodes, all_facts) and not address.startswith("127.")
     }
-    ahead = {o.name: facts.clock[0] - all_facts[o.name].clock[0] for o in others}
+    ahead = {o.name: facts.clock_offset[0] - all_facts[o.name].clock_offset[0] for o in others}
     # Allow for the uncertainty of the round trip.
-    skewed_from_here = abs(facts.clock[0]) > _MAX_LOCAL_SKEW_S + facts.clock[1]
+    skewed_from_here = abs(facts.clock_offset[0]) > _MAX_LOCAL_SKEW_S + facts.clock_offset[1]
     skewed = {
         name: offset
         for name, offset in ahead.items()
-        if abs(offset) > _MAX_SKEW_S + facts.clock[1] + all_facts[name].clock[1]
+        if abs(offset) > _MAX_SKEW_S + facts.clock_offset[1] + all_facts[name].clock_offset[1]
     }
     return [
         *(forwarded if node.tunnel else []),
         Check(node.name, "hostname", "-", facts.hostname.split(".")[0], True),
-        _row(
+        _check_with_fix(
             node,
             "a machine of its own",
             "unique address and host key",
@@ -259,7 +259,7 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Fact
             not duplicates,
             "check whether the host is listed twice; if it is a clone: rm /etc/ssh/ssh_host_*; ssh-keygen -A",
         ),
-        _row(
+        _check_with_fix(
             node,
             "address among the nodes",
             "one of its own",
@@ -274,19 +274,19 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Fact
             "names of the others",
             "-",
             ", ".join(f"{name} resolves to {address}" for name, address in elsewhere.items())
-            or f"{len(facts.names)} theirs, {len(others) - len(facts.names)} unknown",
+            or f"{len(facts.resolved_names)} theirs, {len(others) - len(facts.resolved_names)} unknown",
             True,
         ),
         Check(
             node.name,
             "name servers, to know",
             "-",
-            f"no DNS response within {DNS_TIMEOUT_S} s for {', '.join(facts.unanswered)}: downloads will fail; check /etc/resolv.conf"
-            if facts.unanswered
+            f"no DNS response within {DNS_TIMEOUT_S} s for {', '.join(facts.timed_out_names)}: downloads will fail; check /etc/resolv.conf"
+            if facts.timed_out_names
             else f"{many(len(others), 'name')} asked, each answered within {DNS_TIMEOUT_S} s",
             True,
         ),
-        _row(
+        _check_with_fix(
             node,
             "clock",
             f"within {_MAX_SKEW_S:g} s of the others'",
@@ -296,7 +296,10 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Fact
             )
             or _describe_skew(
                 max(
-                    ((abs(offset), facts.clock[1] + all_facts[name].clock[1]) for name, offset in ahead.items()),
+                    (
+                        (abs(offset), facts.clock_offset[1] + all_facts[name].clock_offset[1])
+                        for name, offset in ahead.items()
+                    ),
                     default=(0, 0),
                 )
             ),
@@ -304,13 +307,13 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Fact
             "run timedatectl set-ntp true, or install chrony",
             code=Code.CLOCKS_DIFFER,
         ),
-        _row(
+        _check_with_fix(
             node,
             "clock, from here",
             f"within {_MAX_LOCAL_SKEW_S:g} s of this computer's",
-            f"{abs(facts.clock[0]):.0f} s {'ahead of' if facts.clock[0] > 0 else 'behind'} this computer"
+            f"{abs(facts.clock_offset[0]):.0f} s {'ahead of' if facts.clock_offset[0] > 0 else 'behind'} this computer"
             if skewed_from_here
-            else _describe_skew(facts.clock),
+            else _describe_skew(facts.clock_offset),
             not skewed_from_here,
             "synchronize the clocks of this computer and the nodes: run timedatectl set-ntp true, or install chrony",
             code=Code.CLOCKS_DIFFER,
@@ -327,12 +330,12 @@ def _describe_skew(clock: tuple[float, float]) -> str:
     return f"{math.ceil(abs(offset) + uncertainty) or 1} s apart at most"
 
 
-def _addresses_of(name: str, nodes: Sequence[Node], all_facts: Mapping[str, Facts]) -> set[str]:
+def _addresses_of(name: str, nodes: Sequence[Node], all_facts: Mapping[str, NodeFacts]) -> set[str]:
     node = next(node for node in nodes if node.name == name)
     return {node.private_address, node.public_address, *all_facts[name].addresses}
 
 
-def _subnet_checks(params: Params, node: Node, all_facts: Mapping[str, Facts]) -> list[Check]:
+def _subnet_checks(params: Params, node: Node, all_facts: Mapping[str, NodeFacts]) -> list[Check]:
     """Check the subnets of a new cluster. Those of an existing cluster cannot be changed."""
     if any(facts.set_up_before for facts in all_facts.values()):
         return []
@@ -344,11 +347,13 @@ def _subnet_checks(params: Params, node: Node, all_facts: Mapping[str, Facts]) -
         conflict = all_facts[node.name].networks.conflict(subnet) or outside.conflict(subnet)
         actual = f"{subnet} conflicts with {conflict}" if conflict else f"{subnet} is free"
         advice = subnet_advice(parameter, subnets, everywhere) if conflict else ""
-        rows.append(_row(node, parameter, "not used by other hosts", actual, not conflict, advice, Code.SUBNET_TAKEN))
+        rows.append(
+            _check_with_fix(node, parameter, "not used by other hosts", actual, not conflict, advice, Code.SUBNET_TAKEN)
+        )
     return rows
 
 
-def _port_checks(params: Params, node: Node, facts: Facts) -> list[Check]:
+def _port_checks(params: Params, node: Node, facts: NodeFacts) -> list[Check]:
     taken = ports_in_use(cluster_ports(params), facts, node.private_address)
     foreign = {
         port: process
@@ -359,7 +364,7 @@ def _port_checks(params: Params, node: Node, facts: Facts) -> list[Check]:
     free = len(cluster_ports(params)) - len(taken)
     summary = f"held: {holders}" if foreign else f"{free} free" + (f", {len(taken)} used by swarmbook" if taken else "")
     return [
-        _row(
+        _check_with_fix(
             node,
             "ports",
             "free, or the book's own",
@@ -379,11 +384,15 @@ def _link_checks(
         for other in nodes
         if other.name != node.name and other.name not in not_yet_admitted
     }
-    closed = {name: ", ".join(map(str, link_results.closed[name])) for name in others if link_results.closed.get(name)}
+    closed = {
+        name: ", ".join(map(str, link_results.closed_ports[name]))
+        for name in others
+        if link_results.closed_ports.get(name)
+    }
     split = [name for name in others if link_results.full_size_arrived.get(name) is False]
     for_containers = [port for port in cluster_ports(params) if Users.CONTAINERS in port.users]
     all_ports = len(_inter_node_ports(params)) * len(others)
-    tried = sum(link_results.tried.get(name, 0) for name in others)
+    tried = sum(link_results.ports_tested.get(name, 0) for name in others)
     # Do not report untested ports as reached.
     summary = (
         f"{all_ports} of {all_ports} reached"
@@ -396,7 +405,7 @@ def _link_checks(
             f"{known}; the firewall of {', '.join(sorted(not_yet_admitted))} allows the connections after notebook 03"
         )
     rows = [
-        _row(
+        _check_with_fix(
             node,
             "ports of the others",
             "reached",
@@ -416,7 +425,7 @@ def _link_checks(
                 f"not tried to {len(unknown)} of {many(len(others), 'node')}: ping is missing, or too slow to answer"
             )
         rows.append(
-            _row(
+            _check_with_fix(
                 node,
                 "MTU to the others",
                 f"{link_results.mtu} bytes pass whole",
@@ -456,7 +465,7 @@ def preflight(book: Book) -> CheckTable:
         ports,
         busy,
         mtu,
-        {name: facts.boot for name, facts in all_facts.items()},
+        {name: facts.boot_id for name, facts in all_facts.items()},
         [name for name, facts in all_facts.items() if facts.set_up_before],
         timeout_s=book.params.wait_timeout,
     )

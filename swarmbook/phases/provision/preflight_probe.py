@@ -18,18 +18,18 @@ from swarmbook.components.host.resolver import RESOLV_CONF, nameservers
 from swarmbook.components.host.routes import ROUTES, read_routes
 from swarmbook.docker.types import docker_architecture
 from swarmbook.model.subnets import Networks
-from swarmbook.phases.provision.links import CLEAR
-from swarmbook.phases.provision.netfilter import NETFILTER
+from swarmbook.phases.provision.links import STOP_LISTENERS
+from swarmbook.phases.provision.netfilter import NETFILTER_SCRIPT
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts as Answer
 from swarmbook.ssh.probe import Probe, address, number, word
 
-_SECONDS = re.compile(r"[0-9]{1,12}(\.[0-9]{1,9})?")
+_UNIX_TIMESTAMP = re.compile(r"[0-9]{1,12}(\.[0-9]{1,9})?")
 #: Timeout for resolving a name, in seconds. The resolver tries each of three servers twice, for 5 s each. A working
 #: server usually answers within a few milliseconds.
 DNS_TIMEOUT_S = 12
 #: The clock is read first, because the other commands can be slow.
-_SCRIPT = """date +%s.%N | as now
+_FACTS_SCRIPT = """date +%s.%N | as now
 # Stop the listeners of a killed preflight run, which would look like port conflicts.
 for dir in /run/swarmbook-preflight-*; do [ ! -d "$dir" ] || { @!{clear}
 }; done
@@ -76,76 +76,63 @@ class Listener:
 
 
 @dataclass(frozen=True)
-class Facts:
+class NodeFacts:
     """The facts that a node reports before installation.
 
     Args:
         release: The contents of its os-release file.
-        init: The name of process 1.
-        hostname: Its hostname.
-        boot: Its kernel's boot ID.
-        free: Free bytes on the root disk.
+        free_bytes: Free bytes on the root disk.
         addresses: Interface names, by IPv4 address.
         mtu: MTUs in bytes, by interface.
-        kernel: The supported features among overlay, VXLAN, IPVS, ESP and device-mapper.
-        listeners: Its listening sockets.
-        set_up_before: Whether swarmbook has set up the node before.
-        clock: Its clock's offset from this computer's clock, and the uncertainty of that offset, in seconds.
-        names: The addresses to which it resolves the other nodes' names.
-        unanswered: Names whose DNS lookup timed out.
-        packages: The process that is using the package manager; empty if there is none.
+        kernel_features: The supported features among overlay, VXLAN, IPVS, ESP and device-mapper.
+        clock_offset: Its clock's offset from this computer's clock, and the uncertainty of that offset, in seconds.
+        resolved_names: The addresses to which it resolves the other nodes' names.
+        package_manager_user: The process that is using the package manager; empty if there is none.
         forwarding_refused: Ports to which its SSH server refuses to forward, each with the reason.
         allowed_addresses: The node addresses that swarmbook's firewall admits; empty if the firewall is not installed.
-        netfilter: Packet filtering features that its kernel lacks.
         architecture: Its CPU architecture, by Docker's name.
-        engine: The version of its Docker Engine; empty if none is installed.
-        candidate: The version of the system's Docker package in its package lists; empty if unknown or installed.
-        owner: The cluster that it belongs to; empty if there is no record.
+        engine_version: The version of its Docker Engine; empty if none is installed.
+        engine_package_version: The version of the system's Docker package in its package lists; empty if unknown or installed.
+        owning_cluster: The cluster that it belongs to; empty if there is no record.
         host_firewall: The active firewall manager, ufw or firewalld; empty if there is none.
         networks: The networks that it uses, including its name servers.
     """
 
     release: Mapping[str, str] = field(default_factory=dict)
-    init: str = ""
+    init_process: str = ""
     hostname: str = ""
-    boot: str = ""
-    free: int = 0
+    boot_id: str = ""
+    free_bytes: int = 0
     addresses: Mapping[str, str] = field(default_factory=dict)
     mtu: Mapping[str, int] = field(default_factory=dict)
-    kernel: frozenset[str] = frozenset()
+    kernel_features: frozenset[str] = frozenset()
     listeners: tuple[Listener, ...] = ()
     set_up_before: bool = False
-    clock: tuple[float, float] = (0.0, 0.0)
-    names: Mapping[str, str] = field(default_factory=dict)
-    unanswered: tuple[str, ...] = ()
-    packages: str = ""
+    clock_offset: tuple[float, float] = (0.0, 0.0)
+    resolved_names: Mapping[str, str] = field(default_factory=dict)
+    timed_out_names: tuple[str, ...] = ()
+    package_manager_user: str = ""
     forwarding_refused: tuple[tuple[int, str], ...] = ()
     allowed_addresses: frozenset[str] = frozenset()
-    netfilter: frozenset[str] = frozenset()
+    missing_netfilter_features: frozenset[str] = frozenset()
     architecture: str = ""
-    engine: str = ""
-    candidate: str = ""
-    owner: str = ""
+    engine_version: str = ""
+    engine_package_version: str = ""
+    owning_cluster: str = ""
     host_firewall: str = ""
     networks: Networks = field(default_factory=Networks)
 
 
-def read_facts(output: Answer, began: float, ended: float) -> Facts:
-    """Parse the output of :func:`node_facts_probe`.
+def read_facts(output: Answer, sent_at: float, received_at: float) -> NodeFacts:
+    """Parse the output of :func:`node_facts_probe`, or raise ValueError if it is malformed.
 
-    Args:
-        output: The probe's output.
-        began: This computer's time when the probe was sent.
-        ended: This computer's time when the output arrived.
-
-    Raises:
-        ValueError: The output is malformed.
+    ``sent_at`` and ``received_at`` are times on this computer's clock.
     """
 
-    def single(name: str) -> str:
+    def value_of(name: str) -> str:
         return "".join(output[name]).strip()[:200]
 
-    def pairs(name: str) -> list[list[str]]:
+    def pairs_of(name: str) -> list[list[str]]:
         return [line.split() for line in output[name] if len(line.split()) == 2]
 
     listeners = []
@@ -156,52 +143,52 @@ def read_facts(output: Answer, began: float, ended: float) -> Facts:
         listeners.append(Listener(word(protocol), address_part[:60], number(port, 65535), name[:60]))
     routes = read_routes(output)
     resolvers = [server for server in nameservers(output) if ":" not in server]
-    return Facts(
+    return NodeFacts(
         release=read_os_release(output["os"]),
-        init=word(single("init")),
-        hostname=word(single("hostname")),
-        boot=word(single("boot")),
-        free=number(single("free") or "0"),
-        addresses={address(found): word(interface) for interface, found in pairs("addresses")},
-        mtu={word(interface): number(mtu, 1 << 20) for interface, mtu in pairs("mtu")},
-        kernel=frozenset(word(line) for line in output["kernel"]),
+        init_process=word(value_of("init")),
+        hostname=word(value_of("hostname")),
+        boot_id=word(value_of("boot")),
+        free_bytes=number(value_of("free") or "0"),
+        addresses={address(found): word(interface) for interface, found in pairs_of("addresses")},
+        mtu={word(interface): number(mtu, 1 << 20) for interface, mtu in pairs_of("mtu")},
+        kernel_features=frozenset(word(line) for line in output["kernel"]),
         listeners=tuple(listeners),
-        set_up_before=single("ours") == "yes",
-        # The node read its clock at some time between `began` and `ended`.
-        clock=(_parse_timestamp(single("now")) - (began + ended) / 2, (ended - began) / 2),
-        names={word(name): address(found) for name, found in pairs("names") if found != "-"},
-        unanswered=tuple(sorted(word(name) for name, found in pairs("names") if found == "-")),
-        packages=PACKAGE_MANAGER_USERS.read(output),
+        set_up_before=value_of("ours") == "yes",
+        # The node read its clock at some time between `sent_at` and `received_at`.
+        clock_offset=(_parse_timestamp(value_of("now")) - (sent_at + received_at) / 2, (received_at - sent_at) / 2),
+        resolved_names={word(name): address(found) for name, found in pairs_of("names") if found != "-"},
+        timed_out_names=tuple(sorted(word(name) for name, found in pairs_of("names") if found == "-")),
+        package_manager_user=PACKAGE_MANAGER_USERS.read(output),
         allowed_addresses=frozenset(address(found) for found in output["admits"] if found),
-        netfilter=frozenset(word(line) for line in output["netfilter"]),
-        architecture=docker_architecture(word(single("architecture"))),
-        engine=word(single("engine")),
-        candidate=word(single("candidate")),
-        owner=word(single("owner")),
-        host_firewall=word(single("host_firewall")),
+        missing_netfilter_features=frozenset(word(line) for line in output["netfilter"]),
+        architecture=docker_architecture(word(value_of("architecture"))),
+        engine_version=word(value_of("engine")),
+        engine_package_version=word(value_of("candidate")),
+        owning_cluster=word(value_of("owner")),
+        host_firewall=word(value_of("host_firewall")),
         networks=Networks(routes.attached, (*routes.remote, *resolvers)),
     )
 
 
 def _parse_timestamp(text: str) -> float:
     """Parse a Unix timestamp. ``float`` alone would accept ``nan``, which passes every skew comparison."""
-    if not _SECONDS.fullmatch(text):
+    if not _UNIX_TIMESTAMP.fullmatch(text):
         raise ValueError(f"invalid time: {text[:80]!r}")
     return float(text)
 
 
-def node_facts_probe(others: Sequence[str], clock: Callable[[], float] = time.time) -> Probe[Facts]:
+def node_facts_probe(others: Sequence[str], clock: Callable[[], float] = time.time) -> Probe[NodeFacts]:
     """Build the probe that gathers a node's facts and resolves the names of the other nodes."""
-    began = clock()
+    sent_at = clock()
     script = lines(
         sh(
-            _SCRIPT,
+            _FACTS_SCRIPT,
             others=others,
             within=DNS_TIMEOUT_S,
             esp=HAS_ESP,
             admits=ADMITTED_NODES,
-            clear=CLEAR,
-            netfilter=NETFILTER,
+            clear=STOP_LISTENERS,
+            netfilter=NETFILTER_SCRIPT,
             installed=INSTALLED_VERSION,
             candidate=candidate_version(ENGINE_PACKAGES["system"]),
             owner=OWNER,
@@ -212,4 +199,4 @@ def node_facts_probe(others: Sequence[str], clock: Callable[[], float] = time.ti
         ROUTES,
         RESOLV_CONF,
     )
-    return Probe(script, lambda output: read_facts(output, began, clock()))
+    return Probe(script, lambda output: read_facts(output, sent_at, clock()))

@@ -53,37 +53,36 @@ from swarmbook.state.billing import record_orders
 from swarmbook.state.cluster import Cluster
 
 #: The IP protocol of an encrypted overlay.
-_ESP = "50"
+_ESP_PROTOCOL = "50"
 #: How long a new cloud instance may refuse logins although its SSH server runs, in seconds.
-_FIRST_LOGIN_S = 60
+_FIRST_LOGIN_TIMEOUT_S = 60
 
 
 @dataclass(frozen=True)
-class KeyFile:
+class SshKeyState:
     """The state of the cluster's SSH key.
 
     Args:
-        exists: Whether the key file exists.
-        private: Whether only its owner can read it.
+        owner_only: Whether only its owner can read it.
         needed: Whether any login uses the key.
-        keys: Checks of the keys that log in to the user's own hosts.
+        host_login_checks: Checks of the keys that log in to the user's own hosts.
     """
 
     exists: bool
-    private: bool = False
+    owner_only: bool = False
     needed: bool = True
-    keys: tuple[Check, ...] = ()
+    host_login_checks: tuple[Check, ...] = ()
 
 
-class Key(Step[KeyFile, str]):
+class ProvideSshKey(Step[SshKeyState, str]):
     """Use the SSH key in ``ssh_key_file``, or generate a key for the cluster.
 
     No key is generated if the user's own hosts accept other keys.
 
     Raises:
-            UsageError: The configured key is unusable, or a host has no known key.
-            WorldError: No ssh-agent is running, or the agent does not hold a configured key.
-            ForeignData: The cluster already has a different key.
+        UsageError: The configured key is unusable, or a host has no known key.
+        WorldError: No ssh-agent is running, or the agent does not hold a configured key.
+        ForeignData: The cluster already has a different key.
     """
 
     name = "SSH key"
@@ -92,7 +91,7 @@ class Key(Step[KeyFile, str]):
     def hosts(self, book: Book) -> int:
         return 0
 
-    def observe(self, book: Book) -> KeyFile:
+    def observe(self, book: Book) -> SshKeyState:
         file = book.cluster.key_file
         exists = file.exists()
         source = _key_to_import(book)
@@ -114,17 +113,19 @@ class Key(Step[KeyFile, str]):
                 code=Code.KEY_GONE,
             )
         keys = key_checks(book) if book.params.provider == "generic" else []
-        return KeyFile(exists, exists and file.stat().st_mode & 0o077 == 0, source is not None or not keys, tuple(keys))
+        return SshKeyState(
+            exists, exists and file.stat().st_mode & 0o077 == 0, source is not None or not keys, tuple(keys)
+        )
 
-    def want(self, book: Book, seen: KeyFile) -> str:
+    def want(self, book: Book, seen: SshKeyState) -> str:
         return str(_key_to_import(book) or "")
 
-    def plan(self, wanted: str, seen: KeyFile) -> list[Change]:
+    def plan(self, wanted: str, seen: SshKeyState) -> list[Change]:
         if seen.exists or not seen.needed:
             return []
         return [Change("here", Action.TAKE_KEY, (wanted,)) if wanted else Change("here", Action.GENERATE_KEY)]
 
-    def apply(self, book: Book, wanted: str, seen: KeyFile, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: str, seen: SshKeyState, changes: list[Change]) -> None:
         comment = f"swarmbook-{book.cluster.name}"
         with Todo(changes) as todo:
             for change in todo.take(Action.TAKE_KEY):
@@ -132,10 +133,10 @@ class Key(Step[KeyFile, str]):
             for _ in todo.take(Action.GENERATE_KEY):
                 generate_key(book.cluster.key_file, comment)
 
-    def verify(self, wanted: str, seen: KeyFile) -> list[Check]:
-        readers = "its owner" if seen.private else "others, too"
+    def verify(self, wanted: str, seen: SshKeyState) -> list[Check]:
+        readers = "its owner" if seen.owner_only else "others, too"
         own = [equal("here", "who can read the private key", "its owner", readers)] if seen.needed else []
-        return [*own, *seen.keys]
+        return [*own, *seen.host_login_checks]
 
 
 def _key_to_import(book: Book) -> Path | None:
@@ -149,7 +150,7 @@ def _key_to_import(book: Book) -> Path | None:
     return None if path is not None and uses_agent and not usable(path) and find_public_key(path) else path
 
 
-key = Key()
+key = ProvideSshKey()
 
 
 @look(hosts=0)
@@ -166,38 +167,30 @@ def price(book: Book) -> Table:
 
 
 @dataclass(frozen=True)
-class Machines:
+class MachinesState:
     """The observed state of the machines.
 
     Args:
-        found: The machines that the provider reports.
-        inventory: The nodes in the cluster's inventory.
-        nodes: The nodes that the inventory should contain; empty while a machine is missing or stopped.
-        pinned: The pinned host keys.
+        reported: The machines that the provider reports.
+        expected_inventory: Empty while a machine is missing or stopped.
     """
 
-    found: tuple[Found, ...]
+    reported: tuple[Found, ...]
     inventory: tuple[Node, ...]
-    nodes: tuple[Node, ...] = ()
-    pinned: str = ""
+    expected_inventory: tuple[Node, ...] = ()
+    pinned_host_keys: str = ""
 
 
 @dataclass(frozen=True)
 class DesiredMachines:
-    """The desired machines, and the provider's plan for them.
-
-    Args:
-        names: The nodes that should run.
-        changes: The changes that the provider would make.
-        pin: Returns the line that pins a node's host key.
-    """
+    """The nodes that should run, the changes that the provider would make, and the function that pins a host key."""
 
     names: tuple[str, ...]
     changes: tuple[Change, ...]
-    pin: Callable[[Node], str]
+    known_hosts_line: Callable[[Node], str]
 
 
-class ProvideMachines(Step[Machines, DesiredMachines]):
+class ProvideMachines(Step[MachinesState, DesiredMachines]):
     """Start every machine that the parameters list, and write the inventory.
 
     Raises:
@@ -207,17 +200,17 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
     name = "machines"
     asks_nodes = False
 
-    def observe(self, book: Book) -> Machines:
+    def observe(self, book: Book) -> MachinesState:
         book.cluster.refuse_removal(book.params.nodes)
         provider = provider_for(book)
         found = tuple(provider.machines())
         missing = provider.plan(book.params.nodes, found)
         nodes = () if missing else tuple(provider.wait(book.params.nodes))
-        return Machines(found, tuple(book.cluster.nodes), nodes, book.cluster.pinned())
+        return MachinesState(found, tuple(book.cluster.nodes), nodes, book.cluster.pinned())
 
-    def want(self, book: Book, seen: Machines) -> DesiredMachines:
+    def want(self, book: Book, seen: MachinesState) -> DesiredMachines:
         provider = provider_for(book)
-        changes = provider.plan(book.params.nodes, seen.found)
+        changes = provider.plan(book.params.nodes, seen.reported)
         if isinstance(provider, NetworkPlanner):
             changes = [*provider.plan_network(changes, _traffic_between_nodes(book.params)), *changes]
         if costs_money(book.params) and any(change.action in NEW_NODE for change in changes):
@@ -230,22 +223,22 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
             ]
         return DesiredMachines(tuple(book.params.nodes), tuple(changes), book.cluster.pin)
 
-    def plan(self, wanted: DesiredMachines, seen: Machines) -> list[Change]:
+    def plan(self, wanted: DesiredMachines, seen: MachinesState) -> list[Change]:
         changes = list(wanted.changes)
         known = {node.name: node for node in seen.inventory}
-        for node in seen.nodes:
+        for node in seen.expected_inventory:
             # A machine that was restarted outside swarmbook is published on new ports, and a key file may have been
             # edited.
             if known.get(node.name) != node:
                 changes.append(Change(node.name, Action.INVENTORY))
-            elif wanted.pin(node) not in seen.pinned:
+            elif wanted.known_hosts_line(node) not in seen.pinned_host_keys:
                 changes.append(Change(node.name, Action.PIN))
         return changes
 
-    def apply(self, book: Book, wanted: DesiredMachines, seen: Machines, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredMachines, seen: MachinesState, changes: list[Change]) -> None:
         provider = provider_for(book)
         if any(change.action in NEW_NODE for change in changes):
-            _require_usable(book, provider)
+            _require_usable_machines(book, provider)
         _provision(book, provider, [c for c in changes if c.action not in (Action.INVENTORY, Action.PIN)])
         if book.params.provider == "lab":  # before the inventory is written, so that the next run repeats a failed test
             check_lab_images(book)
@@ -254,8 +247,8 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
             _verify_logins(book, [node for node in nodes if node not in seen.inventory])
         book.cluster.save_nodes(nodes, provider.name)
 
-    def verify(self, wanted: DesiredMachines, seen: Machines) -> list[Check]:
-        states = {machine.name: machine for machine in seen.found}
+    def verify(self, wanted: DesiredMachines, seen: MachinesState) -> list[Check]:
+        states = {machine.name: machine for machine in seen.reported}
         rows = []
         for name in wanted.names:
             machine = states.get(name)
@@ -263,14 +256,14 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
             rows.append(Check(name, "machine", "running", found, machine is not None and machine.word == "running"))
         return rows
 
-    def assume(self, ahead: Forecast, params: Params, seen: Machines | None) -> Machines:
+    def assume(self, ahead: Forecast, params: Params, seen: MachinesState | None) -> MachinesState:
         assert seen is not None
-        remaining = tuple(machine for machine in seen.found if machine.name not in ahead.deleted)
-        return seen if remaining == seen.found else replace(seen, found=remaining, nodes=())
+        remaining = tuple(machine for machine in seen.reported if machine.name not in ahead.deleted)
+        return seen if remaining == seen.reported else replace(seen, reported=remaining, expected_inventory=())
 
-    def forecast(self, ahead: Forecast, seen: Machines, changes: list[Change]) -> None:
+    def forecast(self, ahead: Forecast, seen: MachinesState, changes: list[Change]) -> None:
         ahead.absent |= {change.host for change in changes if change.action in NEW_NODE}
-        first_order = not seen.found and any(change.action in NEW_NODE for change in changes)
+        first_order = not seen.reported and any(change.action in NEW_NODE for change in changes)
         pending = [] if first_order else [change.host for change in changes if change.action not in NEW_NODE]
         if pending:
             ahead.unknown = (
@@ -285,7 +278,7 @@ def _traffic_between_nodes(params: Params) -> list[tuple[str, int]]:
     if len(params.nodes) == 1:
         return []
     ports = [(port.protocol, port.number) for port in cluster_ports(params) if Users.NODES in port.users]
-    return ports if params.overlay_encrypted == "never" else [*ports, (_ESP, 0)]
+    return ports if params.overlay_encrypted == "never" else [*ports, (_ESP_PROTOCOL, 0)]
 
 
 def _provision(book: Book, provider: Provider, changes: list[Change]) -> None:
@@ -303,13 +296,8 @@ def _provision(book: Book, provider: Provider, changes: list[Change]) -> None:
         raise
 
 
-def _require_usable(book: Book, provider: Provider) -> None:
-    """Refuse to order machines on which the cluster could not be built.
-
-    Raises:
-        UsageError: Their system has no supported Docker package.
-        WorldError: This computer cannot build their images, or an image fails its self-test.
-    """
+def _require_usable_machines(book: Book, provider: Provider) -> None:
+    """Refuse to order machines that have no supported Docker package, or whose images fail to build or to self-test."""
     # A provider that was written for version 0.1.0 lacks both methods.
     system, architecture = (getattr(provider, method, str)() for method in ("system", "architecture"))
     if book.params.docker_source == "system" and lacks_engine_package(guess_release(system)):
@@ -325,15 +313,7 @@ def _require_usable(book: Book, provider: Provider) -> None:
 
 
 def _verify_logins(book: Book, nodes: Sequence[Node]) -> None:
-    """Log in to machines that are new to the inventory or differ from their entries.
-
-    The logins use the host keys that the provider reports.
-
-    Raises:
-            HostUnreachable: A machine does not respond.
-            HostKeyMismatch: A different machine responds at the address.
-            LoginRefused: A machine refuses the login.
-    """
+    """Log in to new or changed machines, with the host keys that the provider reports."""
 
     def log_in(node: Node) -> None:
         with tempfile.NamedTemporaryFile("w", prefix="swarmbook-pins-") as pins:
@@ -352,7 +332,7 @@ def _verify_logins(book: Book, nodes: Sequence[Node]) -> None:
 
         # Until a machine has booted, pam_nologin rejects every user but root.
         try:
-            timeout_s = scaled(_FIRST_LOGIN_S, book.params.wait_timeout)
+            timeout_s = scaled(_FIRST_LOGIN_TIMEOUT_S, book.params.wait_timeout)
             wait_for(f"{node.name} accepts the login", accepted, timeout_s=timeout_s, first_s=2, slowest_s=10)
         except WaitTimeout:
             log_in(node)  # raises the error that explains the failure
@@ -364,7 +344,6 @@ def _verify_logins(book: Book, nodes: Sequence[Node]) -> None:
     )
 
 
-#: The login user and the kernel of a node.
 _USER_AND_KERNEL: Probe[tuple[str, str]] = Probe(
     sh("id -un | as user; uname -sr | as kernel"),
     lambda facts: (word("".join(facts["user"])), line("".join(facts["kernel"]))[:80]),
@@ -417,7 +396,7 @@ class Cancel(Step[tuple[str, ...], None]):
 
     Raises:
         ConfirmationMissing: The parameter ``confirm`` is not ``CANCEL``.
-            PlanMismatch: More resources exist than were approved.
+        PlanMismatch: More resources exist than were approved.
     """
 
     name = "cancel"

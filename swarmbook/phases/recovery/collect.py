@@ -17,12 +17,14 @@ from swarmbook.phases.recovery.probe import member_state_probe
 from swarmbook.ssh.hosts import Host
 
 #: Seconds that members with data get to resume without help.
-_AUTO_RESUME_S = 60
+_AUTO_RESUME_TIMEOUT_S = 60
 #: Seconds after which a member without a container is assumed not to start. Swarm retries every 5 s.
-_CONTAINER_START_S = 20
+_CONTAINER_START_TIMEOUT_S = 20
 
 
-def collect_states(book: Book, auto_resume_s: float = _AUTO_RESUME_S, *, held: bool = False) -> dict[str, MemberState]:
+def collect_states(
+    book: Book, auto_resume_s: float = _AUTO_RESUME_TIMEOUT_S, *, held: bool = False
+) -> dict[str, MemberState]:
     """Return the state of every member, including those on unreachable nodes.
 
     Members that are still starting are polled until they report a position, for up to ``wait_timeout``. If a member's
@@ -30,7 +32,7 @@ def collect_states(book: Book, auto_resume_s: float = _AUTO_RESUME_S, *, held: b
 
     Args:
         auto_resume_s: Seconds to wait for members that can resume without help.
-        held: The members were told to hold. Wait until all of them confirm it.
+        held: The members were told to stop their servers. Wait until all of them confirm it.
     """
     params = book.params
     started = time.monotonic()
@@ -71,7 +73,7 @@ def collect_states(book: Book, auto_resume_s: float = _AUTO_RESUME_S, *, held: b
         for name in not_starting:
             states[name] = replace(states[name], position=from_innodb[name])
         pending = [name for name in no_position if name not in from_innodb]
-        if pending and time.monotonic() - started >= _CONTAINER_START_S:
+        if pending and time.monotonic() - started >= _CONTAINER_START_TIMEOUT_S:
             positions = book.fleet.each(read_innodb, pending)
             from_innodb.update({name: position for name, position in positions.items() if position is not None})
         if pending:

@@ -21,7 +21,6 @@ class MemberState:
 
     Args:
         reachable: Its node responds. If not, the other fields are unknown.
-        connection_error: Why its node does not respond.
         data: It has a datadir.
         position: Its last committed position, or None if that is unknown.
         clean: It stopped cleanly.
@@ -35,7 +34,6 @@ class MemberState:
         held: Its server is stopped, and stays stopped until ``swarmbook recover`` has decided.
         view: The size of its last primary component. Members of release 0.1.0 resume once all of these are back.
         gtid: The GTID of its last transaction, if InnoDB reported one. For display only.
-        forks: The forks in its history.
     """
 
     reachable: bool = True

@@ -12,7 +12,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe
 
 # Skip a member whose container is running: it reads its own position, and InnoDB allows one server at a time.
-_SCRIPT = """
+_POSITION_SCRIPT = """
 d=@{folder}
 [ -z "$(@!{running} -q)" ] && docker image inspect @{image} >/dev/null 2>&1 || exit 0
 sed -n 's/^uuid: *//p' "$d/data/grastate.dat" | as uuid
@@ -24,14 +24,14 @@ def innodb_position_probe(params: Params, node: str, image: str) -> Probe[Positi
     """Build a probe that reads a stopped member's position from InnoDB. It gives None if the node lacks the image."""
     folder = data_folder(params)
     script = sh(
-        _SCRIPT,
+        _POSITION_SCRIPT,
         folder=folder,
         running=docker_ps_command(service_name(params, node)),
         image=image,
         asked=last_transaction(params, f"swarmbook-ask-{service_name(params, node)}", f"{folder}/data", image),
     )
-    return Probe(script, _read)
+    return Probe(script, _parse_position)
 
 
-def _read(facts: Facts) -> Position | None:
+def _parse_position(facts: Facts) -> Position | None:
     return parse_recovered_position(facts.get("position", ()), "".join(facts.get("uuid", ())))

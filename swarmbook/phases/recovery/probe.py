@@ -22,7 +22,7 @@ from swarmbook.ssh.probe import Facts, Probe, number
 #: Upper bound for the reported size of a primary component.
 _MAX_MEMBERS = 100
 
-_SCRIPT = """
+_STATE_SCRIPT = """
 d=@{folder}
 { [ -d "$d/data/mysql" ] || [ -e "$d/data/ibdata1" ] && echo data
 [ -d "$d/data/.sst" ] && echo transfer; } | as there
@@ -41,7 +41,7 @@ docker exec "$c" cat /run/galera/startup.json 2>/dev/null | as report
 
 def member_state_probe(params: Params, node: str) -> Probe[MemberState]:
     """Build a probe for the state of the member on a node."""
-    script = sh(_SCRIPT, folder=data_folder(params), running=docker_ps_command(service_name(params, node)))
+    script = sh(_STATE_SCRIPT, folder=data_folder(params), running=docker_ps_command(service_name(params, node)))
     return Probe(script, parse_member_state)
 
 
@@ -50,7 +50,7 @@ def parse_member_state(facts: Facts) -> MemberState:
     flags = set(facts["there"])
     state = dict(each.split(" ", 1) for each in facts["state"] if each)
     view = min(number(next((each for each in facts["view"] if each), "0")), _MAX_MEMBERS)
-    wsrep, report = (_json("".join(facts.get(name, ()))) for name in ("wsrep", "report"))
+    wsrep, report = (_parse_json_object("".join(facts.get(name, ()))) for name in ("wsrep", "report"))
     member = MemberState(
         data="data" in flags, supervised=bool(report), view=view, forks=read_forks(facts.get("forks", ()))
     )
@@ -84,11 +84,11 @@ def parse_member_state(facts: Facts) -> MemberState:
         member,
         position=parse_recovered_position(position_lines, uuid),
         unreadable="".join(position_lines).strip() == "recovered",
-        gtid=_gtid(position_lines),
+        gtid=_parse_gtid(position_lines),
     )
 
 
-def _json(text: str) -> Mapping[str, Any]:
+def _parse_json_object(text: str) -> Mapping[str, Any]:
     if not text.startswith("{"):
         return {}
     value = json.loads(text)
@@ -108,7 +108,7 @@ def parse_recovered_position(lines: Sequence[str], uuid: str) -> Position | None
     return position if position and position.uuid == uuid and position.seqno >= 0 else None
 
 
-def _gtid(lines: Sequence[str]) -> str:
+def _parse_gtid(lines: Sequence[str]) -> str:
     """Return the GTID that follows a recovered position, or an empty string if there is none."""
     match = re.search(r",([0-9]{1,10}-[0-9]{1,10}-[0-9]{1,20})", " ".join(lines))
     return match[1] if match else ""

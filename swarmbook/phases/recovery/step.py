@@ -105,7 +105,7 @@ class Recover(Step[Outage, Verdict]):
 
     def plan(self, wanted: Verdict, seen: Outage) -> list[Change]:
         if wanted.refused:
-            raise _refusal(wanted, seen)
+            raise _undecided_error(wanted, seen)
         if not wanted.chosen:
             if not any(member.serves for member in seen.members.values()):
                 return []
@@ -157,7 +157,7 @@ class Recover(Step[Outage, Verdict]):
 recover = Recover()
 
 
-def _refusal(wanted: Verdict, seen: Outage) -> WorldError:
+def _undecided_error(wanted: Verdict, seen: Outage) -> WorldError:
     """Build the error that lists everything an operator needs to choose a member."""
     choices = [
         f"{name} would lose {loss}: {loss.why}"
@@ -227,7 +227,7 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
         book.fleet[name].run(order)
         _wait_until_serving(book, [name])
     finally:
-        with contextlib.suppress(SwarmbookError):  # the orders expire anyway
+        with contextlib.suppress(SwarmbookError):  # the instructions expire anyway
             _remove_recovery_instructions(book, reached)
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from swarmbook.base.files import write_atomic
 from swarmbook.state.cluster import Cluster
 
-_FILE = "rolling.json"
+_PROGRESS_FILE = "rolling.json"
 
 
 @dataclass(frozen=True)
@@ -16,22 +16,21 @@ class Progress:
     """The progress of an unfinished rolling change.
 
     Args:
-        what: ``members``, ``engines`` or ``system``.
-        done: The nodes that are finished.
-        drained: The node that was drained and may still be; empty if there is none.
+        kind: ``members``, ``engines`` or ``system``.
+        drained_node: The node that was drained and may still be; empty if there is none.
         database: For ``members``, the database whose members are restarted.
     """
 
-    what: str
-    done: tuple[str, ...] = ()
-    drained: str = ""
+    kind: str
+    finished_nodes: tuple[str, ...] = ()
+    drained_node: str = ""
     database: str = ""
 
 
 def load_progress(cluster: Cluster) -> Progress | None:
     """Return the progress of an unfinished rolling change; None if there is none, or its file is unreadable."""
     try:
-        data = json.loads((cluster.folder / _FILE).read_text(encoding="utf-8"))
+        data = json.loads((cluster.folder / _PROGRESS_FILE).read_text(encoding="utf-8"))
         return Progress(
             str(data["what"]),
             tuple(map(str, data["done"])),
@@ -45,14 +44,14 @@ def load_progress(cluster: Cluster) -> Progress | None:
 def save_progress(cluster: Cluster, progress: Progress) -> None:
     """Save the progress in the cluster's folder."""
     data = {
-        "what": progress.what,
-        "done": list(progress.done),
-        "drained": progress.drained,
+        "what": progress.kind,
+        "done": list(progress.finished_nodes),
+        "drained": progress.drained_node,
         "database": progress.database,
     }
-    write_atomic(cluster.folder / _FILE, json.dumps(data) + "\n")
+    write_atomic(cluster.folder / _PROGRESS_FILE, json.dumps(data) + "\n")
 
 
 def clear_progress(cluster: Cluster) -> None:
     """Delete the saved progress after the change has finished."""
-    (cluster.folder / _FILE).unlink(missing_ok=True)
+    (cluster.folder / _PROGRESS_FILE).unlink(missing_ok=True)

@@ -19,11 +19,11 @@ from swarmbook.components.swarm.state import observe as observe_swarm
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.phases.rolling.progress import Progress, clear_progress, load_progress, save_progress
-from swarmbook.phases.rolling.turn import TURNS, reactivate
+from swarmbook.phases.rolling.turn import NODE_OPERATIONS, reactivate
 
 #: The nodes that each book has finished, so that the observation after `apply` does not plan them again.
-_DONE: WeakKeyDictionary[Book, tuple[str, ...]] = WeakKeyDictionary()
-_ACTIONS: Mapping[str, Action] = {
+_FINISHED_NODES: WeakKeyDictionary[Book, tuple[str, ...]] = WeakKeyDictionary()
+_ACTION_BY_KIND: Mapping[str, Action] = {
     "members": Action.RESTART_MEMBER,
     "engines": Action.RESTART,
     "system": Action.RENEW_SYSTEM,
@@ -31,35 +31,28 @@ _ACTIONS: Mapping[str, Action] = {
 
 
 @dataclass(frozen=True)
-class Rolling:
-    """The state that determines a rolling change.
+class RollingState:
+    """The progress of a rolling change, and the nodes of the swarm's leader and of the writer (empty if none)."""
 
-    Args:
-        unfinished: The progress of an unfinished rolling change.
-        leader: The swarm's leader.
-        writer: The node of the writer; empty if there is no endpoint.
-        done: The nodes that are finished.
-    """
-
-    unfinished: Progress | None = None
+    saved_progress: Progress | None = None
     leader: str = ""
     writer: str = ""
-    done: tuple[str, ...] = ()
+    finished_nodes: tuple[str, ...] = ()
 
 
-def order(names: Sequence[str], leader: str, writer: str) -> list[str]:
+def restart_order(names: Sequence[str], leader: str, writer: str) -> list[str]:
     """Return the nodes in the order in which to process them.
 
     Nodes that must hand over a role come last, so that each role moves only once. The function is pure.
 
     Example:
-        >>> order(["sw1", "sw2", "sw3"], leader="sw2", writer="sw1")
+        >>> restart_order(["sw1", "sw2", "sw3"], leader="sw2", writer="sw1")
         ['sw3', 'sw2', 'sw1']
     """
     return sorted(names, key=lambda name: (name == writer, name == leader))
 
 
-class Roll(Step[Rolling, Sequence[str]]):
+class RollingChange(Step[RollingState, Sequence[str]]):
     """Restart each node's member or engine, or update its system, one node at a time.
 
     Raises:
@@ -69,68 +62,73 @@ class Roll(Step[Rolling, Sequence[str]]):
 
     name = "rolling change"
 
-    def observe(self, book: Book) -> Rolling:
+    def observe(self, book: Book) -> RollingState:
         require_swarm(book)
         swarm = observe_swarm(book)
         leader = next((n.labels.get("name", "") for n in swarm.nodes.values() if n.manager == "leader"), "")
-        begun, params = load_progress(book.cluster), book.params
+        progress, params = load_progress(book.cluster), book.params
         members = book.fleet.each(
             lambda host: host.ask(member_probe(params, host.name, port=False)), book.ready(params.members())
         )
         writer = next((name for name, member in members.items() if member.wsrep and member.wsrep.writer), "")
-        return Rolling(begun, leader, writer, _DONE.get(book) or (begun.done if begun else ()))
+        return RollingState(
+            progress, leader, writer, _FINISHED_NODES.get(book) or (progress.finished_nodes if progress else ())
+        )
 
-    def want(self, book: Book, seen: Rolling) -> Sequence[str]:
+    def want(self, book: Book, seen: RollingState) -> Sequence[str]:
         """Return the kind of change, followed by the nodes in order. There are no nodes if ``roll`` is empty."""
-        what, begun = book.params.roll, seen.unfinished
-        if what and begun is not None and (begun.what, begun.database) != (what, _database(book)):
-            other = "" if begun.database == book.params.mariadb_cluster_name else begun.database
+        kind, progress = book.params.roll, seen.saved_progress
+        if kind and progress is not None and (progress.kind, progress.database) != (kind, _affected_database(book)):
+            other = "" if progress.database == book.params.mariadb_cluster_name else progress.database
             of = f" of the database {other}" if other else ""
             raise UsageError(
-                f"a rolling change of {begun.what}{of} is still unfinished",
-                where=f"done: {', '.join(begun.done) or 'no node yet'}",
-                wanted=f"no unfinished rolling change before a rolling change of {what} starts",
-                next=f"finish it first: swarmbook roll PARAMS {begun.what}{f', with mariadb_cluster_name: {other}' if other else ''}",
+                f"a rolling change of {progress.kind}{of} is still unfinished",
+                where=f"done: {', '.join(progress.finished_nodes) or 'no node yet'}",
+                wanted=f"no unfinished rolling change before a rolling change of {kind} starts",
+                next=f"finish it first: swarmbook roll PARAMS {progress.kind}{f', with mariadb_cluster_name: {other}' if other else ''}",
                 code=Code.ROLLING_UNDER_WAY,
             )
-        names = {"": [], "members": book.params.members()}.get(what, book.params.nodes)
-        return [what, *order(names, seen.leader, seen.writer)]
+        names = {"": [], "members": book.params.members()}.get(kind, book.params.nodes)
+        return [kind, *restart_order(names, seen.leader, seen.writer)]
 
-    def plan(self, wanted: Sequence[str], seen: Rolling) -> list[Change]:
-        what, *names = wanted
-        return [Change(name, _ACTIONS[what]) for name in names if name not in seen.done]
+    def plan(self, wanted: Sequence[str], seen: RollingState) -> list[Change]:
+        kind, *names = wanted
+        return [Change(name, _ACTION_BY_KIND[kind]) for name in names if name not in seen.finished_nodes]
 
-    def apply(self, book: Book, wanted: Sequence[str], seen: Rolling, changes: list[Change]) -> None:
-        what = wanted[0]
-        progress = seen.unfinished or Progress(what, database=_database(book))
+    def apply(self, book: Book, wanted: Sequence[str], seen: RollingState, changes: list[Change]) -> None:
+        kind = wanted[0]
+        progress = seen.saved_progress or Progress(kind, database=_affected_database(book))
         save_progress(book.cluster, progress)
-        if progress.drained:  # an interrupted run left this node drained
-            reactivate(book, progress.drained)
+        if progress.drained_node:  # an interrupted run left this node drained
+            reactivate(book, progress.drained_node)
         with Todo(changes) as todo:
-            for change in todo.take(_ACTIONS[what]):
+            for change in todo.take(_ACTION_BY_KIND[kind]):
                 wait_at_health_gate(book, change.host)
-                if what == "system":
-                    progress = replace(progress, drained=change.host)
+                if kind == "system":
+                    progress = replace(progress, drained_node=change.host)
                     save_progress(book.cluster, progress)
                 with planned_restart(book):
-                    TURNS[what](book, change.host)
-                progress = replace(progress, done=(*progress.done, change.host), drained="")
+                    NODE_OPERATIONS[kind](book, change.host)
+                progress = replace(progress, finished_nodes=(*progress.finished_nodes, change.host), drained_node="")
                 save_progress(book.cluster, progress)
         wait_at_health_gate(book, "finishing")
-        _DONE[book] = progress.done
+        _FINISHED_NODES[book] = progress.finished_nodes
         clear_progress(book.cluster)
 
-    def verify(self, wanted: Sequence[str], seen: Rolling) -> list[Check]:
-        what, *names = wanted
-        return [equal(name, what, "had its turn", "had its turn" if name in seen.done else "not yet") for name in names]
+    def verify(self, wanted: Sequence[str], seen: RollingState) -> list[Check]:
+        kind, *names = wanted
+        return [
+            equal(name, kind, "had its turn", "had its turn" if name in seen.finished_nodes else "not yet")
+            for name in names
+        ]
 
-    def forecast(self, ahead: Forecast, seen: Rolling, changes: list[Change]) -> None:
+    def forecast(self, ahead: Forecast, seen: RollingState, changes: list[Change]) -> None:
         """Record nothing, because a rolling change does not affect later steps."""
 
 
-def _database(book: Book) -> str:
+def _affected_database(book: Book) -> str:
     """Return the database whose members are restarted; empty for engines and systems, which all databases share."""
     return book.params.mariadb_cluster_name if book.params.roll == "members" else ""
 
 
-roll = Roll()
+roll = RollingChange()

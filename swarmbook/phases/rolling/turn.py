@@ -24,16 +24,16 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, number, word
 
 #: An ID that changes at each boot. It includes the start time of process 1, because a container keeps the boot ID.
-_BOOT: Probe[str] = Probe(
+_BOOT_ID: Probe[str] = Probe(
     sh("{ cat /proc/sys/kernel/random/boot_id; cut -d' ' -f22 /proc/1/stat; } | as boot"),
     lambda facts: f"{word(facts['boot'][0])} {number(facts['boot'][1])}",
 )
-_RELEASE: Probe[Mapping[str, str]] = Probe(OS_RELEASE, lambda facts: read_os_release(facts["os"]))
-_UP: Probe[bool] = Probe(
+_OS_RELEASE_PROBE: Probe[Mapping[str, str]] = Probe(OS_RELEASE, lambda facts: read_os_release(facts["os"]))
+_ENGINE_ACTIVE: Probe[bool] = Probe(
     sh("systemctl is-active -q docker.service && echo yes | as up || : | as up"), lambda facts: any(facts["up"])
 )
 #: Run on a manager. Tells whether the swarm has an encrypted overlay.
-_ENCRYPTED: Probe[bool] = Probe(
+_HAS_ENCRYPTED_OVERLAY: Probe[bool] = Probe(
     sh(
         "docker network ls -q --filter driver=overlay | xargs -r docker network inspect -f '{{json .Options}}' | as options"
     ),
@@ -48,14 +48,14 @@ def _wait(book: Book, what: str, check: Callable[[], tuple[bool, str]], where: s
 def restart_member(book: Book, name: str) -> None:
     """Replace a member's container through the swarm, and wait until the new member is Synced."""
     host, service = book.fleet[name], service_name(book.params, name)
-    pulse = liveness_probe(service)
-    before = host.ask(pulse, quiet=True).container
+    liveness = liveness_probe(service)
+    before = host.ask(liveness, quiet=True).container
     book.fleet[swarm_manager(book, name)].run(
         sh("docker service update --detach --force @{service} >/dev/null", service=service)
     )
 
     def check() -> tuple[bool, str]:
-        now = host.ask(pulse, quiet=True)
+        now = host.ask(liveness, quiet=True)
         return now.container != before and now.synced, now.state
 
     _wait(book, f"the member on {name} is Synced again", check, name, f"swarmbook ssh {name} docker ps -a")
@@ -70,7 +70,7 @@ def restart_engine(book: Book, name: str) -> None:
 def update_and_reboot(book: Book, name: str) -> None:
     """Drain a node, update its packages, reboot it, and reactivate it."""
     host = book.fleet[name]
-    family = family_of(name, host.ask(_RELEASE, quiet=True))
+    family = family_of(name, host.ask(_OS_RELEASE_PROBE, quiet=True))
     run_package_command(host, family.refresh, book.params.wait_timeout)
     _refuse_incompatible_engine(book, host, family)
     healthy_before = {task: status for task, status in host.ask(tasks, quiet=True).items() if is_healthy(status)}
@@ -94,7 +94,7 @@ def update_and_reboot(book: Book, name: str) -> None:
     _wait(book, f"the tasks on {name} are running again", tasks_healthy, name, f"swarmbook ssh {name} docker ps -a")
 
 
-def _engine_upgrade(family: Family) -> Probe[str]:
+def _engine_upgrade_probe(family: Family) -> Probe[str]:
     """Build a probe for the engine version that a system upgrade would install; empty if the engine is unchanged."""
     script = sh("{ @!{ask}; } | as version", ask=family.engine_upgrade)
     return Probe(script, lambda facts: word("".join(facts["version"][:1])))
@@ -102,13 +102,13 @@ def _engine_upgrade(family: Family) -> Probe[str]:
 
 def _refuse_incompatible_engine(book: Book, host: Host, family: Family) -> None:
     """Refuse an engine upgrade that would cut a node off from an encrypted overlay."""
-    upgrade = host.ask(_engine_upgrade(family))
+    upgrade = host.ask(_engine_upgrade_probe(family))
     if not upgrade:
         return
     manager = swarm_manager(book, host.name)
     versions = {node.name: node.engine for node in book.engine(manager).swarm_nodes() if node.name in book.params.nodes}
     conflict = incompatible_engines({**versions, host.name: upgrade})
-    if conflict and not incompatible_engines(versions) and book.fleet[manager].ask(_ENCRYPTED):
+    if conflict and not incompatible_engines(versions) and book.fleet[manager].ask(_HAS_ENCRYPTED_OVERLAY):
         raise WorldError(
             f"upgrading Docker on {host.name} alone would cut it off from the encrypted overlay; the node was not changed",
             where=host.name,
@@ -136,16 +136,13 @@ def _set_availability(book: Book, name: str, availability: str) -> None:
 
 def _reboot(book: Book, host: Host) -> None:
     """Reboot a machine, and wait until it has a new boot ID and its engine is running."""
-    before = host.ask(_BOOT, quiet=True)
+    before = host.ask(_BOOT_ID, quiet=True)
     with contextlib.suppress(WorldError):  # the connection may drop before the command returns
         host.run(sh("systemctl reboot"), check=False)
     provider = provider_for(book)
 
-    def start() -> str:
-        """Start the machine if it stays down, as a container does.
-
-        Returns the reason if the provider could not check the machine.
-        """
+    def start_if_down() -> str:
+        """Start the machine if it stays down, as a container does. Return the provider's error, if any."""
         try:
             found = provider.plan([host.name], provider.machines())
         except WorldError as error:
@@ -157,10 +154,10 @@ def _reboot(book: Book, host: Host) -> None:
 
     def check() -> tuple[bool, str]:
         host.close()
-        problem = "" if provider.name == "generic" else start()  # swarmbook never starts the user's own hosts
+        problem = "" if provider.name == "generic" else start_if_down()  # swarmbook never starts the user's own hosts
         try:
-            return host.ask(_BOOT, quiet=True) != before and host.ask(
-                _UP, quiet=True
+            return host.ask(_BOOT_ID, quiet=True) != before and host.ask(
+                _ENGINE_ACTIVE, quiet=True
             ), f"Docker is not running yet{problem}"
         except HostUnreachable as error:
             return False, f"{error.seen or error.what}{problem}"
@@ -177,8 +174,8 @@ def _reboot(book: Book, host: Host) -> None:
     unlock_manager(book, host.name)
 
 
-#: The function that processes one node, for each kind of rolling change.
-TURNS: Mapping[str, Callable[[Book, str], None]] = {
+#: The operation on one node, for each kind of rolling change.
+NODE_OPERATIONS: Mapping[str, Callable[[Book, str], None]] = {
     "members": restart_member,
     "engines": restart_engine,
     "system": update_and_reboot,

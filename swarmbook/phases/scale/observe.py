@@ -26,7 +26,6 @@ class Topology:
 
     Args:
         leaving: The inventory's nodes that the parameters no longer list.
-        swarm: The swarm's nodes, by name.
         members: The members that have a service, by node; None if the node's machine is gone.
         other_databases: For each leaving node, the stacks of other databases that run a member on it.
         peers: The nodes whose Consul server is a Raft peer.
@@ -45,7 +44,7 @@ class Topology:
     missing_machines: tuple[str, ...] = ()
 
 
-def _other_stacks(node: str, own: Collection[str]) -> Probe[tuple[str, ...]]:
+def _other_stacks_probe(node: str, own: Collection[str]) -> Probe[tuple[str, ...]]:
     """Build a probe for the other databases' stacks that run a member on a node, in a service named STACK_NODE."""
 
     def read(facts: Facts) -> tuple[str, ...]:
@@ -99,8 +98,8 @@ def observe_topology(book: Book) -> Topology:
         members = all_nodes.fleet.each(
             lambda host: host.ask(member_probe(book.params, host.name, spec=specs[host.name], port=False)), reachable
         )
-        strangers = all_nodes.fleet.each(
-            lambda host: host.ask(_other_stacks(host.name, [cluster, backup_stack(book.params)])),
+        other_databases = all_nodes.fleet.each(
+            lambda host: host.ask(_other_stacks_probe(host.name, [cluster, backup_stack(book.params)])),
             [n for n in leaving if n not in gone],
         )
         server = next((n for n in remaining if n in swarm and swarm[n].labels.get("consul") == "server"), None)
@@ -112,7 +111,7 @@ def observe_topology(book: Book) -> Topology:
             leaving,
             swarm,
             {name: members.get(name) for name in specs},
-            {name: found for name, found in strangers.items() if found},
+            {name: found for name, found in other_databases.items() if found},
             frozenset(raft_peers(book, server)) if server is not None else frozenset(),
             parts,
             tuple(sorted(s for s in book.engine(manager).secrets() if stack.secret_base(s) in stale)),

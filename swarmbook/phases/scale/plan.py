@@ -101,7 +101,7 @@ def _refuse_unsafe_removal(params: Params, topology: Topology) -> None:
         )
 
 
-def checks(params: Params, topology: Topology) -> list[Check]:
+def topology_checks(params: Params, topology: Topology) -> list[Check]:
     """Check that the cluster has no nodes, managers or members beyond those in the parameters."""
     allowed = {*params.nodes, *params.without}
     extra = [name for name in topology.swarm if name not in allowed]

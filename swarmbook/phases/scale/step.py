@@ -21,7 +21,7 @@ from swarmbook.model.checks import Check
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
 from swarmbook.phases.scale.observe import Topology, nodes_by_name, observe_topology, raft_peers
-from swarmbook.phases.scale.plan import checks, plan_scale
+from swarmbook.phases.scale.plan import plan_scale, topology_checks
 from swarmbook.providers import provider_for
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import fan_out
@@ -56,7 +56,7 @@ class Shrink(Step[Topology, Params]):
             all_nodes.close()
 
     def verify(self, wanted: Params, seen: Topology) -> list[Check]:
-        return checks(wanted, seen)
+        return topology_checks(wanted, seen)
 
     def forecast(self, ahead: Forecast, seen: Topology, changes: list[Change]) -> None:
         if changes:
@@ -78,10 +78,7 @@ def _force_leave(consul: ConsulApi, name: str) -> None:
 class _Removal:
     """Applies the removals. Each is idempotent, because an interrupted run may already have done it.
 
-    Args:
-        book: The book for the remaining nodes.
-        all_nodes: A book that also includes the leaving nodes.
-        topology: The observed topology.
+    ``book`` covers the remaining nodes, and ``all_nodes`` also covers the leaving nodes.
     """
 
     def __init__(self, book: Book, all_nodes: Book, topology: Topology) -> None:
@@ -197,8 +194,8 @@ class _Removal:
             except WorldError as error:
                 return False, error.seen or error.what
             voters = {peer for peer, votes in peers.items() if votes}
-            all_nodes = without not in peers and voters.issuperset(servers)
-            return all_nodes, f"voters: {', '.join(sorted(voters))}; Raft peers: {', '.join(sorted(peers))}"
+            settled = without not in peers and voters.issuperset(servers)
+            return settled, f"voters: {', '.join(sorted(voters))}; Raft peers: {', '.join(sorted(peers))}"
 
         what = (
             f"Consul has a leader, and {without} is no longer a Raft peer"

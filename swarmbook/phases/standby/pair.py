@@ -18,41 +18,35 @@ from swarmbook.components.galera.replication_source import Source, gtid_number, 
 from swarmbook.components.galera.users import Login, logins_of
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
-from swarmbook.phases.standby.probe import Member, Row, standby_member_probe
+from swarmbook.phases.standby.probe import MemberReplication, SourceRow, standby_member_probe
 from swarmbook.ssh.hosts import Host
 
-_TABLE = f"CREATE DATABASE IF NOT EXISTS swarmbook; {CREATE_TABLE}; "
-_WRITE_ROW = "REPLACE INTO swarmbook.following VALUES (1, '{source}', '{hosts}', '{login}', '{start}', {wanted}, UTC_TIMESTAMP(3), '{history}')"
+_CREATE_SOURCE_TABLE = f"CREATE DATABASE IF NOT EXISTS swarmbook; {CREATE_TABLE}; "
+_WRITE_SOURCE_ROW = "REPLACE INTO swarmbook.following VALUES (1, '{source}', '{hosts}', '{login}', '{start}', {wanted}, UTC_TIMESTAMP(3), '{history}')"
 
 T = TypeVar("T")
 
 
 @dataclass(frozen=True)
-class Side:
-    """The observed state of the standby or of its source.
-
-    Args:
-        agents: The statuses of the agents that respond, by node.
-        members: The serving members, by node.
-        domain: The cluster's own GTID domain.
-    """
+class ClusterState:
+    """The observed state of the standby or of its source: the responding agents and the serving members, by node."""
 
     agents: Mapping[str, AgentStatus]
-    members: Mapping[str, Member]
-    domain: int
+    members: Mapping[str, MemberReplication]
+    gtid_domain: int
 
     @property
-    def row(self) -> Row | None:
+    def row(self) -> SourceRow | None:
         """The cluster's ``swarmbook.following`` row, if any."""
         return next((member.row for member in self.members.values() if member.row is not None), None)
 
     @property
-    def history(self) -> str:
-        """Its cluster UUID."""
-        return next((member.history for member in self.members.values()), "")
+    def cluster_uuid(self) -> str:
+        """The cluster's state UUID, or an empty string if no member serves."""
+        return next((member.cluster_uuid for member in self.members.values()), "")
 
     @property
-    def written(self) -> str:
+    def binlog_gtids(self) -> str:
         """The highest GTID of each domain in the members' binary logs."""
         return highest_gtids(*(member.binlog_gtids for member in self.members.values()))
 
@@ -60,16 +54,16 @@ class Side:
     def position(self) -> str:
         """The highest GTID of each domain, including replicated transactions that are not in the binary logs."""
         return highest_gtids(
-            *(gtids for member in self.members.values() for gtids in (member.binlog_gtids, member.applied))
+            *(gtids for member in self.members.values() for gtids in (member.binlog_gtids, member.applied_gtids))
         )
 
     @property
     def last_own_seqno(self) -> int:
         """The sequence number of the last transaction in the cluster's own domain."""
-        return highest_seqno(self.written, self.domain)
+        return highest_seqno(self.binlog_gtids, self.gtid_domain)
 
     @property
-    def writable(self) -> list[str]:
+    def writable_nodes(self) -> list[str]:
         """The nodes whose members accept writes."""
         return [node for node, result in self.agents.items() if not result.read_only]
 
@@ -79,25 +73,24 @@ class Side:
 
 
 @dataclass(frozen=True)
-class Pair:
+class ReplicationPair:
     """The observed states of a standby and its source.
 
     Args:
         source: The source's configuration.
-        standby: The standby's state.
         upstream: The source's state, or None if none of its members serves.
         login: The standby's account on the source, or None if it is missing or cannot be read.
-        why: Why some of the source's members did not respond.
+        source_errors: Why some of the source's members did not respond.
     """
 
     source: Source = field(compare=False)
-    standby: Side
-    upstream: Side | None = None
+    standby: ClusterState
+    upstream: ClusterState | None = None
     login: Login | None = None
-    why: str = ""
+    source_errors: str = ""
 
     @property
-    def row(self) -> Row | None:
+    def row(self) -> SourceRow | None:
         """The row that identifies the cluster that the standby follows.
 
         The source's own row, which arrives with its backup, is ignored.
@@ -113,21 +106,21 @@ class Pair:
     def require_same_history(self) -> None:
         """Raise WorldError if the source has started a new history since replication began."""
         row, upstream = self.row, self.upstream
-        if row is None or not row.enabled or upstream is None or row.history in ("", upstream.history):
+        if row is None or not row.enabled or upstream is None or row.source_uuid in ("", upstream.cluster_uuid):
             return
         raise WorldError(
             f"{self.source.owner} was restored or discarded commits in a recovery, "
             "so this standby may have transactions that its source lacks",
             where=", ".join(self.standby.members),
-            wanted=f"cluster UUID {row.history}",
-            seen=f"cluster UUID {upstream.history}",
+            wanted=f"cluster UUID {row.source_uuid}",
+            seen=f"cluster UUID {upstream.cluster_uuid}",
             next=f"save any data that you need from the standby; then: swarmbook backup {shell_quoted(self.source.file)}; "
             f"then: swarmbook restore PARAMS --of {self.source.params.cluster}; then: swarmbook standby PARAMS",
             code=Code.STANDBY_DIVERGED,
         )
 
 
-def _ask_all(book: Book, ask: Callable[[Host], T]) -> dict[str, T | SwarmbookError]:
+def _ask_all_members(book: Book, ask: Callable[[Host], T]) -> dict[str, T | SwarmbookError]:
     def result(host: Host) -> T | SwarmbookError:
         try:
             return ask(host)
@@ -137,15 +130,17 @@ def _ask_all(book: Book, ask: Callable[[Host], T]) -> dict[str, T | SwarmbookErr
     return dict(book.fleet.each(result, book.params.members()))
 
 
-def observe_side(book: Book, domain: int) -> tuple[Side, str]:
+def observe_cluster(book: Book, domain: int) -> tuple[ClusterState, str]:
     """Probe all members of a cluster. Return its state, and the reasons why any members did not respond."""
-    agent_results = _ask_all(book, lambda host: host.ask(agent_status_probe(book.params, host.name), quiet=True))
-    results = _ask_all(book, lambda host: host.ask(standby_member_probe(book.params, host.name), quiet=True))
+    agent_results = _ask_all_members(
+        book, lambda host: host.ask(agent_status_probe(book.params, host.name), quiet=True)
+    )
+    results = _ask_all_members(book, lambda host: host.ask(standby_member_probe(book.params, host.name), quiet=True))
     statuses = {node: result for node, result in agent_results.items() if isinstance(result, AgentStatus)}
-    members = {node: result for node, result in results.items() if isinstance(result, Member)}
+    members = {node: result for node, result in results.items() if isinstance(result, MemberReplication)}
     failures = {node: result for node, result in results.items() if node not in members}
     why = "; ".join(f"{node}: {getattr(result, 'what', 'no member is serving')}" for node, result in failures.items())
-    return Side(statuses, members, domain), why
+    return ClusterState(statuses, members, domain), why
 
 
 @contextlib.contextmanager
@@ -158,7 +153,7 @@ def source_book(book: Book, source: Source) -> Iterator[Book]:
         source_side.close()
 
 
-def observe_pair(book: Book) -> Pair:
+def observe_pair(book: Book) -> ReplicationPair:
     """Observe the standby and its source.
 
     Raises:
@@ -175,7 +170,7 @@ def observe_pair(book: Book) -> Pair:
             next="set standby_of; then: swarmbook standby PARAMS",
             code=Code.STANDBY_OF_NOTHING,
         )
-    standby, why = observe_side(book, gtid_number(book.params))
+    standby, why = observe_cluster(book, gtid_number(book.params))
     if not standby.members or not any(result.term for result in standby.agents.values()):
         raise OutOfOrder(
             "the standby cluster and its endpoint must be deployed first",
@@ -185,7 +180,7 @@ def observe_pair(book: Book) -> Pair:
             next="swarmbook run PARAMS",
         )
     with source_book(book, source) as source_side, source_side.asking():
-        upstream, why = observe_side(source_side, source.domain)
+        upstream, why = observe_cluster(source_side, source.domain)
         login = None
         if upstream.members:
             name, _ = replication_login(book.params)
@@ -193,18 +188,18 @@ def observe_pair(book: Book) -> Pair:
                 logins_of(service_name(source_side.params, next(iter(upstream.members))), [name], "/CN=-"), quiet=True
             )
             login = logins.by_name.get(name) if logins is not None else None
-    return Pair(source, standby, upstream if upstream.members else None, login, why)
+    return ReplicationPair(source, standby, upstream if upstream.members else None, login, why)
 
 
-def write_source_row(book: Book, side: Side, row: Row) -> None:
+def write_source_row(book: Book, side: ClusterState, row: SourceRow) -> None:
     """Write a cluster's ``swarmbook.following`` row on a serving member. Its values must not contain quotes."""
     node = next((name for name in side.members if name in side.agents), "")
-    sql = _WRITE_ROW.format(
+    sql = _WRITE_SOURCE_ROW.format(
         source=row.source,
         hosts=row.hosts,
         login=row.login,
-        start=row.start,
+        start=row.start_gtids,
         wanted=int(row.enabled),
-        history=row.history,
+        history=row.source_uuid,
     )
-    book.fleet[node].run(sql_command(side.agents[node].container, f"{_TABLE}{ADD_HISTORY} {sql}"))
+    book.fleet[node].run(sql_command(side.agents[node].container, f"{_CREATE_SOURCE_TABLE}{ADD_HISTORY} {sql}"))

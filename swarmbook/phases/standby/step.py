@@ -17,8 +17,15 @@ from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
-from swarmbook.phases.standby.pair import Pair, Side, observe_pair, observe_side, source_book, write_source_row
-from swarmbook.phases.standby.probe import Row, gtids_without_domains
+from swarmbook.phases.standby.pair import (
+    ClusterState,
+    ReplicationPair,
+    observe_cluster,
+    observe_pair,
+    source_book,
+    write_source_row,
+)
+from swarmbook.phases.standby.probe import SourceRow, gtids_without_domains
 
 
 @dataclass(frozen=True)
@@ -26,12 +33,12 @@ class DesiredReplication:
     """The desired source row, and the standby's account on the source."""
 
     params: Params
-    row: Row
+    row: SourceRow
     login: Login
     takes_over: bool
 
 
-def start_position(pair: Pair) -> str:
+def start_position(pair: ReplicationPair) -> str:
     """Return the GTID position after which the standby starts replicating. Pure.
 
     Raises:
@@ -40,14 +47,14 @@ def start_position(pair: Pair) -> str:
     upstream, domain, row = pair.upstream, pair.source.domain, pair.row
     assert upstream is not None
     # Skip the source's transactions in other domains: those that came from this cluster, and its members' local ones.
-    other_domains = gtids_without_domains([upstream.written], domain)
+    other_domains = gtids_without_domains([upstream.binlog_gtids], domain)
     if row is not None and row.enabled and not row.hosts:
         # This cluster was read-only when its new source took over, so the source has all of its transactions.
         return _join_gtids(
-            f"{domain}-{domain}-{max(pair.last_applied, highest_seqno(row.start, domain))}", other_domains
+            f"{domain}-{domain}-{max(pair.last_applied, highest_seqno(row.start_gtids, domain))}", other_domains
         )
     if row is not None and row.enabled:
-        return row.start
+        return row.start_gtids
     origin = max((highest_seqno(member.backup_gtids, domain) for member in pair.standby.members.values()), default=0)
     if row is not None:
         why = f"this cluster was promoted and has since committed its own transactions, up to {pair.standby.last_own_seqno}"
@@ -71,7 +78,7 @@ def _join_gtids(*lists: str) -> str:
     return ",".join(each for each in lists if each)
 
 
-class Follow(Step[Pair, DesiredReplication]):
+class FollowSource(Step[ReplicationPair, DesiredReplication]):
     """Start replicating from the source on the elected member, and make all members read-only.
 
     Raises:
@@ -86,28 +93,28 @@ class Follow(Step[Pair, DesiredReplication]):
     def hosts(self, book: Book) -> int:
         return len(book.params.members())
 
-    def observe(self, book: Book) -> Pair:
+    def observe(self, book: Book) -> ReplicationPair:
         return observe_pair(book)
 
-    def want(self, book: Book, seen: Pair) -> DesiredReplication:
+    def want(self, book: Book, seen: ReplicationPair) -> DesiredReplication:
         name, subject = replication_login(book.params)
         hosts = " ".join(seen.source.hosts())
         takes_over = book.params.takeover != "no"
-        row = Row(seen.source.owner, hosts, name)
+        row = SourceRow(seen.source.owner, hosts, name)
         return DesiredReplication(book.params, row, Login(subject=f"/CN={subject}", schema=""), takes_over)
 
-    def plan(self, wanted: DesiredReplication, seen: Pair) -> list[Change]:
+    def plan(self, wanted: DesiredReplication, seen: ReplicationPair) -> list[Change]:
         row = seen.row
         if wanted.takes_over:
             return []
-        if seen.upstream is None and row is not None and row.follows:
+        if seen.upstream is None and row is not None and row.replicates:
             return []  # the source is down, and the agent keeps retrying
         if seen.upstream is None:
             raise WorldError(
                 f"cannot replicate from {seen.source.owner}, because none of its members is serving",
                 where=f"cluster {seen.source.params.cluster}",
                 wanted="a source cluster that is serving",
-                seen=seen.why,
+                seen=seen.source_errors,
                 next=f"swarmbook status {shell_quoted(seen.source.file)}",
                 code=Code.STANDBY_CANNOT_READ,
             )
@@ -116,36 +123,36 @@ class Follow(Step[Pair, DesiredReplication]):
         if seen.login != wanted.login:
             details = (seen.source.owner, wanted.row.login, wanted.login.description)
             changes.append(Change("cluster", Action.SOURCE_LOGIN, details))
-        if row is None or not row.follows or (row.hosts, row.login) != (wanted.row.hosts, wanted.row.login):
+        if row is None or not row.replicates or (row.hosts, row.login) != (wanted.row.hosts, wanted.row.login):
             # The start position can advance while the plan is reviewed, so it is not part of the approved change.
             start = start_position(seen)
             followed = (seen.source.owner, wanted.row.hosts)
             changes.append(Change("cluster", Action.FOLLOW, followed, because=f"after GTID {start}"))
         return changes
 
-    def apply(self, book: Book, wanted: DesiredReplication, seen: Pair, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredReplication, seen: ReplicationPair, changes: list[Change]) -> None:
         assert seen.upstream is not None
         with Todo(changes) as todo:
             for change in todo.take(Action.SOURCE_LOGIN):
                 _create_replication_user(book, seen, seen.upstream, change.user, wanted.login.subject)
             for change in todo.take(Action.FOLLOW):
-                row = Row(
+                row = SourceRow(
                     change.source,
                     change.source_hosts,
                     wanted.row.login,
                     start_position(seen),
-                    history=seen.upstream.history,
+                    source_uuid=seen.upstream.cluster_uuid,
                 )
                 write_source_row(book, seen.standby, row)
         self._wait(book, wanted)
 
     def _wait(self, book: Book, wanted: DesiredReplication) -> None:
         def poll() -> tuple[bool, str]:
-            standby, _ = observe_side(book, gtid_number(book.params))
+            standby, _ = observe_cluster(book, gtid_number(book.params))
             writer = standby.agents.get(standby.writer_node(wanted.params))
             replica = writer.replica if writer is not None else None
             state = "no member is replicating" if replica is None else f"{replica.state} {replica.error}".strip()
-            return replica is not None and replica.state == "runs" and not standby.writable, state
+            return replica is not None and replica.state == "runs" and not standby.writable_nodes, state
 
         wait_for(
             f"replication from {wanted.row.source} is running, and all members are read-only",
@@ -157,7 +164,7 @@ class Follow(Step[Pair, DesiredReplication]):
             first_s=0.2,
         )
 
-    def verify(self, wanted: DesiredReplication, seen: Pair) -> list[Check]:
+    def verify(self, wanted: DesiredReplication, seen: ReplicationPair) -> list[Check]:
         if wanted.takes_over:
             return [Check("cluster", "follows", "until it takes over", _source_name(seen), True)]
         standby = seen.standby
@@ -178,14 +185,16 @@ class Follow(Step[Pair, DesiredReplication]):
         ]
 
 
-follow = Follow()
+follow = FollowSource()
 
 
-def _source_name(seen: Pair) -> str:
-    return seen.row.source if seen.row is not None and seen.row.follows else "no one"
+def _source_name(seen: ReplicationPair) -> str:
+    return seen.row.source if seen.row is not None and seen.row.replicates else "no one"
 
 
-def _create_replication_user(book: Book, seen: Pair, upstream: Side, name: str, subject: str) -> None:
+def _create_replication_user(
+    book: Book, seen: ReplicationPair, upstream: ClusterState, name: str, subject: str
+) -> None:
     """Create the standby's account on the source, with only the privilege to read the binary log."""
     authentication = f"IDENTIFIED BY '' REQUIRE SUBJECT '{subject}'"
     sql = f"CREATE USER IF NOT EXISTS '{name}'@'%' {authentication}; ALTER USER '{name}'@'%' {authentication} ACCOUNT UNLOCK; GRANT REPLICATION SLAVE ON *.* TO '{name}'@'%'"
@@ -213,7 +222,7 @@ def lag(book: Book) -> Table:
     )
     committed = upstream.last_own_seqno if upstream is not None else None
     rows = [
-        [pair.source.owner, "serving" if upstream is not None else f"unreachable: {pair.why}"],
+        [pair.source.owner, "serving" if upstream is not None else f"unreachable: {pair.source_errors}"],
         ["last transaction on the source", f"{domain}-{domain}-{committed}" if committed is not None else "unknown"],
         ["this cluster", follows],
         ["last transaction applied here", str(pair.last_applied)],

@@ -16,8 +16,15 @@ from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
-from swarmbook.phases.standby.pair import Pair, Side, observe_pair, observe_side, source_book, write_source_row
-from swarmbook.phases.standby.probe import Row
+from swarmbook.phases.standby.pair import (
+    ClusterState,
+    ReplicationPair,
+    observe_cluster,
+    observe_pair,
+    source_book,
+    write_source_row,
+)
+from swarmbook.phases.standby.probe import SourceRow
 
 #: The maximum replication lag for a switchover, in seconds. Writes are blocked until the standby catches up.
 MAX_LAG_S = 30
@@ -32,7 +39,7 @@ class DesiredPromotion:
     owner: str
 
 
-class TakeOver(Step[Pair, DesiredPromotion]):
+class TakeOver(Step[ReplicationPair, DesiredPromotion]):
     """Promote the standby to accept writes. Its source is first fenced, or else treated as lost.
 
     Raises:
@@ -47,20 +54,20 @@ class TakeOver(Step[Pair, DesiredPromotion]):
     def hosts(self, book: Book) -> int:
         return len(book.params.members())
 
-    def observe(self, book: Book) -> Pair:
+    def observe(self, book: Book) -> ReplicationPair:
         return observe_pair(book)
 
-    def want(self, book: Book, seen: Pair) -> DesiredPromotion:
+    def want(self, book: Book, seen: ReplicationPair) -> DesiredPromotion:
         return DesiredPromotion(
             book.params, book.params.takeover, f"{book.cluster.name}/{book.params.mariadb_cluster_name}"
         )
 
-    def plan(self, wanted: DesiredPromotion, seen: Pair) -> list[Change]:
+    def plan(self, wanted: DesiredPromotion, seen: ReplicationPair) -> list[Change]:
         if wanted.method == "no" or (seen.row is not None and not seen.row.enabled):
             return []
         source = seen.source.owner
         # A source that was fenced for a switchover may take over again if its standby was lost meanwhile.
-        if seen.row is None or not (seen.row.follows or wanted.method == "lost"):
+        if seen.row is None or not (seen.row.replicates or wanted.method == "lost"):
             raise OutOfOrder(
                 f"this cluster is not replicating from {source}, so it cannot take over",
                 where=f"cluster {wanted.params.cluster}",
@@ -77,19 +84,19 @@ class TakeOver(Step[Pair, DesiredPromotion]):
                 changes.append(Change("cluster", Action.FENCE_SOURCE, (source,)))
             because = "nothing is lost"
         else:
-            if seen.upstream is not None and seen.upstream.writable:
+            if seen.upstream is not None and seen.upstream.writable_nodes:
                 raise WorldError(
                     f"{source} still accepts writes, so it cannot be treated as lost",
-                    where=", ".join(seen.upstream.writable),
+                    where=", ".join(seen.upstream.writable_nodes),
                     wanted="no source member that accepts writes",
-                    seen=f"writable on {', '.join(seen.upstream.writable)}",
+                    seen=f"writable on {', '.join(seen.upstream.writable_nodes)}",
                     next="swarmbook standby PARAMS --take-over switch",
                     code=Code.STANDBY_LAGS,
                 )
             because = f"the source's commits after transaction {seen.last_applied} are lost unless they have already been received"
         return [*changes, Change("cluster", Action.TAKE_OVER, (source, wanted.method), Word.PROMOTE, because)]
 
-    def apply(self, book: Book, wanted: DesiredPromotion, seen: Pair, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredPromotion, seen: ReplicationPair, changes: list[Change]) -> None:
         source, row = seen.source, seen.row
         assert row is not None
         with Todo(changes) as todo:
@@ -99,11 +106,13 @@ class TakeOver(Step[Pair, DesiredPromotion]):
                     _switch_over(book, seen, wanted, bool(must_fence))
                 else:
                     _wait_until_applied(book, source.domain, 0, wanted)
-                write_source_row(book, seen.standby, Row(row.source, row.hosts, row.login, row.start, enabled=False))
+                write_source_row(
+                    book, seen.standby, SourceRow(row.source, row.hosts, row.login, row.start_gtids, enabled=False)
+                )
 
         def poll() -> tuple[bool, str]:
-            standby, _ = observe_side(book, gtid_number(book.params))
-            return len(standby.writable) == 1, f"open: {', '.join(standby.writable) or 'none'}"
+            standby, _ = observe_cluster(book, gtid_number(book.params))
+            return len(standby.writable_nodes) == 1, f"open: {', '.join(standby.writable_nodes) or 'none'}"
 
         wait_for(
             "one member of the standby accepts writes",
@@ -114,7 +123,7 @@ class TakeOver(Step[Pair, DesiredPromotion]):
             first_s=0.1,
         )
 
-    def verify(self, wanted: DesiredPromotion, seen: Pair) -> list[Check]:
+    def verify(self, wanted: DesiredPromotion, seen: ReplicationPair) -> list[Check]:
         standby, row = seen.standby, seen.row
         if row is None or row.enabled:
             return [
@@ -122,13 +131,13 @@ class TakeOver(Step[Pair, DesiredPromotion]):
                     "cluster",
                     "takes writes",
                     "no: it is a standby",
-                    "no" if not standby.writable else "yes",
-                    not standby.writable,
+                    "no" if not standby.writable_nodes else "yes",
+                    not standby.writable_nodes,
                 )
             ]
         writer_node = standby.writer_node(wanted.params)
-        only_writer = [writer_node] == standby.writable
-        writable_members = ", ".join(member_name(wanted.params, node) for node in standby.writable) or "none"
+        only_writer = [writer_node] == standby.writable_nodes
+        writable_members = ", ".join(member_name(wanted.params, node) for node in standby.writable_nodes) or "none"
         rows = [Check("cluster", "takes writes", "the writer alone", writable_members, only_writer)]
         upstream = seen.upstream
         if upstream is None:
@@ -140,8 +149,8 @@ class TakeOver(Step[Pair, DesiredPromotion]):
                     "cluster",
                     f"{seen.source.owner} takes writes",
                     "no",
-                    ", ".join(upstream.writable) or "no",
-                    not upstream.writable,
+                    ", ".join(upstream.writable_nodes) or "no",
+                    not upstream.writable_nodes,
                 )
             )
         return rows
@@ -150,13 +159,13 @@ class TakeOver(Step[Pair, DesiredPromotion]):
 take_over = TakeOver()
 
 
-def _is_fenced_for(upstream: Side, owner: str) -> bool:
+def _is_fenced_for(upstream: ClusterState, owner: str) -> bool:
     """Tell whether the source is already fenced for this standby."""
     row = upstream.row
     return row is not None and row.enabled and row.source == owner
 
 
-def _require_low_lag(wanted: DesiredPromotion, seen: Pair) -> None:
+def _require_low_lag(wanted: DesiredPromotion, seen: ReplicationPair) -> None:
     """Refuse to fence the source unless the standby can catch up quickly."""
     source, upstream, standby = seen.source.owner, seen.upstream, seen.standby
     if upstream is None:
@@ -164,7 +173,7 @@ def _require_low_lag(wanted: DesiredPromotion, seen: Pair) -> None:
             f"{source} does not respond, so it cannot be made read-only",
             where=f"cluster {seen.source.params.cluster}",
             wanted="a source cluster that is serving",
-            seen=seen.why,
+            seen=seen.source_errors,
             next="bring the source back; or, if it is permanently lost: swarmbook standby PARAMS --take-over lost",
             code=Code.STANDBY_CANNOT_READ,
         )
@@ -185,7 +194,7 @@ def _require_low_lag(wanted: DesiredPromotion, seen: Pair) -> None:
         )
 
 
-def _switch_over(book: Book, seen: Pair, wanted: DesiredPromotion, must_fence: bool) -> None:
+def _switch_over(book: Book, seen: ReplicationPair, wanted: DesiredPromotion, must_fence: bool) -> None:
     """Fence the source and wait for all its commits. On failure, make the source writable again."""
     assert seen.upstream is not None
     with (
@@ -199,26 +208,26 @@ def _switch_over(book: Book, seen: Pair, wanted: DesiredPromotion, must_fence: b
                 write_source_row(
                     source_side,
                     seen.upstream,
-                    Row(
+                    SourceRow(
                         wanted.owner,
-                        start=f"{own_domain}-{own_domain}-{seen.standby.last_own_seqno}",
-                        history=seen.standby.history,
+                        start_gtids=f"{own_domain}-{own_domain}-{seen.standby.last_own_seqno}",
+                        source_uuid=seen.standby.cluster_uuid,
                     ),
                 )
             last = _wait_until_fenced(source_side, seen)
             _wait_until_applied(book, seen.source.domain, last, wanted)
         except (SwarmbookError, KeyboardInterrupt):
-            write_source_row(source_side, seen.upstream, Row(wanted.owner, enabled=False))
+            write_source_row(source_side, seen.upstream, SourceRow(wanted.owner, enabled=False))
             raise
 
 
-def _wait_until_fenced(source_side: Book, seen: Pair) -> int:
+def _wait_until_fenced(source_side: Book, seen: ReplicationPair) -> int:
     """Wait until the source is read-only, and return the sequence number of its last transaction."""
 
     def poll() -> tuple[bool, str | int]:
-        upstream, why = observe_side(source_side, seen.source.domain)
-        if upstream.writable or not upstream.members:
-            return False, f"open: {', '.join(upstream.writable)}; {why}"
+        upstream, why = observe_cluster(source_side, seen.source.domain)
+        if upstream.writable_nodes or not upstream.members:
+            return False, f"open: {', '.join(upstream.writable_nodes)}; {why}"
         return True, upstream.last_own_seqno
 
     last = wait_for(
@@ -236,7 +245,7 @@ def _wait_until_applied(book: Book, domain: int, last: int, wanted: DesiredPromo
     """Wait until the standby has applied transaction ``last`` and everything that it has received."""
 
     def poll() -> tuple[bool, str]:
-        standby, _ = observe_side(book, gtid_number(book.params))
+        standby, _ = observe_cluster(book, gtid_number(book.params))
         writer = standby.agents.get(standby.writer_node(wanted.params))
         received = (
             highest_seqno(writer.replica.received, domain) if writer is not None and writer.replica is not None else 0

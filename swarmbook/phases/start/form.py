@@ -28,7 +28,7 @@ _MAIN_PARAMETERS = (
 )  # fmt: skip
 
 
-def _yaml(value: Any) -> str:
+def _inline_yaml(value: Any) -> str:
     return (
         str(yaml.safe_dump(value, default_flow_style=True, width=10**6, allow_unicode=True))
         .removesuffix("...\n")
@@ -36,7 +36,7 @@ def _yaml(value: Any) -> str:
     )
 
 
-def rewrite(text: str, values: Mapping[str, Any]) -> str:
+def update_params_text(text: str, values: Mapping[str, Any]) -> str:
     """Return a parameter file's text with new values, preserving comments, order and unchanged lines.
 
     ``values`` holds every parameter that differs from its default. Any other key in the file keeps its line, and is set
@@ -57,14 +57,16 @@ def rewrite(text: str, values: Mapping[str, Any]) -> str:
             start = value_node.start_mark.index
             if value_node.start_mark.line > key_node.end_mark.line:  # move the value up to the key's line
                 start = text.index(":", key_node.end_mark.index) + 1
-            spans.append((start, end, (" " if start != value_node.start_mark.index else "") + _yaml(value_to_set)))
+            spans.append(
+                (start, end, (" " if start != value_node.start_mark.index else "") + _inline_yaml(value_to_set))
+            )
     for start, end, new in sorted(spans, reverse=True):
         text = text[:start] + new + text[end:]
-    added = [f"{name}: {_yaml(value)}\n" for name, value in values.items() if name not in existing]
+    added = [f"{name}: {_inline_yaml(value)}\n" for name, value in values.items() if name not in existing]
     return text + ("" if not added or not text or text.endswith("\n") else "\n") + "".join(added)
 
 
-class Form:
+class ParamsForm:
     """A widget form for one parameter file.
 
     Args:
@@ -77,63 +79,65 @@ class Form:
 
         self.path, self.root = path, root
         values = load_params(path).model_dump() if path.exists() else Params().model_dump()
-        self.fields = {name: _widget(name, values[name]) for name in Params.model_fields}
-        self.notes = {name: w.HTML() for name in Params.model_fields}
+        self.fields = {name: _input_widget(name, values[name]) for name in Params.model_fields}
+        self.error_labels = {name: w.HTML() for name in Params.model_fields}
         self.cluster = values["cluster"]
-        self.save = w.Button(description="Save", tooltip=str(path))
+        self.save_button = w.Button(description="Save", tooltip=str(path))
         self.status = w.HTML()
         for field in self.fields.values():
-            field.observe(lambda _: self.check(), "value")
-        self.save.on_click(lambda _: self.write())
+            field.observe(lambda _: self.validate(), "value")
+        self.save_button.on_click(lambda _: self.save_file())
         rest = w.Accordion(
             [w.VBox([self._row(name) for name in Params.model_fields if name not in _MAIN_PARAMETERS])],
             titles=("Other parameters",),
         )
-        self.box = w.VBox([*(self._row(name) for name in _MAIN_PARAMETERS), rest, w.HBox([self.save, self.status])])
-        self.check()
+        self.box = w.VBox(
+            [*(self._row(name) for name in _MAIN_PARAMETERS), rest, w.HBox([self.save_button, self.status])]
+        )
+        self.validate()
 
     def _row(self, name: str) -> Any:
         import ipywidgets as w
 
         help = w.HTML(tag("span", Params.model_fields[name].description or "", style="opacity: 0.75"))
-        return w.VBox([w.HBox([self.fields[name], help]), self.notes[name]])
+        return w.VBox([w.HBox([self.fields[name], help]), self.error_labels[name]])
 
     def values(self) -> dict[str, Any]:
         """Return the entered values, converted to their types. Invalid input stays a string and fails validation."""
         return {name: _parse_field(name, field.value) for name, field in self.fields.items()}
 
-    def check(self) -> bool:
+    def validate(self) -> bool:
         """Show the validation error below each field, and return whether all fields are valid."""
         errors: dict[str, str] = {}
         for mistake in mistakes_in(self.values()):
             errors.setdefault(mistake.key, f"✘ {mistake.what}; {mistake.fix}")
-        if "cluster" not in errors and (file := self.file()) != self.path and file.exists():
+        if "cluster" not in errors and (file := self.target_file()) != self.path and file.exists():
             errors["cluster"] = f"✘ {file.name} already exists; to edit it, set its cluster name in the parameters cell"
-        for name, note in self.notes.items():
+        for name, note in self.error_labels.items():
             note.value = tag("b", errors[name]) if name in errors else ""
-        self.save.disabled = bool(errors)
-        self.status.value = f"✘ {len(errors)} to fix" if errors else f"✔ swarmbook run {escape(self.file())}"
+        self.save_button.disabled = bool(errors)
+        self.status.value = f"✘ {len(errors)} to fix" if errors else f"✔ swarmbook run {escape(self.target_file())}"
         return not errors
 
-    def file(self) -> Path:
+    def target_file(self) -> Path:
         """Return the file for the entered cluster name."""
         cluster = self.fields["cluster"].value
         return self.path if cluster == self.cluster else self.path.with_name(f"{cluster}.yaml")
 
-    def write(self) -> None:
+    def save_file(self) -> None:
         """Save the file if it is valid, and make the notebooks use it."""
-        if self.check():
+        if self.validate():
             defaults = {name: field.default for name, field in Params.model_fields.items()}
             chosen = {
                 name: value for name, value in self.values().items() if value != defaults[name] or name == "cluster"
             }
             text = read_input(self.path) if self.path.exists() else ""
-            self.path, self.cluster = self.file(), chosen["cluster"]
-            write_atomic(self.path, rewrite(text, chosen))
+            self.path, self.cluster = self.target_file(), chosen["cluster"]
+            write_atomic(self.path, update_params_text(text, chosen))
             self.status.value = f"✔ saved: {escape(self.path)}; {escape(set_active_params(self.root, self.path))}"
 
 
-def _widget(name: str, value: Any) -> Any:
+def _input_widget(name: str, value: Any) -> Any:
     import ipywidgets as w
 
     annotation = Params.model_fields[name].annotation
@@ -175,6 +179,6 @@ def edit(book: Book) -> Table:
     fields = Params.model_fields
     non_default = {name: value for name, value in params.model_dump().items() if value != fields[name].default}
     if is_interactive_kernel():
-        display(Form(path, root).box)
+        display(ParamsForm(path, root).box)
     rows = [[name, json.dumps(value), fields[name].description] for name, value in non_default.items()]
     return Table(["parameter", "value", "meaning"], rows)

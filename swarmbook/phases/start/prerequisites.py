@@ -21,7 +21,7 @@ from swarmbook.render.drawing import Card, Part, topology
 _MIN_DISK_BYTES = 6 * 2**30
 _MIN_MEMORY_BYTES = 3 * 2**30
 #: The components that run on the nodes, and the Python packages that swarmbook depends on.
-_PARTS = ("Docker", "swarm", "Consul", "Galera")
+_COMPONENTS = ("Docker", "swarm", "Consul", "Galera")
 _PACKAGES = ("papermill", "nbclient", "ipykernel", "ipywidgets", "fabric", "docker", "PyMySQL", "SoftLayer")
 
 
@@ -44,7 +44,8 @@ def picture(book: Book) -> Table:
         for name in p.nodes
     ]
     cards = [
-        Card(row[0], tuple(Part(part, word or "none", "none") for part, word in zip(_PARTS, row[2:]))) for row in rows
+        Card(row[0], tuple(Part(part, word or "none", "none") for part, word in zip(_COMPONENTS, row[2:])))
+        for row in rows
     ]
     show_picture(topology(cards, "Planned services on each node"), "planned services on each node: the table below")
     return Table(["node", "machine", "Docker", "swarm", "Consul", "Galera"], rows)
@@ -58,7 +59,7 @@ def prerequisites(book: Book) -> CheckTable:
 
 def _local_checks(root: Path) -> list[Check]:
     free, memory = shutil.disk_usage(root).free, os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    installed = {name: _version(name) for name in _PACKAGES}
+    installed = {name: _installed_version(name) for name in _PACKAGES}
     missing = [name for name, version in installed.items() if not version]
     return [
         Check("here", "system", "Linux", platform.system(), platform.system() == "Linux"),
@@ -90,7 +91,7 @@ def _local_checks(root: Path) -> list[Check]:
     ]
 
 
-def _version(name: str) -> str:
+def _installed_version(name: str) -> str:
     try:
         return importlib.metadata.version(name)
     except importlib.metadata.PackageNotFoundError:

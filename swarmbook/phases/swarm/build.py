@@ -12,15 +12,15 @@ from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
 from swarmbook.model.deployed import Material
 from swarmbook.params import Params
-from swarmbook.phases.swarm.delivery import Images, deliver
+from swarmbook.phases.swarm.delivery import NodeImages, deliver
 from swarmbook.phases.swarm.step import form
 from swarmbook.ssh.fleet import fan_out
 
-Observed = tuple[Swarm, Images]
-Desired = tuple[Params, Images]
+Observed = tuple[Swarm, NodeImages]
+Desired = tuple[Params, NodeImages]
 
 
-class Build(Step[Observed, Desired]):
+class BuildSwarm(Step[Observed, Desired]):
     """Form the swarm and distribute the images.
 
     Every node receives the Consul image. Managers and nodes that will run a member receive the MariaDB image.
@@ -77,4 +77,4 @@ class Build(Step[Observed, Desired]):
         form.forecast(ahead, seen[0], changes)
 
 
-build = Build()
+build = BuildSwarm()

@@ -23,13 +23,8 @@ from swarmbook.params import Params
 
 
 @dataclass(frozen=True)
-class Images:
-    """The images that each node needs, and those that it lacks.
-
-    Args:
-        names: For each node, the image names by tag.
-        missing: The missing tags, by node.
-    """
+class NodeImages:
+    """For each node, the names of the images that it needs, by tag, and the tags that it lacks."""
 
     names: Mapping[str, Mapping[str, str]]
     missing: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -39,7 +34,7 @@ class Images:
         return tuple(self.names[node])
 
 
-def _required_images(params: Params, tag_of: Callable[[str], str]) -> Images:
+def _required_images(params: Params, tag_of: Callable[[str], str]) -> NodeImages:
     """Return the images that each node needs.
 
     Every node needs the Consul image. The MariaDB image goes to nodes that will run a member, and to the managers,
@@ -48,21 +43,21 @@ def _required_images(params: Params, tag_of: Callable[[str], str]) -> Images:
     galera_nodes = {*params.members(), *params.managers()}
     names = {node: ("consul", *(("galera",) if node in galera_nodes else ())) for node in params.nodes}
     tags = {name: tag_of(name) for name in ALWAYS}
-    return Images({node: {tags[name]: name for name in images} for node, images in names.items()})
+    return NodeImages({node: {tags[name]: name for name in images} for node, images in names.items()})
 
 
-class Deliver(Step[Images, Images]):
+class Deliver(Step[NodeImages, NodeImages]):
     """Send the Consul image to every node, and the MariaDB image to the managers and the members' nodes."""
 
-    def observe(self, book: Book) -> Images:
+    def observe(self, book: Book) -> NodeImages:
         wanted = _required_images(book.params, lambda name: image_of(book, name))
         lacking = missing_images(book.engines(), {name: wanted.tags(name) for name in book.ready()})
         return replace(wanted, missing=lacking)
 
-    def want(self, book: Book, seen: Images) -> Images:
+    def want(self, book: Book, seen: NodeImages) -> NodeImages:
         return seen
 
-    def plan(self, wanted: Images, seen: Images) -> list[Change]:
+    def plan(self, wanted: NodeImages, seen: NodeImages) -> list[Change]:
         return [
             # Omit the content hash: it is unknown until the image is built, so the plan would change after the build.
             Change(node, Action.IMAGES, tuple(tag.partition("-")[0] for tag in lacking))
@@ -70,14 +65,14 @@ class Deliver(Step[Images, Images]):
             if lacking
         ]
 
-    def apply(self, book: Book, wanted: Images, seen: Images, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: NodeImages, seen: NodeImages, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             sent = todo.take(Action.IMAGES)
             # Images that share layers are sent in one archive, so a node that lacks any image is offered all of its
             # images.
             ensure_images(book, {change.host: list(wanted.names[change.host].values()) for change in sent})
 
-    def verify(self, wanted: Images, seen: Images) -> list[Check]:
+    def verify(self, wanted: NodeImages, seen: NodeImages) -> list[Check]:
         return [
             Check(
                 node,
@@ -89,17 +84,17 @@ class Deliver(Step[Images, Images]):
             for node, lacking in seen.missing.items()
         ]
 
-    def materials(self, book: Book, wanted: Images, seen: Images) -> list[Material]:
+    def materials(self, book: Book, wanted: NodeImages, seen: NodeImages) -> list[Material]:
         return image_materials(book.engines(seen.missing), {node: wanted.tags(node) for node in seen.missing})
 
-    def files(self, book: Book, wanted: Images) -> Mapping[str, str]:
+    def files(self, book: Book, wanted: NodeImages) -> Mapping[str, str]:
         found: dict[str, str] = {}
         for node in wanted.missing:  # read each SBOM from the first node that has the image
             if new := [tag for tag, name in wanted.names[node].items() if f"sbom/{name}.cdx.json" not in found]:
                 found |= image_sboms(book.engine(node), new)
         return found
 
-    def assume(self, ahead: Forecast, params: Params, seen: Images | None) -> Images:
+    def assume(self, ahead: Forecast, params: Params, seen: NodeImages | None) -> NodeImages:
         known = seen or _required_images(params, lambda name: recipe_of(params, name).tag)
         return replace(known, missing={name: known.missing.get(name, known.tags(name)) for name in params.nodes})
 

@@ -27,7 +27,7 @@ from swarmbook.params import Params
 from swarmbook.phases.swarm.verify import swarm_checks
 from swarmbook.ssh.commands import Script, lines, sh
 
-_PORT = 2377
+_MANAGER_PORT = 2377
 #: The nodes' heartbeat period, in seconds. A node that misses three heartbeats counts as down, and the swarm restarts
 #: all of its containers, including the database. Docker's default of 5 s is too short for a busy computer. Slower
 #: detection costs nothing here, because no service moves to another node.
@@ -37,7 +37,7 @@ _DEFAULT_HEARTBEAT_S, _DEFAULT_CERTIFICATE_DAYS = 5, 90
 #: Seconds between the leader's heartbeats to the other managers.
 _RAFT_TICK_S = 1.0
 #: Marks a node that swarmbook drained because a run excluded it. A node drained by an operator lacks this label.
-_LEFT_OUT = "swarmbook.left-out"
+_LEFT_OUT_LABEL = "swarmbook.left-out"
 
 
 class Form(Step[Swarm, Params]):
@@ -90,11 +90,10 @@ class Form(Step[Swarm, Params]):
                 changes.append(label)
             if seen.local[name].foreign or seen.local[name].unrecorded:
                 changes.append(Change(name, Action.RECORD_SWARM))
-            if _LEFT_OUT in node.labels:
+            if _LEFT_OUT_LABEL in node.labels:
                 changes.append(Change(name, Action.TAKE_BACK, (node.id,)))
-            if is_not_ready(
-                node
-            ):  # its engine responds, so it is reconnecting, for example after the loss of a manager
+            # Its engine responds, so it is reconnecting, for example after the loss of a manager.
+            if is_not_ready(node):
                 changes.append(Change(name, Action.AWAIT_NODE, because=node.state))
         if seen.id and seen.heartbeat_s == _DEFAULT_HEARTBEAT_S:
             changes.append(Change("cluster", Action.HEARTBEAT, (str(_HEARTBEAT_S),)))
@@ -144,7 +143,7 @@ class Form(Step[Swarm, Params]):
                 script.append(
                     sh(
                         "docker node update --availability drain --label-add @{mark}=yes @{id}",
-                        mark=_LEFT_OUT,
+                        mark=_LEFT_OUT_LABEL,
                         id=change.node_id,
                     )
                 )
@@ -152,7 +151,7 @@ class Form(Step[Swarm, Params]):
                 script.append(
                     sh(
                         "docker node update --availability active --label-rm @{mark} @{id}",
-                        mark=_LEFT_OUT,
+                        mark=_LEFT_OUT_LABEL,
                         id=change.node_id,
                     )
                 )
@@ -243,7 +242,7 @@ def _init_script(address: str, pool: str) -> Script:
         "docker swarm init --advertise-addr @{own} --data-path-addr @{own} --listen-addr @{listen} "
         "--default-addr-pool @{pool} --default-addr-pool-mask-length 24 --dispatcher-heartbeat @{heartbeat}s >/dev/null",
         own=address,
-        listen=f"{address}:{_PORT}",
+        listen=f"{address}:{_MANAGER_PORT}",
         pool=pool,
         heartbeat=str(_HEARTBEAT_S),
     )
@@ -263,7 +262,7 @@ def _ready_manager(params: Params, swarm: Swarm) -> str:
 
 def _join_all(book: Book, joins: list[Change], address: Mapping[str, str], leader: str) -> None:
     tokens = book.engine(leader).join_tokens()
-    remote = f"{address[leader]}:{_PORT}"
+    remote = f"{address[leader]}:{_MANAGER_PORT}"
     by_role = {role: [c.host for c in joins if c.role == role.value] for role in Role}
     # Managers join one at a time, because each changes the Raft group: two concurrent joins took up to twice as long.
     # Workers join concurrently.
@@ -294,7 +293,7 @@ def _wait_for_heartbeat(book: Book, manager: str) -> None:
 def _join(book: Book, name: str, address: str, remote: str, token: str) -> None:
     """Join through the API, because every user on the node could read a token on a command line."""
     register(token)
-    listen = f"{address}:{_PORT}"
+    listen = f"{address}:{_MANAGER_PORT}"
     started = time.monotonic()
     with doing(name, "docker swarm join"):
         book.engine(name).join_swarm(remote, token, listen=listen, advertise=address)

@@ -47,7 +47,7 @@ def swarm_checks(params: Params, swarm: Swarm) -> list[Check]:
     return rows
 
 
-def _card(name: str, node: SwarmNode | None) -> Card:
+def _node_card(name: str, node: SwarmNode | None) -> Card:
     if node is None:
         return Card(name, (Part("swarm", "not joined", "bad"),))
     healthy = node.manager in IN_RAFT or node.role is Role.WORKER
@@ -99,7 +99,7 @@ def nodes_table(book: Book) -> CheckTable:
     swarm = read(book, local)
     rows = swarm_checks(book.params, swarm) + ports
     engines = sorted({node.engine for node in swarm.nodes.values()})
-    cards = [_card(name, swarm.node(name)) for name in book.params.nodes]
+    cards = [_node_card(name, swarm.node(name)) for name in book.params.nodes]
     show_picture(topology(cards, "The swarm"), "the swarm: the table below")
     rows.append(Check("cluster", "engine versions", "one", ", ".join(engines), len(engines) == 1))
     return CheckTable(rows)

@@ -21,8 +21,7 @@ from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.workload.session import Connector, Session
 
-#: The time span of the scrolling live chart, in seconds.
-_LIVE_S = 60.0
+_LIVE_CHART_RANGE_S = 60.0
 
 
 @look()
@@ -60,7 +59,7 @@ def work(book: Book) -> Table:
 
     Raises:
         OutOfOrder: There is no endpoint.
-            LockHeld: Another workload is running.
+        LockHeld: Another workload is running.
     """
     interactive, live = is_interactive_kernel(), LivePicture()
     with workload_lock(book.cluster.name):
@@ -68,7 +67,7 @@ def work(book: Book) -> Table:
             book,
             book.params.use_seconds,
             lambda counters: (
-                live.show(draw_workload(counters, _LIVE_S), "live workload chart") if interactive else None
+                live.show(draw_workload(counters, _LIVE_CHART_RANGE_S), "live workload chart") if interactive else None
             ),
             stoppable=interactive,
         )

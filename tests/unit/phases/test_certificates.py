@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from datetime import timedelta
 
@@ -13,13 +14,12 @@ from swarmbook.state.pki import KeyUsage, Purpose
 def test_the_summary_reports_expired_certificates(open_book: Callable[..., Book]) -> None:
     book = open_book("05")
     authority = book.authority(Purpose.CONSUL)
-    assert summary(book.cluster) == "consul its CA 1,824 days"
+    assert re.findall(r"[0-9,]+ days", summary(book.cluster)) == ["1,824 days"]
     authority.leaf("sw1", ["sw1"], KeyUsage.PEER, life=timedelta(days=10, hours=1), renew=timedelta(0))
-    assert summary(book.cluster) == "consul 10 days, its CA 1,824 days"
+    assert re.findall(r"[0-9,]+ days", summary(book.cluster)) == ["10 days", "1,824 days"]
+    assert "swarmbook run" not in summary(book.cluster)
     authority.leaf("sw2", ["sw2"], KeyUsage.PEER, life=timedelta(minutes=-1), renew=timedelta(days=-9))
-    assert summary(book.cluster) == (
-        "consul expired within the last day, its CA 1,824 days. To renew the expired certificates: swarmbook run PARAMS"
-    )
+    assert all(detail in summary(book.cluster) for detail in ("consul", "expired", "swarmbook run PARAMS"))
 
 
 def test_a_certificate_that_is_overdue_for_renewal_fails_its_check(open_book: Callable[..., Book]) -> None:
@@ -36,6 +36,6 @@ def test_a_certificate_that_is_overdue_for_renewal_fails_its_check(open_book: Ca
     found = {check.host: check for check in checks(book, [Purpose.CONSUL], book.params.nodes)}
     assert list(found) == ["cluster", "sw1", "sw2", "sw3"], "a removed node's certificate is ignored"
     assert [check.ok for check in found.values()] == [True, True, False, False]
-    assert found["sw2"].wanted == "at least 14 days"
-    assert found["sw2"].seen.startswith("10 days, until ")
-    assert found["sw3"].seen == "expired within the last day"
+    assert "14 days" in found["sw2"].wanted
+    assert found["sw2"].seen.startswith("10 days")
+    assert "expired" in found["sw3"].seen

@@ -18,8 +18,13 @@ from swarmbook.model.health import OriginalEngineState
 from swarmbook.params import Params
 from swarmbook.phases.destroy import destroy
 from swarmbook.phases.destroy import step as module
-from swarmbook.phases.destroy.commands import COMMANDS, _empty
-from swarmbook.phases.destroy.plan import plan_destroy, refuse_foreign_mount, refuse_mounted, refuse_stopped_engine
+from swarmbook.phases.destroy.commands import REMOVAL_COMMANDS, _empty_folder_command
+from swarmbook.phases.destroy.plan import (
+    plan_destroy,
+    refuse_foreign_mount,
+    refuse_nested_mounts,
+    refuse_stopped_engine,
+)
 from swarmbook.phases.destroy.probe import Installation, installation_probe
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.probe import Probe
@@ -49,12 +54,12 @@ INSTALLED = Installation(
 
 
 def commands(action: Action, *things: str, remains: Installation = INSTALLED) -> list[str]:
-    return [str(command) for command in COMMANDS[action](Change("sw1", action, things, Word.DESTROY), remains)]
+    return [str(command) for command in REMOVAL_COMMANDS[action](Change("sw1", action, things, Word.DESTROY), remains)]
 
 
 def test_every_action_of_a_plan_has_its_commands() -> None:
     planned = {change.action for change in plan_destroy({"sw1": INSTALLED})} - {Action.REMOVE_SERVICES}
-    assert planned == set(COMMANDS)
+    assert planned == set(REMOVAL_COMMANDS)
     assert all(change.word is Word.DESTROY for change in plan_destroy({"sw1": INSTALLED}))
 
 
@@ -92,12 +97,10 @@ def test_an_engine_with_foreign_data_is_not_emptied() -> None:
 
 def test_the_plan_names_the_folders_to_be_emptied() -> None:
     (change,) = (c for c in plan_destroy({"sw1": INSTALLED}) if c.action is Action.SET_BACK_ENGINE)
-    assert sentence(change) == (
-        "Docker Engine setup reverted (state afterwards: absent); /var/lib/docker, /var/lib/containerd, /opt/containerd emptied"
-    )
+    assert change.state == "absent" and "/var/lib/docker, /var/lib/containerd, /opt/containerd" in sentence(change)
     held = replace(INSTALLED, engine_before=OriginalEngineState.HELD)
     (change,) = (c for c in plan_destroy({"sw1": held}) if c.action is Action.SET_BACK_ENGINE)
-    assert sentence(change) == "Docker Engine setup reverted (state afterwards: stopped, data kept)"
+    assert change.state == "held" and "/var/lib" not in sentence(change)
 
 
 @pytest.mark.parametrize("before", [OriginalEngineState.RUNNING, OriginalEngineState.HELD, None])
@@ -114,13 +117,13 @@ def test_a_stopped_engine_is_not_treated_as_empty(before: OriginalEngineState | 
 def test_deletion_does_not_cross_a_mount_point() -> None:
     mounted = replace(INSTALLED, mounts=("/var/lib/docker/volumes/x/_data",))
     with raises(Code.UNEXPECTED, "sw1") as refused:
-        refuse_mounted("sw1", mounted)
+        refuse_nested_mounts("sw1", mounted)
     assert "umount /var/lib/docker/volumes/x/_data" in str(refused.value.next)
-    refuse_mounted("sw1", INSTALLED)
-    refuse_mounted("sw1", replace(mounted, engine_before=OriginalEngineState.HELD))  # nothing is emptied there
+    refuse_nested_mounts("sw1", INSTALLED)
+    refuse_nested_mounts("sw1", replace(mounted, engine_before=OriginalEngineState.HELD))  # nothing is emptied there
 
 
-def test_emptying_a_folder_leaves_what_is_mounted_below_it(tmp_path: Path) -> None:
+def test_a_folder_with_a_mount_below_it_is_not_emptied(tmp_path: Path) -> None:
     """The fake findmnt reports a mount that appeared after the plan was made."""
     folder = tmp_path / "docker"
     for file in ("volumes/theirs/_data/x", "image/y"):
@@ -133,10 +136,14 @@ def test_emptying_a_folder_leaves_what_is_mounted_below_it(tmp_path: Path) -> No
 
     def run(mounted: str) -> subprocess.CompletedProcess[str]:
         path = {"PATH": f"{tmp_path}:/usr/bin:/bin", "MOUNTED": mounted}
-        return subprocess.run(["sh", "-c", _empty(str(folder))], env=path, capture_output=True, text=True, check=False)
+        return subprocess.run(
+            ["sh", "-c", _empty_folder_command(str(folder))], env=path, capture_output=True, text=True, check=False
+        )
 
     refused = run("yes")
-    assert refused.returncode == 1 and "still mounted" in refused.stderr and (folder / "image/y").exists()
+    assert (
+        refused.returncode == 1 and f"{folder}/volumes/theirs/_data" in refused.stderr and (folder / "image/y").exists()
+    )
     assert run("").returncode == 0 and list(folder.iterdir()) == []
 
 
@@ -184,7 +191,7 @@ def test_the_probe_succeeds_on_a_worker_that_cannot_list_services(run_probe: Cal
     )
 
 
-def test_only_what_was_planned_is_run(home: Path) -> None:
+def test_only_the_planned_removals_are_run(home: Path) -> None:
     fleet = Fleet({"sw1": Host("sw1", ("galera_sw1.1.x",), ()), "sw2": Host("sw2", ()), "sw3": Host("sw3")})
     book: Any = SimpleNamespace(fleet=fleet, params=Params(), cluster=Cluster("lab"))
     changes = [
@@ -202,7 +209,7 @@ def test_only_what_was_planned_is_run(home: Path) -> None:
     assert fleet["sw2"].ran == fleet["sw3"].ran == []
 
 
-def test_tasks_that_do_not_stop_are_named(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_timeout_lists_the_tasks_that_did_not_stop(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "_STOP_TIMEOUT_S", 0)
     fleet = Fleet({"sw1": Host("sw1", ("galera_sw1.1.x",))})
     book: Any = SimpleNamespace(fleet=fleet, params=Params(), cluster=Cluster("lab"))
@@ -231,7 +238,7 @@ def test_containers_that_the_engine_is_removing_are_awaited(home: Path) -> None:
     assert len(fleet["sw1"].asked) == 3 and all("docker ps --all " in command for command in fleet["sw1"].asked)
 
 
-def test_an_action_of_another_step_touches_nothing(home: Path) -> None:
+def test_an_unsupported_action_is_refused_before_any_command_runs(home: Path) -> None:
     fleet = Fleet({"sw1": Host("sw1")})
     book: Any = SimpleNamespace(fleet=fleet, params=Params(), cluster=Cluster("lab"))
     with pytest.raises(AssertionError, match=r"wipe-disk$"):

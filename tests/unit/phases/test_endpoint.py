@@ -131,7 +131,7 @@ def test_a_run_ends_with_phase_20_if_the_endpoint_is_enabled() -> None:
     [
         ("nodes: [writer, sw2, sw3]", "galera-writer"),
         ("mariadb_cluster_name: shop-reader", "line 1: mariadb_cluster_name: shop-reader"),
-        ("mariadb_database: swarmbook", "MariaDB or swarmbook reserves"),
+        ("mariadb_database: swarmbook", "line 1: mariadb_database: swarmbook"),
         ("mariadb_port: 3307\nendpoint_writer_port: 3307", "line 2: endpoint_writer_port: 3307"),
         ("overlay_subnet: 10.200.0.0/28\nwith_endpoint: true", "line 1: overlay_subnet: 10.200.0.0/28"),
     ],

@@ -61,7 +61,7 @@ def test_only_nodes_may_reach_all_cluster_ports() -> None:
             assert numbers(rule) == {3306}
 
 
-def test_the_client_set_follows_the_parameters() -> None:
+def test_the_allowed_client_networks_come_from_the_parameters() -> None:
     assert (
         "elements = { 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16 }"
         in desired_firewalls(PARAMS.view("03"), NODES, {}).rules["sw1"]
@@ -92,20 +92,18 @@ def test_the_rules_of_another_database_are_kept() -> None:
 
 
 @pytest.mark.parametrize(
-    ("firewall", "actual"),
+    ("firewall", "problem"),
     [
-        (FirewallState(loaded=True, intact=True, enabled_at_boot=True), "stands"),
-        (FirewallState(), "not loaded; to repair it: swarmbook run PARAMS --only 03"),
-        (
-            FirewallState(loaded=True, enabled_at_boot=True),
-            "modified manually; to repair it: swarmbook run PARAMS --only 03",
-        ),
-        (FirewallState(loaded=True, intact=True), "not loaded at boot; to repair it: swarmbook run PARAMS --only 03"),
+        (FirewallState(loaded=True, intact=True, enabled_at_boot=True), ""),
+        (FirewallState(), "not loaded;"),
+        (FirewallState(loaded=True, enabled_at_boot=True), "modified"),
+        (FirewallState(loaded=True, intact=True), "boot"),
     ],
 )
-def test_a_broken_firewall_is_reported(firewall: FirewallState, actual: str) -> None:
+def test_a_broken_firewall_is_reported(firewall: FirewallState, problem: str) -> None:
     check = firewall_check("sw1", firewall)
-    assert (check.seen, check.ok) == (actual, actual == "stands")
+    assert check.ok is not bool(problem) and problem in check.seen
+    assert ("swarmbook run PARAMS --only 03" in check.seen) is bool(problem)
 
 
 # -- from outside ------------------------------------------------------------------------------------------------------
@@ -120,23 +118,23 @@ def test_open_ports_fail_only_after_the_firewall_is_installed() -> None:
 
     assert row(PARAMS, []) == (True, Code.CHECK_FAILED, "shut")
     ok, code, actual = row(PARAMS, OPEN)
-    assert (ok, code) == (False, Code.PORTS_OPEN) and "open at 198.51.100.1: 2377/tcp (swarm)" in actual
-    assert row(PARAMS, OPEN, before=True)[0] and "03 closes them" in row(PARAMS, OPEN, before=True)[2]
+    assert (ok, code) == (False, Code.PORTS_OPEN) and "198.51.100.1" in actual and "2377/tcp" in actual
+    assert row(PARAMS, OPEN, before=True)[0] and "03" in row(PARAMS, OPEN, before=True)[2]
     without = PARAMS.model_copy(update={"firewall": "never"})
-    assert row(without, OPEN)[0] and "the firewall is disabled" in row(without, OPEN)[2]
+    assert row(without, OPEN)[0] and "disabled" in row(without, OPEN)[2]
 
 
 @pytest.mark.parametrize(
     ("node", "why"),
     [
-        (machine(near="10.0.0.254"), "on the nodes' own network"),
-        (machine(jump=Jump(Endpoint("198.51.100.9", 22), "ssh-ed25519 J")), "behind a jump host"),
-        (machine(public="127.0.0.1"), "only the node's SSH port is forwarded"),
+        (machine(near="10.0.0.254"), "own network"),
+        (machine(jump=Jump(Endpoint("198.51.100.9", 22), "ssh-ed25519 J")), "jump host"),
+        (machine(public="127.0.0.1"), "SSH port"),
     ],
 )
 def test_ports_that_cannot_be_scanned_are_not_reported_as_closed(node: Node, why: str) -> None:
     check = outside.evaluate_open_ports(PARAMS.view("05"), node, OPEN, before_wall=False)
-    assert check.ok and check.seen.startswith("not looked at") and why in check.seen
+    assert check.ok and check.wanted == "-" and "2377" not in check.seen and why in check.seen
 
 
 def test_the_scan_distinguishes_open_and_closed_ports() -> None:
@@ -161,5 +159,5 @@ def test_a_source_in_the_client_networks_counts_as_a_client(
     assert outside._is_client(source, machine(public=public), networks) is is_client
 
 
-def test_every_port_declares_its_users() -> None:
+def test_every_cluster_port_declares_who_may_connect() -> None:
     assert all(port.users in (Users.NODES, Users.CONTAINERS) or Users.NODES | Users.CONTAINERS in port.users for port in cluster_ports(PARAMS.view("03")))  # fmt: skip

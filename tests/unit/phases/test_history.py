@@ -44,13 +44,13 @@ def test_a_runs_timeline_covers_the_whole_run(run: Path, shown: list[str]) -> No
     result = history.course(Book("08", Params(), cluster=Cluster("lab")))
     assert result.table.rows == [["sw1", "1", "0.2"], ["sw2", "2", "1.5"]]
     assert "Timeline of this run: sw1" in shown[0] and result.looked and not result.commands
-    assert history.of_run(run) == [("sw2", 3.0, 3.0), ("sw1", 3.75, 4.0), ("sw2", 7.5, 9.0)]
+    assert history.work_spans_of_run(run) == [("sw2", 3.0, 3.0), ("sw1", 3.75, 4.0), ("sw2", 7.5, 9.0)]
 
 
 def test_an_unfinished_ledger_line_is_ignored(run: Path) -> None:
     with (run / FILE).open("ab") as file:
         file.write(b'{"event":"command","ho')
-    assert len(history.of_run(run)) == 3
+    assert len(history.work_spans_of_run(run)) == 3
 
 
 def test_a_modified_ledger_is_refused(run: Path, shown: list[str]) -> None:

@@ -26,9 +26,9 @@ from swarmbook.diagnosis.status import Row
 from swarmbook.model.health import Component, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params
-from swarmbook.phases.monitoring.access import AccessState, AccountState, DesiredAccess, admit, statements
-from swarmbook.phases.monitoring.charts import PICTURES
-from swarmbook.phases.monitoring.step import MonitoringState, NodeServices, not_running
+from swarmbook.phases.monitoring.access import AccessState, AccountState, DesiredAccess, admit, create_account_sql
+from swarmbook.phases.monitoring.charts import CHARTS
+from swarmbook.phases.monitoring.step import MonitoringState, NodeServices, services_not_running
 from swarmbook.phases.monitoring.verify import expected_targets
 from swarmbook.render.curves import Curve, curves
 from swarmbook.testing.errors import raises
@@ -79,7 +79,7 @@ def test_each_alert_has_a_test_case_and_a_next_command() -> None:
         assert rule.get("for", "30s") == ("1d" if rule["alert"] == "TestRestoreOverdue" else "30s")
 
 
-def test_the_rules_follow_the_parameters() -> None:
+def test_the_alert_thresholds_come_from_the_parameters() -> None:
     text = rules_yaml(SHOP.model_copy(update={"watch_alert_for": 3}))
     assert "@{" not in text
     assert "vector(2)" in text and "vector(3)" in text and "for: 3s" in text
@@ -105,7 +105,7 @@ def test_prometheus_is_configured_with_all_scrape_jobs() -> None:
     }  # fmt: skip
 
 
-def test_nothing_is_published_and_no_container_is_root() -> None:
+def test_monitoring_publishes_no_ports_and_runs_no_container_as_root() -> None:
     made = document(
         SHOP, "lab", {"prometheus": "swarmbook/prometheus:x", "exporters": "swarmbook/exporters:x"}, NAMES, CONFIGS
     )
@@ -129,7 +129,7 @@ def test_nothing_is_published_and_no_container_is_root() -> None:
 
 
 def test_the_monitoring_account_has_no_privileges() -> None:
-    text = statements("*0123456789ABCDEF0123456789ABCDEF01234567")
+    text = create_account_sql("*0123456789ABCDEF0123456789ABCDEF01234567")
     assert "REQUIRE SSL" in text and "GRANT " not in text.replace("GRANT OPTION", "")
     assert "REVOKE ALL PRIVILEGES, GRANT OPTION FROM 'swarmbook_watch'@'%'" in text
 
@@ -148,8 +148,8 @@ def test_services_that_are_not_running_are_listed() -> None:
         return MonitoringState(nodes)
 
     whole = NodeServices("n1", frozenset({"node-exporter", "mysqld-exporter", "prometheus"}), True)
-    assert not_running(seen(n1=whole, n2=NodeServices("n2", frozenset({"node-exporter"})))) == []
-    assert not_running(seen(n1=NodeServices())) == [
+    assert services_not_running(seen(n1=whole, n2=NodeServices("n2", frozenset({"node-exporter"})))) == []
+    assert services_not_running(seen(n1=NodeServices())) == [
         "n1: no node-exporter",
         "Prometheus is not ready",
         "no mysqld-exporter",
@@ -252,7 +252,7 @@ def test_the_dashboard_is_well_formed() -> None:
         grid = panel["gridPos"]
         assert panel["type"] in ("stat", "timeseries") and panel["title"] and 0 <= grid["x"] <= 24 - grid["w"], panel
         assert all(target["expr"] and target["datasource"]["uid"] == "${datasource}" for target in panel["targets"])
-    assert any(panel["targets"][0]["expr"] == query for _, query, _, _ in PICTURES for panel in board["panels"])
+    assert any(panel["targets"][0]["expr"] == query for _, query, _, _ in CHARTS for panel in board["panels"])
 
 
 def test_charts_have_a_text_summary() -> None:

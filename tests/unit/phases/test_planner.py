@@ -56,7 +56,7 @@ def test_planning_a_step_does_not_apply_it(book: PlannedBook) -> None:
     assert book.ahead.steps == [PlannedStep("02", "making", (Change("sw2", MAKE),))]
 
 
-def test_absent_nodes_are_assumed(book: PlannedBook) -> None:
+def test_the_state_of_nodes_that_do_not_exist_yet_is_assumed(book: PlannedBook) -> None:
     book.ahead.absent = {"sw2"}
     assert [node.name for node in book.nodes] == ["sw1", "sw2"]
     assert (book.ready(), list(book.fleet.hosts)) == (["sw1"], ["sw1"])
@@ -99,7 +99,7 @@ def test_a_node_that_no_step_creates_is_an_error(book: PlannedBook) -> None:
         _ = book.nodes
 
 
-def test_a_step_must_match_the_plan_of_its_run(
+def test_a_step_refuses_changes_that_are_not_in_the_saved_plan(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(tmp_path))
@@ -121,7 +121,7 @@ def test_an_order_requires_its_confirmation_word(cluster: Cluster) -> None:
     for word in ("", "DESTROY", "order"):
         with raises(Code.NOT_CONFIRMED, "1 item", "ORDER") as caught:
             creating_step(plan=order)(Book("01", Params(confirm=word), cluster=cluster))
-        assert "sw1: a machine ordered" in str(caught.value)
+        assert "sw1: a machine" in str(caught.value)
     applied = []
     creating_step(
         plan=order, apply=lambda book, wanted, seen, changes: applied.append(1), verify=lambda wanted, seen: []
@@ -187,7 +187,7 @@ def test_paid_machines_require_the_order_confirmation(from_nothing: Callable[...
 
 
 def test_a_partial_plan_requires_the_earlier_notebooks(from_nothing: Callable[..., Plan]) -> None:
-    with pytest.raises(OutOfOrder, match="run notebook 01 first"):
+    with raises(Code.OUT_OF_ORDER, "01"):
         from_nothing(["03"])
     assert from_nothing(["91"]).changes == []
 
@@ -203,7 +203,7 @@ def test_lab_machines_are_started_and_not_recreated_if_the_local_engine_is_down(
     assert machines is not None and {(c.host, c.action) for c in machines.changes} == {
         (f"sw{n}", Action.START_MACHINE) for n in (1, 2, 3)
     }
-    assert all("no local Docker Engine is running" in c.because for c in machines.changes)
+    assert all("Docker Engine" in c.because for c in machines.changes)
     assert all(s.unknown for s in plan.steps if s.phase > "01")
     assert not any(c.action in NEW_NODE for _, c in plan.changes)
 

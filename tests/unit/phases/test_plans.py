@@ -80,11 +80,14 @@ def as_case(change: Change) -> dict[str, Any]:
 def check(file: Path, phase: str, prepare: Callable[[Params, Any], Plan]) -> None:
     """Plan one case and compare every field of its changes. Also check that planning is pure and repeatable."""
     case = yaml.safe_load(file.read_text(encoding="utf-8"))
-    assert set(case) <= {"case", "params", "observed", "changes", "error", "says"}, "unknown key in the case file"
+    assert set(case) <= {"case", "params", "observed", "changes", "error", "code", "says"}, (
+        "unknown key in the case file"
+    )
     plan = prepare(cast("Params", Params(**case.get("params", {})).view(phase)), case)
     if "error" in case:
         with pytest.raises(getattr(errors, case["error"])) as caught:
             plan()
+        assert caught.value.code == case.get("code", caught.value.code)
         missing = [words for words in case["says"] if words not in str(caught.value)]
         assert not missing, str(caught.value)
         assert caught.value.next
@@ -326,7 +329,7 @@ def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
             observed.get("token_accepted", True),
             tuple(observed.get("version", ())),
         )
-        agents = consul.Agents(
+        agents = consul.ConsulState(
             nodes,
             specs,
             frozenset(secret_names),
@@ -349,7 +352,7 @@ def test_overlay_plans_match_their_cases(file: Path) -> None:
         observed = dict(case["observed"])
         network = overlay.Network(params.overlay_network, **observed.pop("network")) if "network" in observed else None
         routes = {name: Networks(remote=tuple(found)) for name, found in observed.pop("routes").items()}
-        state = overlay.Overlay(routes, **observed, network=network)
+        state = overlay.OverlayState(routes, **observed, network=network)
         return lambda: overlay.create.plan(overlay.desired_network(params, state), state)
 
     check(file, "06", prepare)

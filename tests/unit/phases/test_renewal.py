@@ -13,7 +13,7 @@ import pytest
 from swarmbook.agent.certificates import EXPIRING_S
 from swarmbook.book.book import Book
 from swarmbook.phases import renewal
-from swarmbook.phases.renewal import LATE, CertificateHolder, renew
+from swarmbook.phases.renewal import EXPIRY_MARGIN, CertificateHolder, renew
 from swarmbook.ssh.probe import Refused
 from swarmbook.state.pki import KeyUsage, Purpose, expiry_of
 
@@ -105,4 +105,4 @@ def test_unrelated_files_are_ignored(tmp_path: Path) -> None:
 
 
 def test_the_member_uses_the_same_expiry_margin() -> None:
-    assert LATE.total_seconds() == EXPIRING_S
+    assert EXPIRY_MARGIN.total_seconds() == EXPIRING_S

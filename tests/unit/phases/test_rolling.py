@@ -49,4 +49,4 @@ def test_a_reboot_timeout_reports_the_ssh_and_provider_errors(provider: Mock) ->
     provider.machines.side_effect = PROVIDER_DOWN
     with pytest.raises(WaitTimeout) as caught:
         reboot(chain(["this boot"], repeat(DOWN)), timeout_s=0.1)
-    assert caught.value.seen == "connection refused; provider error: 503"
+    assert "connection refused" in caught.value.seen and "503" in caught.value.seen

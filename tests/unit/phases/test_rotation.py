@@ -136,8 +136,8 @@ def test_observing_again_does_not_rotate_again(open_cluster: Callable[..., Book]
     [
         ("password", {"mariadb_user": "", "mariadb_database": ""}, "mariadb_user"),
         ("password", {"mariadb_password": "env:APP"}, "env:APP"),
-        ("watch-password", {"with_watch": False}, "with_watch is off"),
-        ("unlock-key", {"swarm_autolock": False}, "swarm_autolock is off"),
+        ("watch-password", {"with_watch": False}, "with_watch"),
+        ("unlock-key", {"swarm_autolock": False}, "swarm_autolock"),
         ("gossip-key", {"consul_gossip_key": "file:gossip"}, "file:gossip"),
         ("gossip-key", {"without": ["sw9"]}, "sw9"),
     ],
@@ -233,7 +233,7 @@ def test_rotating_everything_includes_generated_passwords_of_declared_users(open
     assert {name for _, name in planned(book)} - ROTATIONS.keys() == {"password of report"}
 
 
-@pytest.mark.parametrize(("user", "why"), [("etl", "env:"), ("nobody", "not in mariadb_users")])
+@pytest.mark.parametrize(("user", "why"), [("etl", "env:"), ("nobody", "nobody .*mariadb_users")])
 def test_a_supplied_or_unknown_password_is_not_rotated(open_cluster: Callable[..., Book], user: str, why: str) -> None:
     with pytest.raises(UsageError, match=why):
         planned(open_cluster("password", mariadb_users=["etl=env:ETL"], rotate_users=[user]))

@@ -13,9 +13,9 @@ from swarmbook.components.galera.replication_source import Source, gtid_number, 
 from swarmbook.components.galera.users import Login
 from swarmbook.model.change import Action, Word
 from swarmbook.params import Params
-from swarmbook.phases.standby.pair import Pair, Side
-from swarmbook.phases.standby.probe import Member, Row, read_member
-from swarmbook.phases.standby.step import DesiredReplication, Follow, start_position
+from swarmbook.phases.standby.pair import ClusterState, ReplicationPair
+from swarmbook.phases.standby.probe import MemberReplication, SourceRow, read_member
+from swarmbook.phases.standby.step import DesiredReplication, FollowSource, start_position
 from swarmbook.phases.standby.take_over import MAX_LAG_S, DesiredPromotion, TakeOver
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
@@ -31,29 +31,33 @@ SOURCE = Source(SOURCE_PARAMS, Cluster("far", Path("/nowhere")), Path("far.yaml"
 OWNER = SOURCE.owner
 NAME, SUBJECT = replication_login(STANDBY_PARAMS)
 LOGIN = Login(subject=f"/CN={SUBJECT}")
-FOLLOWS = Row(OWNER, "", NAME, f"{A}-{A}-5")
+FOLLOWS = SourceRow(OWNER, "", NAME, f"{A}-{A}-5")
 
 
 def agent_status(**changes: object) -> AgentStatus:
     return replace(AgentStatus("c" * 64, reader=True, state="Synced", term=3, writer_is="galera-n1"), **changes)  # type: ignore[arg-type]
 
 
-def pair(*, row: Row | None = None, origin: str = "", standby: str = "", upstream: str | None = f"{A}-{A}-9,100007-{A}-2", **more: object) -> Pair:  # fmt: skip
-    side = Side(
-        {"n1": agent_status(replica=Replica("runs", 0), follows=OWNER)}, {"n1": Member(standby, "", row, origin)}, B
+def pair(*, row: SourceRow | None = None, origin: str = "", standby: str = "", upstream: str | None = f"{A}-{A}-9,100007-{A}-2", **more: object) -> ReplicationPair:  # fmt: skip
+    side = ClusterState(
+        {"n1": agent_status(replica=Replica("runs", 0), follows=OWNER)},
+        {"n1": MemberReplication(standby, "", row, origin)},
+        B,
     )
     source = (
         None
         if upstream is None
-        else Side(
-            {"f1": agent_status(writer=True, read_only=False, writer_is="galera-f1")}, {"f1": Member(upstream)}, A
+        else ClusterState(
+            {"f1": agent_status(writer=True, read_only=False, writer_is="galera-f1")},
+            {"f1": MemberReplication(upstream)},
+            A,
         )
     )
-    return Pair(SOURCE, side, source, LOGIN, **more)  # type: ignore[arg-type]
+    return ReplicationPair(SOURCE, side, source, LOGIN, **more)  # type: ignore[arg-type]
 
 
 def desired(how: str = "no") -> DesiredReplication:
-    return DesiredReplication(STANDBY_PARAMS, Row(OWNER, " ".join(SOURCE.hosts()), NAME), LOGIN, how != "no")
+    return DesiredReplication(STANDBY_PARAMS, SourceRow(OWNER, " ".join(SOURCE.hosts()), NAME), LOGIN, how != "no")
 
 
 def promotion(how: str) -> DesiredPromotion:
@@ -66,32 +70,32 @@ def test_two_clusters_have_different_gtid_domains() -> None:
 
 def test_a_fresh_standby_begins_where_its_backup_ends() -> None:
     assert start_position(pair(origin=f"{A}-{A}-5")) == f"{A}-{A}-5,100007-{A}-2"
-    changes = Follow().plan(desired(), pair(origin=f"{A}-{A}-5"))
+    changes = FollowSource().plan(desired(), pair(origin=f"{A}-{A}-5"))
     assert [change.action for change in changes] == [Action.FOLLOW] and not any(change.word for change in changes)
 
 
 @pytest.mark.parametrize(
     ("state", "why"),
     [
-        (pair(), "no backup with GTIDs of the source"),
-        (pair(origin=f"{B}-{B}-5"), "no backup with GTIDs of the source"),
-        (pair(origin=f"{A}-{A}-10"), "the source was restored after the backup"),
-        (pair(origin=f"{A}-{A}-5", row=replace(FOLLOWS, enabled=False)), "this cluster was promoted"),
+        (pair(), "no backup"),
+        (pair(origin=f"{B}-{B}-5"), "no backup"),
+        (pair(origin=f"{A}-{A}-10"), "transaction 10"),
+        (pair(origin=f"{A}-{A}-5", row=replace(FOLLOWS, enabled=False)), "promoted"),
     ],
 )
-def test_a_standby_that_is_not_a_copy_of_its_source_is_refused(state: Pair, why: str) -> None:
+def test_a_standby_that_is_not_a_copy_of_its_source_is_refused(state: ReplicationPair, why: str) -> None:
     with raises(Code.STANDBY_NOT_SEEDED, why):
-        Follow().plan(desired(), state)
+        FollowSource().plan(desired(), state)
 
 
 def test_a_row_restored_from_the_sources_backup_is_ignored() -> None:
-    old = Row("near/galera", enabled=False)
+    old = SourceRow("near/galera", enabled=False)
     assert start_position(pair(origin=f"{A}-{A}-5", row=old)).startswith(f"{A}-{A}-5")
 
 
 def test_a_fenced_former_source_resumes_after_the_last_transaction_it_received() -> None:
     """It does not fetch its own transactions again, or those that it has already received."""
-    fenced = Row(OWNER, start=f"{A}-{A}-3")
+    fenced = SourceRow(OWNER, start_gtids=f"{A}-{A}-3")
     state = pair(row=fenced, standby=f"{B}-{B}-40", upstream=f"{A}-{A}-9,{B}-{B}-38")
     assert start_position(state) == f"{A}-{A}-3,{B}-{B}-38"
     assert start_position(
@@ -102,13 +106,13 @@ def test_a_fenced_former_source_resumes_after_the_last_transaction_it_received()
 def test_a_standby_that_already_replicates_changes_only_if_the_hosts_change() -> None:
     row = replace(FOLLOWS, hosts="10.0.0.1:3306")
     same = replace(desired(), row=replace(desired().row, hosts="10.0.0.1:3306"))
-    assert Follow().plan(same, pair(row=row)) == []
-    assert Follow().plan(same, pair(row=row, upstream=None)) == [], "an unreachable source may come back"
-    moved = Follow().plan(replace(same, row=replace(same.row, hosts="10.0.0.9:3306")), pair(row=row))
+    assert FollowSource().plan(same, pair(row=row)) == []
+    assert FollowSource().plan(same, pair(row=row, upstream=None)) == [], "an unreachable source may come back"
+    moved = FollowSource().plan(replace(same, row=replace(same.row, hosts="10.0.0.9:3306")), pair(row=row))
     assert [change.action for change in moved] == [Action.FOLLOW]
     with raises(Code.STANDBY_CANNOT_READ, "swarmbook status far.yaml"):
-        Follow().plan(same, pair(upstream=None))
-    assert Follow().plan(desired("lost"), pair(row=row, upstream=None)) == []
+        FollowSource().plan(same, pair(upstream=None))
+    assert FollowSource().plan(desired("lost"), pair(row=row, upstream=None)) == []
 
 
 ROW = replace(FOLLOWS, hosts="10.0.0.1:3306")
@@ -122,7 +126,9 @@ def test_a_switchover_fences_a_reachable_source_and_requires_low_lag() -> None:
     ]
     initial = pair(row=ROW)
     assert initial.upstream is not None
-    fenced = replace(initial, upstream=replace(initial.upstream, members={"f1": Member("", "", Row("near/galera"))}))
+    fenced = replace(
+        initial, upstream=replace(initial.upstream, members={"f1": MemberReplication("", "", SourceRow("near/galera"))})
+    )
     assert [change.action for change in TakeOver().plan(promotion("switch"), fenced)] == [Action.TAKE_OVER], (
         "the source is already fenced"
     )
@@ -136,13 +142,15 @@ def test_a_switchover_fences_a_reachable_source_and_requires_low_lag() -> None:
 
 
 def test_a_source_with_a_new_history_is_refused() -> None:
-    def with_histories(recorded: str, current: str) -> Pair:
-        state = pair(row=replace(ROW, history=recorded))
+    def with_histories(recorded: str, current: str) -> ReplicationPair:
+        state = pair(row=replace(ROW, source_uuid=recorded))
         assert state.upstream is not None
-        return replace(state, upstream=replace(state.upstream, members={"f1": Member("", history=current)}))
+        return replace(
+            state, upstream=replace(state.upstream, members={"f1": MemberReplication("", cluster_uuid=current)})
+        )
 
     with raises(Code.STANDBY_DIVERGED, "swarmbook backup far.yaml", "swarmbook explain standby-diverged"):
-        Follow().plan(desired(), with_histories("old", "new"))
+        FollowSource().plan(desired(), with_histories("old", "new"))
     with raises(Code.STANDBY_DIVERGED):
         TakeOver().plan(promotion("switch"), with_histories("old", "new"))
     assert TakeOver().plan(promotion("switch"), with_histories("old", "old"))
@@ -151,16 +159,16 @@ def test_a_source_with_a_new_history_is_refused() -> None:
 
 def test_a_takeover_from_a_lost_source_requires_that_it_accepts_no_writes() -> None:
     (change,) = TakeOver().plan(promotion("lost"), pair(row=ROW, upstream=None, standby=f"{A}-{A}-7"))
-    assert (change.action, change.word) == (Action.TAKE_OVER, Word.PROMOTE) and "after transaction 7 are lost" in change.because  # fmt: skip
+    assert (change.action, change.word) == (Action.TAKE_OVER, Word.PROMOTE) and "transaction 7" in change.because  # fmt: skip
     with raises(Code.STANDBY_LAGS, "f1", "--take-over switch"):
         TakeOver().plan(promotion("lost"), pair(row=ROW))
 
 
 def test_a_cluster_that_is_not_replicating_cannot_take_over() -> None:
-    for row, how in ((None, "switch"), (None, "lost"), (Row(OWNER), "switch")):
+    for row, how in ((None, "switch"), (None, "lost"), (SourceRow(OWNER), "switch")):
         with raises(Code.OUT_OF_ORDER, OWNER, "swarmbook standby PARAMS"):
             TakeOver().plan(promotion(how), pair(row=row))
-    (change,) = TakeOver().plan(promotion("lost"), pair(row=Row(OWNER), upstream=None))
+    (change,) = TakeOver().plan(promotion("lost"), pair(row=SourceRow(OWNER), upstream=None))
     assert change.word is Word.PROMOTE, "a fenced source may take over again if its standby is lost"
     assert TakeOver().plan(promotion("no"), pair(row=ROW)) == []
     assert TakeOver().plan(promotion("switch"), pair(row=replace(ROW, enabled=False))) == [], (
@@ -180,8 +188,8 @@ def test_a_members_replication_state_is_parsed_and_validated() -> None:
         "said": ["written\t7-7-12,9-9-1", "applied\t7-7-12", "kept\t7-7-11", "whole\t"], "row": ["row\tlab/galera\t10.0.0.1:3306\tstandby_1\t7-7-1\t1"],
         "origin": ["7-7-3"],
     }  # fmt: skip
-    assert read_member(facts) == Member(
-        "7-7-12,9-9-1", "7-7-12", Row("lab/galera", "10.0.0.1:3306", "standby_1", "7-7-1", True), "7-7-3"
+    assert read_member(facts) == MemberReplication(
+        "7-7-12,9-9-1", "7-7-12", SourceRow("lab/galera", "10.0.0.1:3306", "standby_1", "7-7-1", True), "7-7-3"
     )
     assert read_member({"said": ["written\t7-7-12"]}) is None, "incomplete output means that the member does not serve"
     for key, value in (

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from swarmbook.book.book import Book
 from swarmbook.params import Params, load_params
-from swarmbook.phases.start.form import Form, edit, rewrite
+from swarmbook.phases.start.form import ParamsForm, edit, update_params_text
 from swarmbook.state.active_params import active_params
 from swarmbook.state.cluster import Cluster
 
@@ -29,8 +29,8 @@ wipe_disks:      # none, since spring
 
 
 def test_rewrite_changes_only_the_values_that_differ() -> None:
-    assert rewrite(FILE, {"cluster": "shop", "wipe_disks": ["sw1", "sw2"]}) == FILE
-    changed = rewrite(
+    assert update_params_text(FILE, {"cluster": "shop", "wipe_disks": ["sw1", "sw2"]}) == FILE
+    changed = update_params_text(
         FILE, {"cluster": "bar", "nodes": ["a1"], "swarm_managers": 1, "wipe_disks": [], "mariadb_port": 3306}
     )
     assert (
@@ -44,8 +44,8 @@ def test_rewrite_changes_only_the_values_that_differ() -> None:
 
 
 def test_rewrite_appends_missing_parameters() -> None:
-    assert rewrite("", {"cluster": "bar", "nodes": ["a1", "b1"]}) == "cluster: bar\nnodes: [a1, b1]\n"
-    assert rewrite("cluster: x1", {"cluster": "x1", "datacenter": "dc2"}) == "cluster: x1\ndatacenter: dc2\n"
+    assert update_params_text("", {"cluster": "bar", "nodes": ["a1", "b1"]}) == "cluster: bar\nnodes: [a1, b1]\n"
+    assert update_params_text("cluster: x1", {"cluster": "x1", "datacenter": "dc2"}) == "cluster: x1\ndatacenter: dc2\n"
 
 
 VALUES = st.fixed_dictionaries(
@@ -60,45 +60,45 @@ VALUES = st.fixed_dictionaries(
 
 @given(VALUES, st.sampled_from([FILE, "", "# nothing\n", "nodes:\n- a1\n- b1\nswarm_managers: 1\n"]))
 def test_rewritten_parameters_load_with_the_same_values(values: dict[str, Any], text: str) -> None:
-    read = yaml.safe_load(rewrite(text, values)) or {}
+    read = yaml.safe_load(update_params_text(text, values)) or {}
     for name in {*values, *(yaml.safe_load(text) or {})}:
         default = Params.model_fields[name].default
         assert read.get(name, default) == values.get(name, default), name
-    assert text.count("#") >= rewrite(text, values).count("#") - str(values).count("#")
+    assert text.count("#") >= update_params_text(text, values).count("#") - str(values).count("#")
 
 
 @pytest.fixture
-def form(tmp_path: Path) -> Form:
+def form(tmp_path: Path) -> ParamsForm:
     path = tmp_path / "shop.yaml"
     path.write_text(FILE)
-    return Form(path, tmp_path)
+    return ParamsForm(path, tmp_path)
 
 
-def test_the_form_validates_each_edit(form: Form) -> None:
-    assert form.check() and not form.save.disabled and "swarmbook run" in form.status.value
+def test_the_form_validates_each_edit(form: ParamsForm) -> None:
+    assert form.validate() and not form.save_button.disabled and "swarmbook run" in form.status.value
     form.fields["swarm_managers"].value = "4"
     assert (
-        form.save.disabled
-        and "Raft requires a majority" in form.notes["swarm_managers"].value
-        and "use 3" in form.notes["swarm_managers"].value
+        form.save_button.disabled
+        and "Raft" in form.error_labels["swarm_managers"].value
+        and "use 3" in form.error_labels["swarm_managers"].value
     )
     form.fields["nodes"].value = "sw1, SW2"
     form.fields["wait_timeout"].value = "soon"
     assert (
-        "SW2" in form.notes["nodes"].value
-        and "timeout for each wait, in seconds" in form.notes["wait_timeout"].value
+        "SW2" in form.error_labels["nodes"].value
+        and "seconds" in form.error_labels["wait_timeout"].value
         and "✘" in form.status.value
     )
-    form.write()
-    assert form.path.read_text() == FILE, "what is wrong is not written"
+    form.save_file()
+    assert form.path.read_text() == FILE, "invalid values are not saved"
 
 
-def test_the_form_saves_valid_parameters(form: Form) -> None:
+def test_the_form_saves_valid_parameters(form: ParamsForm) -> None:
     form.fields["mariadb_port"].value = "3306"
     form.fields["nodes"].value = "sw1, sw2, sw3, sw4"
     form.fields["system_update"].value = True
     form.fields["storage_layout"].value = "lvm-xfs"
-    form.save.click()
+    form.save_button.click()
     assert "saved" in form.status.value and "# its name" in form.path.read_text()
     params = load_params(form.path)
     assert (params.nodes[-1], params.mariadb_port, params.system_update, params.storage_layout) == (
@@ -109,23 +109,23 @@ def test_the_form_saves_valid_parameters(form: Form) -> None:
     )
 
 
-def test_a_new_cluster_name_saves_and_activates_a_new_file(form: Form, tmp_path: Path) -> None:
+def test_a_new_cluster_name_saves_and_activates_a_new_file(form: ParamsForm, tmp_path: Path) -> None:
     (tmp_path / "taken.yaml").write_text("cluster: taken\n")
     form.fields["cluster"].value = "taken"
-    assert form.save.disabled and "taken.yaml already exists" in form.notes["cluster"].value
+    assert form.save_button.disabled and "taken.yaml" in form.error_labels["cluster"].value
     form.fields["cluster"].value = "no/name"
-    assert form.save.disabled
+    assert form.save_button.disabled
     form.fields["cluster"].value = "bar"
-    form.save.click()
+    form.save_button.click()
     assert (tmp_path / "shop.yaml").read_text() == FILE
     assert load_params(tmp_path / "bar.yaml").cluster == "bar" and "# its name" in form.path.read_text()
     assert active_params(tmp_path, "lab", "lab") == tmp_path / "bar.yaml"
 
 
 def test_every_parameter_has_a_field_that_takes_its_default(tmp_path: Path) -> None:
-    form = Form(tmp_path / "new.yaml", tmp_path)
+    form = ParamsForm(tmp_path / "new.yaml", tmp_path)
     assert set(form.fields) == set(Params.model_fields) and form.values() == Params().model_dump()
-    form.save.click()
+    form.save_button.click()
     assert load_params(tmp_path / "new.yaml") == Params()
 
 

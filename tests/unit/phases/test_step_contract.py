@@ -27,7 +27,7 @@ STEPS = [param for param in ALL if isinstance(param.values[0], Step)]
 
 
 @pytest.mark.parametrize("step", ALL)
-def test_every_notebook_entry_is_a_documented_step_or_look(step: object) -> None:
+def test_every_notebook_call_is_a_step_or_inspection_with_a_docstring(step: object) -> None:
     assert isinstance(step, (Step, Look))
     assert type(step).__doc__ if isinstance(step, Step) else step.__doc__
 

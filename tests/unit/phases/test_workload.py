@@ -68,7 +68,7 @@ def test_the_progress_line_shows_throughput_latency_and_the_writer() -> None:
     )
 
 
-def test_the_figures_and_the_picture_agree() -> None:
+def test_the_statistics_table_and_the_chart_show_the_same_outage() -> None:
     from swarmbook.workload.figures import figures
 
     measured = figures(COUNTERS)
@@ -89,7 +89,7 @@ def test_the_figures_and_the_picture_agree() -> None:
     [
         (Verdict(70, ((1, 7),), (), (), (), TOTAL, 0, 0), "1 missing: 7 of writer 1"),
         (Verdict(70, (), ((2, 3),), (), (), TOTAL, 0, 0), "1 duplicated: 3 of writer 2"),
-        (Verdict(70, (), (), ((9, 1),), (), TOTAL, 0, 0), "1 present, but never sent with these values: 1 of writer 9"),
+        (Verdict(70, (), (), ((9, 1),), (), TOTAL, 0, 0), "1 of writer 9"),
         (Verdict(70, tuple((1, n) for n in range(9)), (), (), (), TOTAL, 0, 0), "4 of writer 1, ..."),
         (Verdict(70, (), (), (), (3, 4), TOTAL, 0, 0), "all but 3, 4"),
         (Verdict(70, (), (), (), (3,), TOTAL - 5, 0, 0), str(TOTAL - 5)),

@@ -65,7 +65,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.scheduled_backups:report_of": [("galera_backup_sw1",)],
     "swarmbook.components.consul.probe:node_probe": [()],
     "swarmbook.phases.destroy.probe:installation_probe": [("lab", ""), ("lab", "/srv/mariadb/galera", ("consul", "galera"))],
-    "swarmbook.phases.destroy.step:_tasks": [(), ("--all",)],
+    "swarmbook.phases.destroy.step:_task_containers_probe": [(), ("--all",)],
     "swarmbook.components.galera.agents:agent_status_probe": [(Params(), "sw1")],
     "swarmbook.phases.endpoint.verify:resolve_names_probe": [(Params(),)],
     "swarmbook.phases.endpoint.step:_containers_probe": [(Params(),), (Params(endpoint_writer_port=3307),)],
@@ -91,26 +91,26 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.restore.replay:restored_position_probe": [(Params(), "swarmbook-restore", "/x/restore.new", "galera:1")],
     "swarmbook.components.backup.temporary_server:readiness_probe": [("swarmbook-trial",)],
     "swarmbook.components.galera.sql:_service_exists_probe": [("galera_sw1",)],
-    "swarmbook.phases.rolling.turn:_engine_upgrade": [(FAMILIES["debian"],)],
+    "swarmbook.phases.rolling.turn:_engine_upgrade_probe": [(FAMILIES["debian"],)],
     "swarmbook.components.health_gate:_incomplete_services": [("lab",)],
     "swarmbook.phases.restore.probe:data_directory_probe": [(Params(), "sw1")],
     "swarmbook.components.galera.replication_source:replication_source_probe": [("galera_sw1",)],
     "swarmbook.phases.standby.probe:standby_member_probe": [(Params(), "sw1")],
-    "swarmbook.phases.scale.observe:_other_stacks": [("sw1", ["galera"])],
-    "swarmbook.phases.overlay.endpoints:ping_from": [(OverlayEndpoint("10.200.0.2", "a" * 64, 4242), {"sw2": "10.200.0.3"}, 1450)],
-    "swarmbook.phases.overlay.step:links": [("10.0.0.1",)],
-    "swarmbook.phases.overlay.step:network_named": [("backend",)],
+    "swarmbook.phases.scale.observe:_other_stacks_probe": [("sw1", ["galera"])],
+    "swarmbook.phases.overlay.endpoints:ping_probe": [(OverlayEndpoint("10.200.0.2", "a" * 64, 4242), {"sw2": "10.200.0.3"}, 1450)],
+    "swarmbook.phases.overlay.step:node_network_probe": [("10.0.0.1",)],
+    "swarmbook.phases.overlay.step:swarm_network_probe": [("backend",)],
     "swarmbook.components.host.disk_probe:second_disk": [("",), ("/dev/sdb",)],
-    "swarmbook.phases.post_provision.software:packages_on": [(Params(packages=["tmux"]),), (Params(system_update=True),)],
+    "swarmbook.phases.post_provision.software:system_probe": [(Params(packages=["tmux"]),), (Params(system_update=True),)],
     "swarmbook.phases.post_provision.software:_versions": [(FAMILIES["debian"], ("tmux",)), (FAMILIES["rhel"], ("tmux",))],
-    "swarmbook.phases.provision.links:_listen": [("10.0.0.1", PORTS)],
+    "swarmbook.phases.provision.links:_start_listeners": [("10.0.0.1", PORTS)],
     "swarmbook.phases.provision.links:_run_tests": [("sw1", [LinkTest("sw2", "tcp", 2377), LinkTest("sw2", "udp", 4789), LinkTest("sw2", "full")], {"sw2": "10.0.0.2"}, 1500)],
     "swarmbook.phases.provision.links:_received_datagrams": [("/run/swarmbook-preflight-abc123",)],
-    "swarmbook.phases.provision.links:_clear": [("/run/swarmbook-preflight-abc123",)],
+    "swarmbook.phases.provision.links:_stop_listeners": [("/run/swarmbook-preflight-abc123",)],
     "swarmbook.phases.provision.preflight_probe:node_facts_probe": [(["sw2"],)],
-    "swarmbook.phases.monitoring.access:login_of": [("galera_sw1",)],
-    "swarmbook.phases.monitoring.verify:listeners": [()],
-    "swarmbook.phases.monitoring.step:on_node": [(Params(),)],
+    "swarmbook.phases.monitoring.access:account_probe": [("galera_sw1",)],
+    "swarmbook.phases.monitoring.verify:listeners_probe": [()],
+    "swarmbook.phases.monitoring.step:node_services_probe": [(Params(),)],
     "swarmbook.phases.firewalls.apply:unreachable_ports_probe": [([NODES[1]], PORTS)],
     "swarmbook.components.host.packages:added_packages": [(), ("/dev/disk/by-id/second",)],
     "swarmbook.components.host.packages:removable_packages": [("debian", ["docker.io", "lvm2"]), ("rhel", ["lvm2"])],
@@ -146,7 +146,7 @@ def _probes() -> Iterator[tuple[str, Probe[Any]]]:
 
 PROBES = dict(_probes())
 #: This probe only cleans up after another one, and has no facts.
-NO_FACTS = "swarmbook.phases.provision.links:_clear"
+NO_FACTS = "swarmbook.phases.provision.links:_stop_listeners"
 
 
 def test_every_probe_is_covered() -> None:

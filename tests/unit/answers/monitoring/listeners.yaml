@@ -1,5 +1,5 @@
 case: another process on the node listens on a monitoring port
-probe: swarmbook.phases.monitoring.verify:listeners
+probe: swarmbook.phases.monitoring.verify:listeners_probe
 answer: |
   there
    0.0.0.0:9100

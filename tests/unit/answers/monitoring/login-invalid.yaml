@@ -1,5 +1,5 @@
 case: output that is not valid JSON
-probe: swarmbook.phases.monitoring.access:login_of
+probe: swarmbook.phases.monitoring.access:account_probe
 arguments: [galera_sw1]
 answer: |
   container

@@ -1,5 +1,5 @@
 case: a login that does not require TLS is treated as missing
-probe: swarmbook.phases.monitoring.access:login_of
+probe: swarmbook.phases.monitoring.access:account_probe
 arguments: [galera_sw1]
 answer: |
   container

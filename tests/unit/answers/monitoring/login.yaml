@@ -1,5 +1,5 @@
 case: the login exists and requires TLS
-probe: swarmbook.phases.monitoring.access:login_of
+probe: swarmbook.phases.monitoring.access:account_probe
 arguments: [galera_sw1]
 answer: |
   container

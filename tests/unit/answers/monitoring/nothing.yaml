@@ -1,5 +1,5 @@
 case: monitoring is not deployed
-probe: swarmbook.phases.monitoring.step:on_node
+probe: swarmbook.phases.monitoring.step:node_services_probe
 arguments:
 - params: {}
 answer: |

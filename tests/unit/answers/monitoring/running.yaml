@@ -1,5 +1,5 @@
 case: Prometheus and an exporter run, and Prometheus is ready; recorded
-probe: swarmbook.phases.monitoring.step:on_node
+probe: swarmbook.phases.monitoring.step:node_services_probe
 arguments:
 - params: {}
 answer: |

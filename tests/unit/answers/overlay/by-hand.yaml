@@ -1,5 +1,5 @@
 case: a network created manually, without the option
-probe: swarmbook.phases.overlay.step:network_named
+probe: swarmbook.phases.overlay.step:swarm_network_probe
 arguments: [backend]
 answer: |
   network

@@ -1,5 +1,5 @@
 case: an encrypted network; the engine subtracts 50 and 26 bytes, and rounds down to a multiple of 4
-probe: swarmbook.phases.overlay.step:network_named
+probe: swarmbook.phases.overlay.step:swarm_network_probe
 arguments: [backend]
 answer: |
   network

@@ -1,5 +1,5 @@
 case: the network as phase 06 created it; recorded, shortened
-probe: swarmbook.phases.overlay.step:network_named
+probe: swarmbook.phases.overlay.step:swarm_network_probe
 arguments: [backend]
 answer: |
   network

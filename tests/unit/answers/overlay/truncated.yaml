@@ -1,5 +1,5 @@
 case: an answer that was cut off
-probe: swarmbook.phases.overlay.step:network_named
+probe: swarmbook.phases.overlay.step:swarm_network_probe
 arguments: [backend]
 answer: |-
   network

@@ -1,5 +1,5 @@
 case: a Debian host; updates were not requested
-probe: swarmbook.phases.post_provision.software:packages_on
+probe: swarmbook.phases.post_provision.software:system_probe
 arguments:
 - params: {}
 answer: |

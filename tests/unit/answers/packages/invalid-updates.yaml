@@ -1,5 +1,5 @@
 case: an invalid update count
-probe: swarmbook.phases.post_provision.software:packages_on
+probe: swarmbook.phases.post_provision.software:system_probe
 arguments:
 - params: {system_update: true}
 answer: |

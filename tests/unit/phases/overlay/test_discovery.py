@@ -47,7 +47,7 @@ def test_a_restarted_anchor_is_pinged_again(monkeypatch: pytest.MonkeyPatch) -> 
         return {name: OverlayEndpoint("10.200.0.9", f"{name}-{len(waits)}", 42) for name in hosts}
 
     monkeypatch.setattr(discovery, "wait_for_anchors", wait_for_anchors)
-    monkeypatch.setattr(discovery, "_DISCOVERY_S", -1)
+    monkeypatch.setattr(discovery, "_DISCOVERY_GRACE_S", -1)
     book: Any = SimpleNamespace(ready=lambda: list(hosts), fleet=Fleet(hosts), params=SimpleNamespace(wait_timeout=60))
     manager: Any = None
     ensure_discovery(book, "backend", manager)
@@ -56,13 +56,13 @@ def test_a_restarted_anchor_is_pinged_again(monkeypatch: pytest.MonkeyPatch) -> 
     assert [len(host.asked) for host in hosts.values()] == [2, 2, 2]
 
 
-def test_few_anchors_are_restarted_if_no_pings_pass(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_at_most_three_anchors_are_restarted_if_all_pings_fail(monkeypatch: pytest.MonkeyPatch) -> None:
     """A firewall is not a missed announcement. Verification reports the blocked traffic."""
     names = [f"sw{n}" for n in range(1, 8)]
     hosts = {name: Host(name, {other: NOTHING for other in names if other != name}) for name in names}
     endpoints = {name: OverlayEndpoint("10.200.0.9", name, 42) for name in names}
     monkeypatch.setattr(discovery, "wait_for_anchors", lambda *_: endpoints)
-    monkeypatch.setattr(discovery, "_DISCOVERY_S", -1)
+    monkeypatch.setattr(discovery, "_DISCOVERY_GRACE_S", -1)
     book: Any = SimpleNamespace(ready=lambda: names, fleet=Fleet(hosts), params=SimpleNamespace(wait_timeout=60))
     manager: Any = None
     ensure_discovery(book, "backend", manager)

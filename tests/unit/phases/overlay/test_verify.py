@@ -11,15 +11,15 @@ from swarmbook.docker.api import SwarmNode, Task
 from swarmbook.model.health import Role
 from swarmbook.phases.dns import servers_found
 from swarmbook.phases.overlay.endpoints import OverlayEndpoint, endpoints_of
-from swarmbook.phases.overlay.pings import PingResult, pings, read_pings
-from swarmbook.phases.overlay.verify import pending
+from swarmbook.phases.overlay.pings import PingResult, parse_ping_replies, ping_script
+from swarmbook.phases.overlay.verify import undecided_pairs
 
 A, B = ("sw1", "sw2"), ("sw2", "sw1")
 
 
 def test_ping_results_are_parsed() -> None:
     answer = ["sw2 small", "sw2 full", "", "ping: bad number", "sw3 small", "sw9 full", "sw3 huge"]
-    assert read_pings(answer, ["sw2", "sw3", "sw4"]) == {
+    assert parse_ping_replies(answer, ["sw2", "sw3", "sw4"]) == {
         "sw2": PingResult(True, True, False),
         "sw3": PingResult(True, False, False),
         "sw4": PingResult(False, False, False),
@@ -40,11 +40,11 @@ def test_pings_are_retried_until_the_result_is_conclusive(
     result: PingResult, since: float | None, retried: bool
 ) -> None:
     results = {A: result, B: PingResult(True, True, False)}
-    assert pending(results, {} if since is None else {A: since}, 101.0) == ([A] if retried else [])
+    assert undecided_pairs(results, {} if since is None else {A: since}, 101.0) == ([A] if retried else [])
 
 
 def test_the_ping_script_is_valid_shell() -> None:
-    script = pings({"sw2": "192.0.2.1", "sw3": "192.0.2.2"}, 1450)
+    script = ping_script({"sw2": "192.0.2.1", "sw3": "192.0.2.2"}, 1450)
     assert subprocess.run(["sh", "-n"], input=script, text=True, check=True).returncode == 0
     assert [script.count(f"-s {size} ") for size in (64, 1422, 1423)] == [2, 2, 2]
 
@@ -64,7 +64,7 @@ SERVERS = [f"10.0.0.{n}" for n in range(1, 6)]
         (5, "", False),
     ],
 )
-def test_dns_needs_to_return_at_most_three_servers(servers: int, answer: str, ok: bool) -> None:
+def test_a_dns_answer_passes_with_all_servers_or_any_three(servers: int, answer: str, ok: bool) -> None:
     assert servers_found("sw1", SERVERS[:servers], answer.split()).ok is ok
 
 

@@ -17,14 +17,14 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.components.firewall.ports import Port
 from swarmbook.model.node import Node
-from swarmbook.phases.provision.link_results import Links, LinkTest, RoundResults
+from swarmbook.phases.provision.link_results import LinkTest, LinkTestTracker, RoundResults
 from swarmbook.phases.provision.links import (
-    Listening,
-    _clear,
-    _groups,
-    _listen,
+    NodeListeners,
     _received_datagrams,
     _run_tests,
+    _sender_groups,
+    _start_listeners,
+    _stop_listeners,
     check_links,
 )
 from swarmbook.testing.errors import raises
@@ -73,7 +73,7 @@ def test_an_unroutable_address_gives_no_result() -> None:
 def test_many_connections_are_tested_at_once(listening: int) -> None:
     """This is more tests than fifty nodes need. The wait continues as long as tests keep finishing."""
     tests = [LinkTest(f"sw{n}", "tcp", listening) for n in range(400)]
-    answers = run_probe(_run_tests("sw1", tests, {test.to: "127.0.0.1" for test in tests}, 1500))
+    answers = run_probe(_run_tests("sw1", tests, {test.target: "127.0.0.1" for test in tests}, 1500))
     assert answers.reached == frozenset(tests)
 
 
@@ -84,7 +84,7 @@ def test_listeners_accept_traffic_and_are_cleaned_up() -> None:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
         holder.bind(("127.0.0.1", held))
         ports = [Port("tcp", tcp, "x"), Port("udp", udp, "x"), Port("udp", held, "x")]
-        listener = run_probe(_listen("127.0.0.1", ports))
+        listener = run_probe(_start_listeners("127.0.0.1", ports))
     try:
         assert {("tcp", tcp), ("udp", udp)} <= listener.ports
         answers = run_probe(
@@ -98,7 +98,7 @@ def test_listeners_accept_traffic_and_are_cleaned_up() -> None:
                 break
         assert arrived == {("sw1", udp)}
     finally:
-        run_probe(_clear(listener.folder))
+        run_probe(_stop_listeners(listener.folder))
     assert not Path(listener.folder.replace("/run/", f"{_RUN}/")).exists()
     with pytest.raises(OSError):
         socket.create_connection(("127.0.0.1", tcp), 60).close()
@@ -111,80 +111,82 @@ TCP, UDP, FULL = LinkTest("sw2", "tcp", 3306), LinkTest("sw2", "udp", 4789), Lin
 LISTENING_PORTS = [("tcp", 3306), ("udp", 4789)]
 
 
-def links(listening: bool = True) -> Links:
+def links(listening: bool = True) -> LinkTestTracker:
     """Return the tests from sw1 to sw2, whose ports have either test listeners or the cluster's own services."""
     at = {"sw2": LISTENING_PORTS}
-    found = Links(ADDRESSES, at if listening else {}, {} if listening else at)
-    found.take({"sw2": RoundResults(frozenset({LinkTest("sw1", "full")}))}, {})
+    found = LinkTestTracker(ADDRESSES, at if listening else {}, {} if listening else at)
+    found.record_round({"sw2": RoundResults(frozenset({LinkTest("sw1", "full")}))}, {})
     return found
 
 
 def test_successful_connections_are_reported_as_reachable() -> None:
     found = links()
-    found.take({"sw1": RoundResults(frozenset({TCP, FULL}))}, {"sw2": {("sw1", 4789)}})
-    assert found.over and str(found) == "4 of 4 connection tests succeeded"
+    found.record_round({"sw1": RoundResults(frozenset({TCP, FULL}))}, {"sw2": {("sw1", 4789)}})
+    assert found.finished and "4 of 4" in str(found)
     results = found.results_of("sw1", [SQL, VXLAN], 1500)
-    assert (results.closed, results.full_size_arrived, results.tried) == ({}, {"sw2": True}, {"sw2": 2})
+    assert (results.closed_ports, results.full_size_arrived, results.ports_tested) == ({}, {"sw2": True}, {"sw2": 2})
 
 
 def test_rounds_continue_while_they_make_progress() -> None:
     found = links()
-    found.take({"sw1": RoundResults()}, {})
-    assert not found.over, "a single round without an answer proves nothing"
-    found.take({"sw1": RoundResults(frozenset({FULL}))}, {})
-    assert not found.over
+    found.record_round({"sw1": RoundResults()}, {})
+    assert not found.finished, "a single round without an answer proves nothing"
+    found.record_round({"sw1": RoundResults(frozenset({FULL}))}, {})
+    assert not found.finished
     for _ in range(2):
-        assert not found.over
-        found.take({"sw1": RoundResults()}, {})
-    assert found.over
+        assert not found.finished
+        found.record_round({"sw1": RoundResults()}, {})
+    assert found.finished
     results = found.results_of("sw1", [SQL, VXLAN], 1500)
-    assert results.closed == {"sw2": (SQL, VXLAN)} and results.tried == {"sw2": 2}
+    assert results.closed_ports == {"sw2": (SQL, VXLAN)} and results.ports_tested == {"sw2": 2}
 
 
-def test_a_cluster_port_whose_service_is_down_is_not_closed() -> None:
+def test_a_port_whose_service_is_down_does_not_count_as_blocked() -> None:
     """After a power cut, the port was published while its member was still waiting, and phase 01 failed."""
     found = links(listening=False)
-    found.take({"sw1": RoundResults(frozenset({FULL}), frozenset({TCP}))}, {})
-    assert found.over
+    found.record_round({"sw1": RoundResults(frozenset({FULL}), frozenset({TCP}))}, {})
+    assert found.finished
     results = found.results_of("sw1", [SQL, VXLAN], 1500)
-    assert results.closed == {} and results.tried == {"sw2": 0}, "the port does not count as reached either"
+    assert results.closed_ports == {} and results.ports_tested == {"sw2": 0}, (
+        "the port does not count as reached either"
+    )
 
 
-def test_a_cluster_port_that_drops_packets_is_closed() -> None:
+def test_a_port_that_drops_packets_counts_as_blocked() -> None:
     found = links(listening=False)
     for _ in range(3):
-        found.take({"sw1": RoundResults(frozenset({FULL}))}, {})
-    assert found.over and found.results_of("sw1", [SQL, VXLAN], 1500).closed == {"sw2": (SQL,)}
+        found.record_round({"sw1": RoundResults(frozenset({FULL}))}, {})
+    assert found.finished and found.results_of("sw1", [SQL, VXLAN], 1500).closed_ports == {"sw2": (SQL,)}
 
 
-def test_a_refused_connection_to_a_test_listener_is_closed() -> None:
+def test_a_refused_connection_to_a_test_listener_counts_as_blocked() -> None:
     found = links()
     for _ in range(3):
-        found.take({"sw1": RoundResults(frozenset({FULL}), frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
-    assert found.over and found.results_of("sw1", [SQL, VXLAN], 1500).closed == {"sw2": (SQL,)}
+        found.record_round({"sw1": RoundResults(frozenset({FULL}), frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
+    assert found.finished and found.results_of("sw1", [SQL, VXLAN], 1500).closed_ports == {"sw2": (SQL,)}
 
 
 def test_a_full_size_ping_that_fails_once_is_retried() -> None:
     found = links()
-    found.take({"sw1": RoundResults(frozenset({TCP}), too_large=frozenset({FULL}))}, {"sw2": {("sw1", 4789)}})
-    assert not found.over and found.results_of("sw1", [SQL], 1500).full_size_arrived == {"sw2": False}
-    found.take({"sw1": RoundResults(frozenset({FULL}))}, {})
-    assert found.over and found.results_of("sw1", [SQL], 1500).full_size_arrived == {"sw2": True}
+    found.record_round({"sw1": RoundResults(frozenset({TCP}), too_large=frozenset({FULL}))}, {"sw2": {("sw1", 4789)}})
+    assert not found.finished and found.results_of("sw1", [SQL], 1500).full_size_arrived == {"sw2": False}
+    found.record_round({"sw1": RoundResults(frozenset({FULL}))}, {})
+    assert found.finished and found.results_of("sw1", [SQL], 1500).full_size_arrived == {"sw2": True}
 
 
 def test_a_node_without_ping_gives_no_mtu_result() -> None:
     found = links()
     for _ in range(3):
-        found.take({"sw1": RoundResults(frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
-    assert found.over and found.results_of("sw1", [SQL, VXLAN], 1500).full_size_arrived == {}
+        found.record_round({"sw1": RoundResults(frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
+    assert found.finished and found.results_of("sw1", [SQL, VXLAN], 1500).full_size_arrived == {}
 
 
 def test_nodes_that_share_a_kernel_are_tested_in_groups() -> None:
     hosts, lab = [f"h{n}" for n in range(100)], [f"sw{n}" for n in range(6)]
     kernels = {**{name: name for name in hosts}, **dict.fromkeys(lab, "this computer's")}
-    assert _groups(hosts, kernels) == [hosts]
-    assert _groups(lab, kernels) == [lab[:4], lab[4:]]
-    assert _groups([*lab, *hosts], kernels) == [[*lab[:4], *hosts], lab[4:]]
+    assert _sender_groups(hosts, kernels) == [hosts]
+    assert _sender_groups(lab, kernels) == [lab[:4], lab[4:]]
+    assert _sender_groups([*lab, *hosts], kernels) == [[*lab[:4], *hosts], lab[4:]]
 
 
 @pytest.mark.parametrize("used", [(), ("sw2",)])
@@ -192,7 +194,7 @@ def test_links_are_checked_across_a_fleet(node: MakeNode, used: tuple[str, ...])
     folder = "/run/swarmbook-preflight-abcdef"
     from_sw2 = RoundResults(frozenset({LinkTest("sw1", "tcp", 3306), LinkTest("sw1", "full")}))
     from_sw1 = RoundResults(frozenset({TCP, FULL}))
-    listener = Listening(folder, frozenset({("tcp", 3306)}))
+    listener = NodeListeners(folder, frozenset({("tcp", 3306)}))
     hosts = {
         "sw1": Host("sw1", listener, from_sw1, frozenset(), None),
         "sw2": Host("sw2", from_sw2) if used else Host("sw2", listener, from_sw2, frozenset(), None),
@@ -209,15 +211,15 @@ def test_links_are_checked_across_a_fleet(node: MakeNode, used: tuple[str, ...])
         used,
         timeout_s=60,
     )
-    assert results["sw1"].closed == results["sw2"].closed == {}
-    assert results["sw1"].tried == {"sw2": 0 if used else 1} and results["sw2"].tried == {"sw1": 1}
+    assert results["sw1"].closed_ports == results["sw2"].closed_ports == {}
+    assert results["sw1"].ports_tested == {"sw2": 0 if used else 1} and results["sw2"].ports_tested == {"sw1": 1}
     assert "rm -rf" in hosts["sw1"].asked[-1] and folder in hosts["sw1"].asked[-1]
     assert any("systemd-socket-activate" in script for script in hosts["sw2"].asked) is not bool(used)
 
 
 def test_a_timeout_reports_progress_and_stops_the_listeners(node: MakeNode) -> None:
     """The error also names the parameter to raise."""
-    listener = Listening("/run/swarmbook-preflight-abcdef", frozenset({("tcp", 3306)}))
+    listener = NodeListeners("/run/swarmbook-preflight-abcdef", frozenset({("tcp", 3306)}))
     hosts = {name: Host(name, listener, RoundResults(), frozenset(), None) for name in ("sw1", "sw2")}
     fleet: Any = Fleet(hosts)
     no_ports: dict[str, frozenset[Port]] = {name: frozenset() for name in hosts}

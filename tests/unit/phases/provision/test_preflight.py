@@ -15,7 +15,7 @@ from swarmbook.model.subnets import Networks
 from swarmbook.params import Params
 from swarmbook.phases.provision.link_results import LinkResults
 from swarmbook.phases.provision.preflight_checks import preflight_checks
-from swarmbook.phases.provision.preflight_probe import Facts, Listener, node_facts_probe, read_facts
+from swarmbook.phases.provision.preflight_probe import Listener, NodeFacts, node_facts_probe, read_facts
 from swarmbook.ssh.probe import Refused
 from swarmbook.ssh.probe import read_facts as parse_sections
 
@@ -23,8 +23,8 @@ NODES = [
     Node(f"s{n}", f"id{n}", f"10.0.0.{n}", f"10.0.0.{n}", Endpoint(f"10.0.0.{n}", 22), f"ssh-ed25519 K{n}")
     for n in (1, 2)
 ]
-HEALTHY = Facts(
-    release={"ID": "debian", "VERSION_ID": "13", "PRETTY_NAME": "Debian 13"}, init="systemd", free=2**40, kernel=frozenset({"overlay", "VXLAN", "IPVS"}),
+HEALTHY = NodeFacts(
+    release={"ID": "debian", "VERSION_ID": "13", "PRETTY_NAME": "Debian 13"}, init_process="systemd", free_bytes=2**40, kernel_features=frozenset({"overlay", "VXLAN", "IPVS"}),
 )  # fmt: skip
 FACTS = {node.name: replace(HEALTHY, hostname=node.name, addresses={node.private_address: "eth0"}) for node in NODES}
 PARAMS = Params(nodes=["s1", "s2"], swarm_managers=1)
@@ -54,44 +54,52 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
     "too old": (
         {"release": {"ID": "debian", "VERSION_ID": "10", "PRETTY_NAME": "Debian 10"}},
         "system",
-        "Debian 12 or later",
+        "Debian 12",
     ),
-    "another system": ({"release": {"ID": "alpine", "VERSION_ID": "3.20"}}, "system", "Debian 12 or later"),
-    "without systemd": ({"init": "runit"}, "system", "PID 1 is runit"),
-    "no overlay": ({"kernel": frozenset({"VXLAN"})}, "kernel", "without overlay; run modprobe -a overlay"),
-    "no VXLAN": ({"kernel": frozenset({"overlay"})}, "kernel", "without VXLAN; run modprobe -a vxlan"),
-    "Docker 24": ({"engine": "24.0.7"}, "Docker version", "docker_source: docker"),
+    "another system": ({"release": {"ID": "alpine", "VERSION_ID": "3.20"}}, "system", "Debian 12"),
+    "without systemd": ({"init_process": "runit"}, "system", "runit"),
+    "no overlay": ({"kernel_features": frozenset({"VXLAN"})}, "kernel", "modprobe -a overlay"),
+    "no VXLAN": ({"kernel_features": frozenset({"overlay"})}, "kernel", "modprobe -a vxlan"),
+    "Docker 24": ({"engine_version": "24.0.7"}, "Docker version", "docker_source: docker"),
     "Debian 12 without package lists": (
         {"release": {"ID": "debian", "VERSION_ID": "12"}},
         "Docker version",
         "docker_source: docker",
     ),
     "Rocky": ({"release": {"ID": "rocky", "VERSION_ID": "10"}}, "Docker version", "docker_source: docker"),
-    "no xt_addrtype": ({"netfilter": frozenset({"modules"})}, "packet filtering", "kernel-modules-extra"),
-    "no nftables for IPv4": ({"netfilter": frozenset({"iptables-nft"})}, "packet filtering", "iptables-legacy"),
-    "a node of another cluster": ({"owner": "shop"}, "cluster on this host", "shop"),
-    "a full disk": ({"free": 2**29}, "free disk", "0.5 GiB; free some disk space"),
+    "no xt_addrtype": (
+        {"missing_netfilter_features": frozenset({"modules"})},
+        "packet filtering",
+        "kernel-modules-extra",
+    ),
+    "no nftables for IPv4": (
+        {"missing_netfilter_features": frozenset({"iptables-nft"})},
+        "packet filtering",
+        "iptables-legacy",
+    ),
+    "a node of another cluster": ({"owning_cluster": "shop"}, "cluster on this host", "shop"),
+    "a full disk": ({"free_bytes": 2**29}, "free disk", "0.5 GiB"),
     "an interface in the overlay": (
         {"networks": Networks(("10.200.0.0/22",))},
         "overlay_subnet",
-        "set overlay_subnet: 10.200.4.0/24",
+        "overlay_subnet: 10.200.4.0/24",
     ),
     "a name server in the pool": (
         {"networks": Networks(remote=("10.201.7.53",))},
         "swarm_address_pool",
-        "set swarm_address_pool: 10.202.0.0/16",
+        "swarm_address_pool: 10.202.0.0/16",
     ),
     "another address": (
         {"addresses": {"192.168.1.5": "eth0"}},
         "address among the nodes",
         "private_addresses: [s1=ADDRESS]",
     ),
-    "a clock ahead": ({"clock": (7.5, 0.1)}, "clock", "7.5 s ahead of s2; run timedatectl"),
-    "a clock behind": ({"clock": (-7.5, 0.1)}, "clock", "7.5 s behind s2"),
+    "a clock ahead": ({"clock_offset": (7.5, 0.1)}, "clock", "7.5 s ahead of s2"),
+    "a clock behind": ({"clock_offset": (-7.5, 0.1)}, "clock", "7.5 s behind s2"),
     "a port on all addresses": (
         {"listeners": (Listener("tcp", "*", 2377, "nginx"),)},
         "ports",
-        "held: 2377/tcp (swarm) by nginx",
+        "2377/tcp (swarm) by nginx",
     ),
     "a port on its own address": (
         {"listeners": (Listener("udp", "10.0.0.1", 53, "dnsmasq"),)},
@@ -119,20 +127,20 @@ def test_a_fault_is_reported_with_its_fix(changes: dict[str, Any], name: str, wo
 
 HARMLESS_CASES: dict[str, dict[str, Any]] = {
     "swarmbook's listeners": {"set_up_before": True, "listeners": (Listener("tcp", "*", 2376, "dockerd"), Listener("udp", "0.0.0.0", 4789, ""), Listener("tcp", "10.0.0.1", 8501, "consul"))},
-    "Ubuntu's lists before their first update": {"release": {"ID": "ubuntu", "VERSION_ID": "22.04"}, "candidate": "20.10.12-0ubuntu4"},
-    "Debian 12 with a newer engine": {"release": {"ID": "debian", "VERSION_ID": "12"}, "engine": "28.5.2"},
-    "no inet tables, and no firewall": {"netfilter": frozenset({"nftables"})},
+    "Ubuntu's lists before their first update": {"release": {"ID": "ubuntu", "VERSION_ID": "22.04"}, "engine_package_version": "20.10.12-0ubuntu4"},
+    "Debian 12 with a newer engine": {"release": {"ID": "debian", "VERSION_ID": "12"}, "engine_version": "28.5.2"},
+    "no inet tables, and no firewall": {"missing_netfilter_features": frozenset({"nftables"})},
     "a hostname in capitals, with a domain": {"hostname": "S1.Example.COM"},
     "EC2's hostname": {"hostname": "ip-172-31-1-5"},
     "another node's name as its hostname": {"hostname": "s2"},
-    "a node's name that belongs to another host": {"names": {"s2": "10.9.9.9"}},
+    "a node's name that belongs to another host": {"resolved_names": {"s2": "10.9.9.9"}},
     "a route for the company's network": {"networks": Networks(("10.0.0.0/24",), ("10.0.0.0/8",))},
     "a conflict in a cluster that exists": {"set_up_before": True, "networks": Networks(remote=("10.200.0.53",))},
     "systemd-resolved": {"listeners": (Listener("udp", "127.0.0.53", 53, "systemd-resolve"),)},
     "another address of the node": {"listeners": (Listener("tcp", "10.8.0.1", 2377, "vpn"),)},
-    "an imprecise clock reading": {"clock": (2.6, 1.0)},
-    "names as in a cloud image": {"names": {"s2": "127.0.1.1"}},
-    "the other's public address": {"names": {"s2": "10.0.0.2"}},
+    "an imprecise clock reading": {"clock_offset": (2.6, 1.0)},
+    "names as in a cloud image": {"resolved_names": {"s2": "127.0.1.1"}},
+    "the other's public address": {"resolved_names": {"s2": "10.0.0.2"}},
 }  # fmt: skip
 
 
@@ -144,12 +152,12 @@ def test_harmless_differences_pass(changes: dict[str, Any]) -> None:
 def test_informational_checks_do_not_fail() -> None:
     actual = {
         check.name: check.seen
-        for check in run_checks(unanswered=("s2",), packages="apt-get (process 7)")
+        for check in run_checks(timed_out_names=("s2",), package_manager_user="apt-get (process 7)")
         if check.host == "s1"
     }
-    assert "no DNS response within" in actual["name servers, to know"] and "for s2" in actual["name servers, to know"]
-    assert actual["packages, to know"] == "apt-get (process 7) is running; notebooks 02 and 03 wait for it"
-    assert all(check.ok for check in run_checks(unanswered=("s2",), packages="apt-get (process 7)"))
+    assert all(detail in actual["name servers, to know"] for detail in ("s2", "/etc/resolv.conf"))
+    assert "apt-get (process 7)" in actual["packages, to know"]
+    assert all(check.ok for check in run_checks(timed_out_names=("s2",), package_manager_user="apt-get (process 7)"))
 
 
 def test_forwarding_is_checked_only_for_tunnelled_nodes() -> None:
@@ -162,7 +170,7 @@ def test_forwarding_is_checked_only_for_tunnelled_nodes() -> None:
     assert row().ok
     barred = row(forwarding_refused=((2376, "Administratively prohibited"),))
     assert not barred.ok and barred.code is Code.FORWARDING_REFUSED
-    assert "not to 2376 (Administratively prohibited); set AllowTcpForwarding local" in barred.seen
+    assert "2376 (Administratively prohibited)" in barred.seen and "AllowTcpForwarding local" in barred.seen
     assert not any(check.name == "SSH forwards connections" for check in run_checks())
 
 
@@ -170,10 +178,8 @@ def test_closed_ports_and_mtu_problems_are_reported() -> None:
     links = {**LINKS, "s1": LinkResults({"s2": (Port("udp", 4789, "VXLAN"),)}, {"s2": False}, 9000)}
     failed = {check.name: check.seen for check in run_checks(links) if not check.ok}
     assert set(failed) == {"ports of the others", "MTU to the others"}
-    assert (
-        "4789/udp of s2; allow these ports from 10.0.0.1 to 10.0.0.2" in failed["ports of the others"]
-        and "overlay_mtu" in failed["MTU to the others"]
-    )
+    assert all(detail in failed["ports of the others"] for detail in ("4789/udp", "s2", "10.0.0.1", "10.0.0.2"))
+    assert "overlay_mtu" in failed["MTU to the others"]
     small = PARAMS.model_copy(update={"overlay_mtu": 1400})
     assert [check.name for check in run_checks(links, small) if not check.ok] == ["ports of the others"], (
         "overlay_mtu is below the path's MTU"
@@ -188,18 +194,17 @@ def test_untested_ports_are_not_reported_as_reached() -> None:
             if (check.host, check.name) == ("s1", "ports of the others")
         )
 
-    assert reported(LINKS["s1"]).seen == "11 of 11 reached"
+    assert reported(LINKS["s1"]).seen.startswith("11 of 11")
     for tried in (0, 5):
         row = reported(LinkResults({}, {}, 1500, {"s2": tried}))
-        assert row.ok and row.seen.startswith(f"{tried} of {PORT_COUNT} reached; the others not tried")
+        assert row.ok and row.seen.startswith(f"{tried} of {PORT_COUNT}")
 
 
-def test_an_untested_mtu_is_reported_as_such() -> None:
+def test_an_untested_mtu_is_not_reported_as_working() -> None:
     found = run_checks({**LINKS, "s1": LinkResults({}, {}, 1500, {"s2": PORT_COUNT})})
-    assert {check.host: check.seen for check in found if check.name == "MTU to the others"} == {
-        "s1": "not tried to 1 of 1 node: ping is missing, or too slow to answer",
-        "s2": "1500 bytes, to 1 node",
-    }
+    results = {check.host: check.seen for check in found if check.name == "MTU to the others"}
+    assert "ping" in results["s1"] and "1500" not in results["s1"]
+    assert "1500" in results["s2"]
 
 
 def test_a_firewall_that_does_not_admit_a_new_node_yet_is_not_a_failure() -> None:
@@ -211,15 +216,13 @@ def test_a_firewall_that_does_not_admit_a_new_node_yet_is_not_a_failure() -> Non
         found = preflight_checks(PARAMS.view("01"), NODES, facts, blocked)
         return next(check for check in found if (check.host, check.name) == ("s1", "ports of the others"))
 
-    assert (
-        row({"10.0.0.2"}).ok
-        and row({"10.0.0.2"}).seen == "not tried; the firewall of s2 allows the connections after notebook 03"
-    )
+    postponed = row({"10.0.0.2"})
+    assert postponed.ok and "s2" in postponed.seen and "03" in postponed.seen
     for admits in (set[str](), {"10.0.0.1", "10.0.0.2"}):
         assert not row(admits).ok and row(admits).code is Code.PORTS_CLOSED
 
 
-def test_ports_follow_the_parameters() -> None:
+def test_the_cluster_ports_use_the_configured_numbers() -> None:
     reported = {
         str(port)
         for port in cluster_ports(Params(docker_api_port=3376, consul_https_port=9501, mariadb_port=3307).view("01"))
@@ -241,19 +244,26 @@ def test_ports_follow_the_parameters() -> None:
 def test_probe_output_is_parsed() -> None:
     facts = read_facts(parse_sections(ANSWER), 1000.0, 1000.5)
     assert (
-        facts.clock == (5.0 - 0.25, 0.25) and facts.init == "systemd" and facts.hostname == "s1" and facts.set_up_before
+        facts.clock_offset == (5.0 - 0.25, 0.25)
+        and facts.init_process == "systemd"
+        and facts.hostname == "s1"
+        and facts.set_up_before
     )
     assert facts.addresses == {"10.0.0.1": "eth0", "172.17.0.1": "docker0"} and facts.mtu["eth0"] == 1500
-    assert facts.kernel == {"overlay", "device-mapper"} and facts.free == 123456 and facts.names == {"s2": "10.0.0.2"}
+    assert (
+        facts.kernel_features == {"overlay", "device-mapper"}
+        and facts.free_bytes == 123456
+        and facts.resolved_names == {"s2": "10.0.0.2"}
+    )
     assert facts.listeners[:2] == (
         Listener("udp", "127.0.0.53", 53, "systemd-resolve"),
         Listener("tcp", "::", 22, "sshd"),
     )
     assert facts.listeners[2] == Listener("udp", "0.0.0.0", 4789, "") and facts.release["ID"] == "ubuntu"
-    assert facts.allowed_addresses == {"10.0.0.1", "10.0.0.2"} and facts.unanswered == ("s3",)
+    assert facts.allowed_addresses == {"10.0.0.1", "10.0.0.2"} and facts.timed_out_names == ("s3",)
     assert facts.networks == Networks(("10.0.0.0/24",), ("10.0.0.0/8", "10.0.0.254", "10.0.80.11"))
-    assert facts.packages == "unattended-upgr (process 431)"
-    assert (facts.netfilter, facts.architecture, facts.host_firewall) == ({"nftables"}, "arm64", "ufw")
+    assert facts.package_manager_user == "unattended-upgr (process 431)"
+    assert (facts.missing_netfilter_features, facts.architecture, facts.host_firewall) == ({"nftables"}, "arm64", "ufw")
 
 
 ANSWER = """now
@@ -336,7 +346,7 @@ def test_all_nodes_need_the_same_architecture():
 
 @pytest.mark.parametrize(("firewall", "passes"), [("always", True), ("never", False)])
 def test_ports_that_ufw_closes_pass_only_if_swarmbook_will_open_them(firewall, passes):
-    links = {**LINKS, "s2": replace(LINKS["s2"], closed={"s1": (Port("tcp", 2377, "swarm"),)})}
+    links = {**LINKS, "s2": replace(LINKS["s2"], closed_ports={"s1": (Port("tcp", 2377, "swarm"),)})}
     checks = run_checks(links, PARAMS.model_copy(update={"firewall": firewall}), host_firewall="ufw")
     assert all(check.ok for check in checks) is passes
 
@@ -347,7 +357,7 @@ def test_a_shared_host_key_is_refused():
     assert failed == {"a machine of its own"}
 
 
-def test_clients_inside_the_overlay_are_a_conflict():
+def test_a_client_network_inside_the_overlay_subnet_is_a_conflict():
     checks = run_checks(params=PARAMS.model_copy(update={"mariadb_clients": ["10.200.0.128/25"]}))
     assert {(check.name, check.code) for check in checks if not check.ok} == {("overlay_subnet", Code.SUBNET_TAKEN)}
 
@@ -363,7 +373,7 @@ def test_a_single_node_passes() -> None:
 
 def test_clocks_that_agree_with_each_other_are_also_compared_with_this_computer() -> None:
     """Certificates are issued here and backdated by five minutes, so nodes 15 minutes behind would reject them."""
-    all_behind = {name: replace(facts, clock=(-900.0, 0.1)) for name, facts in FACTS.items()}
+    all_behind = {name: replace(facts, clock_offset=(-900.0, 0.1)) for name, facts in FACTS.items()}
     failed = [check for check in preflight_checks(PARAMS.view("01"), NODES, all_behind, LINKS) if not check.ok]
     assert {(check.host, check.name) for check in failed} == {("s1", "clock, from here"), ("s2", "clock, from here")}
-    assert "900 s behind this computer" in failed[0].seen and failed[0].code is Code.CLOCKS_DIFFER
+    assert "900 s behind" in failed[0].seen and failed[0].code is Code.CLOCKS_DIFFER

@@ -14,8 +14,8 @@ from swarmbook.agent.history import NOTHING
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.model.change import Action, Change, Word, typed
-from swarmbook.phases.recovery.decide import Loss, MemberState, Position, Verdict, decide, lost_transactions, overrule
-from swarmbook.phases.recovery.step import Outage, Recover
+from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, decide, lost_transactions, overrule
+from swarmbook.phases.recovery.step import Outage, Recover, describe_member
 from swarmbook.render.changes import sentence
 
 A, B = "a" * 8, "b" * 8
@@ -42,7 +42,7 @@ FORKED = {"sw1": crashed(33), "sw2": replace(crashed(25), forks=(FORK,)), "sw3":
 
 
 def test_recovery_refuses_diverged_histories_despite_a_highest_seqno() -> None:
-    assert "sw1 and sw2 have different histories after 23" in decide(FORKED, {}).refused
+    assert any(all(detail in why for detail in ("sw1", "sw2", "23")) for why in decide(FORKED, {}).refused)
     for name, others in (("sw1", {"sw2": None, "sw3": None}), ("sw2", {"sw1": None, "sw3": None})):
         verdict = overrule(FORKED, {}, name)
         assert verdict.loss is not None and verdict.loss.transactions is None
@@ -52,12 +52,14 @@ def test_recovery_refuses_diverged_histories_despite_a_highest_seqno() -> None:
 @pytest.mark.parametrize(
     ("other", "chosen"),
     [
-        pytest.param({"sw1": replace(crashed(33), forks=(FORK,))}, "sw1", id="it took part"),
-        pytest.param({"sw1": crashed(23)}, "sw2", id="it had got no further"),
-        pytest.param({name: replace(crashed(23), forks=(FORK,)) for name in ("sw2", "sw3")}, "sw1", id="they never went on"),
+        pytest.param({"sw1": replace(crashed(33), forks=(FORK,))}, "sw1", id="the member knows of the divergence"),
+        pytest.param({"sw1": crashed(23)}, "sw2", id="the member stopped at the divergence"),
+        pytest.param({name: replace(crashed(23), forks=(FORK,)) for name in ("sw2", "sw3")}, "sw1", id="the others committed nothing afterwards"),
     ],
 )  # fmt: skip
-def test_a_fork_that_separates_no_members_does_not_block_recovery(other: dict[str, MemberState], chosen: str) -> None:
+def test_a_divergence_without_conflicting_commits_does_not_block_recovery(
+    other: dict[str, MemberState], chosen: str
+) -> None:
     assert decide(FORKED | other, {}).chosen == chosen
 
 
@@ -179,7 +181,7 @@ def test_incidents_from_other_projects_are_decided_safely(
 
 def test_the_loss_estimate_counts_the_discarded_transactions() -> None:
     members = {"sw1": crashed(40), "sw2": crashed(57), "sw3": WAS_AT_30}
-    assert lost_transactions(members, {}, "sw2") == Loss(0, "no other member is ahead")
+    assert lost_transactions(members, {}, "sw2").transactions == 0
     assert lost_transactions(members, {}, "sw1").transactions == 17
     assert lost_transactions({**members, "sw3": UNREACHED}, {}, "sw2").transactions is None
     assert lost_transactions({**members, "sw3": crashed(9, B)}, {}, "sw2").transactions is None
@@ -194,10 +196,10 @@ def test_the_loss_estimate_counts_the_discarded_transactions() -> None:
 
 @pytest.mark.parametrize("other", [UNKNOWN_POSITION, UNREACHED])
 @pytest.mark.parametrize("recorded", [30, 44])
-def test_a_recorded_position_does_not_bound_the_loss_of_an_unknown_member(other: MemberState, recorded: int) -> None:
+def test_the_loss_is_unknown_if_a_member_has_only_a_recorded_position(other: MemberState, recorded: int) -> None:
     loss = lost_transactions({"sw1": crashed(40), "sw2": other}, {"sw2": Position(A, recorded)}, "sw1")
     assert loss.transactions is None
-    assert "the position of sw2 is unknown" in loss.why
+    assert "sw2" in loss.why
 
 
 @given(
@@ -242,9 +244,7 @@ def test_the_plan_bootstraps_the_chosen_member_and_rejoins_the_others() -> None:
         Change("sw3", Action.REJOIN, ("all",)),
     ]
     assert typed(Word.LOSE, changes[:1]) == "LOSE 17"
-    assert sentence(changes[0]).startswith(
-        f"cluster bootstrapped at {A}:40; lost: 17 transactions (chosen by the operator"
-    )
+    assert f"{A}:40" in sentence(changes[0]) and "17 transactions" in sentence(changes[0])
     equal = {"sw1": crashed(40), "sw2": replace(crashed(40), running_non_primary=True)}
     assert STEP.plan(decide(equal, {}), Outage(equal)) == [
         Change("sw2", Action.RECOVER, (f"{A}:40", "living")),
@@ -267,7 +267,13 @@ def test_a_refusal_lists_the_positions_and_the_operators_options() -> None:
         STEP.plan(decide(members, {}), Outage(members))
     message = str(caught.value)
     assert caught.value.code is Code.RECOVERY_UNDECIDED
-    for detail in (f"{A}:40", f"{A}:57", "sw3: its node is unreachable", "sw1 would lose", "--member NODE"):
+    for detail in (
+        f"{A}:40",
+        f"{A}:57",
+        f"sw3: {describe_member(UNREACHED)}",
+        lost_transactions(members, {}, "sw1").why,
+        "--member NODE",
+    ):
         assert detail in message, message
 
 

@@ -8,4 +8,4 @@ observed:
   deployed: [1, 22, 5]
   version: [1, 8, 7]
 error: WorldError
-says: [from 1.22.5 to 1.8.7, does not support downgrades, swarmbook rebuild, nothing was changed]
+says: ["1.22.5", "1.8.7", "swarmbook rebuild"]

@@ -3,4 +3,4 @@ observed:
   sw1: {state: Initialized}
   sw2: {state: Initialized}
 error: WorldError
-says: ["no member is Synced", "sw1: Initialized"]
+says: ["sw1: Initialized", "swarmbook run PARAMS --from 07"]

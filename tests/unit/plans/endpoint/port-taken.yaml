@@ -4,4 +4,5 @@ observed:
   port_conflicts: {sw2: 'LISTEN 0.0.0.0:3307 users:(("nc"))'}
   health: {sw1: {}, sw2: {}, sw3: {}}
 error: WorldError
-says: ["a port of the endpoint is in use on sw2", "nc"]
+code: member-port-taken
+says: ["sw2", "endpoint_writer_port", "nc"]

@@ -2,4 +2,5 @@ case: a daemon.json that is not a JSON object
 observed:
   sw1: {version: "26.1", active: true, enabled: true, start_line: /usr/sbin/dockerd, drop_in: wanted, certificate: wanted, settings: "[]"}
 error: WorldError
-says: ["a JSON object"]
+code: engine-settings-not-read
+says: ["sw1: /etc/docker/daemon.json", "JSON object"]

@@ -4,4 +4,5 @@ observed:
   left_out: [sw1]
   members: {sw2: {spec: wanted}, sw3: {spec: wanted}}
 error: WorldError
-says: ["no member is serving", "sw2", "sw3"]
+code: nobody-serves
+says: ["sw2", "sw3", "swarmbook recover PARAMS"]

@@ -5,4 +5,5 @@ observed:
     sw1: {serves: true, spec: old, wsrep: {state: Synced, component: Primary, ready: true, series: "10.11"}}
     sw2: {serves: true, wsrep: {state: Synced, component: Primary, ready: true, series: "11.8"}}
 error: UsageError
-says: ["10.11", "11.8", "where:    sw2", "no member was changed"]
+code: no-downgrade
+says: ["10.11", "11.8", "where:    sw2"]

@@ -5,4 +5,5 @@ observed:
     sw2: {data: true, position: "u1:57", spec: wanted}
     sw3: {data: true, position: "u1:-1", spec: wanted}
 error: WorldError
-says: ["no member is serving", "sw1: u1:41, stopped", "sw2: u1:57, stopped", "sw3: u1:-1, stopped", "swarmbook recover PARAMS"]
+code: nobody-serves
+says: ["sw1: u1:41, stopped", "sw2: u1:57, stopped", "sw3: u1:-1, stopped", "swarmbook recover PARAMS"]

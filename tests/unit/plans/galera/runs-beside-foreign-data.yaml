@@ -4,4 +4,5 @@ observed:
     sw1: {data: true, marker_consumed: true, bootstrapped: true, spec: wanted, running: true, position: "u1:-1"}
     sw2: {data: true, position: "u2:57"}
 error: WorldError
-says: ["a new cluster was not bootstrapped", "sw1: u1:-1, running", "sw2: u2:57, stopped"]
+code: nobody-serves
+says: ["sw1: u1:-1, running", "sw2: u2:57, stopped"]

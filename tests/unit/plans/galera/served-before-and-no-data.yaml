@@ -3,4 +3,5 @@ observed:
   has_served: true
   members: {sw1: {folder: false}, sw2: {folder: false}, sw3: {folder: false}}
 error: WorldError
-says: ["has served before, but no member has any data now", "swarmbook restore PARAMS", "positions.json"]
+code: nobody-serves
+says: ["swarmbook restore PARAMS", "positions.json"]

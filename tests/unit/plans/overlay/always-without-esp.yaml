@@ -5,4 +5,4 @@ observed:
   mtu: {sw1: 1500, sw2: 1500}
   esp: {sw1: true, sw2: false}
 error: WorldError
-says: ["ESP, which is missing from the kernel of sw2", "overlay_encrypted: auto"]
+says: ["sw2", "esp4", "overlay_encrypted: auto"]

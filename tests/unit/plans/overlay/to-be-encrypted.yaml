@@ -6,4 +6,4 @@ observed:
   esp: {sw1: true}
   network: {subnet: 10.200.0.0/24, mtu: 1450, driver: overlay}
 error: WorldError
-says: ["the network backend already exists with different settings", "MTU 1424, encrypted", "MTU 1450, not encrypted"]
+says: ["backend", "MTU 1424, encrypted", "MTU 1450, not encrypted", "docker network rm backend"]

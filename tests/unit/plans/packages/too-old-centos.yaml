@@ -3,4 +3,4 @@ observed:
   sw1: {release: {ID: debian, VERSION_ID: "13"}}
   sw2: {release: {ID: centos, VERSION_ID: "7", ID_LIKE: rhel fedora}}
 error: WorldError
-says: [the operating system of sw2 is too old, nothing was changed, "centos 7", Debian 12 or later]
+says: ["sw2", "centos 7", "Debian 12"]

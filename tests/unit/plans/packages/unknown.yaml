@@ -3,4 +3,4 @@ observed:
   sw1: {release: {ID: alpine, VERSION_ID: 3.20.1, PRETTY_NAME: Alpine Linux v3.20}}
   sw2: {release: {}}
 error: WorldError
-says: [the operating system of sw1 is not supported, Alpine Linux v3.20, Ubuntu 22.04 or later]
+says: ["sw1", "Alpine Linux v3.20", "Ubuntu 22.04"]

@@ -9,4 +9,4 @@ observed:
   other_databases:
     sw5: [orders]
 error: WorldError
-says: [sw5 also runs a member of orders, orders_sw5, remove sw5 from galera_nodes]
+says: ["orders_sw5", "galera_nodes", "swarmbook scale OTHER_FILE"]

@@ -7,4 +7,5 @@ observed:
   swarm: {sw1: manager server, sw2: manager server, sw3: manager server}
   members: {sw1: Synced, sw2: Synced}
 error: WorldError
-says: [no member would be left, 'sw1, sw2']
+code: members-not-synced
+says: ["where:    sw1, sw2", "actual:   none"]

@@ -7,4 +7,5 @@ observed:
   members: {sw1: Synced, sw2: Donor/Desynced, sw3: Synced, sw4: Synced, sw5: Synced}
   leaving: [sw4, sw5]
 error: WorldError
-says: [cannot be removed until all remaining members are Synced, 'sw2: Donor/Desynced', swarmbook scale PARAMS]
+code: members-not-synced
+says: ["sw2: Donor/Desynced", "swarmbook scale PARAMS"]

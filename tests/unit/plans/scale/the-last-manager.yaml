@@ -6,4 +6,4 @@ observed:
   swarm: {sw1: manager server}
   leaving: [sw1]
 error: WorldError
-says: [sw1 is the last manager, add sw1 to]
+says: ["sw1", "where:    swarm", "swarmbook run PARAMS"]

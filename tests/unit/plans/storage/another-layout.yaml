@@ -3,4 +3,4 @@ params: {storage_layout: lvm-xfs}
 observed:
   sw1: {content: LVM lv:data btrfs:docker, done: "noatime"}
 error: ForeignData
-says: ["a swarmbook layout other than lvm-xfs", "lvm-btrfs, mounted at /var/lib/docker", "storage_layout: auto", "undo_storage: true", "wipe_disks: [sw1]"]
+says: ["lvm-xfs", "lvm-btrfs, mounted at /var/lib/docker", "storage_layout: auto", "undo_storage: true", "wipe_disks: [sw1]"]

@@ -3,4 +3,5 @@ params: {wipe_disks: [sw1]}
 observed:
   sw1: {content: [LVM2_member, "vg:system", volumes root], shared: system}
 error: ForeignData
-says: ["a volume group that includes other disks", system, vgreduce]
+code: foreign-data
+says: ["vgreduce system"]

@@ -4,4 +4,5 @@ observed:
   sw1: {content: ext4 photos u9, mounts: [/photos]}
   sw2: {content: ext4}
 error: ForeignData
-says: ["the second disk of sw1 contains data", "ext4 photos u9, mounted at /photos", "nothing was changed", "wipe_disks: [sw1]", "swarmbook ssh sw1"]
+code: disk-not-empty
+says: ["ext4 photos u9, mounted at /photos", "wipe_disks: [sw1]", "swarmbook ssh sw1"]

@@ -2,4 +2,4 @@ case: no such disk
 observed:
   sw1: {device: /dev/sdz, size: 0}
 error: WorldError
-says: ["the second disk was not found", "sw1", "/dev/sdz", "docker_disk"]
+says: ["/dev/sdz", "swarmbook ssh sw1 lsblk", "docker_disk"]

@@ -3,4 +3,4 @@ params: {storage_layout: lvm-btrfs}
 observed:
   sw1: {kernel: [xfs, dm, thin]}
 error: WorldError
-says: ["does not support the layout lvm-btrfs", no btrfs, "storage_layout: lvm-xfs"]
+says: ["sw1", "lvm-btrfs", "no btrfs", "storage_layout: lvm-xfs"]

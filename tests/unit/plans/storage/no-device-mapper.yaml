@@ -3,4 +3,4 @@ params: {storage_layout: lvm-btrfs}
 observed:
   sw1: {kernel: [btrfs, xfs]}
 error: WorldError
-says: ["the kernel of sw1 does not support the layout lvm-btrfs", no device-mapper, "storage_layout: btrfs"]
+says: ["sw1", "lvm-btrfs", "no device-mapper", "storage_layout: btrfs"]

@@ -2,4 +2,4 @@ case: a kernel that supports no layout
 observed:
   sw1: {kernel: [xfs]}
 error: WorldError
-says: ["supports none of the storage layouts", "storage_layout: existing"]
+says: ["sw1", "actual:   xfs", "storage_layout: existing"]

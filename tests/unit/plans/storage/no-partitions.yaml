@@ -3,4 +3,4 @@ params: {storage_layout: lvm-xfs}
 observed:
   sw1: {ignores_partitions: true}
 error: WorldError
-says: ["cannot read partitions on /dev/disk/second", "storage_layout: btrfs"]
+says: ["sw1: /dev/disk/second", "losetup --partscan", "storage_layout: btrfs"]

@@ -8,4 +8,4 @@ observed:
     b: {hostname: sw2, role: manager, manager: reachable, labels: {name: sw2}}
     c: {hostname: sw3, role: manager, manager: reachable, labels: {name: sw3}}
 error: WorldError
-says: ["sw2 is a manager, but the parameters define it as a worker", "swarmbook scale PARAMS"]
+says: ["sw2: manager", "swarm_managers", "swarmbook scale PARAMS"]
