@@ -62,24 +62,24 @@ class DesiredCertificates:
     files: Mapping[str, Mapping[CertificateHolder, Mapping[str, bytes]]] = field(repr=False)
 
 
-Expiries = Mapping[CertificateHolder, datetime]
+ExpiryDates = Mapping[CertificateHolder, datetime]
 
 
-class RenewCertificates(Step[Mapping[str, Expiries], DesiredCertificates]):
+class RenewCertificates(Step[Mapping[str, ExpiryDates], DesiredCertificates]):
     """Renew the expired certificates of Consul agents and members in place."""
 
     name = "certificates that have ended"
 
-    def observe(self, book: Book) -> Mapping[str, Expiries]:
+    def observe(self, book: Book) -> Mapping[str, ExpiryDates]:
         return book.fleet.each(lambda host: host.ask(_expiry_probe(book.params.mariadb_data_path)), book.ready())
 
-    def want(self, book: Book, seen: Mapping[str, Expiries]) -> DesiredCertificates:
+    def want(self, book: Book, seen: Mapping[str, ExpiryDates]) -> DesiredCertificates:
         return DesiredCertificates({
             host: {holder: files for holder in _expired_holders(expiries) if (files := _renewed_files(book, host, holder))}
             for host, expiries in seen.items()
         })  # fmt: skip
 
-    def plan(self, wanted: DesiredCertificates, seen: Mapping[str, Expiries]) -> list[Change]:
+    def plan(self, wanted: DesiredCertificates, seen: Mapping[str, ExpiryDates]) -> list[Change]:
         return [
             Change(
                 host,
@@ -92,7 +92,7 @@ class RenewCertificates(Step[Mapping[str, Expiries], DesiredCertificates]):
         ]
 
     def apply(
-        self, book: Book, wanted: DesiredCertificates, seen: Mapping[str, Expiries], changes: list[Change]
+        self, book: Book, wanted: DesiredCertificates, seen: Mapping[str, ExpiryDates], changes: list[Change]
     ) -> None:
         with Todo(changes) as todo:
             names = {(change.host, change.name) for change in todo.take(Action.RENEW_IN_PLACE)}
@@ -117,10 +117,12 @@ class RenewCertificates(Step[Mapping[str, Expiries], DesiredCertificates]):
         with contextlib.suppress(WaitTimeout):
             _wait_until_healthy(book, members, _REJOIN_TIMEOUT_S)
 
-    def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Expiries] | None) -> Mapping[str, Expiries]:
+    def assume(
+        self, ahead: Forecast, params: Params, seen: Mapping[str, ExpiryDates] | None
+    ) -> Mapping[str, ExpiryDates]:
         return seen or {}
 
-    def verify(self, wanted: DesiredCertificates, seen: Mapping[str, Expiries]) -> list[Check]:
+    def verify(self, wanted: DesiredCertificates, seen: Mapping[str, ExpiryDates]) -> list[Check]:
         return [
             Check(
                 host, f"certificate of {_holder_name(host, holder)}", "has not ended",
@@ -137,7 +139,7 @@ renew = RenewCertificates()
 # -- observing ---
 
 
-def _expiry_probe(data_path: str) -> Probe[Expiries]:
+def _expiry_probe(data_path: str) -> Probe[ExpiryDates]:
     """Return the probe for the expiry dates of the certificates in use on a node.
 
     A renewed certificate stored next to a member's data counts as that member's certificate.
@@ -154,7 +156,7 @@ done | as members""",
         own=sh("@{path}/*", path=data_path) if data_path else sh(""),
     )
 
-    def read(facts: Facts) -> Expiries:
+    def read(facts: Facts) -> ExpiryDates:
         found = {}
         if agent := "".join(facts["agent"]):
             found[CertificateHolder(AGENT)] = expiry_of(base64.b64decode(agent, validate=True))
@@ -175,7 +177,7 @@ def _holder_of_folder(folder: str, data_path: str) -> CertificateHolder:
     return CertificateHolder(folder, name(found[1]))
 
 
-def _expired_holders(expiries: Expiries) -> Sequence[CertificateHolder]:
+def _expired_holders(expiries: ExpiryDates) -> Sequence[CertificateHolder]:
     return [holder for holder, end in expiries.items() if end < datetime.now(timezone.utc) + EXPIRY_MARGIN]
 
 

@@ -115,20 +115,20 @@ _STOP_TIMEOUT_S = 200
 
 
 def _wait_for_no_tasks(host: Host, tasks: Probe[tuple[str, ...]], what: str, next: str) -> None:
-    def check() -> tuple[bool, str]:
+    def no_tasks_left() -> tuple[bool, str]:
         left = host.ask(tasks, quiet=True)
         return not left, ", ".join(left)
 
     wait_for(
         f"the service containers on {host.name} {what}",
-        check,
+        no_tasks_left,
         timeout_s=scaled(_STOP_TIMEOUT_S, host.timeout_s),
         where=host.name,
         next=next,
     )
 
 
-class Destroy(Step[Mapping[str, Installation], None]):
+class DestroyCluster(Step[Mapping[str, Installation], None]):
     """Remove the swarm, services, data, images, certificates and engine state, but keep the machines.
 
     Raises:
@@ -196,7 +196,7 @@ class Destroy(Step[Mapping[str, Installation], None]):
         ahead.absent |= set(seen)  # later steps find the engines as notebook 02 left them
 
 
-destroy = Destroy()
+destroy = DestroyCluster()
 
 
 @look()

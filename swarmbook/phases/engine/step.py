@@ -54,14 +54,13 @@ class DesiredEngine:
     """The desired configuration of one node's engine.
 
     Args:
-        leaf: The API's certificate and key.
         settings: The text of daemon.json, including the settings that swarmbook does not manage.
         drop_in: The text of the systemd drop-in. None until an engine is installed, because it needs the start command.
         install_commands: Empty if the engine is already installed.
     """
 
     node: Node
-    leaf: Leaf = field(repr=False)
+    api_certificate: Leaf = field(repr=False)
     settings: str = ""
     drop_in: str | None = None
     install_commands: tuple[Script, ...] = ()
@@ -102,14 +101,17 @@ class ConfigureEngines(Step[Mapping[str, Engine], DesiredEngines]):
         authority = book.authority(Purpose.ENGINE)
         nodes = {node.name: node for node in book.nodes}
 
-        def leaf(name: str) -> Leaf:
+        def api_certificate(name: str) -> Leaf:
             return book.leaf(Purpose.ENGINE, name, api_names(nodes[name]), KeyUsage.SERVER)
 
-        targets = {name: self._target(book.params, nodes[name], engine, leaf(name)) for name, engine in seen.items()}
+        targets = {
+            name: self._desired_engine(book.params, nodes[name], engine, api_certificate(name))
+            for name, engine in seen.items()
+        }
         return DesiredEngines(book.params, authority.certificate, authority.bundle, targets)
 
     @staticmethod
-    def _target(params: Params, node: Node, engine: Engine, leaf: Leaf) -> DesiredEngine:
+    def _desired_engine(params: Params, node: Node, engine: Engine, leaf: Leaf) -> DesiredEngine:
         _refuse_foreign_swarm(node.name, engine)
         if engine.swarm is SwarmState.LOCKED:
             refuse_key_to_worker(params, node.name)
@@ -238,9 +240,9 @@ def _plan_node(desired: DesiredEngines, target: DesiredEngine, engine: Engine) -
     names = api_names(target.node)
     key_and_ca_match = (engine.authority.encode(), engine.key) == (
         desired.ca_bundle,
-        hashlib.sha256(target.leaf.key).hexdigest(),
+        hashlib.sha256(target.api_certificate.key).hexdigest(),
     )
-    if engine.certificate.encode() != target.leaf.certificate or not key_and_ca_match:
+    if engine.certificate.encode() != target.api_certificate.certificate or not key_and_ca_match:
         renew = timedelta(days=params.certificate_renew_days)
         reason = reason_to_renew(engine.certificate.encode(), desired.issuer_certificate, names, KeyUsage.SERVER, renew)
         why = reason or ("a new certificate was issued" if key_and_ca_match else "its key or CA does not match")
@@ -266,13 +268,13 @@ def _drop_in_text(params: Params, node: Node, start_line: str) -> str:
 # -- apply -------------------------------------------------------------------------------------------------------------
 
 
-def _install(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _install_engine(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
     for command in desired.targets[host.name].install_commands:
         run_package_command(host, command, book.params.wait_timeout)
 
 
 def _put_certificate(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
-    leaf = desired.targets[host.name].leaf
+    leaf = desired.targets[host.name].api_certificate
     put_all(
         host,
         {
@@ -328,11 +330,11 @@ def _enable_at_boot(book: Book, host: Host, desired: DesiredEngines, engine: Eng
     host.run(sh("systemctl enable -q --no-reload docker.service"))
 
 
-def _start(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _start_engine(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
     start_engine(book, host, engine)
 
 
-def _unlock(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _unlock_swarm(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
     unlock_manager(book, host.name)
 
 
@@ -341,12 +343,12 @@ def _defer_restart(book: Book, host: Host, desired: DesiredEngines, engine: Engi
 
 
 _ACTION_HANDLERS: Mapping[Action, Callable[[Book, Host, DesiredEngines, Engine], None]] = {
-    Action.INSTALL_ENGINE: _install,
+    Action.INSTALL_ENGINE: _install_engine,
     Action.CERTIFICATE: _put_certificate,
     Action.SETTINGS: _put_settings,
     Action.LISTEN: _put_drop_in,
     Action.ENABLE: _enable_at_boot,
-    Action.START: _start,
+    Action.START: _start_engine,
     Action.RESTART: _defer_restart,
-    Action.UNLOCK: _unlock,
+    Action.UNLOCK: _unlock_swarm,
 }

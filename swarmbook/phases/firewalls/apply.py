@@ -52,7 +52,7 @@ WantedBy=sysinit.target
 """
 
 #: Restores the last confirmed rules, or removes the table if there are none.
-_ROLLBACK = sh(
+_ROLLBACK_SCRIPT = sh(
     "rm -f @{new}; nft delete table inet @{table}; [ ! -e @{rules} ] || nft -f @{rules}",
     new=_NEW_RULES_FILE,
     table=TABLE,
@@ -85,7 +85,7 @@ systemctl reset-failed @{timer} @{service} 2>/dev/null || true""",
                 "systemd-run --quiet --collect --unit=@{undo} --on-active=@{seconds} --timer-property=AccuracySec=1s /bin/sh -c @{fall}",
                 undo=UNDO,
                 seconds=int(host.timeout_s),
-                fall=_ROLLBACK,
+                fall=_ROLLBACK_SCRIPT,
             ),
             sh("nft -f @{new}", new=_NEW_RULES_FILE),
         )
@@ -106,7 +106,7 @@ def roll_back(host: Host) -> None:
         )
 
 
-def confirm_all(book: Book, names: Sequence[str]) -> None:
+def confirm_rules(book: Book, names: Sequence[str]) -> None:
     """Confirm the new rules, and make them persistent across reboots.
 
     Raises:

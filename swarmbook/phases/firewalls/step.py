@@ -18,7 +18,7 @@ from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.node import Node
 from swarmbook.params import Params
 from swarmbook.phases.firewalls.apply import (
-    confirm_all,
+    confirm_rules,
     load_rules,
     remove_firewall,
     require_connectivity,
@@ -46,9 +46,9 @@ class DesiredFirewalls:
 
     def port_rules(self) -> tuple[str, ...]:
         """List each port with its allowed sources."""
-        return tuple(f"{port} for {self.sources(port)}" for port in self.ports)
+        return tuple(f"{port} for {self.describe_sources(port)}" for port in self.ports)
 
-    def sources(self, port: Port) -> str:
+    def describe_sources(self, port: Port) -> str:
         """Describe the sources that may connect to a port."""
         words = {Users.NODES: "the nodes", Users.CONTAINERS: "their own containers"}
         found = [word for users, word in words.items() if users in port.users]
@@ -136,7 +136,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
         try:
             book.fleet.each(lambda host: load_rules(host, wanted.rules[host.name]), names)
             require_connectivity(book, wanted.ports, before)
-            confirm_all(book, names)
+            confirm_rules(book, names)
         except BaseException:
             book.fleet.each(roll_back, names)
             raise
@@ -158,7 +158,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
                 rows.append(equal(host, f"rules missing in {manager}", "none", "; ".join(missing) or "none"))
             audiences: dict[str, list[str]] = {}
             for port in wanted.ports:
-                audiences.setdefault(wanted.sources(port), []).append(str(port))
+                audiences.setdefault(wanted.describe_sources(port), []).append(str(port))
             rows += [
                 Check(
                     host, f"for {sources} alone", " ".join(ports), "open to anyone" if why else " ".join(ports), not why

@@ -20,7 +20,7 @@ from swarmbook.params import Params
 RESUME_TIMEOUT_S = 60
 
 
-def token_name(cluster: str) -> str:
+def consul_token_name(cluster: str) -> str:
     """Return the name of the members' Consul token. ``cluster`` is the parameter ``mariadb_cluster_name``."""
     return f"service-{cluster}"
 
@@ -63,7 +63,7 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
     changes += stack.plan_secrets(desired.secrets, observed.secrets)
     changes += stack.plan_configs(desired.settings, observed.configs)
     if not observed.token:
-        changes.append(Change("cluster", Action.TOKEN, (token_name(params.mariadb_cluster_name),)))
+        changes.append(Change("cluster", Action.TOKEN, (consul_token_name(params.mariadb_cluster_name),)))
     folder = (data_folder(params),)
     changes += [Change(name, Action.MAKE_FOLDER, folder) for name, member in members.items() if not member.folder]
     # Remove markers left by a failed bootstrap. No member would accept them for a new one.

@@ -33,13 +33,13 @@ from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.phases.galera.apply import MemberOperations
-from swarmbook.phases.galera.plan import plan_galera, retired_secrets, token_name
+from swarmbook.phases.galera.plan import consul_token_name, plan_galera, retired_secrets
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.pki import Purpose
 
 
-class Bootstrap(Step[Galera, GaleraStack]):
+class BootstrapGalera(Step[Galera, GaleraStack]):
     """Bootstrap the first member once, start or join the others, and wait until all are Synced.
 
     Raises:
@@ -221,7 +221,7 @@ def _consul_token(book: Book) -> Token:
     names = [cluster, *(endpoint_name(book.params, role) for role in ROLES)]
     return Token.of(
         book,
-        token_name(cluster),
+        consul_token_name(cluster),
         "".join(f'service "{name}" {{ policy = "write" }}\n' for name in names),
         f"{cluster}-consul-token",
     )
@@ -237,4 +237,4 @@ def _has_current_token(book: Book) -> bool | None:
     return token.fingerprint in known and not has_replaced_token(token, known)
 
 
-bootstrap = Bootstrap()
+bootstrap = BootstrapGalera()

@@ -209,7 +209,7 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
     No member may accept writes, and a source transaction found on any member must reach all members shortly afterwards.
     """
 
-    def positions(expression: str) -> dict[str, dict[str, int]]:
+    def gtid_positions(expression: str) -> dict[str, dict[str, int]]:
         by_member: dict[str, dict[str, int]] = {}
         for name, cursor in cursors.items():
             cursor.execute(f"SELECT {expression}, @@wsrep_gtid_domain_id")
@@ -221,7 +221,7 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
         return by_member
 
     target: dict[str, int] = {}
-    for position in positions("@@gtid_binlog_pos").values():
+    for position in gtid_positions("@@gtid_binlog_pos").values():
         for domain, count in position.items():
             target[domain] = max(target.get(domain, 0), count)
 
@@ -229,7 +229,7 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
         names = [
             name
             # Filtered transactions are in no binary log, but the replica's gtid_slave_pos includes them.
-            for name, position in positions("CONCAT_WS(',', @@gtid_binlog_pos, @@gtid_slave_pos)").items()
+            for name, position in gtid_positions("CONCAT_WS(',', @@gtid_binlog_pos, @@gtid_slave_pos)").items()
             if any(position.get(domain, 0) < count for domain, count in target.items())
         ]
         return not names, names

@@ -150,7 +150,9 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
 
     def plan(self, wanted: DesiredAccess, seen: AccessState) -> list[Change]:
         changes = [
-            Change("cluster", Action.TOKEN, (token.name,)) for token in wanted.tokens if not _is_current(token, seen)
+            Change("cluster", Action.TOKEN, (token.name,))
+            for token in wanted.tokens
+            if not _has_current_token(token, seen)
         ]
         if seen.account.hash != wanted.password_hash:
             changes.append(Change("cluster", Action.LOGIN, (LOGIN, _AUTHENTICATION_LABEL)))
@@ -191,7 +193,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
                     "cluster",
                     f"Consul's token {token.name}",
                     "there",
-                    "there" if _is_current(token, seen) else "not there",
+                    "there" if _has_current_token(token, seen) else "not there",
                 )
                 for token in wanted.tokens
             ),
@@ -209,7 +211,7 @@ def _token_fingerprints(book: Book) -> frozenset[str]:
         return frozenset()
 
 
-def _is_current(token: Token, state: AccessState) -> bool:
+def _has_current_token(token: Token, state: AccessState) -> bool:
     return token.fingerprint in state.token_fingerprints and not has_replaced_token(token, state.token_fingerprints)
 
 

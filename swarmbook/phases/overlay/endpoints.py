@@ -55,7 +55,7 @@ def wait_for_anchors(
     nodes, names = manager.swarm_nodes(), book.ready()
     endpoints: dict[str, OverlayEndpoint] = {}
 
-    def check() -> tuple[bool, str]:
+    def all_running() -> tuple[bool, str]:
         found, reasons = endpoints_of(manager.tasks(anchor_stack(network)), nodes, network)
         endpoints.clear()
         endpoints.update({name: endpoint for name, endpoint in found.items() if endpoint.container not in removed})
@@ -64,7 +64,7 @@ def wait_for_anchors(
 
     wait_for(
         "the anchor container is running on every node",
-        check,
+        all_running,
         timeout_s=book.params.wait_timeout,
         where=manager.name,
         next=f"swarmbook ssh {manager.name} docker stack ps --no-trunc {anchor_stack(network)}",

@@ -88,7 +88,7 @@ def node_network_probe(address: str) -> Probe[tuple[Networks, int, bool]]:
     return Probe(_NODE_NETWORK_SCRIPT, read)
 
 
-def inner_mtu(underlay_mtu: int, encrypted: bool) -> int:
+def container_mtu(underlay_mtu: int, encrypted: bool) -> int:
     """Return the MTU that the engine gives an overlay's containers for an underlay MTU, in bytes."""
     if not encrypted:
         return underlay_mtu - VXLAN_BYTES
@@ -106,7 +106,7 @@ def swarm_network_probe(name: str) -> Probe[Network | None]:
         options = found[0]["Options"] or {}
         underlay_mtu, encrypted = number(options.get(_MTU_OPTION, _DEFAULT_MTU), 1 << 20), _ENCRYPTED_OPTION in options
         subnet = network(found[0]["IPAM"]["Config"][0]["Subnet"])
-        return Network(name, subnet, inner_mtu(underlay_mtu, encrypted), word(str(found[0]["Driver"])), encrypted)
+        return Network(name, subnet, container_mtu(underlay_mtu, encrypted), word(str(found[0]["Driver"])), encrypted)
 
     return Probe(sh("docker network inspect @{name} 2>/dev/null | as network", name=name), read)
 
@@ -154,7 +154,7 @@ class CreateOverlay(Step[OverlayState, Network]):
                 next="install the same Docker version on all nodes, and run again",
             )
         if seen.network is not None:
-            fits = [seen.network.mtu <= inner_mtu(mtu, seen.network.encrypted) for mtu in seen.mtu.values()]
+            fits = [seen.network.mtu <= container_mtu(mtu, seen.network.encrypted) for mtu in seen.mtu.values()]
             if seen.network != wanted and any(fits) and not all(fits):
                 raise WorldError(
                     f"the nodes have different MTUs, and the smallest is too small for the network {wanted.name}",
@@ -234,7 +234,7 @@ def desired_network(params: Params, observed: OverlayState) -> Network:
         )
     else:
         encrypted = params.overlay_encrypted == "always"
-    mtu = params.overlay_mtu or inner_mtu(min(observed.mtu.values()), encrypted)
+    mtu = params.overlay_mtu or container_mtu(min(observed.mtu.values()), encrypted)
     if encrypted:
         mtu -= mtu % _ESP_ALIGNMENT
     return Network(params.overlay_network, str(ipaddress.ip_network(params.overlay_subnet)), mtu, encrypted=encrypted)

@@ -51,7 +51,7 @@ class DesiredDisks:
     targets: Mapping[str, Target] = field(default_factory=dict)
 
 
-def _configured_devices(book: Book) -> dict[str, str]:
+def configured_devices(book: Book) -> dict[str, str]:
     """Return each node's device from the parameters or the provider. An empty string means auto-detection."""
     chosen = book.params.docker_disk
     return {node.name: node.disk if chosen == "auto" else chosen for node in book.nodes}
@@ -70,7 +70,7 @@ class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
     name = "second disk"
 
     def observe(self, book: Book) -> Mapping[str, Disk]:
-        named = _configured_devices(book)
+        named = configured_devices(book)
         if book.params.storage_layout == "existing":  # the disks are left alone, so skip the detection
 
             def probe_filesystem_only(host: Host) -> Disk:
@@ -135,11 +135,11 @@ def desired_disks(params: Params, disks: Mapping[str, Disk]) -> DesiredDisks:
         WorldError: A disk is missing or cannot be identified, or the kernel or engine does not support the layout.
         ForeignData: A disk holds foreign data, and its node is not in ``wipe_disks``.
     """
-    managed = {name: disk for name, disk in disks.items() if not keeps_filesystem(params, name, disk)}
+    managed = {name: disk for name, disk in disks.items() if not keeps_existing_filesystem(params, name, disk)}
     return DesiredDisks(params, {name: _desired_disk(params, name, disk) for name, disk in managed.items()})
 
 
-def keeps_filesystem(params: Params, name: str, disk: Disk) -> bool:
+def keeps_existing_filesystem(params: Params, name: str, disk: Disk) -> bool:
     """Tell whether Docker's data stays on the file system that the node already has."""
     if params.storage_layout == "auto":
         return disk.dispensable and name not in params.wipe_disks

@@ -16,7 +16,7 @@ from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.deployed import Kind, Material, parse_deployed_software
 from swarmbook.params import Params
-from swarmbook.phases.post_provision.disks import keeps_filesystem
+from swarmbook.phases.post_provision.disks import configured_devices, keeps_existing_filesystem
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
@@ -103,7 +103,7 @@ def _firewall_packages(params: Params) -> tuple[str, ...]:
 
 
 def _disk_tools(params: Params, host: str, disk: Disk) -> tuple[str, ...]:
-    if keeps_filesystem(params, host, disk):
+    if keeps_existing_filesystem(params, host, disk):
         return ()
     all_features: set[str] = set().union(*(layout.kernel_features for layout in layouts.LAYOUTS.values()))
     kernel = tuple(all_features) if disk.kernel is None else disk.kernel
@@ -169,8 +169,7 @@ class InstallSoftware(Step[Mapping[str, System], DesiredSoftware]):
 
     def observe(self, book: Book) -> Mapping[str, System]:
         params = book.params
-        chosen = params.docker_disk
-        named = {node.name: node.disk if chosen == "auto" else chosen for node in book.nodes}
+        named = configured_devices(book)
         probe = system_probe(params)
 
         def observe_host(host: Host) -> System:

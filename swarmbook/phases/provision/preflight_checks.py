@@ -36,7 +36,7 @@ _MAX_SKEW_S = 2.0
 #: minutes, so they would not be valid yet on a node that is further behind.
 _MAX_LOCAL_SKEW_S = 60.0
 #: Processes that may hold a port on a node that swarmbook has set up. The kernel's VXLAN socket has no process name.
-_OWN_PROCESSES = {"dockerd", "docker-proxy", "containerd", "consul", "mariadbd", ""}
+_SWARMBOOK_PROCESSES = {"dockerd", "docker-proxy", "containerd", "consul", "mariadbd", ""}
 _WILDCARD_ADDRESSES = {"0.0.0.0", "*", "::"}  # noqa: S104 - read, not bound
 
 
@@ -358,7 +358,7 @@ def _port_checks(params: Params, node: Node, facts: NodeFacts) -> list[Check]:
     foreign = {
         port: process
         for port, process in taken.items()
-        if not (facts.set_up_before and process.replace("the kernel", "") in _OWN_PROCESSES)
+        if not (facts.set_up_before and process.replace("the kernel", "") in _SWARMBOOK_PROCESSES)
     }
     holders = ", ".join(f"{port} ({port.what}) by {process}" for port, process in foreign.items())
     free = len(cluster_ports(params)) - len(taken)

@@ -323,7 +323,7 @@ def _verify_logins(book: Book, nodes: Sequence[Node]) -> None:
                 host.ask(_USER_AND_KERNEL, quiet=True)
 
     def log_in_after_boot(node: Node) -> None:
-        def accepted() -> tuple[bool, str]:
+        def try_log_in() -> tuple[bool, str]:
             try:
                 log_in(node)
             except HostUnreachable as error:
@@ -333,7 +333,7 @@ def _verify_logins(book: Book, nodes: Sequence[Node]) -> None:
         # Until a machine has booted, pam_nologin rejects every user but root.
         try:
             timeout_s = scaled(_FIRST_LOGIN_TIMEOUT_S, book.params.wait_timeout)
-            wait_for(f"{node.name} accepts the login", accepted, timeout_s=timeout_s, first_s=2, slowest_s=10)
+            wait_for(f"{node.name} accepts the login", try_log_in, timeout_s=timeout_s, first_s=2, slowest_s=10)
         except WaitTimeout:
             log_in(node)  # raises the error that explains the failure
 
@@ -391,7 +391,7 @@ def _describe_folder(cluster: Cluster) -> list[str]:
     return [thing]
 
 
-class Cancel(Step[tuple[str, ...], None]):
+class CancelMachines(Step[tuple[str, ...], None]):
     """Remove machines, disks, network, keys and the cluster's folder.
 
     Raises:
@@ -433,4 +433,4 @@ class Cancel(Step[tuple[str, ...], None]):
         return [equal("cluster", "what is left of the cluster", "nothing", ", ".join(seen) or "nothing")]
 
 
-cancel = Cancel()
+cancel = CancelMachines()

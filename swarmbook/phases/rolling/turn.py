@@ -54,11 +54,11 @@ def restart_member(book: Book, name: str) -> None:
         sh("docker service update --detach --force @{service} >/dev/null", service=service)
     )
 
-    def check() -> tuple[bool, str]:
+    def is_synced_again() -> tuple[bool, str]:
         now = host.ask(liveness, quiet=True)
         return now.container != before and now.synced, now.state
 
-    _wait(book, f"the member on {name} is Synced again", check, name, f"swarmbook ssh {name} docker ps -a")
+    _wait(book, f"the member on {name} is Synced again", is_synced_again, name, f"swarmbook ssh {name} docker ps -a")
 
 
 def restart_engine(book: Book, name: str) -> None:
@@ -152,7 +152,7 @@ def _reboot(book: Book, host: Host) -> None:
             provider.provision(down)
         return ""
 
-    def check() -> tuple[bool, str]:
+    def has_rebooted() -> tuple[bool, str]:
         host.close()
         problem = "" if provider.name == "generic" else start_if_down()  # swarmbook never starts the user's own hosts
         try:
@@ -167,7 +167,7 @@ def _reboot(book: Book, host: Host) -> None:
     _wait(
         book,
         f"{host.name} has rebooted",
-        check,
+        has_rebooted,
         host.name,
         "check the machine's console; then: swarmbook status PARAMS",
     )

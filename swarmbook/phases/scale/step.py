@@ -27,7 +27,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import fan_out
 
 
-class Shrink(Step[Topology, Params]):
+class ShrinkCluster(Step[Topology, Params]):
     """Remove the nodes, members and managers that the parameters no longer list.
 
     Raises:
@@ -63,7 +63,7 @@ class Shrink(Step[Topology, Params]):
             ahead.unknown = "the remaining nodes can be inspected only after the removal"
 
 
-shrink = Shrink()
+shrink = ShrinkCluster()
 
 
 def _force_leave(consul: ConsulApi, name: str) -> None:
@@ -185,7 +185,7 @@ class _Removal:
         """
         consul = {name: api(self._book, name) for name in servers}
 
-        def check() -> tuple[bool, str]:
+        def raft_is_stable() -> tuple[bool, str]:
             leaders = fan_out(ConsulApi.leader, consul)
             if len(set(leaders.values())) != 1 or not all(leaders.values()):
                 return False, "; ".join(f"{name}: {leader or 'no leader'}" for name, leader in leaders.items())
@@ -202,7 +202,7 @@ class _Removal:
             if without
             else "all remaining Consul servers are voters with the same leader"
         )
-        self._wait(what, check, ", ".join(servers))
+        self._wait(what, raft_is_stable, ", ".join(servers))
 
     # -- the swarm -----------------------------------------------------------------------------------------------------
 
@@ -213,7 +213,7 @@ class _Removal:
         self._book.fleet[self._manager].run(command)
         role = Role.MANAGER if verb == "promote" else Role.WORKER
 
-        def check() -> tuple[bool, str]:
+        def role_has_changed() -> tuple[bool, str]:
             nodes = nodes_by_name(self._book, self._manager)
             unreachable = [
                 f"{n.hostname}: {n.state} {n.manager}"
@@ -223,7 +223,7 @@ class _Removal:
             node = nodes[name]
             return node.role is role and not unreachable, "; ".join(unreachable) or f"{name}: {node.role.value}"
 
-        self._wait(f"{name} is a {role.value}, and all managers are reachable", check, name)
+        self._wait(f"{name} is a {role.value}, and all managers are reachable", role_has_changed, name)
 
     def _leave_swarm(self, name: str) -> None:
         host = self._all_nodes.fleet[name]
@@ -243,13 +243,13 @@ class _Removal:
             id=id,
         )
 
-        def check() -> tuple[bool, str]:
+        def try_to_remove() -> tuple[bool, str]:
             done = self._book.fleet[self._manager].run(script, check=False)
             return done.ok, done.stdout.strip()
 
         self._wait(
             "the departed node is removed from the swarm's node list",
-            check,
+            try_to_remove,
             self._manager,
             f"swarmbook ssh {self._manager} docker node ls",
         )

@@ -99,7 +99,7 @@ class ReplicationPair:
         return row if row is not None and row.source == self.source.owner else None
 
     @property
-    def last_applied(self) -> int:
+    def last_applied_seqno(self) -> int:
         """The sequence number of the last source transaction that the standby has applied."""
         return highest_seqno(self.standby.position, self.source.domain)
 
@@ -121,13 +121,13 @@ class ReplicationPair:
 
 
 def _ask_all_members(book: Book, ask: Callable[[Host], T]) -> dict[str, T | SwarmbookError]:
-    def result(host: Host) -> T | SwarmbookError:
+    def result_or_error(host: Host) -> T | SwarmbookError:
         try:
             return ask(host)
         except SwarmbookError as error:
             return error
 
-    return dict(book.fleet.each(result, book.params.members()))
+    return dict(book.fleet.each(result_or_error, book.params.members()))
 
 
 def observe_cluster(book: Book, domain: int) -> tuple[ClusterState, str]:

@@ -51,7 +51,7 @@ def start_position(pair: ReplicationPair) -> str:
     if row is not None and row.enabled and not row.hosts:
         # This cluster was read-only when its new source took over, so the source has all of its transactions.
         return _join_gtids(
-            f"{domain}-{domain}-{max(pair.last_applied, highest_seqno(row.start_gtids, domain))}", other_domains
+            f"{domain}-{domain}-{max(pair.last_applied_seqno, highest_seqno(row.start_gtids, domain))}", other_domains
         )
     if row is not None and row.enabled:
         return row.start_gtids
@@ -144,9 +144,9 @@ class FollowSource(Step[ReplicationPair, DesiredReplication]):
                     source_uuid=seen.upstream.cluster_uuid,
                 )
                 write_source_row(book, seen.standby, row)
-        self._wait(book, wanted)
+        self._wait_until_replicating(book, wanted)
 
-    def _wait(self, book: Book, wanted: DesiredReplication) -> None:
+    def _wait_until_replicating(self, book: Book, wanted: DesiredReplication) -> None:
         def poll() -> tuple[bool, str]:
             standby, _ = observe_cluster(book, gtid_number(book.params))
             writer = standby.agents.get(standby.writer_node(wanted.params))
@@ -225,10 +225,10 @@ def lag(book: Book) -> Table:
         [pair.source.owner, "serving" if upstream is not None else f"unreachable: {pair.source_errors}"],
         ["last transaction on the source", f"{domain}-{domain}-{committed}" if committed is not None else "unknown"],
         ["this cluster", follows],
-        ["last transaction applied here", str(pair.last_applied)],
+        ["last transaction applied here", str(pair.last_applied_seqno)],
         [
             "transactions behind",
-            "unknown" if committed is None or row is None else str(max(0, committed - pair.last_applied)),
+            "unknown" if committed is None or row is None else str(max(0, committed - pair.last_applied_seqno)),
         ],
         ["replicating member", f"{writer_node}: {replica.state}" if replica is not None else "no member"],
         [

@@ -36,7 +36,7 @@ class DesiredPromotion:
 
     params: Params
     method: str
-    owner: str
+    standby_name: str
 
 
 class TakeOver(Step[ReplicationPair, DesiredPromotion]):
@@ -80,7 +80,7 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
             seen.require_same_history()
             _require_low_lag(wanted, seen)
             assert seen.upstream is not None
-            if not _is_fenced_for(seen.upstream, wanted.owner):
+            if not _is_fenced_for(seen.upstream, wanted.standby_name):
                 changes.append(Change("cluster", Action.FENCE_SOURCE, (source,)))
             because = "nothing is lost"
         else:
@@ -93,7 +93,7 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
                     next="swarmbook standby PARAMS --take-over switch",
                     code=Code.STANDBY_LAGS,
                 )
-            because = f"the source's commits after transaction {seen.last_applied} are lost unless they have already been received"
+            because = f"the source's commits after transaction {seen.last_applied_seqno} are lost unless they have already been received"
         return [*changes, Change("cluster", Action.TAKE_OVER, (source, wanted.method), Word.PROMOTE, because)]
 
     def apply(self, book: Book, wanted: DesiredPromotion, seen: ReplicationPair, changes: list[Change]) -> None:
@@ -199,7 +199,7 @@ def _switch_over(book: Book, seen: ReplicationPair, wanted: DesiredPromotion, mu
     assert seen.upstream is not None
     with (
         source_book(book, seen.source) as source_side,
-        source_side.cluster.lock(f"{book.phase}: {wanted.owner} takes over"),
+        source_side.cluster.lock(f"{book.phase}: {wanted.standby_name} takes over"),
     ):
         try:
             if must_fence:
@@ -209,7 +209,7 @@ def _switch_over(book: Book, seen: ReplicationPair, wanted: DesiredPromotion, mu
                     source_side,
                     seen.upstream,
                     SourceRow(
-                        wanted.owner,
+                        wanted.standby_name,
                         start_gtids=f"{own_domain}-{own_domain}-{seen.standby.last_own_seqno}",
                         source_uuid=seen.standby.cluster_uuid,
                     ),
@@ -217,7 +217,7 @@ def _switch_over(book: Book, seen: ReplicationPair, wanted: DesiredPromotion, mu
             last = _wait_until_fenced(source_side, seen)
             _wait_until_applied(book, seen.source.domain, last, wanted)
         except (SwarmbookError, KeyboardInterrupt):
-            write_source_row(source_side, seen.upstream, SourceRow(wanted.owner, enabled=False))
+            write_source_row(source_side, seen.upstream, SourceRow(wanted.standby_name, enabled=False))
             raise
 
 

@@ -16,11 +16,11 @@ from swarmbook.phases.swarm.delivery import NodeImages, deliver
 from swarmbook.phases.swarm.step import form
 from swarmbook.ssh.fleet import fan_out
 
-Observed = tuple[Swarm, NodeImages]
-Desired = tuple[Params, NodeImages]
+ObservedState = tuple[Swarm, NodeImages]
+DesiredState = tuple[Params, NodeImages]
 
 
-class BuildSwarm(Step[Observed, Desired]):
+class BuildSwarm(Step[ObservedState, DesiredState]):
     """Form the swarm and distribute the images.
 
     Every node receives the Consul image. Managers and nodes that will run a member receive the MariaDB image.
@@ -33,16 +33,16 @@ class BuildSwarm(Step[Observed, Desired]):
 
     name = "swarm"
 
-    def observe(self, book: Book) -> Observed:
+    def observe(self, book: Book) -> ObservedState:
         return form.observe(book), deliver.observe(book)
 
-    def want(self, book: Book, seen: Observed) -> Desired:
+    def want(self, book: Book, seen: ObservedState) -> DesiredState:
         return form.want(book, seen[0]), deliver.want(book, seen[1])
 
-    def plan(self, wanted: Desired, seen: Observed) -> list[Change]:
+    def plan(self, wanted: DesiredState, seen: ObservedState) -> list[Change]:
         return form.plan(wanted[0], seen[0]) + deliver.plan(wanted[1], seen[1])
 
-    def apply(self, book: Book, wanted: Desired, seen: Observed, changes: list[Change]) -> Observed:
+    def apply(self, book: Book, wanted: DesiredState, seen: ObservedState, changes: list[Change]) -> ObservedState:
         images = [change for change in changes if change.action is Action.IMAGES]
         others = [change for change in changes if change.action is not Action.IMAGES]
         swarm = [seen[0]]  # the last entry is the final state
@@ -60,20 +60,20 @@ class BuildSwarm(Step[Observed, Desired]):
         with book.asking():
             return swarm[-1], deliver.observe(book)
 
-    def verify(self, wanted: Desired, seen: Observed) -> list[Check]:
+    def verify(self, wanted: DesiredState, seen: ObservedState) -> list[Check]:
         return form.verify(wanted[0], seen[0]) + deliver.verify(wanted[1], seen[1])
 
-    def materials(self, book: Book, wanted: Desired, seen: Observed) -> list[Material]:
+    def materials(self, book: Book, wanted: DesiredState, seen: ObservedState) -> list[Material]:
         return deliver.materials(book, wanted[1], seen[1])
 
-    def files(self, book: Book, wanted: Desired) -> Mapping[str, str]:
+    def files(self, book: Book, wanted: DesiredState) -> Mapping[str, str]:
         return deliver.files(book, wanted[1])
 
-    def assume(self, ahead: Forecast, params: Params, seen: Observed | None) -> Observed:
+    def assume(self, ahead: Forecast, params: Params, seen: ObservedState | None) -> ObservedState:
         swarm, images = seen or (None, None)
         return form.assume(ahead, params, swarm), deliver.assume(ahead, params, images)
 
-    def forecast(self, ahead: Forecast, seen: Observed, changes: list[Change]) -> None:
+    def forecast(self, ahead: Forecast, seen: ObservedState, changes: list[Change]) -> None:
         form.forecast(ahead, seen[0], changes)
 
 

@@ -310,7 +310,7 @@ def _join(book: Book, name: str, address: str, remote: str, token: str) -> None:
 def _wait_until_ready(book: Book) -> Swarm:
     """Wait until every node is ready, and return the swarm's state."""
 
-    def check() -> tuple[bool, Swarm | str]:
+    def all_ready() -> tuple[bool, Swarm | str]:
         swarm = observe(book, fresh=True)
         missing = [
             f"{node.name}: {node.state} {node.manager}"
@@ -321,7 +321,7 @@ def _wait_until_ready(book: Book) -> Swarm:
 
     found = wait_for(
         "every node is ready",
-        check,
+        all_ready,
         timeout_s=book.params.wait_timeout,
         where="swarm",
         next="swarmbook status PARAMS",

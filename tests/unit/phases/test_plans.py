@@ -242,7 +242,7 @@ def test_engine_plans_match_their_cases(
 
         def plan() -> list[Change]:
             targets = {
-                name: engine.configure._target(params, machine, state_by_node[name], leaf)
+                name: engine.configure._desired_engine(params, machine, state_by_node[name], leaf)
                 for name, (machine, leaf) in leaves.items()
             }
             desired = engine.DesiredEngines(params, ca.certificate, ca.bundle, targets)
