@@ -20,11 +20,11 @@ from swarmbook.ssh.hosts import Host
 #: A start and an end, as Unix times.
 Span = tuple[float, float]
 
-_VIEW = re.compile(r"^(\S+Z) .*New COMPONENT: primary = (yes|no),.* memb_num = (\d+)", re.MULTILINE)
-_WRITER = re.compile(r"^(\S+Z) .* agent: .*, term ([1-9]\d*), writer (\S+)$", re.MULTILINE)
-_COVERED = re.compile(r"^covered (\S+Z) (\S+Z|now)$", re.MULTILINE)
+_VIEW_CHANGE = re.compile(r"^(\S+Z) .*New COMPONENT: primary = (yes|no),.* memb_num = (\d+)", re.MULTILINE)
+_WRITER_CHANGE = re.compile(r"^(\S+Z) .* agent: .*, term ([1-9]\d*), writer (\S+)$", re.MULTILINE)
+_LOG_COVERAGE = re.compile(r"^covered (\S+Z) (\S+Z|now)$", re.MULTILINE)
 #: Prints the relevant lines of each container's log, and the period that the log covers.
-_LOGS = """ids=$(docker ps -aq --filter @{label}) || exit
+_LOGS_SCRIPT = """ids=$(docker ps -aq --filter @{label}) || exit
 for id in $ids; do
     { docker logs -t "$id" 2>&1 && docker inspect -f 'running={{.State.Running}}' "$id"; } | awk '
         /^[0-9-]+T[0-9:.]+Z / { if (!first) first = $1; last = $1 }
@@ -49,7 +49,7 @@ def period(hours: float, until: str = "") -> Span:
     """Return the period that ends at ``until``, or now."""
     if hours <= 0:
         raise ValueError("hours must be greater than 0")
-    end = min(_unix(until), time.time()) if until else time.time()
+    end = min(_unix_time(until), time.time()) if until else time.time()
     return end - hours * 3600, end
 
 
@@ -60,15 +60,15 @@ def collect(book: Book, span: Span) -> pandas.DataFrame:
     def read_log(host: Host) -> list[Event]:
         label = f"label=com.docker.swarm.service.name={service_name(book.params, host.name)}"
         try:
-            text = host.run(sh(_LOGS, label=label)).stdout
+            text = host.run(sh(_LOGS_SCRIPT, label=label)).stdout
         except SwarmbookError as error:
-            return _gaps(host.name, span, (), error.what)
+            return _gap_events(host.name, span, (), error.what)
         reachable.append(host.name)
         return member_events(host.name, text, span) if host.name in book.params.members() else []
 
     events = [event for found in book.fleet.each(read_log).values() for event in found]
-    events += [event for node in book.params.without for event in _gaps(node, span, (), "the node was skipped")]
-    events += [*_alerts(book, reachable, span), *_runs(book, span)]
+    events += [event for node in book.params.without for event in _gap_events(node, span, (), "the node was skipped")]
+    events += [*_alert_events(book, reachable, span), *_run_events(book, span)]
     return as_frame(events, span)
 
 
@@ -84,20 +84,23 @@ def as_frame(events: Iterable[Event], span: Span) -> pandas.DataFrame:
 
 def member_events(node: str, text: str, span: Span) -> list[Event]:
     """Parse a member's view changes and writer changes, and find the gaps in its logs."""
-    covered = [(_unix(first), span[1] if last == "now" else _unix(last)) for first, last in _COVERED.findall(text)]
-    events = _gaps(node, span, covered, "no log: the member was not running, or its log was removed")
-    for at, primary, size in _VIEW.findall(text):
+    covered = [
+        (_unix_time(first), span[1] if last == "now" else _unix_time(last))
+        for first, last in _LOG_COVERAGE.findall(text)
+    ]
+    events = _gap_events(node, span, covered, "no log: the member was not running, or its log was removed")
+    for at, primary, size in _VIEW_CHANGE.findall(text):
         kind, state = ("view", "primary") if primary == "yes" else ("no quorum", "non-primary")
-        events.append(Event(_unix(at), _unix(at), node, kind, f"{state} component of size {size}"))
+        events.append(Event(_unix_time(at), _unix_time(at), node, kind, f"{state} component of size {size}"))
     previous = None
-    for at, term, writer in sorted(_WRITER.findall(text)):
+    for at, term, writer in sorted(_WRITER_CHANGE.findall(text)):
         if (term, writer) != previous:
-            events.append(Event(_unix(at), _unix(at), node, "writer", f"{writer}, term {term}"))
+            events.append(Event(_unix_time(at), _unix_time(at), node, "writer", f"{writer}, term {term}"))
         previous = term, writer
     return events
 
 
-def _alerts(book: Book, nodes: list[str], span: Span) -> list[Event]:
+def _alert_events(book: Book, nodes: list[str], span: Span) -> list[Event]:
     step = max(2 * book.params.watch_interval, round((span[1] - span[0]) / 2000))
     window = f"[{step}s] offset {max(1, round(time.time() - span[1]))}s"
     seconds, shift = (span[1] - span[0]) // step * step + step, max(1, time.time() - span[1])
@@ -108,19 +111,21 @@ def _alerts(book: Book, nodes: list[str], span: Span) -> list[Event]:
                 f'max_over_time(ALERTS{{alertstate="firing",severity!="heartbeat"}}{window})', seconds, step
             )
     except SwarmbookError as error:
-        return _gaps("alerts", span, (), f"Prometheus cannot be queried ({error.code.value})")
+        return _gap_events("alerts", span, (), f"Prometheus cannot be queried ({error.code.value})")
 
     def spans(series: Series) -> list[Span]:
         return merge_spans(((at - shift - step, at - shift) for at, _ in series.points), 1)
 
-    return _gaps("alerts", span, (each for series in scrapes for each in spans(series)), "Prometheus has no data") + [
+    return _gap_events(
+        "alerts", span, (each for series in scrapes for each in spans(series)), "Prometheus has no data"
+    ) + [
         Event(*each, "alerts", "alert", f"{series.labels['alertname']} {series.labels.get('node', '')}".strip())
         for series in firing
         for each in spans(series)
     ]
 
 
-def _runs(book: Book, span: Span) -> list[Event]:
+def _run_events(book: Book, span: Span) -> list[Event]:
     days = [time.strftime("%Y-%m-%d", time.gmtime(at)) for at in (span[0] - 86400, span[1])]
     events = []
     for run in history(since=days[0], until=days[1]).itertuples():
@@ -131,11 +136,11 @@ def _runs(book: Book, span: Span) -> list[Event]:
     return events
 
 
-def _gaps(source: str, span: Span, covered: Iterable[Span], reason: str) -> list[Event]:
+def _gap_events(source: str, span: Span, covered: Iterable[Span], reason: str) -> list[Event]:
     return [Event(start, end, source, "gap", reason) for start, end in without([span], covered) if end - start > 1]
 
 
-def _unix(text: str) -> float:
+def _unix_time(text: str) -> float:
     return float(pandas.to_datetime(text, utc=True, format="ISO8601").timestamp())
 
 

@@ -21,8 +21,8 @@ ROOT = Path(__file__).resolve().parents[1]
 #: Both include the `run` lock.
 LOCKS = ("dev", "book")
 #: Known vulnerabilities that do not affect swarmbook: the ID, and the reason.
-ACCEPTED: Mapping[str, str] = {}
-_FIRST = re.compile(r"^([a-z0-9][a-z0-9._-]*==[^ ;\\]+)", re.MULTILINE)
+ACCEPTED_VULNERABILITIES: Mapping[str, str] = {}
+_PINNED_REQUIREMENT = re.compile(r"^([a-z0-9][a-z0-9._-]*==[^ ;\\]+)", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -32,12 +32,11 @@ class Audit:
     Args:
         vulnerable: A line for each vulnerability that is not accepted.
         unknown: A line for each package that could not be audited.
-        asked: The number of packages.
     """
 
     vulnerable: tuple[str, ...]
     unknown: tuple[str, ...]
-    asked: int
+    package_count: int
 
 
 def read_report(report: Mapping[str, Any]) -> Audit:
@@ -49,7 +48,7 @@ def read_report(report: Mapping[str, Any]) -> Audit:
             continue
         for vulnerability in package["vulns"]:
             names = [vulnerability["id"], *vulnerability.get("aliases", ())]
-            if not any(name in ACCEPTED for name in names):
+            if not any(name in ACCEPTED_VULNERABILITIES for name in names):
                 fixed = ", ".join(vulnerability.get("fix_versions") or ()) or "none yet"
                 vulnerable.append(f"{package['name']} {package['version']}: {' '.join(names)}; fixed in: {fixed}")
     return Audit(tuple(vulnerable), tuple(unknown), len(report["dependencies"]))
@@ -67,7 +66,7 @@ def _run_pip_audit(requirements: Path, *options: str) -> Audit | str:
 
 def _unavailable_reason(lock: Path) -> str:
     """Audit one package to test whether the index has vulnerability data. Return the reason if it does not."""
-    first = _FIRST.search(lock.read_text())
+    first = _PINNED_REQUIREMENT.search(lock.read_text())
     assert first
     with tempfile.TemporaryDirectory() as folder:
         one = Path(folder) / "one.txt"
@@ -93,7 +92,7 @@ def main(arguments: list[str] | None = None) -> int:
             return 3
         print("\n".join([*result.vulnerable, *result.unknown]), end="\n" if result.vulnerable or result.unknown else "")
         print(
-            f"{lock.name}: {result.asked} packages, {len(result.vulnerable)} vulnerabilities, {len(result.unknown)} unknown"
+            f"{lock.name}: {result.package_count} packages, {len(result.vulnerable)} vulnerabilities, {len(result.unknown)} unknown"
         )
         code = max(code, 1 if result.vulnerable else 3 if result.unknown else 0, key=[0, 3, 1].index)
     return code

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import sys
 
-_KEPT = ("jupyter", "tags")
+_KEPT_CELL_METADATA = ("jupyter", "tags")
 _METADATA = {
     "kernelspec": {"display_name": "Python 3", "language": "python", "name": "python3"},
     "language_info": {"name": "python"},
@@ -22,7 +22,7 @@ def clean(text: str) -> str:
         kept = []
         for cell in cells:
             code = {"execution_count": None} if cell["cell_type"] == "code" else {}
-            metadata = {name: cell["metadata"][name] for name in _KEPT if name in cell["metadata"]}
+            metadata = {name: cell["metadata"][name] for name in _KEPT_CELL_METADATA if name in cell["metadata"]}
             outputs: dict[str, object] = {"outputs": []} if code else {}
             source = {"source": "".join(cell["source"])}
             kept.append(

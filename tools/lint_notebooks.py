@@ -20,9 +20,9 @@ from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, phase_params
 
 ROOT = Path(__file__).resolve().parents[1]
-HEADER = ("What it does", "What it can break", "How to undo it", "How long it takes")
-STEP_LINES = 3
-_ID = re.compile(r"^[A-Za-z0-9_-]{1,64}$")
+INTRODUCTION_TOPICS = ("What it does", "What it can break", "How to undo it", "How long it takes")
+MAX_STEP_LINES = 3
+_CELL_ID = re.compile(r"^[A-Za-z0-9_-]{1,64}$")
 _LINK = re.compile(r"\]\(([^)\s]+)\)")
 
 
@@ -47,14 +47,14 @@ class Cell:
     kind: str
     source: str
     tags: tuple[str, ...]
-    folded: bool = False
+    collapsed: bool = False
 
 
 def lint(path: Path) -> list[Finding]:
     """List everything that is wrong with one notebook."""
     try:
         data = json.loads(path.read_text(encoding="utf-8"))
-        cells = [_cell(number, cell) for number, cell in enumerate(data["cells"], 1)]
+        cells = [_parse_cell(number, cell) for number, cell in enumerate(data["cells"], 1)]
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         return [Finding(path, None, f"not a notebook: {error!r}")]
     phase = path.stem[:2]
@@ -65,16 +65,16 @@ def lint(path: Path) -> list[Finding]:
     if not cells:
         return [Finding(path, None, "empty")]
     findings = [
-        *_format(data, cells),
-        *_first(cells[0]),
-        *_parameters(phase, cells),
-        *_code(cells),
-        *_shadows(phase, cells),
-        *_steps(phase, cells),
-        *_explore(cells),
-        *_last(cells),
-        *_links(path, cells),
-        *_spelling(cells),
+        *_check_format(data, cells),
+        *_check_introduction(cells[0]),
+        *_check_parameters(phase, cells),
+        *_check_code_cells(cells),
+        *_check_shadowed_parameters(phase, cells),
+        *_check_steps(phase, cells),
+        *_check_explore_cells(cells),
+        *_check_conclusion(cells),
+        *_check_links(path, cells),
+        *_check_spelling(cells),
     ]
     return [Finding(path, number, what) for number, what in findings]
 
@@ -93,7 +93,7 @@ def _annotation(annotation: Any) -> str:
     return "str"
 
 
-def _cell(number: int, cell: dict[str, Any]) -> Cell:
+def _parse_cell(number: int, cell: dict[str, Any]) -> Cell:
     source = cell["source"]
     return Cell(
         number,
@@ -107,14 +107,14 @@ def _cell(number: int, cell: dict[str, Any]) -> Cell:
 Findings = Iterator[tuple["int | None", str]]
 
 
-def _format(data: dict[str, Any], cells: list[Cell]) -> Findings:
+def _check_format(data: dict[str, Any], cells: list[Cell]) -> Findings:
     version = f"{data.get('nbformat')}.{data.get('nbformat_minor')}"
     if version != "4.5":
         yield None, f"nbformat {version}, expected 4.5 (cells with ids)"
     seen: dict[str, int] = {}
     for cell, raw in zip(cells, data["cells"]):
         id = raw.get("id")
-        if not isinstance(id, str) or not _ID.match(id):
+        if not isinstance(id, str) or not _CELL_ID.match(id):
             yield cell.number, "missing or invalid cell id"
         elif id in seen:
             yield cell.number, f"duplicate id {id!r}, also used by cell {seen[id]}"
@@ -131,7 +131,7 @@ def _format(data: dict[str, Any], cells: list[Cell]) -> Findings:
         yield None, "contains papermill metadata"
 
 
-def _first(cell: Cell) -> Findings:
+def _check_introduction(cell: Cell) -> Findings:
     if cell.kind != "markdown":
         yield (
             cell.number,
@@ -140,12 +140,12 @@ def _first(cell: Cell) -> Findings:
         return
     if len(_headings(cell, 1)) != 1:
         yield cell.number, f"{len(_headings(cell, 1))} H1 headings, expected exactly one"
-    for words in HEADER:
+    for words in INTRODUCTION_TOPICS:
         if words not in cell.source:
             yield cell.number, f"the introduction is missing “{words}”"
 
 
-def _parameters(phase: str, cells: list[Cell]) -> Findings:
+def _check_parameters(phase: str, cells: list[Cell]) -> Findings:
     tagged = [cell for cell in cells if "parameters" in cell.tags]
     if len(tagged) != 1 or tagged[0].kind != "code":
         yield (
@@ -154,7 +154,7 @@ def _parameters(phase: str, cells: list[Cell]) -> Findings:
         )
         return
     cell = tagged[0]
-    if not cell.folded:
+    if not cell.collapsed:
         yield (
             cell.number,
             'the parameters cell must be collapsed; add to its metadata: "jupyter": {"source_hidden": true}',
@@ -209,7 +209,7 @@ def _parameters(phase: str, cells: list[Cell]) -> Findings:
         )
 
 
-def _code(cells: list[Cell]) -> Findings:
+def _check_code_cells(cells: list[Cell]) -> Findings:
     for cell in cells:
         if cell.kind != "code":
             continue
@@ -222,17 +222,17 @@ def _code(cells: list[Cell]) -> Findings:
             continue
         if not cell.source.strip():
             yield cell.number, "is empty"
-        if len(cell.source.strip().splitlines()) > STEP_LINES:
+        if len(cell.source.strip().splitlines()) > MAX_STEP_LINES:
             yield (
                 cell.number,
-                f"{len(cell.source.strip().splitlines())} lines, expected at most {STEP_LINES}: move the logic into the library",
+                f"{len(cell.source.strip().splitlines())} lines, expected at most {MAX_STEP_LINES}: move the logic into the library",
             )
         before = cells[cell.number - 2] if cell.number > 1 else None
         if before is None or before.kind != "markdown" or len(_headings(before, 2)) != 1:
             yield cell.number, "a step needs a markdown cell with exactly one H2 right before it"
 
 
-def _shadows(phase: str, cells: list[Cell]) -> Findings:
+def _check_shadowed_parameters(phase: str, cells: list[Cell]) -> Findings:
     """Find imported modules that shadow a parameter before the book is opened."""
     for cell in cells:
         for match in re.finditer(
@@ -242,7 +242,7 @@ def _shadows(phase: str, cells: list[Cell]) -> Findings:
                 yield cell.number, f"imports {name}, which shadows a parameter of this notebook"
 
 
-def _steps(phase: str, cells: list[Cell]) -> Findings:
+def _check_steps(phase: str, cells: list[Cell]) -> Findings:
     """Check that the cells call exactly the steps that the library lists, and that plans rely on."""
     expected = [f"{step.function}(book)" for step in PHASES[phase].steps]
     actual = [
@@ -254,7 +254,7 @@ def _steps(phase: str, cells: list[Cell]) -> Findings:
         yield None, f"its steps are {', '.join(actual) or 'none'}; swarmbook.model.phases has {', '.join(expected)}"
 
 
-def _explore(cells: list[Cell]) -> Findings:
+def _check_explore_cells(cells: list[Cell]) -> Findings:
     """Check the cells for the reader. The tag ``bootstrap`` keeps a cell out of the record's steps."""
     for cell in cells:
         if cell.kind == "markdown" and re.search(r"To look at.*\s+```sh", cell.source):
@@ -273,7 +273,7 @@ def _explore(cells: list[Cell]) -> Findings:
             yield cell.number, "an `explore` cell must end with a call into swarmbook.phases.explore"
 
 
-def _last(cells: list[Cell]) -> Findings:
+def _check_conclusion(cells: list[Cell]) -> Findings:
     cell = cells[-1]
     if cell.kind != "markdown" or "Conclusion" not in _headings(cell, 2):
         yield cell.number, "the last cell must be markdown with “## Conclusion”"
@@ -281,7 +281,7 @@ def _last(cells: list[Cell]) -> Findings:
         yield cell.number, "the conclusion has no link on a line that says “Next”"
 
 
-def _links(path: Path, cells: Iterable[Cell]) -> Findings:
+def _check_links(path: Path, cells: Iterable[Cell]) -> Findings:
     for cell in cells:
         if cell.kind != "markdown":
             continue
@@ -292,12 +292,12 @@ def _links(path: Path, cells: Iterable[Cell]) -> Findings:
 
 
 #: Product names, in their official spelling.
-_NAMES = (
+_PRODUCT_NAMES = (
     "MariaDB", "Galera", "Docker", "Consul", "Debian", "Ubuntu", "JupyterLab", "papermill", "SoftLayer", "OpenSSH", "GitHub", "VXLAN", "IPVS", "GPT", "LVM", "btrfs",
     "nbval", "systemd", "Python", "Jepsen", "HashiCorp",
 )  # fmt: skip
-_WRITTEN = {name.lower(): name for name in _NAMES}
-_NAME = re.compile(rf"(?<![\w./@-])({'|'.join(_NAMES)})(?![\w/@-]|[.:]\w)", re.IGNORECASE)
+_OFFICIAL_SPELLING = {name.lower(): name for name in _PRODUCT_NAMES}
+_PRODUCT_NAME_PATTERN = re.compile(rf"(?<![\w./@-])({'|'.join(_PRODUCT_NAMES)})(?![\w/@-]|[.:]\w)", re.IGNORECASE)
 
 
 def misspelt(line: str) -> list[str]:
@@ -306,23 +306,25 @@ def misspelt(line: str) -> list[str]:
     Code, links and file names are ignored.
     """
     prose = re.sub(r"`[^`]*`|\]\([^)]*\)|https?://\S+|<[^>]*>", " ", line)
-    right = {*_NAMES, *(name[0].upper() + name[1:] for name in _NAMES)}  # capitalized at the start of a sentence
-    return [word for word in _NAME.findall(prose) if word not in right]
+    right = {
+        *_PRODUCT_NAMES,
+        *(name[0].upper() + name[1:] for name in _PRODUCT_NAMES),
+    }  # capitalized at the start of a sentence
+    return [word for word in _PRODUCT_NAME_PATTERN.findall(prose) if word not in right]
 
 
-def _spelling(cells: Iterable[Cell]) -> Findings:
+def _check_spelling(cells: Iterable[Cell]) -> Findings:
     for cell in cells:
         for line in _prose(cell) if cell.kind == "markdown" else ():
             for word in misspelt(line):
-                yield cell.number, f"{word} should be spelled {_WRITTEN[word.lower()]}"
+                yield cell.number, f"{word} should be spelled {_OFFICIAL_SPELLING[word.lower()]}"
 
 
-def _page(path: Path) -> Findings:
-    """Yield the misspelled names and broken links in a documentation page."""
+def _check_page(path: Path) -> Findings:
     cell = Cell(1, "markdown", path.read_text(encoding="utf-8"), ())
     # Pages also use these names in lowercase, for commands and providers.
-    yield from ((number, what) for number, what in _spelling([cell]) if not what.split()[0].islower())
-    yield from _links(path, [cell])
+    yield from ((number, what) for number, what in _check_spelling([cell]) if not what.split()[0].islower())
+    yield from _check_links(path, [cell])
 
 
 def _prose(cell: Cell) -> Iterator[str]:
@@ -371,7 +373,7 @@ def main(arguments: list[str]) -> int:
             ROOT / "CHANGELOG.md",
             *sorted((ROOT / "docs").glob("*.md")),
         ]
-        findings += [Finding(page, None, what) for page in pages for _, what in _page(page)]
+        findings += [Finding(page, None, what) for page in pages for _, what in _check_page(page)]
     for finding in findings:
         print(finding)
     return 1 if findings else 0

@@ -35,7 +35,6 @@ def main() -> int:
 
 
 def _run_row(number: int, row: dict[str, object]) -> bool:
-    """Run one row, print its parameters and result, and return whether it passed."""
     given = {name: row[name] for name in row if name in LAB}
     chosen = row["galera_nodes"]
     assert isinstance(chosen, list)
@@ -59,7 +58,10 @@ def _run_row(number: int, row: dict[str, object]) -> bool:
 
         try:
             passed = (
-                call("run", str(file)) and call("run", str(file)) and _changes(home) == 0 and call("verify", str(file))
+                call("run", str(file))
+                and call("run", str(file))
+                and _count_changes(home) == 0
+                and call("verify", str(file))
             )
             passed = passed and call("destroy", str(file), "--yes")
         finally:
@@ -68,7 +70,7 @@ def _run_row(number: int, row: dict[str, object]) -> bool:
     return passed
 
 
-def _changes(home: str) -> int:
+def _count_changes(home: str) -> int:
     """Count the changes that the last run made."""
     last = sorted(Path(home, "runs").glob("*/2*/summary.json"))[-1]
     return sum(int(chapter["changes"]) for chapter in json.loads(last.read_text())["chapters"])

@@ -30,13 +30,12 @@ from pathlib import Path
 import coverage
 
 ROOT = Path(__file__).resolve().parents[1]
-#: The mutation of each comparison operator.
-_COMPARED: dict[type[ast.cmpop], type[ast.cmpop]] = {
+_MUTATED_COMPARISONS: dict[type[ast.cmpop], type[ast.cmpop]] = {
     ast.Eq: ast.NotEq, ast.NotEq: ast.Eq, ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt,
     ast.Is: ast.IsNot, ast.IsNot: ast.Is, ast.In: ast.NotIn, ast.NotIn: ast.In,
 }  # fmt: skip
 #: Keyword arguments that hold only message text, which are not mutated.
-_DISPLAYED = {"where", "wanted", "seen", "next", "help", "because", "why"}
+_MESSAGE_ARGUMENTS = {"where", "wanted", "seen", "next", "help", "because", "why"}
 #: A pytest plugin that tells coverage the ID of the running test.
 _PLUGIN = """
 import coverage, pytest
@@ -66,17 +65,17 @@ class Mutant:
         short = [" ".join(text.split())[:70] for text in (self.old, self.new)]
         return f"{self.file}:{self.line}  {self.kind}: {short[0]}  ->  {short[1]}"
 
-    def applied(self, source: bytes) -> bytes:
+    def apply_to(self, source: bytes) -> bytes:
         """Return the file's content with the mutation applied."""
         return source[: self.begin] + self.new.encode() + source[self.end :]
 
 
-def variants(node: ast.AST) -> Iterator[tuple[str, ast.expr | str]]:
+def mutations_of(node: ast.AST) -> Iterator[tuple[str, ast.expr | str]]:
     """Yield the kind and the replacement of each possible mutation of a node."""
     if isinstance(node, ast.Compare):
         for index, op in enumerate(node.ops):
             other = copy.deepcopy(node)
-            other.ops[index] = _COMPARED[type(op)]()
+            other.ops[index] = _MUTATED_COMPARISONS[type(op)]()
             yield "comparison changed", other
     elif isinstance(node, ast.BoolOp):
         other_op = ast.Or() if isinstance(node.op, ast.And) else ast.And()
@@ -88,7 +87,7 @@ def variants(node: ast.AST) -> Iterator[tuple[str, ast.expr | str]]:
         yield "condition negated", node.operand
     elif isinstance(node, ast.Call):
         for keyword in node.keywords:
-            if keyword.arg and keyword.arg not in _DISPLAYED:
+            if keyword.arg and keyword.arg not in _MESSAGE_ARGUMENTS:
                 yield (
                     f"{keyword.arg} removed",
                     ast.Call(node.func, node.args, [k for k in node.keywords if k is not keyword]),
@@ -106,7 +105,7 @@ def variants(node: ast.AST) -> Iterator[tuple[str, ast.expr | str]]:
         yield "removed", "pass"
 
 
-def children(node: ast.AST) -> Iterator[ast.AST]:
+def mutable_children(node: ast.AST) -> Iterator[ast.AST]:
     """Yield a node's children, except annotations, docstrings, `__all__` and f-strings.
 
     Before 3.12, Python reports wrong positions inside f-strings.
@@ -133,7 +132,7 @@ def mutants(file: str, source: bytes) -> Iterator[Mutant]:
         starts.append(starts[-1] + len(line))
 
     def walk(node: ast.AST) -> Iterator[Mutant]:
-        mutations = list(variants(node))
+        mutations = list(mutations_of(node))
         if isinstance(node, (ast.If, ast.While, ast.IfExp)):
             mutations += [("condition negated", ast.UnaryOp(ast.Not(), node.test))]
         for kind, replacement in mutations:
@@ -146,18 +145,18 @@ def mutants(file: str, source: bytes) -> Iterator[Mutant]:
                 else f"({ast.unparse(ast.fix_missing_locations(replacement))})"
             )
             yield Mutant(file, at.lineno, kind, begin, end, source[begin:end].decode(), new)
-        for child in children(node):
+        for child in mutable_children(node):
             yield from walk(child)
 
     for mutant in walk(ast.parse(source)):
         try:
-            compile(mutant.applied(source), file, "exec")
+            compile(mutant.apply_to(source), file, "exec")
         except (SyntaxError, ValueError):  # the mutation is invalid here, for example in a match pattern
             continue
         yield mutant
 
 
-class Tree:
+class RepositoryCopy:
     """A copy of the repository, in which tests run."""
 
     def __init__(self, folder: Path) -> None:
@@ -173,7 +172,7 @@ class Tree:
                 (folder / name).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy2(ROOT / name, folder / name, follow_symlinks=False)
 
-    def python(self, *arguments: str, timeout: float | None = None) -> int | None:
+    def run_python(self, *arguments: str, timeout: float | None = None) -> int | None:
         """Run Python in this copy, and return the exit code, or None on a timeout."""
         env = {**os.environ, "PYTHONPATH": str(self.folder), "PYTHONDONTWRITEBYTECODE": "1"}
         process = subprocess.Popen(
@@ -187,13 +186,15 @@ class Tree:
             return None
 
 
-def measure_coverage(tree: Tree, modules: list[str], tests: list[str]) -> tuple[dict[str, dict[int, set[str]]], float]:
+def measure_coverage(
+    tree: RepositoryCopy, modules: list[str], tests: list[str]
+) -> tuple[dict[str, dict[int, set[str]]], float]:
     """Return the tests that cover each line of the modules, and the duration of the whole test run."""
     (tree.folder / "mutants_context.py").write_text(_PLUGIN)
     (tree.folder / "mutants.ini").write_text("[run]\ndata_file = mutants.data\n")
     measured = ["-m", "coverage", "run", "--rcfile=mutants.ini", f"--include={','.join(modules)}"]
     began = time.monotonic()
-    code = tree.python(*measured, "-m", "pytest", "-q", "-p", "mutants_context", "-p", "no:cacheprovider", *tests)
+    code = tree.run_python(*measured, "-m", "pytest", "-q", "-p", "mutants_context", "-p", "no:cacheprovider", *tests)
     if code != 0:
         raise SystemExit(f"the tests fail without mutations: pytest {' '.join(tests)} exited with {code}")
     data = coverage.CoverageData(str(tree.folder / "mutants.data"))
@@ -217,26 +218,26 @@ def main() -> int:
     options = parser.parse_args()
     rng, chosen = random.Random(options.seed), list[tuple[Mutant, list[str]]]()
     with tempfile.TemporaryDirectory(prefix="mutants-") as place:
-        trees = [Tree(Path(place).resolve() / str(number)) for number in range(options.jobs)]
+        trees = [RepositoryCopy(Path(place).resolve() / str(number)) for number in range(options.jobs)]
         lines, seconds = measure_coverage(trees[0], options.modules, options.tests or ["tests/unit"])
         for module in options.modules:
             possible = [m for m in mutants(module, (ROOT / module).read_bytes()) if lines[module].get(m.line)]
             chosen += [
                 (m, sorted(lines[module][m.line])) for m in rng.sample(possible, min(options.count, len(possible)))
             ]
-        free: queue.SimpleQueue[Tree] = queue.SimpleQueue()
+        free: queue.SimpleQueue[RepositoryCopy] = queue.SimpleQueue()
         for tree in trees:
             free.put(tree)
 
-        def killed(mutant: Mutant, tests: list[str]) -> bool:
+        def is_killed(mutant: Mutant, tests: list[str]) -> bool:
             tree = free.get()
             file = tree.folder / mutant.file
             source = (ROOT / mutant.file).read_bytes()
             try:
-                file.write_bytes(mutant.applied(source))
+                file.write_bytes(mutant.apply_to(source))
                 (tree.folder / "mutants.args").write_text("\n".join(tests))
                 return (
-                    tree.python(
+                    tree.run_python(
                         "-m", "pytest", "-x", "-q", "-p", "no:cacheprovider", "@mutants.args", timeout=60 + 3 * seconds
                     )
                     != 0
@@ -247,7 +248,7 @@ def main() -> int:
 
         survived = dict.fromkeys(options.modules, 0)
         with concurrent.futures.ThreadPoolExecutor(len(trees)) as pool:
-            tried = [(mutant, pool.submit(killed, mutant, tests)) for mutant, tests in chosen]
+            tried = [(mutant, pool.submit(is_killed, mutant, tests)) for mutant, tests in chosen]
             for mutant, future in tried:
                 survived[mutant.file] += not future.result()
                 print(f"{'killed  ' if future.result() else 'SURVIVED'}  {mutant}", flush=True)

@@ -29,12 +29,12 @@ from pathlib import Path
 from packaging.version import InvalidVersion, Version
 
 #: The `ssh-keygen -Y` namespace for file signatures.
-NAMESPACE = "file"
-_ENTRY = re.compile(r"^- ", re.MULTILINE)
+SIGNATURE_NAMESPACE = "file"
+_CHANGELOG_ENTRY = re.compile(r"^- ", re.MULTILINE)
 
 
 # Runs in a separate process, so that it imports the package from the release's worktree.
-_MAN = """
+_WRITE_MAN_PAGES = """
 from click_man.core import write_man_pages
 from swarmbook import __version__
 from swarmbook.cli import main
@@ -75,7 +75,7 @@ def checked_version(requested: str, current: str, tags: list[str]) -> str:
     return str(version)
 
 
-def dated(changelog: str, version: str, day: str) -> str:
+def release_changelog(changelog: str, version: str, day: str) -> str:
     """Return the changelog with its unreleased entries under the version's heading.
 
     Raises:
@@ -84,7 +84,7 @@ def dated(changelog: str, version: str, day: str) -> str:
     if re.search(rf"^## \[?{re.escape(version)}\]?( |$)", changelog, re.MULTILINE):
         raise Refused(f"CHANGELOG.md already has a section for {version}")
     before, heading, rest = changelog.partition("\n## Unreleased\n")
-    if not heading or not _ENTRY.search(re.split(r"^## ", rest, maxsplit=1, flags=re.MULTILINE)[0]):
+    if not heading or not _CHANGELOG_ENTRY.search(re.split(r"^## ", rest, maxsplit=1, flags=re.MULTILINE)[0]):
         raise Refused("CHANGELOG.md has nothing under '## Unreleased': describe the user-visible changes")
     return f"{before}{heading}\n## {version} - {day}\n{rest}"
 
@@ -120,7 +120,7 @@ def build(tree: Path, dist: Path, version: str, root: Path) -> None:
     epoch = run("git", "log", "-1", "--format=%ct", cwd=tree)
     python = partial(run, sys.executable, "-m", cwd=tree, SOURCE_DATE_EPOCH=epoch)
     (tree / "man").mkdir()  # which pyproject.toml puts into the wheel
-    run(sys.executable, "-c", _MAN, cwd=tree)
+    run(sys.executable, "-c", _WRITE_MAN_PAGES, cwd=tree)
     python("build", "--no-isolation", "--outdir", str(dist))
     lock = str(shutil.copy(tree / "requirements" / "run.txt", dist / f"swarmbook-{version}.requirements.txt"))
     bill = dist / f"swarmbook-{version}.cdx.json"
@@ -135,7 +135,7 @@ def build(tree: Path, dist: Path, version: str, root: Path) -> None:
 
 
 @contextmanager
-def index(dist: Path, folder: Path) -> Iterator[tuple[str, list[str]]]:
+def local_index(dist: Path, folder: Path) -> Iterator[tuple[str, list[str]]]:
     """Serve the wheel and source as a local package index, and yield its URL and the list of fetched files."""
     (folder / "simple" / "swarmbook").mkdir(parents=True)
     for file in [*dist.glob("*.whl"), *dist.glob("swarmbook-*[0-9].tar.gz")]:
@@ -164,7 +164,7 @@ def check_installation(dist: Path, version: str, workspace: Path) -> None:
         "PIPX_BIN_DIR": str(workspace / "bin"),
         "PIPX_MAN_DIR": str(workspace / "man"),
     }
-    with index(dist, workspace / "index") as (address, fetched):
+    with local_index(dist, workspace / "index") as (address, fetched):
         for name, words in {
             "pipx": ("pipx", "install", "--pip-args", f"--extra-index-url {address}", f"swarmbook=={version}"),
             "uvx": ("uv", "tool", "run", "--refresh-package=swarmbook", f"--index={address}", f"swarmbook@{version}", "--version"),
@@ -183,7 +183,7 @@ def sign(dist: Path, key: str) -> None:
     files = sorted(dist.iterdir())
     sums = dist / "SHA256SUMS"
     sums.write_text("".join(f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n" for file in files))
-    run("ssh-keygen", "-Y", "sign", "-q", "-n", NAMESPACE, "-f", key, str(sums), cwd=dist)
+    run("ssh-keygen", "-Y", "sign", "-q", "-n", SIGNATURE_NAMESPACE, "-f", key, str(sums), cwd=dist)
 
 
 def release(root: Path, requested: str, named_key: str) -> str:
@@ -199,7 +199,9 @@ def release(root: Path, requested: str, named_key: str) -> str:
     match = re.search(r'^version = "(.*)"$', (root / "pyproject.toml").read_text("utf-8"), re.MULTILINE)
     assert match
     version = checked_version(requested, match[1], git("tag", "--list").split())
-    changelog = dated((root / "CHANGELOG.md").read_text("utf-8"), version, f"{datetime.now(timezone.utc):%Y-%m-%d}")
+    changelog = release_changelog(
+        (root / "CHANGELOG.md").read_text("utf-8"), version, f"{datetime.now(timezone.utc):%Y-%m-%d}"
+    )
     key = signing_key(root, named_key)
     with tempfile.TemporaryDirectory(prefix="swarmbook-release-") as folder:
         workspace = Path(folder)

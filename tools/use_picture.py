@@ -48,7 +48,7 @@ def main(path: str) -> int:
     threads: list[threading.Thread] = []
     failed: list[SwarmbookError] = []
 
-    def do(act: Callable[[], None]) -> None:
+    def inject(act: Callable[[], None]) -> None:
         try:
             act()
         except SwarmbookError as error:
@@ -58,7 +58,7 @@ def main(path: str) -> int:
         if todo and counters.seconds >= todo[-1][0]:
             _, what, act = todo.pop()
             events.append((counters.seconds, what))
-            threads.append(threading.Thread(target=do, args=(act,)))
+            threads.append(threading.Thread(target=inject, args=(act,)))
             threads[-1].start()
 
     try:

@@ -33,7 +33,7 @@ _LEADER_ERROR: Probe[str | None] = Probe(
     lambda facts: line(" ".join(facts["failed"])) if "failed" in facts else None,
 )
 #: Probes the IDs of the Consul stack's containers on a node.
-_AGENTS: Probe[tuple[str, ...]] = Probe(
+_CONSUL_CONTAINERS: Probe[tuple[str, ...]] = Probe(
     sh("docker ps -q --filter label=com.docker.stack.namespace=consul | as agents"),
     lambda facts: tuple(container_id(each) for each in facts["agents"] if each),
 )
@@ -108,7 +108,7 @@ def require_swarm(book: Book) -> str:
     return manager
 
 
-def no_leader(manager: str, output: str) -> WorldError:
+def no_leader_error(manager: str, output: str) -> WorldError:
     """Build the error for a manager that cannot list the swarm's nodes, given its engine's output."""
     return WorldError(
         "the swarm has no leader, because too many managers are down",
@@ -126,13 +126,13 @@ def ask_with_leader(book: Book, manager: str, probe: Probe[T]) -> T:
     predate the end of an election.
     """
     if (output := book.fleet[manager].ask(_LEADER_ERROR, quiet=True)) is not None:
-        raise no_leader(manager, output)
+        raise no_leader_error(manager, output)
     return book.fleet[manager].ask(probe)
 
 
 def require_consul(book: Book) -> None:
     """Raise :class:`OutOfOrder` unless every node runs a Consul agent."""
-    agents = book.fleet.each(lambda host: ask_cached(book, host, _AGENTS, quiet=True))
+    agents = book.fleet.each(lambda host: ask_cached(book, host, _CONSUL_CONTAINERS, quiet=True))
     without = [name for name, ids in agents.items() if not ids]
     if without:
         raise OutOfOrder(

@@ -16,7 +16,7 @@ from typing import Any
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
-from swarmbook.diagnosis.shared_poll import Page, SharedPoll
+from swarmbook.diagnosis.shared_poll import RenderedPage, SharedPoll
 from swarmbook.diagnosis.status import Row, status
 from swarmbook.model.checks import Table
 from swarmbook.model.health import Agent, ContainerState, EngineState, GaleraState, Role, SwarmState
@@ -25,17 +25,17 @@ from swarmbook.render.drawing import Card, Part, as_image, topology
 from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.state.cluster import Cluster
 
-_PARTS = ("machine", "engine", "swarm", "Consul", "Galera")
+_COMPONENTS = ("machine", "engine", "swarm", "Consul", "Galera")
 #: The polling interval in seconds after a change and while idle, and how long the board runs.
 _ACTIVE_INTERVAL_S, _IDLE_INTERVAL_S, _LIFETIME_S = 1.0, 3.0, 3600.0
 #: The pause is at least this multiple of the last poll's duration, after a change and while idle, up to a maximum.
 #: Polling busy nodes takes longer, and must not add to their load.
 _ACTIVE_FACTOR, _IDLE_FACTOR, _MAX_PAUSE_S = 3, 12, 20.0
 #: After this many seconds without a poll, forget which parts were healthy. The cluster may have been rebuilt since.
-_FORGET_S = 120.0
+_HEALTH_HISTORY_TIMEOUT_S = 120.0
 
 
-def cards(names: Sequence[str], rows: Sequence[Row], once_healthy: set[tuple[str, str]]) -> list[Card]:
+def build_cards(names: Sequence[str], rows: Sequence[Row], once_healthy: set[tuple[str, str]]) -> list[Card]:
     """Build a card for each node, with the state of its parts.
 
     Args:
@@ -45,11 +45,14 @@ def cards(names: Sequence[str], rows: Sequence[Row], once_healthy: set[tuple[str
             rather than pending if it is unhealthy now.
     """
     by_node = {row.node: row for row in rows}
-    return [Card(name, tuple(_part(name, part, by_node.get(name), once_healthy) for part in _PARTS)) for name in names]
+    return [
+        Card(name, tuple(_build_component(name, part, by_node.get(name), once_healthy) for part in _COMPONENTS))
+        for name in names
+    ]
 
 
-def _part(name: str, part: str, row: Row | None, once_healthy: set[tuple[str, str]]) -> Part:
-    label, healthy, starting = _part_status(part, row)
+def _build_component(name: str, part: str, row: Row | None, once_healthy: set[tuple[str, str]]) -> Part:
+    label, healthy, starting = _component_status(part, row)
     if healthy:
         once_healthy.add((name, part))
         return Part(part, label, "ok")
@@ -59,7 +62,7 @@ def _part(name: str, part: str, row: Row | None, once_healthy: set[tuple[str, st
     return Part(part, label, style)
 
 
-def _part_status(part: str, row: Row | None) -> tuple[str, bool, bool]:
+def _component_status(part: str, row: Row | None) -> tuple[str, bool, bool]:
     """Return a part's label, whether it is healthy, and whether it is starting."""
     if row is None:
         return ("not there" if part == "machine" else ""), False, False
@@ -85,13 +88,12 @@ def _part_status(part: str, row: Row | None) -> tuple[str, bool, bool]:
 
 
 def _role_or_state(state: SwarmState | ContainerState, role: Role | Agent | None) -> str:
-    """Return the role if there is one, otherwise the state; empty for the state ``none``."""
     return str(role) if role is not None else "" if str(state) == "none" else str(state)
 
 
 def table(node_cards: Sequence[Card]) -> Table:
     """Render the cards as a table."""
-    return Table(["node", *_PARTS], [[card.name, *map(str, card.parts)] for card in node_cards])
+    return Table(["node", *_COMPONENTS], [[card.name, *map(str, card.parts)] for card in node_cards])
 
 
 class Board:
@@ -120,7 +122,7 @@ class Board:
         self._params, self._cluster, self._show = params, cluster, show
         self._ask = ask or self._query_nodes
         self._first_s, self._slowest_s = first_s, slowest_s
-        self._shared = shared or SharedPoll(_key(params, cluster))
+        self._shared = shared or SharedPoll(_shared_poll_key(params, cluster))
         self._stopped = threading.Event()
         self._book: Book | None = None
         self._inventory = ""
@@ -147,15 +149,14 @@ class Board:
         if self._book is not None:
             self._book.close()
 
-    def _poll(self, before: Page | None) -> Page:
-        """Poll the nodes and render the result."""
+    def _poll(self, before: RenderedPage | None) -> RenderedPage:
         started, started_at = time.monotonic(), time.time()
-        is_recent = before is not None and started_at - before.at < _FORGET_S
+        is_recent = before is not None and started_at - before.at < _HEALTH_HISTORY_TIMEOUT_S
         once_healthy = (
             {(str(node), str(part)) for node, part in before.was} if before is not None and is_recent else set()
         )
         try:
-            node_cards = cards(self._params.nodes, self._ask(), once_healthy)
+            node_cards = build_cards(self._params.nodes, self._ask(), once_healthy)
             rows = table(node_cards)
             table_text = rows.to_text()
             unchanged = before is not None and table_text == before.words
@@ -170,7 +171,7 @@ class Board:
             html = tag("p", "✘ ", text)
         pause, factor = (self._slowest_s, _IDLE_FACTOR) if unchanged else (self._first_s, _ACTIVE_FACTOR)
         rest_s = max(pause, min(factor * (time.monotonic() - started), _MAX_PAUSE_S))
-        return Page(html, text, table_text, sorted(once_healthy), time.time(), rest_s)
+        return RenderedPage(html, text, table_text, sorted(once_healthy), time.time(), rest_s)
 
     def _query_nodes(self) -> Sequence[Row]:
         """Query the nodes over the board's own connections, and reconnect when the inventory changes."""
@@ -195,7 +196,7 @@ class Board:
         return status(self._book)
 
 
-def _key(params: Params, cluster: Cluster) -> str:
+def _shared_poll_key(params: Params, cluster: Cluster) -> str:
     """Return the key of the shared poll. Boards share a poll only if these parameters are equal."""
     inputs = (params.nodes, params.galera_nodes, params.mariadb_cluster_name)
     return f"{cluster.root} {cluster.name} {inputs}"

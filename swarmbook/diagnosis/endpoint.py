@@ -13,7 +13,7 @@ from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 
 
-def deployed(cluster: Cluster, params: Params) -> bool:
+def is_endpoint_deployed(cluster: Cluster, params: Params) -> bool:
     """Tell from the cluster's folder alone whether phase 20 has ever deployed the endpoint."""
     return saved_file(cluster, endpoint_stack(params)).exists()
 

@@ -21,25 +21,25 @@ from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
-from swarmbook.diagnosis.symptoms import Line, Section, pick
+from swarmbook.diagnosis.symptoms import Line, Section, pick_relevant_lines
 from swarmbook.model.transcript import Transcript
 from swarmbook.providers import provider_for
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.fleet import Fleet
 from swarmbook.ssh.hosts import Host
 
-_NODE_TIMEOUT_S = 30  # the timeout for one node's script
+_NODE_TIMEOUT_S = 30
 _TOTAL_TIMEOUT_S = 45  # the overall timeout, including connecting
 _MAX_FILE_BYTES = 512 * 1024  # the maximum size of one node's file
-_TAIL = 400  # the number of lines from each log
-_PROVIDER_S = 10
+_TAIL_LINES = 400
+_PROVIDER_TIMEOUT_S = 10
 _POLL_S = 0.2
 #: The script's own limits keep its output below this, but a compromised node can ignore them.
 _MAX_OUTPUT_BYTES = 32 << 20
 _MAX_SECTIONS = 300
-_LONGEST_LINE = 8000
-_LONGEST_NAME = 200
-_TRUNCATED = "[... {} characters omitted ...]"
+_MAX_LINE_LENGTH = 8000
+_MAX_NAME_LENGTH = 200
+_TRUNCATION_NOTE = "[... {} characters omitted ...]"
 
 
 @dataclass(frozen=True)
@@ -47,10 +47,8 @@ class NodeLogs:
     """The logs collected from one node.
 
     Args:
-        file: The file that they were written to.
         size: The file's size in bytes.
         error: Why the logs are missing or incomplete; empty if they are complete.
-        answered: Whether the node responded at all.
     """
 
     node: str
@@ -61,7 +59,7 @@ class NodeLogs:
 
 
 @dataclass(frozen=True)
-class Collected:
+class CollectedLogs:
     """The logs collected from all nodes. ``lines`` are the few most relevant lines."""
 
     folder: Path
@@ -102,14 +100,14 @@ def parse_since(text: str, now: datetime | None = None) -> datetime:
 
 
 def since_text(moment: datetime) -> str:
-    """Format a time for comparison in :func:`symptoms.pick`."""
+    """Format a time for comparison in :func:`symptoms.pick_relevant_lines`."""
     return moment.strftime("%Y-%m-%dT%H:%M:%S")
 
 
-def _script(book: Book, mark: str, since: datetime | None) -> Script:
+def _collection_script(book: Book, mark: str, since: datetime | None) -> Script:
     values = {
         "MARK": mark,
-        "TAIL": str(_TAIL),
+        "TAIL": str(_TAIL_LINES),
         "GALERA": book.params.mariadb_cluster_name,
         "DATA": data_folder(book.params),
         "SINCE": f"{since.timestamp():.0f}" if since else "",
@@ -127,8 +125,8 @@ def _sections(output: str, mark: str) -> list[Section]:
     for part in mask(plain(output)).split(f"{mark} ")[1 : _MAX_SECTIONS + 1]:
         head, _, text = part.partition("\n")
         name, _, command = head.partition("\t")
-        command = command[:_LONGEST_LINE].replace("\t", "\n  ").strip()
-        sections.append(Section(name[:_LONGEST_NAME], command, _omit_long_lines(text)))
+        command = command[:_MAX_LINE_LENGTH].replace("\t", "\n  ").strip()
+        sections.append(Section(name[:_MAX_NAME_LENGTH], command, _omit_long_lines(text)))
     return sections
 
 
@@ -138,12 +136,12 @@ def _omit_long_lines(text: str) -> str:
     logs.sh applies the same filter, but only on a node that runs the script unmodified.
     """
     return "\n".join(
-        line if len(line) <= _LONGEST_LINE else f"[a line of {len(line)} characters omitted]"
+        line if len(line) <= _MAX_LINE_LENGTH else f"[a line of {len(line)} characters omitted]"
         for line in text.rstrip("\n").split("\n")
     )
 
 
-def _page(node: str, sections: Sequence[Section], when: str) -> str:
+def _render_log_file(node: str, sections: Sequence[Section], when: str) -> str:
     """Render one node's file: a table of contents, and then the sections.
 
     If the file would be too large, the longest sections are shortened first.
@@ -154,7 +152,7 @@ def _page(node: str, sections: Sequence[Section], when: str) -> str:
         longest = max(range(len(texts)), key=lambda index: len(texts[index]))
         text = texts[longest]
         keep = max(len(text) // 2 - 100, 400)
-        texts[longest] = f"{text[: keep // 4]}\n{_TRUNCATED.format(len(text) - keep)}\n{text[-(keep * 3 // 4) :]}"
+        texts[longest] = f"{text[: keep // 4]}\n{_TRUNCATION_NOTE.format(len(text) - keep)}\n{text[-(keep * 3 // 4) :]}"
         if len(texts[longest]) >= len(text):
             break
         size = sum(len(text.encode()) for text in texts)
@@ -175,7 +173,7 @@ def _page(node: str, sections: Sequence[Section], when: str) -> str:
     return "\n".join(lines)
 
 
-def _ask(host: Host, script: Script, mark: str) -> tuple[list[Section], str]:
+def _fetch_logs(host: Host, script: Script, mark: str) -> tuple[list[Section], str]:
     output = host.run(script, check=False, timeout_s=_NODE_TIMEOUT_S, quiet=True, most=_MAX_OUTPUT_BYTES)
     sections = _sections(output.stdout, mark)
     if output.exit == 124:
@@ -198,8 +196,8 @@ def _machine_states(book: Book) -> dict[str, str]:
     # Use a daemon thread with a timeout, because the provider itself may be hanging.
     thread = threading.Thread(target=ask, daemon=True)
     thread.start()
-    thread.join(_PROVIDER_S)
-    return dict(states) if not thread.is_alive() else {"": f"no answer within {_PROVIDER_S} s"}
+    thread.join(_PROVIDER_TIMEOUT_S)
+    return dict(states) if not thread.is_alive() else {"": f"no answer within {_PROVIDER_TIMEOUT_S} s"}
 
 
 def collect(
@@ -211,7 +209,7 @@ def collect(
     since: datetime | None = None,
     fresh: datetime | None = None,
     stopped: Callable[[], bool] = lambda: False,
-) -> Collected:
+) -> CollectedLogs:
     """Collect logs from all nodes concurrently, and write a file for each node, even an unresponsive one.
 
     Args:
@@ -241,11 +239,11 @@ def collect(
             )
     chosen = [name for name in all_names if not names or name in names]
     mark = f"@@{_random.token_hex(8)}"
-    script = _script(book, mark, since)
+    script = _collection_script(book, mark, since)
     fleet = Fleet(book.cluster, [inventory[name] for name in chosen if name in inventory], Transcript())
     pool = concurrent.futures.ThreadPoolExecutor(max_workers=16)
     try:
-        futures = {name: pool.submit(_ask, host, script, mark) for name, host in fleet.hosts.items()}
+        futures = {name: pool.submit(_fetch_logs, host, script, mark) for name, host in fleet.hosts.items()}
         while time.monotonic() - began < _TOTAL_TIMEOUT_S and not stopped():
             if not concurrent.futures.wait(futures.values(), timeout=_POLL_S).not_done:
                 break
@@ -273,7 +271,7 @@ def collect(
         unresponsive = sections[0].source == "node"
         if problem and not unresponsive:
             sections = [Section("node: incomplete response", "", problem), *sections]
-        page = mask(plain(_page(name, sections, when)))
+        page = mask(plain(_render_log_file(name, sections, when)))
         write_atomic(folder / f"{name}.txt", page, mode=0o600)
         answers[name] = (sections, problem)
         nodes.append(
@@ -285,8 +283,10 @@ def collect(
                 not unresponsive,
             )
         )
-    lines = pick({name: sections for name, (sections, _) in answers.items()}, phase, since_text(fresh) if fresh else "")
-    return Collected(folder, tuple(nodes), tuple(lines), time.monotonic() - began)
+    lines = pick_relevant_lines(
+        {name: sections for name, (sections, _) in answers.items()}, phase, since_text(fresh) if fresh else ""
+    )
+    return CollectedLogs(folder, tuple(nodes), tuple(lines), time.monotonic() - began)
 
 
 def _node_result(

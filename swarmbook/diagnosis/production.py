@@ -15,7 +15,7 @@ from swarmbook.components.backup.repository import contents_of, owner_of
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.services import backup_stack
 from swarmbook.components.consul.api import api
-from swarmbook.components.consul.version import MODERN
+from swarmbook.components.consul.version import MODERN_SINCE
 from swarmbook.components.galera.members import (
     endpoint_stack,
     monitoring_service,
@@ -54,7 +54,7 @@ class Server:
 class Facts:
     """The facts that the requirements examine. Each is read when it is first needed.
 
-    ``verified`` says whether the ordinary verification passed.
+    ``verified`` is whether the ordinary verification passed.
     """
 
     def __init__(self, book: Book, verified: bool) -> None:
@@ -88,7 +88,7 @@ class Facts:
         )
 
     @cached_property
-    def consul(self) -> tuple[int, ...]:
+    def consul_series(self) -> tuple[int, ...]:
         """The release series of the running Consul."""
         node = self.params.nodes[0]
         agent = api(self.book, node).get("agent/self")
@@ -103,7 +103,7 @@ class Facts:
         return sorted({name for name, _ in counters})
 
     @cached_property
-    def exported(self) -> bool:
+    def kit_is_current(self) -> bool:
         """Whether the latest recovery kit is current."""
         return is_exported(self.book.cluster)
 
@@ -146,13 +146,13 @@ def _at_least_three(names: Sequence[str], noun: str) -> Result:
     return len(names) >= 3, many(len(names), noun)
 
 
-def _deployed(facts: Facts, stack: str, enabled: bool) -> Result:
+def _check_deployed(facts: Facts, stack: str, enabled: bool) -> Result:
     if not facts.services(stack):
         return False, "not deployed"
     return enabled, "deployed" if enabled else "deployed, but not enabled in the parameters"
 
 
-def _recent(facts: Facts, times: Sequence[datetime], limit: timedelta) -> Result:
+def _check_recent(facts: Facts, times: Sequence[datetime], limit: timedelta) -> Result:
     if not times:
         return False, "none"
     return facts.now - max(times) <= limit, f"newest from {max(times).astimezone(timezone.utc):%Y-%m-%d %H:%M} UTC"
@@ -165,8 +165,8 @@ def _check_receivers(facts: Facts, *kinds: str) -> Result:
     return bool(receivers), ", ".join(receivers) or "no receiver"
 
 
-_RUN = "then: swarmbook run PARAMS"
-_SCHEDULE = "to repeat it automatically, set with_backups: true"
+_THEN_RUN = "then: swarmbook run PARAMS"
+_SCHEDULE_ADVICE = "to repeat it automatically, set with_backups: true"
 
 REQUIREMENTS = (
     Requirement(
@@ -184,37 +184,37 @@ REQUIREMENTS = (
     Requirement(
         "members",
         "at least 3 members, so that one can fail",
-        f"list at least 3 names in nodes, and in galera_nodes if it is set; {_RUN}",
+        f"list at least 3 names in nodes, and in galera_nodes if it is set; {_THEN_RUN}",
         lambda facts: _at_least_three(facts.params.members(), "member"),
     ),
     Requirement(
         "managers",
         "at least 3 swarm managers, so that one can fail",
-        f"set swarm_managers: 3; {_RUN}",
+        f"set swarm_managers: 3; {_THEN_RUN}",
         lambda facts: _at_least_three(facts.params.managers(), "manager"),
     ),
     Requirement(
         "firewall",
         "a firewall protects the cluster's ports",
-        f"set firewall: always; {_RUN}",
+        f"set firewall: always; {_THEN_RUN}",
         lambda facts: (facts.params.walled(), "enabled" if facts.params.walled() else "disabled"),
     ),
     Requirement(
         "consul",
         "a Consul release that receives security updates",
         "build the cluster with consul_source: hashicorp; Debian's Consul cannot be upgraded in place",
-        lambda facts: (facts.consul >= MODERN, ".".join(map(str, facts.consul))),
+        lambda facts: (facts.consul_series >= MODERN_SINCE, ".".join(map(str, facts.consul_series))),
     ),
     Requirement(
         "endpoint",
         "the endpoint sends all writes to one member",
-        f"set with_endpoint: true; {_RUN}",
-        lambda facts: _deployed(facts, endpoint_stack(facts.params), facts.params.with_endpoint),
+        f"set with_endpoint: true; {_THEN_RUN}",
+        lambda facts: _check_deployed(facts, endpoint_stack(facts.params), facts.params.with_endpoint),
     ),
     Requirement(
         "sizing",
         "the buffer pool is sized for the machine",
-        f"set mariadb_sizing: auto, or raise mariadb_buffer_pool; {_RUN}",
+        f"set mariadb_sizing: auto, or raise mariadb_buffer_pool; {_THEN_RUN}",
         lambda facts: _check_servers(
             facts,
             f"at most {_DEFAULT_POOL_MB} MiB",
@@ -224,14 +224,14 @@ REQUIREMENTS = (
     Requirement(
         "binary-logs",
         "binary logs are written, for point-in-time restore",
-        f"set mariadb_binlog_days: 7; {_RUN}",
+        f"set mariadb_binlog_days: 7; {_THEN_RUN}",
         lambda facts: _check_servers(facts, "off", lambda server: not server.binlog),
     ),
     Requirement(
         "monitoring",
         "Prometheus monitors the cluster",
-        f"set with_watch: true; {_RUN}",
-        lambda facts: _deployed(facts, monitoring_stack(facts.params), facts.params.with_watch),
+        f"set with_watch: true; {_THEN_RUN}",
+        lambda facts: _check_deployed(facts, monitoring_stack(facts.params), facts.params.with_watch),
     ),
     Requirement(
         "repository",
@@ -242,38 +242,38 @@ REQUIREMENTS = (
     Requirement(
         "backup",
         "a complete backup from the last 26 hours",
-        f"swarmbook backup PARAMS --verify; {_SCHEDULE}",
-        lambda facts: _recent(facts, [each.time for each in facts.backups.snapshots], timedelta(hours=26)),
+        f"swarmbook backup PARAMS --verify; {_SCHEDULE_ADVICE}",
+        lambda facts: _check_recent(facts, [each.time for each in facts.backups.snapshots], timedelta(hours=26)),
     ),
     Requirement(
         "archive",
         "binary logs archived in the last hour",
-        f"swarmbook archive PARAMS; {_SCHEDULE}",
-        lambda facts: _recent(facts, [each.time for each in facts.backups.pieces], timedelta(hours=1)),
+        f"swarmbook archive PARAMS; {_SCHEDULE_ADVICE}",
+        lambda facts: _check_recent(facts, [each.time for each in facts.backups.pieces], timedelta(hours=1)),
     ),
     Requirement(
         "schedule",
         "backups run inside the cluster, without this computer",
-        f"set with_backups: true and backup_node_login (see docs/scheduled-backups.md); {_RUN}",
-        lambda facts: _deployed(facts, backup_stack(facts.params), facts.params.with_backups),
+        f"set with_backups: true and backup_node_login (see docs/scheduled-backups.md); {_THEN_RUN}",
+        lambda facts: _check_deployed(facts, backup_stack(facts.params), facts.params.with_backups),
     ),
     Requirement(
         "alerts",
         "alerts are sent to a person",
-        f"set alert_email or alert_webhook; {_RUN}; then: swarmbook alerts PARAMS --test",
+        f"set alert_email or alert_webhook; {_THEN_RUN}; then: swarmbook alerts PARAMS --test",
         lambda facts: _check_receivers(facts, "email", "webhook"),
     ),
     Requirement(
         "heartbeat",
         "an outside service notices when alerting stops",
-        f"set alert_heartbeat; {_RUN}",
+        f"set alert_heartbeat; {_THEN_RUN}",
         lambda facts: _check_receivers(facts, "heartbeat"),
     ),
     Requirement(
         "kit",
         "a recovery kit has been exported since the nodes and secrets last changed",
         "swarmbook export-kit PARAMS --to PUBLIC_KEY --out FILE",
-        lambda facts: (facts.exported, "exported" if facts.exported else "missing or outdated"),
+        lambda facts: (facts.kit_is_current, "exported" if facts.kit_is_current else "missing or outdated"),
     ),
 )
 

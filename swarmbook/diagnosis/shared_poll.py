@@ -24,12 +24,10 @@ _LOCK_TIMEOUT_S = 60.0
 
 
 @dataclass(frozen=True)
-class Page:
+class RenderedPage:
     """The rendered result of one poll.
 
     Args:
-        html: The result as HTML.
-        text: The result as text.
         words: The text that is compared to detect changes, which omits the time.
         was: The (node, part) pairs that have been healthy.
         at: The time of the poll, in seconds since the epoch.
@@ -63,7 +61,7 @@ class SharedPoll:
         self._file = (folder or runtime_folder()) / f"swarmbook-board-{digest}.json"
         self._waits_since: float | None = None
 
-    def take(self, poll: Callable[[Page | None], Page]) -> Page | None:
+    def take(self, poll: Callable[[RenderedPage | None], RenderedPage]) -> RenderedPage | None:
         """Return the current page, and call ``poll`` with the previous page if a new one is due.
 
         Returns:
@@ -87,11 +85,11 @@ class SharedPoll:
                 write_atomic(self._file, json.dumps(asdict(new_page)), 0o600)
             return new_page
 
-    def _read(self) -> Page | None:
+    def _read(self) -> RenderedPage | None:
         try:
             if not is_private(self._file.parent):  # the file could be another user's, and is displayed as HTML
                 return None
-            return Page(**json.loads(self._file.read_text(encoding="utf-8")))
+            return RenderedPage(**json.loads(self._file.read_text(encoding="utf-8")))
         except (OSError, ValueError, TypeError):
             return None
 

@@ -13,7 +13,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import endpoint_addresses
 from swarmbook.components.galera.agents import agent_status_probe
 from swarmbook.components.galera.probe import Member, member_probe
-from swarmbook.diagnosis.endpoint import deployed, endpoint_lines, role_of
+from swarmbook.diagnosis.endpoint import endpoint_lines, is_endpoint_deployed, role_of
 from swarmbook.model.checks import Table
 from swarmbook.model.health import Agent, Component, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.model.node import Endpoint, Node
@@ -28,20 +28,16 @@ class Row:
     """One node's status.
 
     Args:
-        node: The node's name.
         error: Why the node does not respond; empty if it does.
-        engine: The state of its Docker Engine.
-        swarm: Its swarm state.
         role: Its swarm role, while it is in a swarm.
         consul: The state of its Consul agent's container.
         agent: Whether that agent is a server or a client.
-        galera: The state of its Galera member.
         component: The member's Galera component status, if it reports one.
         writer_role: The member's role in the writer election: ``writer``, ``fenced`` or ``open``. Without an election,
             ``fenced`` until the member accepts writes, and then empty.
         waiting: Why its member cannot continue by itself after an outage; usually empty.
         full: Whether its member refuses clients because it has reached ``max_connections``.
-        stall: The session or the fault with which its member holds up commits; usually empty.
+        stall: The session or fault on its member that blocks commits; usually empty.
     """
 
     node: str
@@ -99,7 +95,7 @@ def _describe(state: object, detail: object, separator: str = " ") -> str:
     return str(state) if detail is None else f"{state}{separator}{detail}"
 
 
-def read_row(name: str, facts: Facts) -> Row:
+def parse_node_status(name: str, facts: Facts) -> Row:
     """Parse the facts of :func:`row_of` into a node's status, without its member."""
 
     def split_fact(fact: str) -> tuple[str, str]:
@@ -129,7 +125,7 @@ _STATUS_SCRIPT = sh(
 
 def row_of(name: str) -> Probe[Row]:
     """Return the probe for a node's status, without its member."""
-    return Probe(_STATUS_SCRIPT, lambda facts: read_row(name, facts))
+    return Probe(_STATUS_SCRIPT, lambda facts: parse_node_status(name, facts))
 
 
 def _with_member(row: Row, member: Member) -> Row:
@@ -254,7 +250,7 @@ def connection_instructions(book: Book) -> str:
             lines.append(
                 f"  admin     {client} --user={params.mariadb_admin} --ssl-cert={shell_quoted(f'{leaf}.pem')} --ssl-key={shell_quoted(f'{leaf}.key')}"
             )
-    if deployed(book.cluster, params):
+    if is_endpoint_deployed(book.cluster, params):
         with contextlib.suppress(SwarmbookError):  # the endpoint was removed, or cannot be queried now
             lines += endpoint_lines(*endpoint_addresses(book))
     lines.append(f"  a node    swarmbook ssh {node.name}")

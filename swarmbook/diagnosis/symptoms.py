@@ -8,10 +8,9 @@ from dataclasses import dataclass
 
 from swarmbook.model.phases import PHASES
 
-#: The maximum number of lines to show.
 MAX_LINES = 12
 _MAX_PER_SOURCE = 4  # per source and node, so that a noisy source does not hide the others
-_MAX_LINE_LENGTH = 400  # the maximum length of a line
+_MAX_LINE_LENGTH = 400
 
 
 @dataclass(frozen=True)
@@ -20,8 +19,6 @@ class Section:
 
     Args:
         name: The display name, such as ``engine: journal``. The word before the colon is the source.
-        command: The command that produced it.
-        text: The command's output.
     """
 
     name: str
@@ -59,7 +56,7 @@ _WARNING = re.compile(r"level=warn|\[WARN(ING)?\]|\bWARN\b|[Tt]imed? ?out|refuse
 _TRANSIENT = re.compile(
     r"\[Warning\]|agent\.(http|client|anti_entropy|cache|auto_config)|announce: |pulling image failed|Failed with result|Failed to start|Main process exited|level=warn|\[WARN\]"
 )
-_FULL = re.compile(r"\b(9[5-9]|100)%")
+_NEARLY_FULL = re.compile(r"\b(9[5-9]|100)%")
 #: Lines that also appear on a healthy node.
 _NOISE = re.compile(
     r"level=info|level=debug|\[Note\]|\[INFO\]|\[DEBUG\]|\bDEBUG\b|SSL.*self-signed"
@@ -71,15 +68,15 @@ _PREFIX = re.compile(
     r"^(?:[\w.-]+ [\w./@-]+\[\d+\]: )?(?:time=\"[^\"]*\" )?(?:\d{4}-\d\d-\d\d[T ]+\d?\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)?\s+)?(?:\d+ (?=\[))?"
 )
 #: The IDs at the end of the engine's swarm messages.
-_IDS = re.compile(r"(?: (?:module|[\w-]+[.]?id|method|service|task|node|spanID|traceID)=\S+)+$")
-_VARIES = re.compile(r"[0-9a-f]{8,}|\d+|\s+")
+_TRAILING_IDS = re.compile(r"(?: (?:module|[\w-]+[.]?id|method|service|task|node|spanID|traceID)=\S+)+$")
+_VARIABLE_PARTS = re.compile(r"[0-9a-f]{8,}|\d+|\s+")
 
 
 def _severity(source: str, text: str) -> int:
     if source == "node":
         return 2
     if source in ("disk", "system"):
-        return 2 if _FULL.search(text) else 0
+        return 2 if _NEARLY_FULL.search(text) else 0
     if _NOISE.search(text):
         return 0
     if _TRANSIENT.search(text):
@@ -87,7 +84,7 @@ def _severity(source: str, text: str) -> int:
     return 2 if _SEVERE.search(text) else 1 if _WARNING.search(text) else 0
 
 
-def pick(
+def pick_relevant_lines(
     collected: Mapping[str, Iterable[Section]], phase: str = "", since: str = "", most: int = MAX_LINES
 ) -> list[Line]:
     """Pick the most relevant lines from a phase's log sources.
@@ -115,10 +112,10 @@ def pick(
                 if time and since and f"{time[1]}T{time[2]}" < since:
                     continue
                 weight = _severity(section.source, raw)
-                text = _IDS.sub("", _PREFIX.sub("", raw[time.end() :] if time else raw).strip())
+                text = _TRAILING_IDS.sub("", _PREFIX.sub("", raw[time.end() :] if time else raw).strip())
                 if not weight or not text:
                     continue
-                key = _VARIES.sub("#", text)
+                key = _VARIABLE_PARTS.sub("#", text)
                 if section.source == "swarm" and reported.setdefault(key, node) != node:
                     continue
                 # The same line can appear in a log and in its saved copy.

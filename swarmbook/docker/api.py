@@ -27,26 +27,13 @@ from swarmbook.net.tls import NamedAdapter, NamedContext
 from swarmbook.ssh.probe import number, understood
 from swarmbook.state.pki import Leaf
 
-__all__ = [
-    "Engine",
-    "Info",
-    "JoinTokens",
-    "Service",
-    "SwarmNode",
-    "Task",
-    "connect",
-    "local_engine",
-]
+__all__ = ["Engine", "Info", "JoinTokens", "Service", "SwarmNode", "Task", "connect", "local_engine"]
 
 _TIMEOUT_S = 60
 _LOCAL_TIMEOUT_S = 600
 #: The newest API version that swarmbook was tested with (Docker 28). An older engine is addressed in its own version.
 _NEWEST_API = (1, 51)
-_CHUNK = 1 << 20
-#: The maximum length of an engine's error message.
 _MAX_MESSAGE_LENGTH = 4000
-#: The timeout in seconds for loading an image after all of it was sent, even if the engine keeps reporting progress.
-_UNPACK_S = 600
 
 
 class Engine:
@@ -57,7 +44,6 @@ class Engine:
     derived from the message if possible; otherwise it is ``not-found`` or ``engine-says-no``.
 
     Args:
-        client: The Docker SDK's client.
         name: The node's name, or ``this computer``.
     """
 
@@ -101,7 +87,11 @@ class Engine:
 
     @property
     def _advice(self) -> str:
-        return "docker info" if self.name == _HERE else f"swarmbook ssh {self.name} journalctl -u docker -n 50"
+        return (
+            "docker info"
+            if self.name == _LOCAL_ENGINE_NAME
+            else f"swarmbook ssh {self.name} journalctl -u docker -n 50"
+        )
 
     # -- the engine --------------------------------------------------------------------------------------------
 
@@ -252,7 +242,7 @@ class Engine:
             return bool(api._get(api._url("/swarm"), timeout=within_s).ok)
 
 
-_HERE = "this computer"
+_LOCAL_ENGINE_NAME = "this computer"
 
 
 def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeout_s: float = _TIMEOUT_S) -> Engine:
@@ -261,9 +251,7 @@ def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeou
     Args:
         name: The node's name, which the engine's certificate must contain.
         endpoint: The address at which this computer reaches the API.
-        ca_file: The engine CA's certificate file.
         operator: The client certificate.
-        timeout_s: The timeout for each request.
 
     Raises:
         EngineUnavailable: The engine does not respond, or its certificate is not valid for this node and CA.
@@ -280,7 +268,7 @@ def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeou
         client.api.trust_env = False  # REQUESTS_CA_BUNDLE in the environment would replace our CA
         limit_responses(client.api)
         _record_calls(client, name)
-        _negotiate(client)
+        _negotiate_api_version(client)
     except docker.errors.InvalidConfigFile as error:
         raise client_config_error(f"the Docker API on {name}", error) from None
     except Exception as error:
@@ -305,23 +293,23 @@ def local_engine() -> Engine | None:
 
     try:
         client = docker.from_env(timeout=_LOCAL_TIMEOUT_S, environment=own_environment())
-        _record_calls(client, _HERE)
+        _record_calls(client, _LOCAL_ENGINE_NAME)
         _ping(client)
     except docker.errors.InvalidConfigFile as error:
-        raise client_config_error(f"the Docker Engine on {_HERE}", error) from None
+        raise client_config_error(f"the Docker Engine on {_LOCAL_ENGINE_NAME}", error) from None
     except Exception as error:
         if not is_external(error):
             raise
         return None
     drop_missing_helpers(client)
-    return Engine(client, _HERE)
+    return Engine(client, _LOCAL_ENGINE_NAME)
 
 
 def _record_calls(client: Any, name: str) -> None:
     client.api.hooks["response"].append(lambda response, **_: note(Kind.DOCKER, name, response.elapsed.total_seconds()))
 
 
-def _negotiate(client: Any) -> None:
+def _negotiate_api_version(client: Any) -> None:
     """Set the client's API version from an unversioned ping, as the docker command does.
 
     The SDK's own negotiation runs in its constructor, before our TLS adapter is mounted.

@@ -19,9 +19,8 @@ from swarmbook.ssh.probe import address, container_id, number, understood
 _LOOPBACK = "127.0.0.1"
 #: How long to wait, in seconds, for the exit code of a command whose output has ended.
 _EXIT_CODE_TIMEOUT_S = 30.0
-#: The number of log lines that error messages include.
-_LAST_LINES = 8
-_ENGINE_NEXT = "check the Docker Engine: docker info"
+_LOG_TAIL_LINES = 8
+_ENGINE_ADVICE = "check the Docker Engine: docker info"
 
 
 @dataclass(frozen=True)
@@ -71,7 +70,6 @@ class ContainerSpec:
         network: The network to attach; empty for the default bridge.
         address: The container's address on that network.
         publish: The port on 127.0.0.1 for each TCP port. None selects a free port, which changes at each start.
-        tmpfs: The directories to mount as tmpfs.
         runs_systemd: Use a private cgroup namespace and unmask /proc and /sys, to run systemd and an inner engine.
     """
 
@@ -129,8 +127,8 @@ class Containers:
         """List the containers, in any state, that have all these labels (``name`` or ``name=value``)."""
         with self._engine.request("docker ps"):
             data = self._engine.client.containers.list(all=True, filters={"label": list(labels)}, ignore_removed=True)
-        with understood(self._engine.name, _ENGINE_NEXT):
-            return [_container(entry.attrs) for entry in data]
+        with understood(self._engine.name, _ENGINE_ADVICE):
+            return [_parse_container(entry.attrs) for entry in data]
 
     def any_running(self) -> bool:
         """Tell whether any container is running on the engine, including those that swarmbook did not create."""
@@ -141,8 +139,8 @@ class Containers:
         """Return a container by name or ID. A missing container raises ``not-found``."""
         with self._engine.request(f"docker inspect {name}"):
             data = self._api.inspect_container(name)
-        with understood(self._engine.name, _ENGINE_NEXT):
-            return _container(data)
+        with understood(self._engine.name, _ENGINE_ADVICE):
+            return _parse_container(data)
 
     def create(self, spec: ContainerSpec) -> str:
         """Create a container; return its id."""
@@ -166,7 +164,7 @@ class Containers:
             binds={volume: {"bind": folder, "mode": "rw"} for volume, folder in spec.volumes.items()},
             port_bindings={inner: (_LOOPBACK, outer) for inner, outer in spec.publish.items()} or None,
             tmpfs=dict.fromkeys(spec.tmpfs, "") or None,
-            **_privileges(spec.privileges),
+            **_privilege_options(spec.privileges),
         )
         if spec.auto_remove:
             config["AutoRemove"] = True
@@ -215,7 +213,7 @@ class Containers:
     def logs(self, name: str) -> str:
         """Return the last lines of a container's log."""
         with self._engine.request(f"docker logs {name}"):
-            return bytes(self._api.logs(name, tail=_LAST_LINES)).decode(errors="replace")
+            return bytes(self._api.logs(name, tail=_LOG_TAIL_LINES)).decode(errors="replace")
 
     def wait(self, name: str, timeout_s: float) -> int:
         """Wait until a container exits, and return its exit code."""
@@ -234,7 +232,7 @@ class Containers:
         filters = {"label": label} if label else None
         with self._engine.request("docker network ls"):
             data = self._api.networks(names=[f"^{name}$"] if name else None, filters=filters)
-        return [_network(entry) for entry in data]
+        return [_parse_network(entry) for entry in data]
 
     def create_network(self, name: str, labels: Mapping[str, str], subnet: str = "") -> Network:
         """Create a bridge network. If ``subnet`` is empty, the engine chooses one.
@@ -247,7 +245,7 @@ class Containers:
         pool = docker.types.IPAMConfig(pool_configs=[docker.types.IPAMPool(subnet=subnet)]) if subnet else None
         with self._engine.request(f"docker network create {name}"):
             created = self._api.create_network(name, driver="bridge", labels=dict(labels), ipam=pool)
-            return _network(self._api.inspect_network(created["Id"]))
+            return _parse_network(self._api.inspect_network(created["Id"]))
 
     def connect(self, container: str, network: str, address: str) -> None:
         """Give a container an interface with a static address in another network."""
@@ -299,11 +297,11 @@ def run_in(api: Any, name: str, command: Sequence[str]) -> tuple[int, bytes]:
         return code is not None, -1 if code is None else int(code)
 
     return wait_for(f"{command[0]} has exited in {name}", has_exited, timeout_s=_EXIT_CODE_TIMEOUT_S), b"".join(
-        _frames(framed)
+        _frame_payloads(framed)
     )
 
 
-def _frames(framed: bytes) -> Iterator[bytes]:
+def _frame_payloads(framed: bytes) -> Iterator[bytes]:
     """Yield each frame's payload. A frame's header has the stream number, three zero bytes and the length.
 
     See "Stream format" in
@@ -316,7 +314,7 @@ def _frames(framed: bytes) -> Iterator[bytes]:
         offset += 8 + length
 
 
-def _container(entry: Mapping[str, Any]) -> Container:
+def _parse_container(entry: Mapping[str, Any]) -> Container:
     settings = entry["NetworkSettings"]
     return Container(
         id=container_id(str(entry["Id"]))[:12],
@@ -334,12 +332,12 @@ def _container(entry: Mapping[str, Any]) -> Container:
     )
 
 
-def _network(entry: Mapping[str, Any]) -> Network:
+def _parse_network(entry: Mapping[str, Any]) -> Network:
     pools = (entry.get("IPAM") or {}).get("Config") or [{}]
     return Network(str(entry["Id"]), str(entry["Name"]), str(pools[0].get("Subnet") or ""))
 
 
-def _privileges(privileges: Privileges) -> dict[str, Any]:
+def _privilege_options(privileges: Privileges) -> dict[str, Any]:
     if privileges.all:
         return {"privileged": True}
     return {

@@ -19,8 +19,8 @@ from swarmbook.docker.containers import Containers
 from swarmbook.docker.local import own_environment
 from swarmbook.model.checks import Check
 
-_PID = Path("/run/swarmbook-dockerd.pid")
-_LOG = Path("/var/log/swarmbook-dockerd.log")
+_PID_FILE = Path("/run/swarmbook-dockerd.pid")
+_LOG_FILE = Path("/var/log/swarmbook-dockerd.log")
 
 
 def running_engine() -> Engine | None:
@@ -142,18 +142,18 @@ def _start(timeout_s: float) -> Engine:
             )
     else:
         # Without systemd, start dockerd in its own session so that Ctrl-C in the terminal does not reach it.
-        with _LOG.open("ab") as log:
+        with _LOG_FILE.open("ab") as log:
             process = subprocess.Popen(
                 ["dockerd"], stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
             )
-        _PID.write_text(f"{process.pid}\n")
+        _PID_FILE.write_text(f"{process.pid}\n")
 
         def responds() -> tuple[bool, Engine | None]:
             if process.poll() is not None:
-                tail = "\n".join(_LOG.read_text(errors="replace").strip().splitlines()[-5:])
+                tail = "\n".join(_LOG_FILE.read_text(errors="replace").strip().splitlines()[-5:])
                 raise EngineUnavailable(
                     "the Docker Engine does not start",
-                    where=str(_LOG),
+                    where=str(_LOG_FILE),
                     seen=tail,
                     next="dockerd --debug",
                     code=Code.ENGINE_NOT_THERE,
@@ -161,7 +161,7 @@ def _start(timeout_s: float) -> Engine:
             engine = local_engine()
             return engine is not None, engine
 
-        return _wait_for_engine(responds, timeout_s, f"tail {_LOG}")
+        return _wait_for_engine(responds, timeout_s, f"tail {_LOG_FILE}")
     return _wait_for_engine(
         lambda: ((engine := local_engine()) is not None, engine), timeout_s, "journalctl -u docker -n 50"
     )
@@ -176,9 +176,9 @@ def _wait_for_engine(probe: Callable[[], tuple[bool, Engine | None]], timeout_s:
 def stop_own_engine(timeout_s: float = 30) -> bool:
     """Stop the engine that :func:`ensure_engine` started, if it has no running container. Return whether it did."""
     engine = local_engine()
-    if not _PID.exists() or engine is None or Containers(engine).any_running():
+    if not _PID_FILE.exists() or engine is None or Containers(engine).any_running():
         return False
-    pid = int(_PID.read_text())
+    pid = int(_PID_FILE.read_text())
     if Path(f"/proc/{pid}/comm").exists() and Path(f"/proc/{pid}/comm").read_text().strip() == "dockerd":
         os.kill(pid, 15)
         wait_for(
@@ -186,9 +186,9 @@ def stop_own_engine(timeout_s: float = 30) -> bool:
             lambda: (_has_exited(pid), pid),
             timeout_s=timeout_s,
             where=f"process {pid}",
-            next=f"tail {_LOG}",
+            next=f"tail {_LOG_FILE}",
         )
-    _PID.unlink()
+    _PID_FILE.unlink()
     return True
 
 

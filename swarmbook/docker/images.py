@@ -20,11 +20,11 @@ from swarmbook.docker.api import Engine
 from swarmbook.docker.containers import Containers
 from swarmbook.docker.types import labels
 
-_TAIL = 8
+_LOG_TAIL_LINES = 8
 #: The maximum size in bytes of a file's archive in :func:`read_files`.
 _MAX_FILE_BYTES = 16 << 20
 #: The label of a container that exists only to read an image's files.
-_READER = "swarmbook.image-reader"
+_READER_LABEL = "swarmbook.image-reader"
 
 
 @dataclass(frozen=True)
@@ -116,7 +116,7 @@ def remove_reader_containers(engine: Engine) -> list[str]:
     These containers keep the image's layers on disk.
     """
     containers = Containers(engine)
-    leftovers = [container.id for container in containers.all(_READER)]
+    leftovers = [container.id for container in containers.all(_READER_LABEL)]
     for reader in leftovers:
         containers.remove(reader, volumes=True)
     return leftovers
@@ -126,7 +126,7 @@ def remove_reader_containers(engine: Engine) -> list[str]:
 def _reader_container(engine: Engine, image: str) -> Iterator[str]:
     """Create a temporary container for reading an image's files, and yield its ID. It is never started."""
     with engine.request(f"docker create {image}"):
-        container = str(engine.client.api.create_container(image, ["true"], labels=[_READER])["Id"])
+        container = str(engine.client.api.create_container(image, ["true"], labels=[_READER_LABEL])["Id"])
     try:
         yield container
     finally:
@@ -221,7 +221,6 @@ def build_image(
     Args:
         context: The build context, as a tar archive.
         dockerfile: The Dockerfile's name in the context.
-        arguments: The build arguments.
         say: Called with the first line of each progress event.
         fresh: Disable the build cache.
         architecture: The CPU architecture, if it differs from the engine's.
@@ -252,7 +251,7 @@ def build_image(
                 raise WorldError(
                     f"the image {tag} could not be built",
                     where=dockerfile,
-                    seen="\n".join([*lines[-_TAIL:], message]),
+                    seen="\n".join([*lines[-_LOG_TAIL_LINES:], message]),
                     next="fix the error shown above and run again; the build resumes at the failed step",
                     code=recognise(message) or Code.BUILD_FAILED,
                 )

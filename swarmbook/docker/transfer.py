@@ -15,13 +15,12 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.translate import describe_error
 from swarmbook.docker.api import Engine
 
-_CHUNK = 1 << 20
-#: The maximum length of an engine's error message.
+_CHUNK_BYTES = 1 << 20
 _MAX_MESSAGE_LENGTH = 4000
 #: The timeout in seconds for loading an image after all of it was sent, even if the engine keeps reporting progress.
-_UNPACK_S = 600
+_LOAD_TIMEOUT_S = 600
 #: A 32 KiB window with a gzip header, which every engine decompresses automatically.
-_GZIP = 16 + zlib.MAX_WBITS
+_GZIP_WBITS = 16 + zlib.MAX_WBITS
 
 
 @contextlib.contextmanager
@@ -32,7 +31,7 @@ def archive_of(source: Engine, names: Sequence[str]) -> Iterator[Iterator[bytes]
         response = api._get(api._url("/images/get"), params={"names": list(names)}, stream=True)
         with contextlib.closing(response):
             api._raise_for_status(response)
-            yield response.iter_content(_CHUNK)
+            yield response.iter_content(_CHUNK_BYTES)
 
 
 def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engine], *, packed: bool = False) -> None:
@@ -63,9 +62,9 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
             for event in targets[name].client.api.load_image(sending()):
                 if "error" in event:
                     failures[name] = str(event["error"])[:_MAX_MESSAGE_LENGTH]
-                if sent and time.monotonic() - sent[0] > _UNPACK_S:
+                if sent and time.monotonic() - sent[0] > _LOAD_TIMEOUT_S:
                     raise TimeoutError(
-                        f"the engine received the image, but did not finish loading it within {_UNPACK_S} s"
+                        f"the engine received the image, but did not finish loading it within {_LOAD_TIMEOUT_S} s"
                     )
         except Exception as error:  # catch everything, or the sender would block on a full queue
             failures[name] = describe_error(error)
@@ -97,7 +96,7 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
 
 
 def _compress(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    compressor = zlib.compressobj(1, wbits=_GZIP)
+    compressor = zlib.compressobj(1, wbits=_GZIP_WBITS)
     for chunk in chunks:
         if compressed := compressor.compress(chunk):
             yield compressed

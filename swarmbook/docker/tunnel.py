@@ -23,7 +23,7 @@ from swarmbook.net.server import QuietServer, serving
 from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
 
-_CHUNK = 65536
+_CHUNK_BYTES = 65536
 #: The maximum number of bytes that the login may print before the engine's response.
 _MAX_BANNER_BYTES = 1 << 20
 _OPEN_TIMEOUT_S = 15
@@ -49,7 +49,7 @@ def serve(path: Path, host: Host) -> Iterator[None]:
         WorldError: Another user owns the socket's folder, or another process is serving the socket.
     """
     host.connection()
-    _prepare(path)
+    _prepare_socket_path(path)
     connect = host.connection  # called for each request, so that it uses the new transport after a reconnect
     frame = Frame()
     command = frame.command(host.node.user, "docker", "system", "dial-stdio")
@@ -64,7 +64,7 @@ def serve(path: Path, host: Host) -> Iterator[None]:
                 )
                 responses.start()
                 with contextlib.suppress(OSError):
-                    while data := self.request.recv(_CHUNK):
+                    while data := self.request.recv(_CHUNK_BYTES):
                         channel.sendall(data)
                     channel.shutdown_write()  # forward the end of input, as for `docker exec -i < file`
                 responses.join()
@@ -88,16 +88,18 @@ def _forward_output(channel: Any, client: socket.socket, start_marker: bytes) ->
     """Forward the engine's output to the client, and discard anything that the login printed first."""
     with contextlib.suppress(OSError):
         received = b""
-        while start_marker not in received and len(received) < _MAX_BANNER_BYTES and (data := channel.recv(_CHUNK)):
+        while (
+            start_marker not in received and len(received) < _MAX_BANNER_BYTES and (data := channel.recv(_CHUNK_BYTES))
+        ):
             received += data
         _, found, first = received.partition(start_marker)
         client.sendall(first)
-        while found and (data := channel.recv(_CHUNK)):
+        while found and (data := channel.recv(_CHUNK_BYTES)):
             client.sendall(data)
         client.shutdown(socket.SHUT_WR)
 
 
-def _prepare(path: Path) -> None:
+def _prepare_socket_path(path: Path) -> None:
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     if not is_private(path.parent):
         status = path.parent.stat()

@@ -46,7 +46,6 @@ class Info:
         cgroup_version: ``1`` or ``2``; empty if the engine is too old to report it.
         storage_driver: ``overlay2``, ``btrfs`` and so on.
         node_id: The engine's ID in the swarm; empty outside a swarm.
-        manager: Whether the engine is a swarm manager.
         id: The engine's own ID, which lasts as long as its data.
         labels: The engine's labels, as ``KEY=VALUE``.
         architecture: The host's architecture, by Docker's name.

@@ -12,7 +12,7 @@ from swarmbook.base.secrets import Secret
 from swarmbook.docker.api import Engine
 from swarmbook.ssh.probe import understood
 
-_KEY = re.compile(r"SWMKEY-1-[A-Za-z0-9+/=]{20,100}")
+_UNLOCK_KEY_PATTERN = re.compile(r"SWMKEY-1-[A-Za-z0-9+/=]{20,100}")
 
 
 def unlock_key(engine: Engine) -> Secret:
@@ -21,19 +21,19 @@ def unlock_key(engine: Engine) -> Secret:
         data = engine.client.api.get_unlock_key()
     with understood(engine.name):
         key = str(data["UnlockKey"])
-        if not _KEY.fullmatch(key):
+        if not _UNLOCK_KEY_PATTERN.fullmatch(key):
             raise ValueError("invalid unlock key")
         return Secret("unlock key", key)
 
 
 def set_autolock(engine: Engine, on: bool) -> None:
     """Enable or disable autolock, which makes managers require the unlock key whenever their engine starts."""
-    _update(engine, "docker swarm update --autolock", autolock=on)
+    _update_swarm(engine, "docker swarm update --autolock", autolock=on)
 
 
 def replace_unlock_key(engine: Engine) -> None:
     """Rotate the swarm's unlock key. The other managers adopt the new key within minutes."""
-    _update(engine, "docker swarm unlock-key --rotate", rotate_manager_unlock_key=True)
+    _update_swarm(engine, "docker swarm unlock-key --rotate", rotate_manager_unlock_key=True)
 
 
 def unlock(engine: Engine, key: Secret) -> None:
@@ -42,7 +42,7 @@ def unlock(engine: Engine, key: Secret) -> None:
         engine.client.api.unlock_swarm(key.reveal())
 
 
-def _update(engine: Engine, what: str, autolock: bool | None = None, **rotate: bool) -> None:
+def _update_swarm(engine: Engine, what: str, autolock: bool | None = None, **rotate: bool) -> None:
     """Change one swarm setting. The SDK's own ``update`` would reset all the others."""
     with engine.request(what):
         data: dict[str, Any] = engine.client.api.inspect_swarm()

@@ -1,4 +1,4 @@
-"""The lab as an experiment uses it: SQL sessions on chosen members, and faults that end with their ``with`` block."""
+"""Tools for experiments: SQL sessions on chosen members, and faults that end with their ``with`` block."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ from swarmbook.ssh.commands import Script
 
 T = TypeVar("T")
 DATABASE = "swarmbook_experiment"
-_REPAIR = "swarmbook run PARAMS"
+_REPAIR_COMMAND = "swarmbook run PARAMS"
 #: Error numbers of the client library, such as a lost connection.
 _CLIENT_ERRORS = range(2000, 3000)
-_VXLAN = """iptables -w -t raw @{verb} PREROUTING -p udp --dport 4789 -j DROP
+_DROP_VXLAN_RULES = """iptables -w -t raw @{verb} PREROUTING -p udp --dport 4789 -j DROP
 iptables -w -t mangle @{verb} POSTROUTING -p udp --dport 4789 -j DROP"""
 
 
@@ -59,13 +59,13 @@ class Session:
             )
         return result
 
-    def counter(self, name: str) -> int:
+    def status_counter(self, name: str) -> int:
         """Return a numeric status variable."""
         return int(self.run(f"SHOW GLOBAL STATUS LIKE '{name}'", quiet=True))
 
 
-class Bench:
-    """A healthy lab. Faults go to ``other``, a member that is not the writer, so that no failover interferes.
+class ExperimentLab:
+    """A healthy lab. Faults go to ``target``, a member that is not the writer, so that no failover interferes.
 
     Raises:
         OutOfOrder: A member is not serving.
@@ -80,15 +80,15 @@ class Bench:
                 where=f"cluster {book.params.cluster}",
                 wanted="all members Synced",
                 seen=states_text,
-                next=_REPAIR,
+                next=_REPAIR_COMMAND,
             )
         writer = book.sql("SELECT @@wsrep_node_name").iloc[0, 0]
         self.writer = next(node for node in self.nodes if member_name(book.params, node) == writer)
-        self.other = [node for node in self.nodes if node != self.writer][-1]
+        self.target = [node for node in self.nodes if node != self.writer][-1]
 
     def wait(self, what: str, probe: Callable[[], tuple[bool, T]]) -> T:
         """Poll for at most ``wait_timeout``."""
-        return wait_for(what, probe, timeout_s=self.book.params.wait_timeout, next=_REPAIR, first_s=0.2)
+        return wait_for(what, probe, timeout_s=self.book.params.wait_timeout, next=_REPAIR_COMMAND, first_s=0.2)
 
     def wait_healthy(self) -> None:
         """Wait until all members are Synced, and their containers are healthy."""
@@ -104,7 +104,7 @@ class Bench:
         healthy = set(states.values()) == {f"Synced Primary {len(self.nodes)}"}
         return healthy, ", ".join(f"{node}: {state}" for node, state in states.items())
 
-    def inside(self, node: str, command: Script, *filters: str) -> str:
+    def run_in_member(self, node: str, command: Script, *filters: str) -> str:
         """Return the output of a command in a member's container; it is empty if the command fails."""
         running = docker_ps_command(service_name(self.book.params, node), *filters)
         script = sh(
@@ -118,7 +118,7 @@ class Bench:
     def status(self, node: str, *filters: str) -> dict[str, str]:
         """Return a member's wsrep status variables; there are none if it does not respond."""
         query = sh("mariadb -NB -e @{query}", query="SET wsrep_sync_wait = 0; SHOW STATUS LIKE 'wsrep%'")
-        return dict(line.partition("\t")[::2] for line in self.inside(node, query, *filters).splitlines())
+        return dict(line.partition("\t")[::2] for line in self.run_in_member(node, query, *filters).splitlines())
 
     @contextlib.contextmanager
     def session(self, node: str) -> Iterator[Session]:
@@ -126,7 +126,7 @@ class Bench:
         host, timeout_s = self.book.fleet[node], self.book.params.wait_timeout
         containers = host.ask(running_containers_probe(service_name(self.book.params, node)), quiet=True)
         if not containers:
-            raise WorldError(f"the member on {node} is not running", where=node, next=_REPAIR)
+            raise WorldError(f"the member on {node} is not running", where=node, next=_REPAIR_COMMAND)
         connection = pymysql.connect(
             user="root", autocommit=True, ssl_disabled=True, defer_connect=True,
             read_timeout=timeout_s, write_timeout=timeout_s,
@@ -143,51 +143,51 @@ class Bench:
 
     @contextlib.contextmanager
     def lagging(self) -> Iterator[None]:
-        """Make ``other`` fall behind: a lock blocks one replicated transaction, and all later ones commit after it."""
-        with self.session(self.other) as locker:
+        """Make ``target`` fall behind: a lock blocks one replicated transaction, and all later ones commit after it."""
+        with self.session(self.target) as locker:
             locker.run(f"LOCK TABLES {DATABASE}.gate READ")
             self.book.sql(f"INSERT INTO {DATABASE}.gate VALUES ()")  # noqa: S608
             yield
 
     @contextlib.contextmanager
     def isolated(self) -> Iterator[None]:
-        """Drop the overlay network's packets to and from ``other``."""
-        host, undo = self.book.fleet[self.other], sh(_VXLAN, verb="-D")
+        """Drop the overlay network's packets to and from ``target``."""
+        host, undo = self.book.fleet[self.target], sh(_DROP_VXLAN_RULES, verb="-D")
         # If this process is killed, the stream closes and the node removes the rules itself.
         with host.stream("sh", "-c", sh("cat >/dev/null\n@!{undo} 2>/dev/null", undo=undo)):
             try:
-                host.run(sh("set -e\n@!{rules}", rules=sh(_VXLAN, verb="-I")))
+                host.run(sh("set -e\n@!{rules}", rules=sh(_DROP_VXLAN_RULES, verb="-I")))
                 yield
             finally:
                 host.run(undo, check=False)
 
     @contextlib.contextmanager
     def stopped(self, *, empty: bool) -> Iterator[None]:
-        """Stop ``other``, and start it again afterwards. With ``empty``, delete its data directory."""
-        book, service = self.book, service_name(self.book.params, self.other)
+        """Stop ``target``, and start it again afterwards. With ``empty``, delete its data directory."""
+        book, service = self.book, service_name(self.book.params, self.target)
 
         def scale(replicas: int) -> None:
             book.run(sh("docker service scale --detach @{to}", to=f"{service}={replicas}"), book.params.nodes[0])
 
         try:
             scale(0)
-            host = book.fleet[self.other]
+            host = book.fleet[self.target]
             self.wait(
                 "the member has stopped",
                 lambda: (not host.ask(running_containers_probe(service), quiet=True), "running"),
             )
             if empty:
-                book.run(sh("rm -rf @{data}", data=f"{data_folder(book.params)}/data"), self.other)
+                book.run(sh("rm -rf @{data}", data=f"{data_folder(book.params)}/data"), self.target)
             yield
         finally:
             scale(1)
 
 
 @contextlib.contextmanager
-def bench(book: Book) -> Iterator[Bench]:
+def experiment_lab(book: Book) -> Iterator[ExperimentLab]:
     """Lock the cluster and create the experiment's tables. Afterwards, wait for all members and drop the tables."""
     with book.cluster.lock("an experiment"):
-        lab = Bench(book)
+        lab = ExperimentLab(book)
         book.sql(f"CREATE OR REPLACE DATABASE {DATABASE}")
         try:
             book.sql(f"CREATE TABLE {DATABASE}.account (id INT PRIMARY KEY, balance INT)")

@@ -29,7 +29,7 @@ __all__ = ["check", "debrief", "hint", "reset", "start", "symptom", "wait_for_se
 _SETTLE_S = 30.0
 
 
-def _current(book: Book) -> Attempt:
+def _current_attempt(book: Book) -> Attempt:
     require_lab(book.params)
     attempt = Attempt.load(book.cluster.folder)
     if attempt is None:
@@ -86,7 +86,7 @@ def start(book: Book, name: str | None = None, seed: int | None = None) -> str:
 
 def symptom(book: Book) -> str:
     """Return the user's report of the current challenge."""
-    attempt = _current(book)
+    attempt = _current_attempt(book)
     text = f"Challenge: {attempt.label}\n\n{_paragraph(book, attempt, attempt.incident.symptom)}"
     if not attempt.solved and attempt.name in solved_challenges(book.cluster.folder):
         text += "\n\nYou have solved this challenge before. Without a name or a seed, unsolved challenges come first."
@@ -95,7 +95,7 @@ def symptom(book: Book) -> str:
 
 def hint(book: Book) -> str:
     """Reveal one more hint, and return all hints so far. Hints after the solution are not counted."""
-    attempt = _current(book)
+    attempt = _current_attempt(book)
     hints = attempt.incident.hints
     if not attempt.solved:
         attempt.hints = min(attempt.hints + 1, len(hints))
@@ -106,7 +106,7 @@ def hint(book: Book) -> str:
 
 def debrief(book: Book) -> str:
     """Return the cause and the best fix. If the challenge is not solved yet, its result records that."""
-    attempt = _current(book)
+    attempt = _current_attempt(book)
     attempt.spoiled = attempt.spoiled or not attempt.solved
     attempt.save(book.cluster.folder)
     commands = [
@@ -118,7 +118,7 @@ def debrief(book: Book) -> str:
 
 def wait_for_service(book: Book) -> None:
     """Wait until the service is back, or for ``wait_timeout``."""
-    lab = Lab(book, _current(book))
+    lab = Lab(book, _current_attempt(book))
     with contextlib.suppress(WaitTimeout):
         lab.wait_until_passed(lab.service_checks)
 
@@ -126,10 +126,10 @@ def wait_for_service(book: Book) -> None:
 @look(sentence="Tested the application's access, and compared the orders with the journal.")
 def check(book: Book) -> CheckTable:
     """Check that the service is back and that no acknowledged commit is lost."""
-    lab = Lab(book, _current(book))
+    lab = Lab(book, _current_attempt(book))
     service = lab.service_checks()
-    found = lab.orders_found(service)
-    attempt = _current(book)  # a hint may have been shown in the meantime
+    found = lab.order_ids_by_member(service)
+    attempt = _current_attempt(book)  # a hint may have been shown in the meantime
     result = result_checks(attempt, service, found, time.time())
     attempt.save(book.cluster.folder)
     advice = "if a member is still rejoining, check again; for a hint: swarmbook challenge PARAMS --hint"

@@ -16,7 +16,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
 from swarmbook.components.galera.stack import certificate_names
 from swarmbook.components.workload.connections import SshConnector, login_of, member_connectors
-from swarmbook.exercises.incidents import MEMBER, Attempt, Steps, node_checks
+from swarmbook.exercises.incidents import MEMBER_CHECK, Attempt, Steps, node_checks
 from swarmbook.model.checks import Check
 from swarmbook.params import Params
 from swarmbook.phases.drill.lab import machines_of
@@ -27,15 +27,15 @@ from swarmbook.state.pki import KeyUsage, Purpose
 from swarmbook.workload.session import Session
 
 #: The number of orders in a batch. Each order is one commit.
-_BATCH = 20
-_WRITABLE = "SELECT @@read_only IN ('0', 'OFF')"
-_CREATE = "CREATE OR REPLACE TABLE challenge_orders (id CHAR(32) PRIMARY KEY, batch INT NOT NULL)"
-_PROBE = """timeout 10 @{mariadb} -Ne "SHOW GLOBAL STATUS LIKE 'wsrep%'" 2>/dev/null || true
+_BATCH_SIZE = 20
+_IS_WRITABLE_QUERY = "SELECT @@read_only IN ('0', 'OFF')"
+_CREATE_ORDERS_TABLE = "CREATE OR REPLACE TABLE challenge_orders (id CHAR(32) PRIMARY KEY, batch INT NOT NULL)"
+_NODE_PROBE = """timeout 10 @{mariadb} -Ne "SHOW GLOBAL STATUS LIKE 'wsrep%'" 2>/dev/null || true
 echo free_mb $(df -m --output=avail @{data} | tail -n 1)
 echo dropped $(for peer; do
   ping -c 2 -i 0.2 -W 1 -M do -s $((@{mtu} - 28)) "${peer#*=}" >/dev/null 2>&1 || echo "${peer%=*}"
 done)"""
-_ORDERS = (
+_LIST_ORDERS = (
     """@{mariadb} @{database} -Ne "SET wsrep_sync_wait = 1, lock_wait_timeout = 5; SELECT id FROM challenge_orders" """
 )
 
@@ -57,7 +57,7 @@ def require_lab(params: Params) -> None:
         )
 
 
-def problems(checks: Sequence[Check]) -> str:
+def describe_failures(checks: Sequence[Check]) -> str:
     """Describe the failed checks; empty if all passed."""
     return "; ".join(f"{check.host}: {check.name}: {check.seen}" for check in checks if not check.ok)
 
@@ -114,7 +114,7 @@ class Lab:
         return output
 
     def wait(self, what: str, probe: Callable[[], tuple[bool, str]], limit_s: float | None = None) -> None:
-        """Wait for at most ``wait_timeout``, or for ``most_s`` if that is shorter."""
+        """Wait for at most ``wait_timeout``, or for ``limit_s`` if that is shorter."""
         limit = self._params.wait_timeout
         wait_for(
             what,
@@ -127,7 +127,7 @@ class Lab:
 
     def wait_until_passed(self, checks: Callable[[], Sequence[Check]], limit_s: float | None = None) -> None:
         """Wait until all checks pass."""
-        self.wait("the lab is healthy", lambda: (not (failed := problems(checks())), failed), limit_s)
+        self.wait("the lab is healthy", lambda: (not (failed := describe_failures(checks())), failed), limit_s)
 
     def perform(self, steps: Steps) -> None:
         """Carry out steps from challenges.yaml."""
@@ -145,12 +145,12 @@ class Lab:
 
     def create_table(self) -> None:
         """Create the empty table of orders."""
-        self.run(self.attempt.nodes[0], f"@{{mariadb}} @{{database}} -e '{_CREATE}'")
+        self.run(self.attempt.nodes[0], f"@{{mariadb}} @{{database}} -e '{_CREATE_ORDERS_TABLE}'")
 
     def place_orders(self) -> None:
         """Commit a batch of orders as the application, and add each acknowledged order to the journal."""
         orders, connectors = self.attempt.orders, member_connectors(self.book)
-        batch = len(orders) // _BATCH + 1
+        batch = len(orders) // _BATCH_SIZE + 1
 
         def placed() -> tuple[bool, str]:
             problem = "no member accepts writes"
@@ -160,12 +160,12 @@ class Lab:
                         contextlib.closing(connectors[node]) as connector,
                         contextlib.closing(connector.open()) as session,
                     ):
-                        while len(orders) < batch * _BATCH and session.query(_WRITABLE)[0][0]:
-                            orders.append(_order(session, batch))
+                        while len(orders) < batch * _BATCH_SIZE and session.query(_IS_WRITABLE_QUERY)[0][0]:
+                            orders.append(_place_order(session, batch))
                             self.attempt.save(self.book.cluster.folder)
                 except SwarmbookError as error:
                     problem = error.seen or error.what
-                if len(orders) == batch * _BATCH:
+                if len(orders) == batch * _BATCH_SIZE:
                     return True, ""
             return False, problem
 
@@ -188,13 +188,13 @@ class Lab:
         """Check each member's state, disk and network."""
         nodes = self._params.members()
         peers = [f"{node}={self.book.node(node).private_address}" for node in nodes]
-        outputs = fan_out(lambda node: self.try_script(node, _PROBE, *peers)[1], {node: node for node in nodes})
+        outputs = fan_out(lambda node: self.try_script(node, _NODE_PROBE, *peers)[1], {node: node for node in nodes})
         return [check for node in nodes for check in node_checks(node, outputs[node], len(nodes), self.attempt.mtu)]
 
     def service_checks(self) -> list[Check]:
         """Check the nodes, and the application's access to each healthy member."""
         checks = self.node_checks()
-        if healthy := [check.host for check in checks if check.name == MEMBER and check.ok]:
+        if healthy := [check.host for check in checks if check.name == MEMBER_CHECK and check.ok]:
             connectors = member_connectors(self.book)
             results = fan_out(_try_application, {node: connectors[node] for node in healthy})
             checks += [
@@ -205,10 +205,12 @@ class Lab:
             checks.append(Check("cluster", "members that accept orders", "at least 1", str(writers), writers > 0))
         return checks
 
-    def orders_found(self, service: Sequence[Check]) -> list[set[str]]:
+    def order_ids_by_member(self, service: Sequence[Check]) -> list[set[str]]:
         """Return the order IDs on each Synced member that can be read."""
-        synced = [check.host for check in service if check.name == MEMBER and check.seen.startswith("Synced, Primary")]
-        answers = fan_out(lambda node: self.try_script(node, _ORDERS), {node: node for node in synced})
+        synced = [
+            check.host for check in service if check.name == MEMBER_CHECK and check.seen.startswith("Synced, Primary")
+        ]
+        answers = fan_out(lambda node: self.try_script(node, _LIST_ORDERS), {node: node for node in synced})
         # Errors 1049 and 1146: the database or the table does not exist.
         return [
             set(output.split()) if ok else set()
@@ -217,7 +219,7 @@ class Lab:
         ]
 
 
-def _order(session: Session, batch: int) -> str:
+def _place_order(session: Session, batch: int) -> str:
     order = uuid.uuid4().hex
     session.query("INSERT INTO challenge_orders (id, batch) VALUES (%s, %s)", order, batch)
     session.commit()
@@ -230,9 +232,9 @@ def _try_application(connector: SshConnector) -> str:
         with contextlib.closing(connector), contextlib.closing(connector.open()) as session:
             session.query("SET SESSION lock_wait_timeout = 5, innodb_lock_wait_timeout = 5")
             session.query("SELECT COUNT(*) FROM challenge_orders")
-            if not session.query(_WRITABLE)[0][0]:
+            if not session.query(_IS_WRITABLE_QUERY)[0][0]:
                 return "reads"
-            _order(session, 0)
+            _place_order(session, 0)
             return "commits"
     except SwarmbookError as error:
         return error.seen or error.what

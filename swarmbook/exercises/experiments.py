@@ -15,14 +15,14 @@ from swarmbook import Book, Check, look, sh
 from swarmbook.base.errors import UsageError
 from swarmbook.book.display import display, show_picture
 from swarmbook.components.galera.probe import member_probe
-from swarmbook.exercises.bench import DATABASE, Bench, Session, bench
+from swarmbook.exercises.bench import DATABASE, ExperimentLab, Session, experiment_lab
 from swarmbook.exercises.preconditions import require_lab
 from swarmbook.model.checks import CheckTable, Table, equal
 from swarmbook.render.curves import Curve, curves
 
 __all__ = ["Outcome", "compare", "conflict", "flow_control", "fresh_read", "quorum", "stale_read", "state_transfer"]
 
-_BALANCE = f"SELECT balance FROM {DATABASE}.account"
+_SELECT_BALANCE = f"SELECT balance FROM {DATABASE}.account"
 _WITHDRAW = f"UPDATE {DATABASE}.account SET balance = balance - {{}} WHERE id = 1".format
 #: Seconds for which a member lags, and for which each stage of a plot lasts.
 _STAGE_S = 2.0
@@ -44,7 +44,7 @@ class Outcome:
     choices: Mapping[str, str]
 
 
-def _choice(prediction: object, choices: Mapping[str, str]) -> str:
+def _parse_prediction(prediction: object, choices: Mapping[str, str]) -> str:
     choice = str(prediction).strip().lower()
     if choice not in choices:
         raise UsageError(
@@ -56,7 +56,7 @@ def _choice(prediction: object, choices: Mapping[str, str]) -> str:
     return choice
 
 
-def _run(book: Book, work: Callable[[Bench], tuple[str, Table]]) -> str:
+def _run(book: Book, work: Callable[[ExperimentLab], tuple[str, Table]]) -> str:
     """Run an experiment as a recorded step that shows its table, and return its observation."""
     require_lab(book)
     observed = ""
@@ -64,7 +64,7 @@ def _run(book: Book, work: Callable[[Bench], tuple[str, Table]]) -> str:
     @look(traces=f"the database {DATABASE}. All members are Synced")
     def experiment(book: Book) -> Table:
         nonlocal observed
-        with bench(book) as lab:
+        with experiment_lab(book) as lab:
             observed, table = work(lab)
         return table
 
@@ -74,12 +74,12 @@ def _run(book: Book, work: Callable[[Bench], tuple[str, Table]]) -> str:
 
 def _experiment(
     choices: Mapping[str, str],
-) -> Callable[[Callable[[Bench], tuple[str, Table]]], Callable[[Book, str], Outcome]]:
+) -> Callable[[Callable[[ExperimentLab], tuple[str, Table]]], Callable[[Book, str], Outcome]]:
     """Turn a measurement into a function of the book and the learner's prediction."""
 
-    def decorate(work: Callable[[Bench], tuple[str, Table]]) -> Callable[[Book, str], Outcome]:
+    def decorate(work: Callable[[ExperimentLab], tuple[str, Table]]) -> Callable[[Book, str], Outcome]:
         def run(book: Book, prediction: str) -> Outcome:
-            _choice(prediction, choices)
+            _parse_prediction(prediction, choices)
             return Outcome(_run(book, work), choices)
 
         run.__doc__ = work.__doc__
@@ -88,13 +88,13 @@ def _experiment(
     return decorate
 
 
-def _verdict(book: Book, check: Check, advice: str) -> None:
+def _record_check(book: Book, check: Check, advice: str) -> None:
     look(hosts=1)(lambda _: CheckTable([check], advice))(book)
 
 
 def compare(book: Book, prediction: str, outcome: Outcome) -> None:
     """Record a prediction beside an experiment's outcome, and explain it. A wrong prediction is not a failure."""
-    choice = _choice(prediction, outcome.choices)
+    choice = _parse_prediction(prediction, outcome.choices)
     explanation = outcome.choices[choice]
     note = "prediction confirmed" if choice == outcome.observed else "prediction not confirmed"
     look(hosts=1)(lambda _: Table(["expected", "actual", "result"], [[choice, outcome.observed, note]]))(book)
@@ -106,8 +106,7 @@ def _plot(series: Mapping[str, Points], title: str) -> None:
     show_picture(curves(drawn, title, elapsed=True), f"plot: {title}")
 
 
-def _statements(*steps: tuple[str, Session, str]) -> Table:
-    """Run statements in order, and list their results."""
+def _run_statements(*steps: tuple[str, Session, str]) -> Table:
     rows = [
         (f"{name} on {session.node}", statement.replace(f"{DATABASE}.", ""), session.attempt(statement))
         for name, session, statement in steps
@@ -120,10 +119,10 @@ def _statements(*steps: tuple[str, Session, str]) -> Table:
     "b": "B's changes are replicated first, so B passes certification. A changed the same row, and gets error 1213.",
     "both": "Both commits would overwrite each other's update. Certification detects the common row and rejects one.",
 })  # fmt: skip
-def conflict(lab: Bench) -> tuple[str, Table]:
+def conflict(lab: ExperimentLab) -> tuple[str, Table]:
     """Update one row on two members at once."""
-    with lab.session(lab.writer) as a, lab.session(lab.other) as b:
-        table = _statements(
+    with lab.session(lab.writer) as a, lab.session(lab.target) as b:
+        table = _run_statements(
             ("A", a, "BEGIN"),
             ("B", b, "BEGIN"),
             ("A", a, _WITHDRAW(10)),
@@ -131,27 +130,27 @@ def conflict(lab: Bench) -> tuple[str, Table]:
             ("B", b, "COMMIT"),
             ("A", a, "COMMIT"),
             ("A", a, "SET SESSION wsrep_sync_wait = 1"),
-            ("A", a, _BALANCE),
+            ("A", a, _SELECT_BALANCE),
         )
     committed = [session[0].lower() for session, *rest in table.rows if rest == ["COMMIT", "OK"]]
     return "both" if len(committed) == 2 else "".join(committed) or "neither", table
 
 
-def _read_after_write(lab: Bench, setting: str) -> tuple[str, Table]:
+def _read_after_write(lab: ExperimentLab, setting: str) -> tuple[str, Table]:
     """Commit on the writer, and read on a member that lags for a short time."""
-    with lab.session(lab.writer) as a, lab.session(lab.other) as b, futures.ThreadPoolExecutor(1) as pool:
+    with lab.session(lab.writer) as a, lab.session(lab.target) as b, futures.ThreadPoolExecutor(1) as pool:
 
         def read() -> tuple[str, float]:
             began = time.monotonic()
-            return b.run(_BALANCE), time.monotonic() - began
+            return b.run(_SELECT_BALANCE), time.monotonic() - began
 
-        rows = _statements(("B", b, setting)).rows if setting else []
+        rows = _run_statements(("B", b, setting)).rows if setting else []
         with lab.lagging():
-            rows += _statements(("A", a, _WITHDRAW(10)), ("A", a, _BALANCE)).rows
+            rows += _run_statements(("A", a, _WITHDRAW(10)), ("A", a, _SELECT_BALANCE)).rows
             reading = pool.submit(read)
             futures.wait([reading], timeout=_STAGE_S)
         balance, seconds = reading.result()
-    rows.append([f"B on {b.node}", _BALANCE.replace(f"{DATABASE}.", ""), f"{balance}, after {seconds:.2f} s"])
+    rows.append([f"B on {b.node}", _SELECT_BALANCE.replace(f"{DATABASE}.", ""), f"{balance}, after {seconds:.2f} s"])
     return "old" if balance == "100" else "new", Table(["session", "statement", "result"], rows)
 
 
@@ -160,7 +159,7 @@ def _read_after_write(lab: Bench, setting: str) -> tuple[str, Table]:
     "new": "The member has received the commit, but has not applied it. By default, a read does not wait for that.",
     "error": "A member that lags slightly is still Synced, and answers from the data that it has.",
 })  # fmt: skip
-def stale_read(lab: Bench) -> tuple[str, Table]:
+def stale_read(lab: ExperimentLab) -> tuple[str, Table]:
     """Read on a lagging member, with the default settings."""
     return _read_after_write(lab, "")
 
@@ -184,7 +183,7 @@ def fresh_read(book: Book, setting: str) -> None:
         "The read did not wait. wsrep_sync_wait is a bit mask: 1 covers SELECT, 2 covers UPDATE and DELETE, "
         "and 4 covers INSERT and REPLACE. Change setting, and run this cell again."
     )
-    _verdict(book, equal("cluster", "balance that B read", "new", observed), advice)
+    _record_check(book, equal("cluster", "balance that B read", "new", observed), advice)
 
 
 @_experiment({
@@ -192,10 +191,10 @@ def fresh_read(book: Book, setting: str) -> None:
     "reads": "The majority keeps committing, so the member's data is out of date. It refuses reads unless wsrep_dirty_reads is ON.",
     "everything": "Writes on both sides would create two histories that cannot be merged. Only the majority continues.",
 })  # fmt: skip
-def quorum(lab: Bench) -> tuple[str, Table]:
+def quorum(lab: ExperimentLab) -> tuple[str, Table]:
     """Cut one member off from the others, and query both sides."""
     began, count = time.monotonic(), len(lab.nodes)
-    sizes: dict[str, Points] = {lab.writer: [], lab.other: []}
+    sizes: dict[str, Points] = {lab.writer: [], lab.target: []}
 
     def reach(majority: str, minority: str) -> tuple[bool, str]:
         states = []
@@ -210,15 +209,15 @@ def quorum(lab: Bench) -> tuple[str, Table]:
     reach(unsplit, unsplit)
     with lab.isolated():
         lab.wait("the cluster has split", lambda: reach(f"primary {count - 1}", "non-primary 1"))
-        with lab.session(lab.writer) as a, lab.session(lab.other) as b:
-            table = _statements(
+        with lab.session(lab.writer) as a, lab.session(lab.target) as b:
+            table = _run_statements(
                 ("majority", a, _WITHDRAW(10)),
-                ("majority", a, _BALANCE),
-                ("minority", b, _BALANCE),
+                ("majority", a, _SELECT_BALANCE),
+                ("minority", b, _SELECT_BALANCE),
                 ("minority", b, _WITHDRAW(20)),
                 ("minority", b, "SHOW STATUS LIKE 'wsrep_cluster_status'"),
                 ("minority", b, "SET SESSION wsrep_dirty_reads = ON"),
-                ("minority", b, _BALANCE),
+                ("minority", b, _SELECT_BALANCE),
             )
     lab.wait("the member has rejoined", lambda: reach(unsplit, unsplit))
     _plot(sizes, "wsrep_cluster_size on each side of the partition")
@@ -226,25 +225,25 @@ def quorum(lab: Bench) -> tuple[str, Table]:
     return "everything" if writes else "reads" if reads else "nothing", table
 
 
-def _rejoin(lab: Bench, *, empty: bool) -> tuple[str, Points]:
+def _rejoin(lab: ExperimentLab, *, empty: bool) -> tuple[str, Points]:
     """Restart a member that has missed 1,000 rows. Return how it got its data, and the MiB received over time."""
     with lab.stopped(empty=empty):
         _add_rows(lab, 1000)
     began, received = time.monotonic(), [(0.0, 0.0)]
 
     def synced() -> tuple[bool, str]:
-        state = lab.status(lab.other).get("wsrep_local_state_comment", "starting")
-        if counts := re.findall(r"eth\d+:\s*(\d+)", lab.inside(lab.other, sh("cat /proc/net/dev"))):
+        state = lab.status(lab.target).get("wsrep_local_state_comment", "starting")
+        if counts := re.findall(r"eth\d+:\s*(\d+)", lab.run_in_member(lab.target, sh("cat /proc/net/dev"))):
             received.append((time.monotonic() - began, sum(map(int, counts)) / 2**20))
         return state == "Synced", state
 
-    lab.wait(f"the member on {lab.other} is Synced", synced)
+    lab.wait(f"the member on {lab.target} is Synced", synced)
     lab.wait_healthy()
-    member = lab.book.fleet[lab.other].ask(member_probe(lab.book.params, lab.other, port=False))
+    member = lab.book.fleet[lab.target].ask(member_probe(lab.book.params, lab.target, port=False))
     return member.transfer[:3].upper() if member.transfer.startswith(("IST", "SST")) else "unknown", received
 
 
-def _add_rows(lab: Bench, count: int) -> None:
+def _add_rows(lab: ExperimentLab, count: int) -> None:
     lab.book.sql(f"INSERT INTO {DATABASE}.log (note) SELECT REPEAT('x', 200) FROM {DATABASE}.seq_1_to_{count}")
 
 
@@ -252,7 +251,7 @@ def _add_rows(lab: Bench, count: int) -> None:
     "ist": "The donor still has the missed transactions in its cache (gcache), so it sends only those.",
     "sst": "An SST is needed only if the joiner has no usable data, or the donor's cache no longer holds the missed transactions.",
 })  # fmt: skip
-def state_transfer(lab: Bench) -> tuple[str, Table]:
+def state_transfer(lab: ExperimentLab) -> tuple[str, Table]:
     """Restart a member once with its data, and once without."""
     _add_rows(lab, 50_000)
     lab.book.sql(f"SELECT COUNT(*) FROM {DATABASE}.log", member="all")
@@ -267,14 +266,14 @@ def state_transfer(lab: Bench) -> tuple[str, Table]:
     "continue": "The slow member would fall behind without limit. Galera pauses the writers instead, which is called flow control.",
     "evict": "Galera evicts only members that stop responding on the network. This member responds, but applies slowly.",
 })  # fmt: skip
-def flow_control(lab: Bench) -> tuple[str, Table]:
+def flow_control(lab: ExperimentLab) -> tuple[str, Table]:
     """Commit at a steady rate while one member stops applying."""
     began, stop = time.monotonic(), threading.Event()
     commits: list[float] = []
     total: Points = []
     queue: Points = []
     rows = []
-    with lab.session(lab.writer) as a, lab.session(lab.other) as b, futures.ThreadPoolExecutor(1) as pool:
+    with lab.session(lab.writer) as a, lab.session(lab.target) as b, futures.ThreadPoolExecutor(1) as pool:
 
         def write() -> None:
             while not stop.wait(0.02):
@@ -284,7 +283,7 @@ def flow_control(lab: Bench) -> tuple[str, Table]:
         def sample() -> int:
             if writing.done():
                 writing.result()
-            queue.append((time.monotonic() - began, b.counter("wsrep_local_recv_queue")))
+            queue.append((time.monotonic() - began, b.status_counter("wsrep_local_recv_queue")))
             total.append((time.monotonic() - began, len(commits)))
             return int(queue[-1][1])
 
@@ -294,27 +293,29 @@ def flow_control(lab: Bench) -> tuple[str, Table]:
                 time.sleep(_SAMPLE_S)
                 sample()
             rate = (len(commits) - before) / (time.monotonic() - start)
-            rows.append((name, f"{rate:.0f}", sample(), b.counter("wsrep_flow_control_sent") - sent))
+            rows.append((name, f"{rate:.0f}", sample(), b.status_counter("wsrep_flow_control_sent") - sent))
 
         def throttled() -> tuple[bool, str]:
             length = sample()
-            return b.counter("wsrep_flow_control_sent") > earlier or length > 500, f"{length} transactions queued"
+            return b.status_counter(
+                "wsrep_flow_control_sent"
+            ) > earlier or length > 500, f"{length} transactions queued"
 
-        sent = b.counter("wsrep_flow_control_sent")
+        sent = b.status_counter("wsrep_flow_control_sent")
         writing = pool.submit(write)
         try:
             stage("all members apply")
-            earlier = b.counter("wsrep_flow_control_sent")
+            earlier = b.status_counter("wsrep_flow_control_sent")
             with lab.lagging():
                 lab.wait("the receive queue is full", throttled)
-                stage(f"{lab.other} does not apply")
-                paused = b.counter("wsrep_flow_control_sent") > earlier
-                evicted = b.counter("wsrep_cluster_size") < len(lab.nodes)
-            stage(f"{lab.other} applies again")
+                stage(f"{lab.target} does not apply")
+                paused = b.status_counter("wsrep_flow_control_sent") > earlier
+                evicted = b.status_counter("wsrep_cluster_size") < len(lab.nodes)
+            stage(f"{lab.target} applies again")
         finally:
             stop.set()
         writing.result()
     _plot({"commits": total}, f"Total commits on {lab.writer}")
-    _plot({"queue": queue}, f"wsrep_local_recv_queue on {lab.other}")
+    _plot({"queue": queue}, f"wsrep_local_recv_queue on {lab.target}")
     table = Table(["stage", "commits per second", "receive queue", "pause requests sent"], rows)
     return "evict" if evicted else "pause" if paused else "continue", table

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from swarmbook.base.errors import UsageError
-from swarmbook.exercises.incidents import CHALLENGE, HINTS, LOST, SERVICE, SPOILED, TIME, choose
+from swarmbook.exercises.incidents import CHALLENGE, COMMITS_LOST, DEBRIEF_READ, HINTS, SERVICE_RESTORED, TIME, choose
 from swarmbook.model import ledger, states
 from swarmbook.model.checks import Table
 from swarmbook.model.record import Record
@@ -17,7 +17,7 @@ from swarmbook.record.mismatch import UNTRUSTED
 from swarmbook.record.reader import read_record
 
 _COLUMNS = ["learner", "exercise", "result", "time", "hints", "commits lost", "record"]
-_SOLVED, _SPOILED = "solved", "solved after the debrief"
+_SOLVED, _SOLVED_AFTER_DEBRIEF = "solved", "solved after the debrief"
 
 
 def grades(folder: Path, allowed_signers: str | None = None) -> tuple[Table, list[str]]:
@@ -53,7 +53,7 @@ def grades(folder: Path, allowed_signers: str | None = None) -> tuple[Table, lis
     rows: dict[tuple[str, str], list[str]] = {}
     for record, learner, trust in sorted(accepted, key=lambda each: each[0].began):
         for exercise, *result in _results(record):
-            if (learner, exercise) not in rows or rows[learner, exercise][0] not in (_SOLVED, _SPOILED):
+            if (learner, exercise) not in rows or rows[learner, exercise][0] not in (_SOLVED, _SOLVED_AFTER_DEBRIEF):
                 rows[learner, exercise] = [*result, trust]
     return Table(_COLUMNS, [[*key, *row] for key, row in sorted(rows.items())]), rejected
 
@@ -62,15 +62,19 @@ def _results(record: Record) -> Iterator[list[str]]:
     """Yield the exercise, result, time, hints and lost commits of each result in a record."""
     for step in record.steps:
         checks = {check.name: check for check in step.checked if check.host == "result"}
-        if checks.keys() >= {CHALLENGE, SERVICE, LOST, TIME, HINTS, SPOILED}:
+        if checks.keys() >= {CHALLENGE, SERVICE_RESTORED, COMMITS_LOST, TIME, HINTS, DEBRIEF_READ}:
             name = checks[CHALLENGE].seen
             seed = re.fullmatch(r"seed (\d+)", name)
-            result = _SPOILED if checks[SPOILED].seen == "yes" else _SOLVED
-            if not checks[LOST].ok:
+            result = _SOLVED_AFTER_DEBRIEF if checks[DEBRIEF_READ].seen == "yes" else _SOLVED
+            if not checks[COMMITS_LOST].ok:
                 result = "service back, commits lost"
-            if not checks[SERVICE].ok:
+            if not checks[SERVICE_RESTORED].ok:
                 result = "not solved"
-            yield [choose(int(seed[1])) if seed else name, result, *(checks[each].seen for each in (TIME, HINTS, LOST))]
+            yield [
+                choose(int(seed[1])) if seed else name,
+                result,
+                *(checks[each].seen for each in (TIME, HINTS, COMMITS_LOST)),
+            ]
     for chapter in record.reached:
         path = Path(record.paths.get(chapter.number, ""))
         if path.parent.name == "exercises" and not path.stem.startswith("challenge"):

@@ -48,8 +48,8 @@ HINTS = {
 }
 _hints_shown: Counter[str] = Counter()
 
-_READY = "/var/lib/docker/volumes/hard-way/_data/ready"
-_NEW_DATA = """set -e
+_READY_FILE = "/var/lib/docker/volumes/hard-way/_data/ready"
+_RESET_DATA_SCRIPT = """set -e
 { docker ps -aq --filter volume=hard-way; docker ps -aq --filter 'name=^db[123]$'; } | sort -u | xargs -r docker rm -f
 docker volume rm -f hard-way
 # Docker creates a directory in place of a mounted file that does not exist.
@@ -67,19 +67,19 @@ def _nodes(book: Book) -> list[str]:
     return list(book.params.nodes[:3])
 
 
-def _ask(book: Book, command: str, nodes: Iterable[str]) -> dict[str, str]:
+def _outputs_by_node(book: Book, command: str, nodes: Iterable[str]) -> dict[str, str]:
     """Return a command's output by node; it is empty where the command fails."""
     rows = book.run(command, nodes, check=False).to_dict("records")
     return {row["host"]: "" if row["exit_code"] else row["stdout"] for row in rows}
 
 
-def _table(task: str, findings: Iterable[Finding]) -> CheckTable:
+def _check_table(task: str, findings: Iterable[Finding]) -> CheckTable:
     found = list(findings)
     advice = next((advice for check, advice in found if not check.ok), "")
     return CheckTable([check for check, _ in found], f'{advice}\nFor a hint: hard_way.hint("{task}")')
 
 
-class _Materials(Step[dict[str, str], Any]):
+class _PrepareExercise(Step[dict[str, str], Any]):
     """Give the images short names, and initialize a data directory as installing the MariaDB package would."""
 
     name = "exercise materials"
@@ -87,9 +87,9 @@ class _Materials(Step[dict[str, str], Any]):
     def observe(self, book: Book) -> dict[str, str]:
         ready = sh(
             "docker image inspect localhost/consul localhost/galera >/dev/null && test -e @{ready} && echo ready",
-            ready=_READY,
+            ready=_READY_FILE,
         )
-        return _ask(book, ready, book.params.nodes[:3])
+        return _outputs_by_node(book, ready, book.params.nodes[:3])
 
     def plan(self, wanted: Any, seen: dict[str, str]) -> list[Change]:
         return [
@@ -100,7 +100,7 @@ class _Materials(Step[dict[str, str], Any]):
         nodes = [change.host for change in changes]
         for name in ("consul", "galera"):
             book.run(sh("docker tag @{image} @{short}", image=image_of(book, name), short=f"localhost/{name}"), nodes)
-        book.run(sh(_NEW_DATA, ready=_READY), nodes)
+        book.run(sh(_RESET_DATA_SCRIPT, ready=_READY_FILE), nodes)
 
     def verify(self, wanted: Any, seen: dict[str, str]) -> list[Check]:
         return [equal(node, "images and data directory", "ready", state or "missing") for node, state in seen.items()]
@@ -112,7 +112,7 @@ def prepare(book: Book) -> None:
     Raises:
         OutOfOrder: swarmbook has already deployed services on the nodes.
     """
-    built = _ask(book, sh("test -e @{folder} && echo built", folder=FOLDER), _nodes(book))
+    built = _outputs_by_node(book, sh("test -e @{folder} && echo built", folder=FOLDER), _nodes(book))
     if any(built.values()):
         raise OutOfOrder(
             "this exercise requires bare nodes, but the lab already runs a cluster; nothing was changed",
@@ -121,13 +121,13 @@ def prepare(book: Book) -> None:
         )
     engine.configure(book)
     deliver(book)
-    _Materials()(book)
+    _PrepareExercise()(book)
 
 
 def discard(book: Book, node: str) -> None:
     """Remove the exercise's database container on a node, and reinitialize its data directory."""
     require_lab(book)
-    book.run(sh(_NEW_DATA, ready=_READY), node)
+    book.run(sh(_RESET_DATA_SCRIPT, ready=_READY_FILE), node)
     display({"text/plain": f"{node} has no database container, and a new data directory."}, raw=True)
 
 
@@ -146,11 +146,11 @@ def hint(task: str) -> None:
 @look(hosts=3)
 def swarm(book: Book) -> CheckTable:
     """Check that the three nodes are managers of one swarm."""
-    answers = _ask(book, "docker info --format '{{json .Swarm}}'", _nodes(book))
-    return _table("swarm", _swarm({node: json.loads(text or "{}") for node, text in answers.items()}))
+    answers = _outputs_by_node(book, "docker info --format '{{json .Swarm}}'", _nodes(book))
+    return _check_table("swarm", _swarm_findings({node: json.loads(text or "{}") for node, text in answers.items()}))
 
 
-def _swarm(swarms: dict[str, Any]) -> Iterator[Finding]:
+def _swarm_findings(swarms: dict[str, Any]) -> Iterator[Finding]:
     first = next(iter(swarms))
     ids = {node: (info.get("Cluster") or {}).get("ID") for node, info in swarms.items()}
     for node, info in swarms.items():
@@ -170,21 +170,23 @@ def _swarm(swarms: dict[str, Any]) -> Iterator[Finding]:
             )
 
 
-def _container(book: Book, name: str, nodes: Iterable[str]) -> dict[str, Check]:
-    states = _ask(book, sh("docker container inspect --format '{{.State.Status}}' @{name}", name=name), nodes)
+def _container_checks(book: Book, name: str, nodes: Iterable[str]) -> dict[str, Check]:
+    states = _outputs_by_node(
+        book, sh("docker container inspect --format '{{.State.Status}}' @{name}", name=name), nodes
+    )
     return {node: equal(node, f"container {name}", "running", state or "missing") for node, state in states.items()}
 
 
 @look(hosts=3)
 def consul(book: Book) -> CheckTable:
     """Check that three Consul servers know each other and have a leader."""
-    return _table("consul", _consul(book, _nodes(book)))
+    return _check_table("consul", _consul_findings(book, _nodes(book)))
 
 
-def _consul(book: Book, nodes: list[str]) -> Iterator[Finding]:
-    members = _ask(book, "docker exec consul consul members", nodes)
-    peers = _ask(book, "docker exec consul consul operator raft list-peers", nodes)
-    for node, running in _container(book, "consul", nodes).items():
+def _consul_findings(book: Book, nodes: list[str]) -> Iterator[Finding]:
+    members = _outputs_by_node(book, "docker exec consul consul members", nodes)
+    peers = _outputs_by_node(book, "docker exec consul consul operator raft list-peers", nodes)
+    for node, running in _container_checks(book, "consul", nodes).items():
         failed = f"On {node}, read docker logs consul. Then remove the container, and start a new one."
         yield running, f"On {node}, start a container named consul." if running.seen == "missing" else failed
         if not running.ok:
@@ -203,12 +205,14 @@ def _consul(book: Book, nodes: list[str]) -> Iterator[Finding]:
 @look(hosts=3)
 def overlay(book: Book) -> CheckTable:
     """Check that the network ``backend`` is an attachable overlay with a container on every node."""
-    return _table("overlay", _overlay(book, _nodes(book)))
+    return _check_table("overlay", _overlay_findings(book, _nodes(book)))
 
 
-def _overlay(book: Book, nodes: list[str]) -> Iterator[Finding]:
+def _overlay_findings(book: Book, nodes: list[str]) -> Iterator[Finding]:
     first = nodes[0]
-    found = _ask(book, "docker network inspect --format '{{.Driver}} {{.Attachable}}' backend", [first])[first]
+    found = _outputs_by_node(book, "docker network inspect --format '{{.Driver}} {{.Attachable}}' backend", [first])[
+        first
+    ]
     driver, _, attachable = found.partition(" ")
     again = "Remove the network with docker network rm backend, and create it again with"
     yield (
@@ -218,7 +222,7 @@ def _overlay(book: Book, nodes: list[str]) -> Iterator[Finding]:
     if not driver:
         return
     yield equal(first, "attachable", "true", attachable), f"Only services can use this network. {again} --attachable."
-    for node, ids in _ask(book, "docker ps -q --filter network=backend", nodes).items():
+    for node, ids in _outputs_by_node(book, "docker ps -q --filter network=backend", nodes).items():
         yield (
             Check(node, "containers on backend", "1 or more", str(len(ids.split())), bool(ids)),
             f"On {node}, start a container that is attached to backend and keeps running.",
@@ -230,18 +234,18 @@ def bootstrap(book: Book) -> CheckTable:
     """Check that ``db1`` is a Synced member of a primary component."""
     node = _nodes(book)[0]
     cause = "Without --wsrep-new-cluster, the first member waits for other members and then exits."
-    return _table("bootstrap", _member(book, node, "db1", _status(book, node, "db1"), cause))
+    return _check_table("bootstrap", _member_findings(book, node, "db1", _wsrep_status(book, node, "db1"), cause))
 
 
 @look(hosts=2)
 def join(book: Book) -> CheckTable:
     """Check that ``db2`` is a Synced member of the same cluster as ``db1``."""
     first, second, _ = _nodes(book)
-    donor, joiner = _status(book, first, "db1"), _status(book, second, "db2")
+    donor, joiner = _wsrep_status(book, first, "db1"), _wsrep_status(book, second, "db2")
     cause = "A joiner exits if it reaches no member in wsrep_cluster_address, or if the state transfer fails."
     findings = [
-        *_member(book, first, "db1", donor, "Complete the previous task first."),
-        *_member(book, second, "db2", joiner, cause),
+        *_member_findings(book, first, "db1", donor, "Complete the previous task first."),
+        *_member_findings(book, second, "db2", joiner, cause),
     ]
     if all(check.ok for check, _ in findings):
         uuid, size = "wsrep_cluster_state_uuid", "wsrep_cluster_size"
@@ -253,16 +257,16 @@ def join(book: Book) -> CheckTable:
             (equal(second, uuid, donor[uuid], joiner[uuid]), split),
             (Check(second, size, "2 or more", joiner[size], joiner[size] not in ("0", "1")), split),
         ]
-    return _table("join", findings)
+    return _check_table("join", findings)
 
 
-def _status(book: Book, node: str, name: str) -> dict[str, str]:
+def _wsrep_status(book: Book, node: str, name: str) -> dict[str, str]:
     command = sh("docker exec -u root @{name} mariadb -NB -e @{query}", name=name, query="SHOW STATUS LIKE 'wsrep%'")
-    return dict(line.partition("\t")[::2] for line in _ask(book, command, [node])[node].splitlines())
+    return dict(line.partition("\t")[::2] for line in _outputs_by_node(book, command, [node])[node].splitlines())
 
 
-def _member(book: Book, node: str, name: str, status: dict[str, str], cause: str) -> Iterator[Finding]:
-    running = _container(book, name, [node])[node]
+def _member_findings(book: Book, node: str, name: str, status: dict[str, str], cause: str) -> Iterator[Finding]:
+    running = _container_checks(book, name, [node])[node]
     logs = f'On {node}, read docker logs {name}. To start again, run hard_way.discard(book, "{node}").'
     yield running, f"On {node}, start a container named {name}." if running.seen == "missing" else f"{cause} {logs}"
     if not running.ok:

@@ -23,9 +23,9 @@ from swarmbook.model.checks import Check
 from swarmbook.params import Params
 
 #: The names of the result's checks, which `swarmbook grades` reads from run records.
-CHALLENGE, SERVICE, TIME, HINTS = "challenge", "service is back", "time taken", "hints used"
-LOST, SPOILED = "acknowledged commits lost", "debrief read first"
-MEMBER = "Galera member"
+CHALLENGE, SERVICE_RESTORED, TIME, HINTS = "challenge", "service is back", "time taken", "hints used"
+COMMITS_LOST, DEBRIEF_READ = "acknowledged commits lost", "debrief read first"
+MEMBER_CHECK = "Galera member"
 _SOLVED_FILE = "challenges-solved"
 _FILE = "challenge.json"
 _MIN_FREE_MB = 256
@@ -45,18 +45,18 @@ class Incident:
 
 
 @cache
-def _data() -> Any:
+def _load_challenges() -> Any:
     return yaml.safe_load(Path(__file__).with_name("challenges.yaml").read_text("utf-8"))
 
 
 def incidents() -> dict[str, Incident]:
     """Return the challenges by name."""
-    return {name: Incident(**entry) for name, entry in _data()["challenges"].items()}
+    return {name: Incident(**entry) for name, entry in _load_challenges()["challenges"].items()}
 
 
 def reset_steps(stage: str) -> Steps:
     """Return the steps that remove all faults from the ``machines``, or from the running ``members``."""
-    return list(_data()["reset"][stage])
+    return list(_load_challenges()["reset"][stage])
 
 
 def choose(seed: int) -> str:
@@ -207,7 +207,7 @@ def node_checks(node: str, output: str, members: int, mtu: int) -> list[Check]:
     """Check a node from its probe's output, which has one ``NAME VALUE`` pair per line."""
     facts = dict(re.findall(r"^(\w+)[ \t]+(.*\S)", output, re.MULTILINE))
     if "free_mb" not in facts:
-        return [Check(node, MEMBER, "running", "the node does not respond, or has no data folder", False)]
+        return [Check(node, MEMBER_CHECK, "running", "the node does not respond, or has no data folder", False)]
     state = "its server is not running, or does not respond"
     if "wsrep_cluster_status" in facts:
         state = ", ".join(facts.get(f"wsrep_{name}", "?") for name in ("local_state_comment", "cluster_status"))
@@ -216,7 +216,7 @@ def node_checks(node: str, output: str, members: int, mtu: int) -> list[Check]:
     enough = free.isdecimal() and int(free) >= _MIN_FREE_MB
     lost = f"lost on the way to {dropped}" if dropped else "delivered"
     return [
-        Check(node, MEMBER, healthy, state, state == healthy),
+        Check(node, MEMBER_CHECK, healthy, state, state == healthy),
         Check(node, "free disk space", f"at least {_MIN_FREE_MB} MiB", f"{free} MiB", enough),
         Check(node, f"packets of {mtu} bytes", "delivered", lost, not dropped),
     ]
@@ -228,7 +228,6 @@ def result_checks(
     """Score an attempt, and mark it as solved if the service is back and no commit is lost.
 
     Args:
-        attempt: The attempt.
         service: The checks of the nodes and of the application's access.
         found: The order IDs on each member that could be read. An order is lost if any of them lacks it.
         now: The time, in seconds since 1970.
@@ -241,9 +240,9 @@ def result_checks(
     minutes, seconds = divmod(max(0, round((attempt.solved or now) - attempt.started)), 60)
     return [
         Check("result", CHALLENGE, "-", attempt.label, True),
-        Check("result", SERVICE, "yes", "yes" if back else "no", back),
-        Check("result", LOST, f"0 of {total}", f"{lost} of {total}" if found else "unknown", intact),
+        Check("result", SERVICE_RESTORED, "yes", "yes" if back else "no", back),
+        Check("result", COMMITS_LOST, f"0 of {total}", f"{lost} of {total}" if found else "unknown", intact),
         Check("result", TIME, "-", f"{minutes} min {seconds} s", True),
         Check("result", HINTS, "-", f"{attempt.hints} of {len(attempt.incident.hints)}", True),
-        Check("result", SPOILED, "-", "yes" if attempt.spoiled else "no", True),
+        Check("result", DEBRIEF_READ, "-", "yes" if attempt.spoiled else "no", True),
     ]

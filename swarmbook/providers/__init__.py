@@ -10,7 +10,7 @@ from swarmbook.params import Params
 from swarmbook.providers.base import Provider
 from swarmbook.providers.softlayer.api import LOOPBACK_HOSTS
 
-__all__ = ["Provider", "costs_money", "provider_for", "rehearsed"]
+__all__ = ["Provider", "costs_money", "provider_for", "uses_simulator"]
 
 
 def costs_money(params: Params) -> bool:

@@ -11,8 +11,8 @@ from swarmbook.base.markup import tag
 from swarmbook.base.text import truncate
 from swarmbook.render.drawing import picture, text_at
 
-_LEFT, _PLOT_WIDTH, _PLOT_HEIGHT, _TOP, _PAGE_WIDTH = 64, 600, 120, 44, 800
-_DAY = 86400
+_LEFT_MARGIN, _PLOT_WIDTH, _PLOT_HEIGHT, _TOP_MARGIN, _PAGE_WIDTH = 64, 600, 120, 44, 800
+_DAY_S = 86400
 #: Curves are distinguished by dash pattern instead of colour.
 _DASHES = (None, "7 3", "2 3", "9 3 2 3", "4 6", "12 4", "1 5")
 
@@ -32,8 +32,6 @@ def curves(
 
     Args:
         drawn: The curves. A value that is not finite leaves a gap.
-        title: The picture's title.
-        unit: The unit of the values.
         now: The current time. If it is given, the axis shows dates, which suits a picture that is stored.
         elapsed: The times are seconds since a start, instead of seconds before now.
     """
@@ -45,20 +43,22 @@ def curves(
     span = last - first
 
     def x(at: float) -> float:
-        return _LEFT + _PLOT_WIDTH * (at - first) / span
+        return _LEFT_MARGIN + _PLOT_WIDTH * (at - first) / span
 
     def y(value: float) -> float:
-        return _TOP + _PLOT_HEIGHT * (1 - max(value, 0.0) / top)
+        return _TOP_MARGIN + _PLOT_HEIGHT * (1 - max(value, 0.0) / top)
 
     parts = [text_at("ink name", 16, 26, title)]
     for share in (0.0, 0.5, 1.0):
         height = y(top * share)
-        parts.append(tag("path", class_="grid", d=f"M{_LEFT} {height:.0f} H{_LEFT + _PLOT_WIDTH}", fill="none"))
-        parts.append(text_at("faint", _LEFT - 8, f"{height + 4:.0f}", f"{top * share:.3g}{unit}", "end"))
+        parts.append(
+            tag("path", class_="grid", d=f"M{_LEFT_MARGIN} {height:.0f} H{_LEFT_MARGIN + _PLOT_WIDTH}", fill="none")
+        )
+        parts.append(text_at("faint", _LEFT_MARGIN - 8, f"{height + 4:.0f}", f"{top * share:.3g}{unit}", "end"))
     for share in (0.0, 0.5, 1.0):
         at = first + span * share
         label = f"{at:.0f} s" if elapsed else _time_label(at, span, now)
-        parts.append(text_at("faint", f"{x(at):.0f}", _TOP + _PLOT_HEIGHT + 20, label, "middle"))
+        parts.append(text_at("faint", f"{x(at):.0f}", _TOP_MARGIN + _PLOT_HEIGHT + 20, label, "middle"))
     label_positions: list[float] = []
     summary = []
     for number, curve in enumerate(drawn):
@@ -82,21 +82,23 @@ def curves(
         parts.append(
             text_at(
                 "ink",
-                _LEFT + _PLOT_WIDTH + 8,
+                _LEFT_MARGIN + _PLOT_WIDTH + 8,
                 f"{height + 4:.0f}",
                 f"{truncate(curve.name, 12)} {values[-1]:.3g}{unit}",
             )
         )
         summary.append(f"{curve.name}: {min(values):.3g} to {max(values):.3g}{unit}, {values[-1]:.3g} at the end")
-    page_height = _TOP + _PLOT_HEIGHT + 36 + max(0, int(max(label_positions, default=0)) - _TOP - _PLOT_HEIGHT)
+    page_height = (
+        _TOP_MARGIN + _PLOT_HEIGHT + 36 + max(0, int(max(label_positions, default=0)) - _TOP_MARGIN - _PLOT_HEIGHT)
+    )
     return picture(_PAGE_WIDTH, page_height, title, "; ".join(summary), parts)
 
 
 def _time_label(at: float, span: float, now: datetime | None) -> str:
     if now is not None:
-        return f"{now + timedelta(seconds=at):{'%Y-%m-%d' if span > 2 * _DAY else '%Y-%m-%d %H:%M'}}"
+        return f"{now + timedelta(seconds=at):{'%Y-%m-%d' if span > 2 * _DAY_S else '%Y-%m-%d %H:%M'}}"
     if abs(at) < 0.5:
         return "now"
-    if span > 2 * _DAY:
-        return f"{at / _DAY:.0f} days"
+    if span > 2 * _DAY_S:
+        return f"{at / _DAY_S:.0f} days"
     return f"{at:.0f} s" if span < 180 else f"{at / 60:.1f} min"

@@ -12,8 +12,7 @@ from swarmbook.base.text import natural_sort_key, truncate
 
 #: The name of the control host's lane.
 HERE = "this computer"
-#: The symbol for each status of a part.
-SIGNS: Mapping[str, str] = {"ok": "✔", "bad": "✘", "wait": "…", "none": "·"}
+STATUS_SYMBOLS: Mapping[str, str] = {"ok": "✔", "bad": "✘", "wait": "…", "none": "·"}
 
 #: Every rule starts with the class ``sb``, because an inline style applies to the whole page. On a phone a picture is
 #: half as wide, so ``key`` text grows and ``aside`` text is hidden.
@@ -81,7 +80,7 @@ class Part:
     status: str
 
     def __str__(self) -> str:
-        return f"{SIGNS[self.status]} {self.state}".rstrip()
+        return f"{STATUS_SYMBOLS[self.status]} {self.state}".rstrip()
 
 
 @dataclass(frozen=True)
@@ -92,7 +91,7 @@ class Card:
     parts: tuple[Part, ...]
 
     @property
-    def bad(self) -> bool:
+    def is_broken(self) -> bool:
         """Whether any component is broken."""
         return any(part.status == "bad" for part in self.parts)
 
@@ -108,8 +107,8 @@ def topology(cards: Sequence[Card], title: str = "Components by node") -> str:
     elements = [text_at("ink name", _GAP, 26, title)]
     for at, card in enumerate(cards):
         x, y = _GAP + (at % _CARDS_PER_ROW) * (_CARD_WIDTH + _GAP), 42 + (at // _CARDS_PER_ROW) * (card_height + _GAP)
-        sign = " ✘" if card.bad else ""
-        edge = "card edge-bad" if card.bad else "card"
+        sign = " ✘" if card.is_broken else ""
+        edge = "card edge-bad" if card.is_broken else "card"
         elements.append(tag("rect", class_=edge, x=x, y=y, width=_CARD_WIDTH, height=card_height, rx=6))
         elements.append(text_at("ink name", x + 12, y + 22, f"{truncate(card.name, 20)}{sign}"))
         for row, part in enumerate(card.parts):
@@ -139,17 +138,17 @@ def _axis(seconds: float, height: int) -> list[Markup]:
 
 
 #: The CSS class for each member state. Any other state is drawn as waiting.
-_STATES = {"Synced": "ok", "Joiner": "work", "Donor": "work", "Joined": "work", "not running": "none"}
+_STATE_CLASSES = {"Synced": "ok", "Joiner": "work", "Donor": "work", "Joined": "work", "not running": "none"}
 #: The legend, for bars that are too narrow for a label.
 _LEGEND = {"ok": "Synced", "work": "state transfer", "wait": "starting or waiting", "none": "not running"}
 
 
-def states(samples: Sequence[tuple[float, str, str]], title: str = "Members' states") -> str:
+def draw_member_states(samples: Sequence[tuple[float, str, str]], title: str = "Members' states") -> str:
     """Draw a lane of states for each member. Each sample is elapsed seconds, member and state, in time order."""
     members = list(dict.fromkeys(member for _, member, _ in samples))
     seconds = max((at for at, _, _ in samples), default=0.0) or 1.0
     height = 66 + 34 * len(members)
-    used_kinds = {_STATES.get(state, "wait") for _, _, state in samples}
+    used_kinds = {_STATE_CLASSES.get(state, "wait") for _, _, state in samples}
     elements = [
         text_at("ink name", 16, 26, title),
         *_legend([kind for kind in _LEGEND if kind in used_kinds]),
@@ -167,7 +166,7 @@ def states(samples: Sequence[tuple[float, str, str]], title: str = "Members' sta
                 tag(
                     "rect",
                     tag("title", state),
-                    class_=_STATES.get(state, "wait"),
+                    class_=_STATE_CLASSES.get(state, "wait"),
                     x=f"{x:.1f}",
                     y=y,
                     width=f"{width:.1f}",
@@ -180,7 +179,6 @@ def states(samples: Sequence[tuple[float, str, str]], title: str = "Members' sta
 
 
 def _legend(kinds: Sequence[str]) -> list[Markup]:
-    """Draw the colour legend to the right of the title."""
     elements: list[Markup] = []
     right = _PAGE_WIDTH - 16.0
     for kind in reversed(kinds):

@@ -9,12 +9,13 @@ from swarmbook.base.markup import Markup, tag
 from swarmbook.base.text import truncate
 from swarmbook.render.drawing import picture, text_at
 
-_WIDTH, _LEFT, _LANE = 800, 72, 708
+_WIDTH, _PLOT_LEFT, _PLOT_WIDTH = 800, 72, 708
+_PLOT_RIGHT = _PLOT_LEFT + _PLOT_WIDTH
 _RATE_TOP, _RATE_HEIGHT = 76, 116
 _LATENCY_TOP, _LATENCY_HEIGHT = 224, 88
 _HEIGHT = _LATENCY_TOP + _LATENCY_HEIGHT + 32
 #: The latency axis is logarithmic, from 1 ms to 10 s.
-_FASTEST_S, _DECADES = 0.001, 4
+_MIN_LATENCY_S, _DECADES = 0.001, 4
 _MAX_GAP_LABELS = 3
 #: The approximate width of a character, in pixels.
 _CHAR_WIDTH = 6.8
@@ -30,7 +31,7 @@ def milliseconds(seconds: float) -> str:
     return f"{seconds:.1f} s" if seconds >= 1 else f"{seconds * 1000:.0f} ms"
 
 
-def load(
+def draw_load(
     columns: Sequence[tuple[float, float, float | None, float | None]],
     wide: float,
     gaps: Sequence[tuple[float, float]],
@@ -44,27 +45,26 @@ def load(
         wide: The width of a column, in seconds.
         gaps: The start and end of each period without a commit.
         writers: The time at which each writer was first observed, and its name.
-        title: The picture's title.
     """
     begin = columns[0][0] if columns else 0.0
     end = max(columns[-1][0] + wide if columns else 1.0, begin + 1.0)
     max_rate = _round_up(max((each for _, each, _, _ in columns), default=0.0))
 
-    def at(moment: float) -> float:
-        return _LEFT + _LANE * (min(max(moment, begin), end) - begin) / (end - begin)
+    def x_of(moment: float) -> float:
+        return _PLOT_LEFT + _PLOT_WIDTH * (min(max(moment, begin), end) - begin) / (end - begin)
 
     elements = [text_at("ink name aside", 16, 26, title), *_axes(begin, end, max_rate)]
     shown = [
         (max(gap_start, begin), min(gap_end, end)) for gap_start, gap_end in gaps if gap_end > begin and gap_start < end
     ]
     for gap_start, gap_end in shown:
-        width = max(at(gap_end) - at(gap_start), 1)
+        width = max(x_of(gap_end) - x_of(gap_start), 1)
         for top, high in ((_RATE_TOP, _RATE_HEIGHT), (_LATENCY_TOP, _LATENCY_HEIGHT)):
             elements.append(
-                tag("rect", class_="void", x=f"{at(gap_start):.1f}", y=top, width=f"{width:.1f}", height=high)
+                tag("rect", class_="void", x=f"{x_of(gap_start):.1f}", y=top, width=f"{width:.1f}", height=high)
             )
     for column, per_second, median, slowest in columns:
-        x, width = at(column), max(at(column + wide) - at(column) - 0.5, 0.5)
+        x, width = x_of(column), max(x_of(column + wide) - x_of(column) - 0.5, 0.5)
         tall = _RATE_HEIGHT * per_second / max_rate
         elements.append(
             tag(
@@ -78,15 +78,15 @@ def load(
                 tag(
                     "path",
                     class_="stroke",
-                    d=f"M{center:.1f} {_height(median):.1f} V{_height(slowest):.1f}",
+                    d=f"M{center:.1f} {_latency_y(median):.1f} V{_latency_y(slowest):.1f}",
                     fill="none",
                 )
             )
-            elements.append(tag("circle", class_="work", cx=f"{center:.1f}", cy=f"{_height(median):.1f}", r=1.8))
-    elements += _writer_marks([(at(moment), name) for moment, name in writers if begin <= moment <= end])
+            elements.append(tag("circle", class_="work", cx=f"{center:.1f}", cy=f"{_latency_y(median):.1f}", r=1.8))
+    elements += _writer_marks([(x_of(moment), name) for moment, name in writers if begin <= moment <= end])
     elements += _gap_labels(
         [
-            ((at(gap_start) + at(gap_end)) / 2, f"no commit for {gap_end - gap_start:.1f} s", gap_end - gap_start)
+            ((x_of(gap_start) + x_of(gap_end)) / 2, f"no commit for {gap_end - gap_start:.1f} s", gap_end - gap_start)
             for gap_start, gap_end in shown
         ]
     )
@@ -95,24 +95,31 @@ def load(
 
 def _axes(begin: float, end: float, max_rate: float) -> list[Markup]:
     elements = [
-        text_at("faint key", _LEFT, 212, "latency"),
-        text_at("faint aside", _LEFT + 52, 212, "dot: median; line: up to the maximum"),
+        text_at("faint key", _PLOT_LEFT, 212, "latency"),
+        text_at("faint aside", _PLOT_LEFT + 52, 212, "dot: median; line: up to the maximum"),
         text_at("faint key", 8, 48, "commits/s"),
     ]
     for part in (0.0, 0.5, 1.0):
         y = _RATE_TOP + _RATE_HEIGHT * (1 - part)
-        elements.append(tag("path", class_="grid", d=f"M{_LEFT} {y:.1f} H{_LEFT + _LANE}", fill="none"))
-        elements.append(text_at("faint key", _LEFT - 6, f"{y + 4:.1f}", f"{max_rate * part:g}", "end"))
+        elements.append(tag("path", class_="grid", d=f"M{_PLOT_LEFT} {y:.1f} H{_PLOT_RIGHT}", fill="none"))
+        elements.append(text_at("faint key", _PLOT_LEFT - 6, f"{y + 4:.1f}", f"{max_rate * part:g}", "end"))
     for decade in range(_DECADES + 1):
-        seconds = _FASTEST_S * 10**decade
-        elements.append(tag("path", class_="grid", d=f"M{_LEFT} {_height(seconds):.1f} H{_LEFT + _LANE}", fill="none"))
+        seconds = _MIN_LATENCY_S * 10**decade
+        elements.append(
+            tag(
+                "path",
+                class_="grid",
+                d=f"M{_PLOT_LEFT} {_latency_y(seconds):.1f} H{_PLOT_RIGHT}",
+                fill="none",
+            )
+        )
         text = f"{seconds:g} s" if seconds >= 1 else f"{seconds * 1000:g} ms"
         text += "+" if decade == _DECADES else ""  # longer latencies are drawn at this level too
         elements.append(
             text_at(
                 f"faint {'aside' if decade % _DECADES else 'key'}",
-                _LEFT - 6,
-                f"{_height(seconds) + 4:.1f}",
+                _PLOT_LEFT - 6,
+                f"{_latency_y(seconds) + 4:.1f}",
                 text,
                 "end",
             )
@@ -120,7 +127,7 @@ def _axes(begin: float, end: float, max_rate: float) -> list[Markup]:
     for tick in range(6):
         anchor = "start" if tick == 0 else "end" if tick == 5 else "middle"
         text = f"{begin + (end - begin) * tick / 5:.0f} s"
-        elements.append(text_at("faint key", f"{_LEFT + _LANE * tick / 5:.1f}", _HEIGHT - 10, text, anchor))
+        elements.append(text_at("faint key", f"{_PLOT_LEFT + _PLOT_WIDTH * tick / 5:.1f}", _HEIGHT - 10, text, anchor))
     return elements
 
 
@@ -137,14 +144,14 @@ def _gap_labels(places: Sequence[tuple[float, str, float]]) -> list[Markup]:
 
 def _writer_marks(places: Sequence[tuple[float, str]]) -> list[Markup]:
     """Draw a line for each writer, and label it if there is room before the next writer."""
-    elements, room = [], float(_LEFT + _LANE)
+    elements, room = [], float(_PLOT_RIGHT)
     for x, name in reversed(places):
         elements.append(
             tag("path", class_="mark", d=f"M{x:.1f} {_RATE_TOP - 5} V{_LATENCY_TOP + _LATENCY_HEIGHT}", fill="none")
         )
         for text in (f"{truncate(name, 24)} is the writer", truncate(name, 18)):
             wide = _CHAR_WIDTH * len(text)
-            begin = min(x, _LEFT + _LANE - wide)  # the last label may start left of its line
+            begin = min(x, _PLOT_RIGHT - wide)  # the last label may start left of its line
             if begin + wide <= room:
                 elements.append(text_at("ink aside", f"{begin:.1f}", _RATE_TOP - 8, text))
                 room = begin - _CHAR_WIDTH
@@ -155,12 +162,11 @@ def _writer_marks(places: Sequence[tuple[float, str]]) -> list[Markup]:
 def _label(kind: str, x: float, y: float, text: str) -> Markup:
     """Centre a label at ``x``, but keep it inside the picture."""
     half = _CHAR_WIDTH * len(text) / 2
-    return text_at(kind, f"{min(max(x, _LEFT + half), _LEFT + _LANE - half):.1f}", y, text, "middle")
+    return text_at(kind, f"{min(max(x, _PLOT_LEFT + half), _PLOT_RIGHT - half):.1f}", y, text, "middle")
 
 
-def _height(seconds: float) -> float:
-    """Return the y coordinate of a latency."""
-    part = math.log10(max(seconds, _FASTEST_S) / _FASTEST_S) / _DECADES
+def _latency_y(seconds: float) -> float:
+    part = math.log10(max(seconds, _MIN_LATENCY_S) / _MIN_LATENCY_S) / _DECADES
     return _LATENCY_TOP + _LATENCY_HEIGHT * (1 - min(part, 1.0))
 
 

@@ -101,7 +101,7 @@ class ActivityLine:
         while not self._stopped.wait(self._every_s):
             # The step itself reports a missing folder or a full disk.
             with contextlib.suppress(OSError):
-                path.write_text(work(), encoding="utf-8")
+                path.write_text(current_activity(), encoding="utf-8")
 
     def _display(self, began: float) -> None:
         while not self._stopped.wait(self._every_s):
@@ -110,10 +110,10 @@ class ActivityLine:
 
 def line(seconds: float) -> str:
     """Describe the elapsed time and the current activity in one line."""
-    return f"{seconds:.0f} s · {work()}"
+    return f"{seconds:.0f} s · {current_activity()}"
 
 
-def work() -> str:
+def current_activity() -> str:
     """Describe the current activity in one line."""
     activities = [mask(f"{where}: {what}" if where else what) for where, what in activity.now()]
     text = "; ".join(" ".join(words.split()) for words in activities) or "working"

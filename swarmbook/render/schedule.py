@@ -30,7 +30,6 @@ class Schedule:
     """A command and its interval.
 
     Args:
-        cluster: The cluster's name.
         params: The absolute path of the parameter file.
         home: The absolute path of the project directory.
         program: The absolute path of the swarmbook command.

@@ -12,7 +12,7 @@ from swarmbook.workload.session import Session
 ACCOUNTS, INITIAL_BALANCE = 32, 1000
 TOTAL = ACCOUNTS * INITIAL_BALANCE
 #: The table comment that marks the workload's tables. Only tables with this comment are dropped.
-MARK = "made by swarmbook use"
+TABLE_COMMENT = "made by swarmbook use"
 _ACCOUNT, _TRANSFER = TABLES = "swarmbook_use_account", "swarmbook_use_transfer"
 
 
@@ -42,12 +42,12 @@ def prepare(session: Session) -> None:
     """Create the tables, replacing those of an earlier run, and insert the accounts."""
     drop(session)
     session.query(
-        f"CREATE TABLE {_ACCOUNT} (id INT PRIMARY KEY, balance BIGINT NOT NULL) ENGINE=InnoDB COMMENT='{MARK}'"
+        f"CREATE TABLE {_ACCOUNT} (id INT PRIMARY KEY, balance BIGINT NOT NULL) ENGINE=InnoDB COMMENT='{TABLE_COMMENT}'"
     )
     # The primary key prevents duplicates when a client resends a transfer after losing its connection.
     session.query(
         f"CREATE TABLE {_TRANSFER} (writer INT, number INT, source INT NOT NULL, target INT NOT NULL, amount BIGINT NOT NULL, "
-        f"PRIMARY KEY (writer, number)) ENGINE=InnoDB COMMENT='{MARK}'"
+        f"PRIMARY KEY (writer, number)) ENGINE=InnoDB COMMENT='{TABLE_COMMENT}'"
     )
     session.write(
         f"INSERT INTO {_ACCOUNT} VALUES (%s, %s)",  # noqa: S608
@@ -62,12 +62,12 @@ def drop(session: Session) -> None:
         "SELECT TABLE_NAME, TABLE_COMMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME IN (%s, %s)",
         *TABLES,
     )
-    foreign = sorted(str(table) for table, comment in rows if comment != MARK)
+    foreign = sorted(str(table) for table, comment in rows if comment != TABLE_COMMENT)
     if foreign:
         raise ForeignData(
             f"the sample application needs table names that are already in use: {', '.join(foreign)}; no table was dropped",
             where="the database named by mariadb_database",
-            wanted=f"no table of that name, or a table with the comment '{MARK}'",
+            wanted=f"no table of that name, or a table with the comment '{TABLE_COMMENT}'",
             next="rename the listed tables, then: swarmbook use PARAMS",
         )
     for table in TABLES:

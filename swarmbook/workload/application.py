@@ -10,8 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from swarmbook.workload import accounts
-from swarmbook.workload.journal import JournalWriter, file_of
-from swarmbook.workload.reader import SETTINGS, Reader
+from swarmbook.workload.journal import JournalWriter, journal_path
+from swarmbook.workload.reader import SESSION_SETUP, Reader
 from swarmbook.workload.session import Client, Connector
 from swarmbook.workload.tally import Counters, Tally
 from swarmbook.workload.writer import Writer
@@ -55,13 +55,13 @@ class Application:
         self._tally = Tally()
         workers: list[Writer | Reader] = []
         for number in range(1, self._connections + 1):
-            client = Client(self._writing, number, self._stop_event, self._tally.connected)
-            journal = JournalWriter(file_of(self._folder, number), number)
+            client = Client(self._writing, number, self._stop_event, self._tally.record_connection)
+            journal = JournalWriter(journal_path(self._folder, number), number)
             workers.append(Writer(number, client, journal, self._tally, _TRANSFER_INTERVAL_S))
         for number in range(max(2, self._connections // 2)):
-            client = Client(self._reading, number, self._stop_event, lambda member: None, SETTINGS)
+            client = Client(self._reading, number, self._stop_event, lambda member: None, SESSION_SETUP)
             workers.append(Reader(client, self._tally, _READ_INTERVAL_S))
-        self._ready = threading.Barrier(len(workers) + 1, self._tally.begin)
+        self._ready = threading.Barrier(len(workers) + 1, self._tally.restart_clock)
         self._threads = [threading.Thread(target=self._run_worker, args=(worker,), daemon=True) for worker in workers]
         for thread in self._threads:
             thread.start()

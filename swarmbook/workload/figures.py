@@ -13,7 +13,7 @@ from swarmbook.workload.accounts import TOTAL
 from swarmbook.workload.tally import Commit, Counters
 
 #: The shortest time without a commit that counts as a gap, in seconds.
-GAP_S = 0.5
+MIN_GAP_S = 0.5
 
 
 @dataclass(frozen=True)
@@ -24,14 +24,12 @@ class Figures:
         seconds: The run time until the stop request.
         acknowledged: Acknowledged transfers, including those that finished after the stop request.
         again: Transfers that were acknowledged after a retry.
-        failed: Failed attempts.
         unknown: Transfers whose outcome is unknown.
         undone: Transfers that are known not to have committed.
         per_second: Acknowledged transfers per second.
         median_s: The median latency. ``p95_s``, ``p99_s`` and ``slowest_s`` are the higher percentiles and maximum.
         gap_s: The longest time without a commit.
         gap_at: The start of that gap.
-        reads: The number of reads.
         stale: Reads that missed a transfer which was acknowledged before they began.
         wrong: Reads in which the total of all balances was wrong.
         writers: The time at which each successive writer was first seen, and its name.
@@ -62,7 +60,7 @@ class Figures:
 
 
 @dataclass(frozen=True)
-class Column:
+class Interval:
     """The throughput and latency in one interval of the run. The latencies are None if it has no commits."""
 
     begin: float
@@ -77,7 +75,7 @@ def percentile(values: Sequence[float], percent: float) -> float:
     return ordered[max(0, math.ceil(len(ordered) * percent / 100) - 1)] if ordered else 0.0
 
 
-def gaps(commits: Iterable[Commit], seconds: float, longer_s: float = GAP_S) -> list[tuple[float, float]]:
+def gaps(commits: Iterable[Commit], seconds: float, longer_s: float = MIN_GAP_S) -> list[tuple[float, float]]:
     """List the (start, end) of each period longer than ``longer_s`` without a commit, including at either end."""
     times = [0.0, *sorted(commit.at for commit in commits if commit.at < seconds), seconds]
     return [(start, end) for start, end in itertools.pairwise(times) if end - start > longer_s]
@@ -119,12 +117,14 @@ def figures(counters: Counters) -> Figures:
     )
 
 
-def columns(commits: Sequence[Commit], begin: float, end: float, most: int = 160) -> tuple[float, list[Column]]:
+def split_into_intervals(
+    commits: Sequence[Commit], begin: float, end: float, most: int = 160
+) -> tuple[float, list[Interval]]:
     """Divide a period into at most ``most`` equal columns, and return their width in seconds and the columns.
 
     ``commits`` must be sorted by time.
     """
-    width = next(each for each in _WIDTHS if (end - begin) / each <= most)
+    width = next(each for each in _INTERVAL_WIDTHS_S if (end - begin) / each <= most)
     times = [commit.at for commit in commits]
     result = []
     for number in range(max(1, math.ceil((end - begin) / width))):
@@ -133,8 +133,8 @@ def columns(commits: Sequence[Commit], begin: float, end: float, most: int = 160
         latencies = [commit.seconds for commit in in_column]
         duration = min(width, end - at) or width
         median, slowest = (percentile(latencies, 50), max(latencies)) if latencies else (None, None)
-        result.append(Column(at, len(latencies) / duration, median, slowest))
+        result.append(Interval(at, len(latencies) / duration, median, slowest))
     return width, result
 
 
-_WIDTHS = (0.25, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 60.0, 300.0, 1200.0, 3600.0, math.inf)
+_INTERVAL_WIDTHS_S = (0.25, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 60.0, 300.0, 1200.0, 3600.0, math.inf)

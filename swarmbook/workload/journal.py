@@ -19,11 +19,11 @@ from swarmbook.base.errors import WorldError
 from swarmbook.workload.accounts import Transfer
 
 #: The previous-line hash of the first line.
-START = "0" * 64
+INITIAL_HASH = "0" * 64
 _BEGUN, _ACKNOWLEDGED, _UNDONE, _UNKNOWN, _END = "begun", "acknowledged", "undone", "unknown", "end"
 
 
-def file_of(folder: Path, writer: int) -> Path:
+def journal_path(folder: Path, writer: int) -> Path:
     """Return the file of a writer's journal."""
     return folder / f"writer-{writer}.jsonl"
 
@@ -33,7 +33,6 @@ class Journal:
     """The contents of one writer's journal.
 
     Args:
-        writer: The writer's number.
         begun: The transfers whose COMMIT was sent, by number. A retry with other values adds another entry.
         acknowledged: The numbers of the transfers that the database acknowledged.
         undone: The numbers of the transfers that are known not to have committed.
@@ -57,21 +56,21 @@ class JournalWriter:
 
     def __init__(self, path: Path, writer: int) -> None:
         self._file = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_EXCL, 0o644)
-        self._previous_hash, self._writer = START, writer
+        self._previous_hash, self._writer = INITIAL_HASH, writer
 
-    def begun(self, number: int, transfer: Transfer) -> None:
+    def record_begin(self, number: int, transfer: Transfer) -> None:
         """Record that a transfer's COMMIT is about to be sent."""
         self._append(_BEGUN, number=number, **asdict(transfer))
 
-    def acknowledged(self, number: int, at: float, seconds: float) -> None:
+    def record_acknowledged(self, number: int, at: float, seconds: float) -> None:
         """Record an acknowledged transfer, with its time since the start and its latency including any retry."""
         self._append(_ACKNOWLEDGED, number=number, at=round(at, 6), seconds=round(seconds, 6))
 
-    def undone(self, number: int, why: str) -> None:
+    def record_rollback(self, number: int, why: str) -> None:
         """Record that a transfer failed and is known not to have committed."""
         self._append(_UNDONE, number=number, why=why[:300])
 
-    def unknown(self, number: int, why: str) -> None:
+    def record_unknown(self, number: int, why: str) -> None:
         """Record that a transfer's outcome is unknown."""
         self._append(_UNKNOWN, number=number, why=why[:300])
 
@@ -82,31 +81,31 @@ class JournalWriter:
         os.close(self._file)
 
     def _append(self, kind: str, **fields: Any) -> None:
-        line = _line({**fields, "what": kind, "writer": self._writer, "before": self._previous_hash})
+        line = _encode_line({**fields, "what": kind, "writer": self._writer, "before": self._previous_hash})
         view = memoryview(line + b"\n")
         while view:
             view = view[os.write(self._file, view) :]
         self._previous_hash = hashlib.sha256(line).hexdigest()
 
 
-def _line(data: Mapping[str, Any]) -> bytes:
+def _encode_line(data: Mapping[str, Any]) -> bytes:
     return json.dumps(data, sort_keys=True, separators=(",", ":")).encode()
 
 
-def read(data: bytes, where: str) -> Journal:
+def parse_journal(data: bytes, where: str) -> Journal:
     """Parse a journal and verify its hash chain. An incomplete last line is ignored.
 
     Raises:
         WorldError: A line was modified, removed or added. The error names the file ``where``.
     """
     lines = data.split(b"\n")[:-1]
-    previous_hash, writer, ended = START, 0, False
+    previous_hash, writer, ended = INITIAL_HASH, 0, False
     begun: dict[int, list[Transfer]] = defaultdict(list)
     by_kind: dict[str, set[int]] = defaultdict(set)
     for line_number, line in enumerate(lines, 1):
         try:
             event = json.loads(line)
-            if _line(event) != line or event["before"] != previous_hash or ended:
+            if _encode_line(event) != line or event["before"] != previous_hash or ended:
                 raise ValueError("the line was modified, or does not follow the previous line")
             kind, writer = str(event["what"]), int(event["writer"])
             if kind == _BEGUN:
@@ -132,6 +131,6 @@ def read(data: bytes, where: str) -> Journal:
     )
 
 
-def journals(folder: Path) -> list[Journal]:
+def read_journals(folder: Path) -> list[Journal]:
     """Read all journals in a folder, or raise WorldError if one is corrupt."""
-    return [read(path.read_bytes(), str(path)) for path in sorted(folder.glob("writer-*.jsonl"))]
+    return [parse_journal(path.read_bytes(), str(path)) for path in sorted(folder.glob("writer-*.jsonl"))]

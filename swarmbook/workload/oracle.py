@@ -19,7 +19,7 @@ from swarmbook.workload.accounts import ACCOUNTS, INITIAL_BALANCE, TOTAL, Bank
 from swarmbook.workload.journal import Journal
 
 #: Identifies a transfer by its writer number and transfer number.
-Key = tuple[int, int]
+TransferKey = tuple[int, int]
 
 
 @dataclass(frozen=True)
@@ -29,19 +29,17 @@ class Verdict:
     Args:
         acknowledged: The number of acknowledged transfers.
         lost: Acknowledged transfers that are missing.
-        duplicated: Transfers that are present more than once.
         unexpected: Transfers that are present but were never sent, were sent with other values, or failed.
-        balances: Accounts whose balance does not match the transfers.
-        total: The total of all balances.
+        wrong_balances: Accounts whose balance does not match the transfers.
         unknown_present: The number of transfers with an unknown outcome that are present.
         unknown_absent: The number of those that are absent.
     """
 
     acknowledged: int
-    lost: tuple[Key, ...]
-    duplicated: tuple[Key, ...]
-    unexpected: tuple[Key, ...]
-    balances: tuple[int, ...]
+    lost: tuple[TransferKey, ...]
+    duplicated: tuple[TransferKey, ...]
+    unexpected: tuple[TransferKey, ...]
+    wrong_balances: tuple[int, ...]
     total: int
     unknown_present: int
     unknown_absent: int
@@ -49,10 +47,10 @@ class Verdict:
     @property
     def passed(self) -> bool:
         """Whether all rules are satisfied."""
-        return not (self.lost or self.duplicated or self.unexpected or self.balances) and self.total == TOTAL
+        return not (self.lost or self.duplicated or self.unexpected or self.wrong_balances) and self.total == TOTAL
 
 
-def judge(journals: Sequence[Journal], bank: Bank) -> Verdict:
+def compare_with_journals(journals: Sequence[Journal], bank: Bank) -> Verdict:
     """Compare all writers' journals with one member's data, which must be read after the last writer has ended."""
     sent = {(j.writer, number): attempts for j in journals for number, attempts in j.begun.items()}
     acknowledged, undone, unknown = (
@@ -82,5 +80,5 @@ def judge(journals: Sequence[Journal], bank: Bank) -> Verdict:
     )
 
 
-def _sorted_keys(keys: Iterable[Key]) -> tuple[Key, ...]:
+def _sorted_keys(keys: Iterable[TransferKey]) -> tuple[TransferKey, ...]:
     return tuple(sorted(keys))

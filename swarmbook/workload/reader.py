@@ -11,7 +11,7 @@ from swarmbook.workload.tally import Read, Tally
 
 #: A new session first catches up with all earlier commits. After that it reads without waiting, like an application
 #: that does not use wsrep_sync_wait.
-SETTINGS = ("SET SESSION wsrep_sync_wait = 1", "SELECT 1", "SET SESSION wsrep_sync_wait = 0")
+SESSION_SETUP = ("SET SESSION wsrep_sync_wait = 1", "SELECT 1", "SET SESSION wsrep_sync_wait = 0")
 
 
 class Reader:
@@ -33,7 +33,7 @@ class Reader:
         for turn in itertools.count():
             if self._client.stopping:
                 return
-            started, latest = self._tally.now(), sorted(self._tally.latest().items())
+            started, latest = self._tally.now(), sorted(self._tally.latest_transfers().items())
             if latest:
                 self.read(*latest[turn % len(latest)])
             self._client.sleep(started + self._every_s - self._tally.now())
@@ -45,4 +45,4 @@ class Reader:
         except SwarmbookError:
             self._client.fail_over()
             return
-        self._tally.read(Read(self._tally.now(), not found, total))
+        self._tally.record_read(Read(self._tally.now(), not found, total))

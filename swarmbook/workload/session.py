@@ -21,7 +21,7 @@ from swarmbook.base.wait import wait_for
 TIMEOUT_S = 15.0
 #: Timeout for the TCP connection, which a running node accepts at once. It limits the delay before the next address is
 #: tried, and allows for one lost packet, which is resent after 1 s.
-_CONNECT_S = 3
+_CONNECT_TIMEOUT_S = 3
 
 
 class Failed(WorldError):
@@ -70,7 +70,7 @@ class Session:
                 cursor.execute(sql, values or None)
                 return list(cursor.fetchall())
         except Exception as error:
-            raise _translate(
+            raise _translate_error(
                 error, "the database refused a statement, or the connection was lost", self._where
             ) from None
 
@@ -80,7 +80,7 @@ class Session:
             with self._connection.cursor() as cursor:
                 cursor.executemany(sql, rows)
         except Exception as error:
-            raise _translate(
+            raise _translate_error(
                 error, "the database refused a statement, or the connection was lost", self._where
             ) from None
 
@@ -89,7 +89,7 @@ class Session:
         try:
             self._connection.commit()
         except Exception as error:
-            raise _translate(error, "no COMMIT", self._where) from None
+            raise _translate_error(error, "no COMMIT", self._where) from None
 
     def close(self) -> None:
         """Close the connection. The server rolls back any open transaction."""
@@ -97,7 +97,7 @@ class Session:
             self._connection.close()
 
 
-def _translate(error: Exception, what: str, where: str) -> Exception:
+def _translate_error(error: Exception, what: str, where: str) -> Exception:
     if not is_external(error):
         return error
     number = error.args[0] if isinstance(error, pymysql.MySQLError) and error.args else 0
@@ -117,12 +117,12 @@ def log_in(where: str, host: str, port: int, login: Login, context: ssl.SSLConte
             password=login.password.reveal().encode(),
             database=login.database,
             ssl=context,
-            connect_timeout=_CONNECT_S,
+            connect_timeout=_CONNECT_TIMEOUT_S,
             read_timeout=TIMEOUT_S,
             write_timeout=TIMEOUT_S,
         )
     except Exception as error:
-        raise _translate(error, f"the application cannot log in to {where}", where) from None
+        raise _translate_error(error, f"the application cannot log in to {where}", where) from None
     return Session(connection, where)
 
 

@@ -15,7 +15,6 @@ class Commit:
     Args:
         at: Its time, in seconds since the workload started.
         seconds: Its latency, including any retry.
-        retried: Whether it needed a retry.
         member: The member that acknowledged it.
     """
 
@@ -30,12 +29,11 @@ class Read:
     """The result of one read.
 
     Args:
-        at: Its time, in seconds since the workload started.
         stale: Whether it missed a transfer that was acknowledged before the read began.
         total: The total of all balances.
     """
 
-    at: float
+    seconds_since_start: float
     stale: bool
     total: int
 
@@ -47,9 +45,7 @@ class Counters:
     Args:
         seconds: The time since the workload started.
         commits: The acknowledged transfers, in order.
-        reads: The reads, in order.
         writer_sessions: The time and the member of each new writer session.
-        failed: The number of failed attempts.
         unknown: The number of transfers whose outcome is unknown.
         undone: The number of transfers that are known not to have committed.
     """
@@ -78,37 +74,37 @@ class Tally:
         """Return the seconds since the workload started."""
         return self._clock() - self._started
 
-    def begin(self) -> None:
+    def restart_clock(self) -> None:
         """Restart the clock, once all threads have connected."""
         with self._lock:
             self._started = self._clock()
             self._connections = [(0.0, member) for _, member in self._connections]
 
-    def committed(self, writer: int, number: int, commit: Commit) -> None:
+    def record_commit(self, writer: int, number: int, commit: Commit) -> None:
         """Count a transfer that was acknowledged."""
         with self._lock:
             self._commits.append(commit)
             self._latest[writer] = number
 
-    def read(self, read: Read) -> None:
+    def record_read(self, read: Read) -> None:
         """Count a read."""
         with self._lock:
             self._reads.append(read)
 
-    def connected(self, member: str) -> None:
+    def record_connection(self, member: str) -> None:
         """Record the member that a writer's new session is connected to."""
         with self._lock:
             self._connections.append((self.now(), member))
 
-    def failed(self) -> None:
+    def record_failure(self) -> None:
         """Count a failed attempt."""
         self._add("failed")
 
-    def unknown(self) -> None:
+    def record_unknown(self) -> None:
         """Count a transfer whose outcome is unknown."""
         self._add("unknown")
 
-    def undone(self) -> None:
+    def record_rollback(self) -> None:
         """Count a transfer that is known not to have committed."""
         self._add("undone")
 
@@ -116,7 +112,7 @@ class Tally:
         with self._lock:
             self._count[counter] += 1
 
-    def latest(self) -> dict[int, int]:
+    def latest_transfers(self) -> dict[int, int]:
         """Return the number of the last transfer that was acknowledged, by writer."""
         with self._lock:
             return dict(self._latest)

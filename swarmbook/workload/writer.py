@@ -54,7 +54,7 @@ class Writer:
                 # The first attempt may have committed although its response was lost.
                 if not (unknown and transfer_exists(session, self._writer, number)):
                     transfer = begin_transfer(session, self._writer, number, one, other, amount)
-                    self._journal.begun(number, transfer)
+                    self._journal.record_begin(number, transfer)
                     sent = True
                 session.commit()
             except SwarmbookError as error:
@@ -65,20 +65,20 @@ class Writer:
                     return
                 unknown = unknown or (sent and error_number not in _ROLLED_BACK_ERRORS)
                 why = error.seen or error.what
-                self._tally.failed()
+                self._tally.record_failure()
                 if self._client.stopping:
                     break
             else:
                 self._record_acknowledged(number, started, is_retry)
                 return
         if unknown:
-            self._journal.unknown(number, why)
-            self._tally.unknown()
+            self._journal.record_unknown(number, why)
+            self._tally.record_unknown()
         else:
-            self._journal.undone(number, why)
-            self._tally.undone()
+            self._journal.record_rollback(number, why)
+            self._tally.record_rollback()
 
     def _record_acknowledged(self, number: int, started: float, is_retry: bool) -> None:
         at = self._tally.now()
-        self._journal.acknowledged(number, at, at - started)
-        self._tally.committed(self._writer, number, Commit(at, at - started, is_retry, self._client.member))
+        self._journal.record_acknowledged(number, at, at - started)
+        self._tally.record_commit(self._writer, number, Commit(at, at - started, is_retry, self._client.member))

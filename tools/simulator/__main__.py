@@ -33,7 +33,7 @@ def main() -> int:
             except Violation as violation:
                 print(*schedule.trace, f"{size} members, seed {seed}: {violation}", sep="\n")
                 return 1
-            resumed, overruled = resumed + bool(schedule.outages), overruled + bool(schedule.overruled)
+            resumed, overruled = resumed + bool(schedule.unattended_resumes), overruled + bool(schedule.overruled)
         print(
             f"{size} members: no violation in {options.schedules} schedules; the members resumed in {resumed}, and an operator "
             f"overruled in {overruled} ({time.process_time() - began:.0f} s of CPU)",

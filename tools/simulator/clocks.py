@@ -12,7 +12,7 @@ from swarmbook.model.snapshots import Snapshot
 from tools.simulator.galera import Violation
 
 _START, _SECONDS = 1_800_000_000, 100
-#: Seconds by which a restore may miss its target. A smaller clock error cannot be told from a slow sample.
+#: Seconds by which a restore may miss its target. A smaller clock error cannot be distinguished from a slow sample.
 _TOLERANCE_S = 3
 
 
@@ -20,7 +20,7 @@ def restore_with_a_wrong_clock(seed: int, size: int) -> bool:
     """Restore to a random second, and return False if that is refused. One clock is wrong for a random period.
 
     Raises:
-        Violation: The restore has other contents than the database had, or is refused although all clocks were right.
+        Violation: The restored contents differ from the original, or the restore is refused although all clocks were right.
     """
     rng = random.Random(f"clocks {size} {seed}")
     rate, error = rng.choice((0.02, 0.3, 1)), rng.choice((0, 1, 3, 5, 30, 3600)) * rng.choice((1, -1))

@@ -25,24 +25,24 @@ class Group:
     ended: bool = False
 
     def intact(self) -> bool:
-        """Tell whether it can commit, which requires that every member receives the write-set."""
+        """Tell whether the group can commit, which requires that every member receives the write-set."""
         partition = next(iter(self.members)).partition
         return not self.ended and all(each.group is self and each.partition == partition for each in self.members)
 
 
 @dataclass(eq=False)
 class Member:
-    """One member. A transaction is a unique number, and a position is the length of a list of them."""
+    """One member. A transaction is a unique number, and a position is the length of a transaction log."""
 
     name: str
     partition: int = 0
     # On disk
     uuid: str = "history-0"
     log: list[int] = field(default_factory=list)
-    synced: int = 0  # how much of the log survives a power cut
+    synced_length: int = 0  # how much of the log survives a power cut
     condition: Condition = Condition.SOUND
     outvoted: bool = False
-    reached: Position | None = None
+    position_before_transfer: Position | None = None
     forks: tuple[Fork, ...] = ()
     saved_view: Group | None = None  # only the rules of release 0.1.0 read it
     orders: Orders = field(default_factory=Orders)
@@ -57,7 +57,7 @@ class Member:
     queue: list[int] = field(default_factory=list)  # received, and not yet applied
     transfer: str = ""
     peer_reports: list[Report] = field(default_factory=list)
-    decided: tuple[object, float] = (None, 0.0)
+    last_decision: tuple[object, float] = (None, 0.0)
     read_only: bool = True
     memory: Memory = field(default_factory=Memory)
     causal_view: Group | None = None  # the view in which its agent last made a causal read
@@ -69,7 +69,7 @@ class Member:
 
     @property
     def accepts_writes(self) -> bool:
-        """Whether it is writable, and its agent passes HAProxy's health check."""
+        """Whether the member is writable, and its agent passes HAProxy's health check."""
         return not self.read_only and self.agent_hung_at is None and self.fence_fails_at is None
 
 
@@ -81,7 +81,7 @@ class Galera:
         self.members = [Member(name) for name in "abcdefg"[:size]]
         self.ids = itertools.count(1)
         self.acknowledged: set[int] = set()
-        self.given_up: set[int] = set()
+        self.abandoned_commits: set[int] = set()
         self.rows: dict[int, Row] = {}  # the transactions that change the election's row
 
     def begin(self) -> None:
@@ -103,7 +103,7 @@ class Galera:
             return False
         if any(each.stall for each in origin.group.members):
             return False
-        transaction = self._order(origin.group)
+        transaction = self._replicate(origin.group)
         self.apply(origin)
         if row is None:
             self.acknowledged.add(transaction)
@@ -116,14 +116,14 @@ class Galera:
         group = origin.group
         voters = sum(each.state is State.PRIMARY for each in group.members) if group and group.intact() else 0
         if group and origin.state is State.PRIMARY and voters >= 3:
-            self._order(group)
+            self._replicate(group)
             self.apply(origin)
             origin.log[-1] = next(self.ids)
-            self.given_up.add(origin.log[-1])
+            self.abandoned_commits.add(origin.log[-1])
             origin.condition, origin.outvoted = Condition.UNSAFE, True
             self.stop(origin)
 
-    def _order(self, group: Group) -> int:
+    def _replicate(self, group: Group) -> int:
         group.log.append(transaction := next(self.ids))
         for each in group.members:
             each.queue.append(transaction)
@@ -135,13 +135,13 @@ class Galera:
             member.log += member.queue[:limit]
             del member.queue[:limit]
             if not member.transfer:
-                member.synced = len(member.log)
+                member.synced_length = len(member.log)
 
     def crash(self, member: Member, *, during_ddl: bool = False) -> None:
         """Lose everything that is not on the member's disk."""
         if during_ddl and member.state is State.PRIMARY:
             member.condition = Condition.UNSAFE
-        del member.log[member.synced :]
+        del member.log[member.synced_length :]
         member.state, member.group, member.queue, member.transfer, member.peer_reports = None, None, [], "", []
         member.read_only, member.memory, member.view, member.history = True, Memory(), (), ""
         member.unreadable = member.long_statement = member.read_lock = False
@@ -174,7 +174,7 @@ class Galera:
         for each in members:
             each.group = each.saved_view = group
             each.history = uuid
-        self._order(group)  # a view takes a sequence number
+        self._replicate(group)  # a view takes a sequence number
 
     def step(self, member: Member) -> None:
         """Advance a member's server by one step."""
@@ -183,7 +183,7 @@ class Galera:
         elif member.group and not member.group.intact():
             self._handle_member_loss(member, member.group)
         elif member.group:
-            self._transfer(member, member.group)
+            self._advance_transfer(member, member.group)
         elif member.state in (State.JOINING, State.NON_PRIMARY):
             self._connect(member)
 
@@ -230,7 +230,7 @@ class Galera:
                     each.state = State.PRIMARY
                 self._install_view(last.uuid, last.log, returned, last)
 
-    def _transfer(self, member: Member, group: Group) -> None:
+    def _advance_transfer(self, member: Member, group: Group) -> None:
         """Advance a state transfer by one stage. Galera compares only the UUID and the sequence number."""
         if member.state is State.PRIMARY:
             return
@@ -253,9 +253,9 @@ class Galera:
         if stage == "ist requested":
             member.condition, member.transfer, member.queue = Condition.SOUND, "ist", group.log[len(member.log) :]
         elif stage == "sst requested":
-            if lost := (self.acknowledged | self.given_up) & set(member.log) - set(group.log):
+            if lost := (self.acknowledged | self.abandoned_commits) & set(member.log) - set(group.log):
                 raise Violation(f"a state transfer overwrites the commits {sorted(lost)} on {member.name}")
-            member.condition, member.transfer, member.log, member.synced = Condition.NONE, "sst", [], 0
+            member.condition, member.transfer, member.log, member.synced_length = Condition.NONE, "sst", [], 0
         else:
             if stage == "sst":
                 member.condition, member.uuid, member.log, member.queue = (
@@ -264,7 +264,7 @@ class Galera:
                     list(group.log),
                     [],
                 )
-            member.state, member.transfer, member.reached = State.PRIMARY, "", None
+            member.state, member.transfer, member.position_before_transfer = State.PRIMARY, "", None
             self.apply(member)
 
     def check(self) -> None:

@@ -21,7 +21,7 @@ def _last_view(member: Member, decision: Decision) -> list[Member]:
     )
 
 
-def last_view_is_enough(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
+def resume_with_last_view(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
     """0.1.0: resume once all members of the last primary view are back, unless another responding member is further ahead."""
     decision = current_rules(member, report, peers)
     last = _last_view(member, decision)
@@ -39,7 +39,7 @@ def last_view_is_enough(member: Member, report: Report, peers: Sequence[Report])
     )
 
 
-def last_alone_is_enough(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
+def bootstrap_if_last_member(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
     """0.1.0: bootstrap if this member was alone in its last primary view, and no serving member has answered for 5 s."""
     decision = current_rules(member, report, peers)
     if len(_last_view(member, decision)) == 1:
@@ -47,14 +47,14 @@ def last_alone_is_enough(member: Member, report: Report, peers: Sequence[Report]
     return decision
 
 
-class UnwatchedAgents(Schedule):
+class ScheduleWithoutAgentWatchdog(Schedule):
     """0.2.0: the supervisor restarts an agent only when it exits."""
 
     def _watch_agent(self, member: Member) -> None:
         pass
 
 
-class EndlessHandovers(Schedule):
+class ScheduleWithEndlessHandovers(Schedule):
     """0.2.0: after a failed fence, the agent starts the same handover again."""
 
     def _withdraw_handover(self, member: Member, row: Row) -> None:

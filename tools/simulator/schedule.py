@@ -41,37 +41,52 @@ class Schedule:
         self.galera = Galera(size, self.rng)
         self.members = self.galera.members
         self.trace: list[str] = []
-        self.outages = 0  # how often the members resumed unattended
+        self.unattended_resumes = 0
         self.overruled = 0
         self._names = tuple(each.name for each in self.members)
         self._rules = rules
         self._now = 0.0
-        self._unreliable = 0.0  # the probability of a missing or outdated report
+        self._report_loss_rate = 0.0  # the probability of a missing or outdated report
 
     def run(self) -> None:
         """Run the schedule, and raise Violation if a safety rule is broken or the cluster does not recover."""
         self.galera.begin()
-        usual = {self._write: 5, self._apply: 1, self._server: 5, self._supervise: 5, self._boot: 2, self._progress: 12}
-        faults = [self._crash, self._stop, self._outage, self._partition, self._heal, self._switch, self._operator]
+        usual = {
+            self._write: 5,
+            self._apply: 1,
+            self._step_server: 5,
+            self._supervise: 5,
+            self._boot: 2,
+            self._run_processes: 12,
+        }
+        faults = [
+            self._crash,
+            self._stop,
+            self._outage,
+            self._partition,
+            self._heal,
+            self._request_switchover,
+            self._run_recovery,
+        ]
         stuck = [self._hang_agent, self._block_handover, self._read_lock, self._stall]
-        faults += [self._outvote, self._unreadable, self.rng.choice(stuck)]
+        faults += [self._outvote, self._make_position_unreadable, self.rng.choice(stuck)]
         # Each schedule weights the faults differently, so that some schedules often hit rare combinations.
         events = [*usual, *faults]
         weights = [weight * self.rng.uniform(0.2, 1.8) for weight in usual.values()]
         weights += [self.rng.choice((0, 0.4, 1.5, 3)) for _ in faults]
-        self._unreliable = self.rng.choice((0, 0.1, 0.5))
+        self._report_loss_rate = self.rng.choice((0, 0.1, 0.5))
         for event in self.rng.choices(events, weights, k=_STEPS):
             self._now += self.rng.choice((0.1, 1, 20))
-            self._do(event, self.rng.choice(self.members))
-        self._unreliable = 0
+            self._run_event(event, self.rng.choice(self.members))
+        self._report_loss_rate = 0
         self._heal(self.members[0])
         for member in self.members:
             member.stall = None
         self._recover()
         if len(self.members) > 2:  # the limit applies only while a majority is healthy
-            self._bound_pause(self.rng.choice(stuck))
+            self._check_pause_limit(self.rng.choice(stuck))
 
-    def _do(self, event: Callable[[Member], None], member: Member) -> None:
+    def _run_event(self, event: Callable[[Member], None], member: Member) -> None:
         self.trace.append(f"{event.__name__.lstrip('_')} {member.name}")
         event(member)
         self.galera.check()
@@ -81,45 +96,45 @@ class Schedule:
         for _ in range(_ROUNDS):
             self._now += 5
             for member in self.rng.sample(self.members, len(self.members)):
-                self._do(self._progress, member)
+                self._run_event(self._run_processes, member)
             if all(each.state is State.PRIMARY and each.group is self.members[0].group for each in self.members):
                 if not any(each.agent_hung_at for each in self.members) and self._commit():
                     return self.galera.check()
             elif all(each.state is State.WAITING and self._decide(each).waits_for for each in self.members):
                 if unreadable := [each for each in self.members if each.unreadable]:
                     if self.rng.random() < 0.5:  # after wait_timeout, a new container tries again
-                        self._do(self.galera.crash, unreadable[0])
+                        self._run_event(self.galera.crash, unreadable[0])
                 elif all(
                     each.condition is Condition.SOUND and each.uuid == self.members[0].uuid for each in self.members
                 ):
                     raise Violation(
                         "the members wait for an operator, although all have intact data with the same history"
                     )
-                self._do(self._operator, self.rng.choice(self.members))
+                self._run_event(self._run_recovery, self.rng.choice(self.members))
         raise Violation(f"no recovery: {[(each.name, each.state, self._decide(each).why) for each in self.members]}")
 
-    def _bound_pause(self, fault: Callable[[Member], None]) -> None:
+    def _check_pause_limit(self, fault: Callable[[Member], None]) -> None:
         """Inject one fault into the recovered cluster, and require a commit within the time limit."""
         for member in self.members:
             member.long_statement = False
-        self._do(fault, self.rng.choice(self.members))
+        self._run_event(fault, self.rng.choice(self.members))
         deadline = self._now + _MAX_PAUSE_S
         while self._now < deadline:
             self._now += 0.5
             for member in self.members:
                 self.galera.apply(member)
-                self._do(self._progress, member)
+                self._run_event(self._run_processes, member)
             if self._now <= deadline and self._commit():
                 return
         raise Violation(f"rule 9: no commit for {_MAX_PAUSE_S} s after {fault.__name__.lstrip('_')}")
 
-    def _progress(self, member: Member) -> None:
+    def _run_processes(self, member: Member) -> None:
         """Give each process of a member one turn."""
         self._boot(member)
         self._supervise(member)
         self._watch_progress(member)
         for _ in range(self.rng.randint(1, 3)):
-            self._server(member)
+            self._step_server(member)
             self.galera.check()
         self._elect(member)
         if member.causal_view is member.group and member.read_only:
@@ -146,7 +161,7 @@ class Schedule:
         """Start an endless statement on the writer, and request a switchover."""
         for member in self.members:
             member.long_statement |= member.accepts_writes and member.state is State.PRIMARY
-        self._switch(target)
+        self._request_switchover(target)
 
     def _read_lock(self, member: Member) -> None:
         member.read_lock |= member.accepts_writes and member.state is State.PRIMARY and not member.long_statement
@@ -154,7 +169,7 @@ class Schedule:
     def _apply(self, member: Member) -> None:
         self.galera.apply(member, self.rng.choice((1, 100)))
 
-    def _server(self, member: Member) -> None:
+    def _step_server(self, member: Member) -> None:
         self.galera.step(member)
         if member.state is State.NON_PRIMARY:  # a real agent polls much faster than a group forms
             self._elect(member)
@@ -165,7 +180,7 @@ class Schedule:
     def _outvote(self, member: Member) -> None:
         self.galera.outvote(member)
 
-    def _unreadable(self, member: Member) -> None:
+    def _make_position_unreadable(self, member: Member) -> None:
         self.galera.crash(member)
         member.unreadable = member.condition is not Condition.NONE
 
@@ -184,11 +199,11 @@ class Schedule:
         for each in self.members:
             each.partition = 0
 
-    def _switch(self, member: Member) -> None:
+    def _request_switchover(self, member: Member) -> None:
         if member.group:
             self.galera.commit(member, replace(self.galera.row(member.group.log), asked=member.name))
 
-    def _operator(self, member: Member) -> None:
+    def _run_recovery(self, member: Member) -> None:
         """Run ``swarmbook recover`` on all running members. If it refuses, force it to choose this member."""
         up = [each for each in self.members if each.state]
         for each in up:
@@ -202,7 +217,7 @@ class Schedule:
             for chosen in (each for each in up if each.name == verdict.chosen):
                 self._accept_loss(chosen, verdict.loss)
                 chosen.orders, chosen.peer_reports = Orders(True, chosen.data.position, verdict.loss is not None), []
-                self._act(chosen, self._rules(chosen, self._report(chosen), ()))
+                self._apply_decision(chosen, self._rules(chosen, self._report(chosen), ()))
         for each in up:
             each.orders = Orders()
 
@@ -212,7 +227,7 @@ class Schedule:
             if loss.transactions is not None and len(lost) > loss.transactions:
                 raise Violation(f"rule 1: the operator accepted the loss of {loss}, and {len(lost)} are lost")
             self.galera.acknowledged -= lost
-            self.galera.given_up |= lost
+            self.galera.abandoned_commits |= lost
             self.overruled += 1
 
     # The supervisor
@@ -220,17 +235,21 @@ class Schedule:
     def _boot(self, member: Member) -> None:
         if member.state is None:
             position = Position(member.uuid, len(member.log))
-            member.data = Data(member.condition, member.reached if member.condition is Condition.NONE else position, member.forks, member.outvoted)  # fmt: skip
+            member.data = Data(member.condition, member.position_before_transfer if member.condition is Condition.NONE else position, member.forks, member.outvoted)  # fmt: skip
             if member.unreadable or member.data.position is None:
                 member.data = Data(Condition.NONE, None, member.forks, irreplaceable=True)
-            member.state, member.ticket, member.decided = State.WAITING, f"ticket-{next(self.galera.ids)}", (None, 0.0)
+            member.state, member.ticket, member.last_decision = (
+                State.WAITING,
+                f"ticket-{next(self.galera.ids)}",
+                (None, 0.0),
+            )
 
     def _report(self, each: Member) -> Report:
         assert each.state is not None
         return Report(each.name, each.state, each.ticket, self._names, each.data, each.history, each.view)
 
     def _decide(self, member: Member) -> Decision:
-        if self.rng.random() >= self._unreliable:
+        if self.rng.random() >= self._report_loss_rate:
             reachable = (
                 each
                 for each in self.members
@@ -239,7 +258,9 @@ class Schedule:
                 and each.partition == member.partition
                 and each is not member
             )
-            member.peer_reports = [self._report(each) for each in reachable if self.rng.random() >= self._unreliable]
+            member.peer_reports = [
+                self._report(each) for each in reachable if self.rng.random() >= self._report_loss_rate
+            ]
         return self._rules(member, self._report(member), member.peer_reports) if member.state else Decision()
 
     def _watch_agent(self, member: Member) -> None:
@@ -255,12 +276,12 @@ class Schedule:
         if member.state in (None, State.PRIMARY):
             return
         decision = self._decide(member)
-        if member.decided[0] != (key := (decision.action, decision.why)):
-            member.decided = key, self._now
-        if decision.action is not Action.WAIT and self._now - member.decided[1] >= decision.after_s:
-            self._act(member, decision)
+        if member.last_decision[0] != (key := (decision.action, decision.why)):
+            member.last_decision = key, self._now
+        if decision.action is not Action.WAIT and self._now - member.last_decision[1] >= decision.after_s:
+            self._apply_decision(member, decision)
 
-    def _act(self, member: Member, decision: Decision) -> None:
+    def _apply_decision(self, member: Member, decision: Decision) -> None:
         """Carry out a decision, as ``swarmbook.agent.supervisor`` does on a real disk."""
         self.trace.append(f"  {member.name}: {decision.action.value}, because {decision.why}")
         if decision.action is Action.RESTART:
@@ -275,13 +296,17 @@ class Schedule:
             member.condition, member.data = Condition.SOUND, replace(member.data, forks=member.forks)
             return self.galera.bootstrap(member)
         if decision.set_aside:
-            member.condition, member.log, member.synced = Condition.NONE, [], 0
+            member.condition, member.log, member.synced_length = Condition.NONE, [], 0
         member.data, member.view = startup.data_when_joining(member.data, decision), decision.view
         if member.data.condition is Condition.NONE and member.condition is not Condition.NONE:
             member.condition = Condition.UNSAFE
-        member.reached, member.forks, member.history = member.data.position, decision.forks, decision.history
+        member.position_before_transfer, member.forks, member.history = (
+            member.data.position,
+            decision.forks,
+            decision.history,
+        )
         member.state = State.JOINING if decision.action is Action.JOIN else State.RESUMING
-        self.outages += decision.action is Action.RESUME and member is self.members[0]
+        self.unattended_resumes += decision.action is Action.RESUME and member is self.members[0]
         return None
 
     # The agent
@@ -304,7 +329,7 @@ class Schedule:
         if not member.stall or not member.group or member.agent_hung_at:
             return
         others = [each for each in member.group.members if each is not member]
-        answering = (each for each in others if not each.agent_hung_at and self.rng.random() >= self._unreliable)
+        answering = (each for each in others if not each.agent_hung_at and self.rng.random() >= self._report_loss_rate)
         if stalls.must_leave(self._progress_of(member), [self._progress_of(each) for each in answering]):
             remaining = sum(each.group is member.group and each.partition == member.partition for each in others)
             if 2 * remaining <= len(member.group.members):
@@ -355,7 +380,9 @@ def _member_state(member: Member) -> MemberState:
     if member.state is None:
         return MemberState(reachable=False)
     if member.condition is Condition.NONE:
-        return MemberState(transfer_interrupted=True, position_before_transfer=member.reached, forks=member.forks)
+        return MemberState(
+            transfer_interrupted=True, position_before_transfer=member.position_before_transfer, forks=member.forks
+        )
     if member.unreadable:
         return MemberState(data=True, unreadable=True, forks=member.forks)
     unsafe = member.condition is Condition.UNSAFE

@@ -15,10 +15,10 @@ from pathlib import Path
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.model.rundir import home
 from tools.site import player
-from tools.site.executed import audited, newest
-from tools.site.links import faults
-from tools.site.pages import ROOT, stage
-from tools.site.run_page import copy
+from tools.site.executed import newest_complete_runs, require_audited
+from tools.site.links import link_errors
+from tools.site.pages import ROOT, stage_pages
+from tools.site.run_page import copy_runs
 
 THEME = Path(__file__).parent / "theme"
 
@@ -39,14 +39,14 @@ def build(runs: Sequence[Path], out: Path) -> list[str]:
         player.install(work / "npm", fresh / "_static")
     except player.PlayerError as error:
         return str(error).splitlines()
-    stage(pages, runs)
+    stage_pages(pages, runs)
     options = ["-W", "--keep-going", "-q", "-j", "auto", "-d", str(work / "doctrees"), "-c", str(THEME)]
     command = [sys.executable, "-m", "sphinx", "-b", "html", *options, str(pages), str(fresh)]
     result = subprocess.run(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, check=False)
     if result.returncode:
         return result.stderr.replace(f"{pages}/", "").splitlines()
-    copy(runs, fresh)
-    if errors := faults(fresh):
+    copy_runs(runs, fresh)
+    if errors := link_errors(fresh):
         return errors
     shutil.rmtree(out, ignore_errors=True)
     fresh.rename(out)
@@ -62,7 +62,7 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--out", type=Path, default=ROOT / "site")
     options = parser.parse_args(arguments)
     try:
-        runs = audited(options.run) if options.run else newest(home() / "runs")
+        runs = require_audited(options.run) if options.run else newest_complete_runs(home() / "runs")
     except SwarmbookError as error:
         print(error, file=sys.stderr)
         return error.exit_code

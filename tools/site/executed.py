@@ -20,7 +20,7 @@ from swarmbook.record.runs import runs_in
 BUILD_PHASES = {phase.number for phase in PHASES.values() if phase.kind is Kind.BUILD}
 
 
-def audited(runs: Sequence[Path]) -> tuple[Path, ...]:
+def require_audited(runs: Sequence[Path]) -> tuple[Path, ...]:
     """Return the resolved run folders, and raise :class:`UsageError` if one fails its audit."""
     for run in runs:
         report = audit(run, home())
@@ -34,7 +34,7 @@ def audited(runs: Sequence[Path]) -> tuple[Path, ...]:
     return tuple(run.resolve() for run in runs)
 
 
-def newest(runs: Path) -> tuple[Path, ...]:
+def newest_complete_runs(runs: Path) -> tuple[Path, ...]:
     """Find the newest complete build, and its cluster's later runs that ran additional notebooks.
 
     Returns:
@@ -42,17 +42,17 @@ def newest(runs: Path) -> tuple[Path, ...]:
     """
     folders = [folder for cluster in runs.glob("[!.]*/") for folder in runs_in(cluster)]
     for folder in sorted(folders, key=lambda folder: folder.name, reverse=True):
-        if (covered := _reached(read_record(folder))) >= BUILD_PHASES and _passes_audit(folder):
+        if (covered := _completed_notebooks(read_record(folder))) >= BUILD_PHASES and _passes_audit(folder):
             shown = [folder]
             for later in reversed([run for run in runs_in(folder.parent) if run.name > folder.name]):
-                if (additional := _reached(read_record(later)) - covered) and _passes_audit(later):
+                if (additional := _completed_notebooks(read_record(later)) - covered) and _passes_audit(later):
                     shown.append(later)
                     covered |= additional
             return tuple(run.resolve() for run in sorted(shown))
     return ()
 
 
-def _reached(record: Record) -> set[str]:
+def _completed_notebooks(record: Record) -> set[str]:
     """Return the numbers of the notebooks that a run completed; none if it failed."""
     return {chapter.number for chapter in record.reached} if record.status == states.COMPLETED else set()
 
@@ -61,6 +61,6 @@ def _passes_audit(folder: Path) -> bool:
     return not audit(folder, home()).exit_code
 
 
-def executed(runs: Sequence[Path], name: str) -> tuple[Path, Any] | None:
+def find_executed_notebook(runs: Sequence[Path], name: str) -> tuple[Path, Any] | None:
     """Return the first run that executed a notebook, and the saved notebook; None if no run did."""
     return next(((run, saved) for run in runs if (saved := read_executed(run / name)) is not None), None)

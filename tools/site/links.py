@@ -8,12 +8,10 @@ from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 #: The tags whose resources load automatically, and so must not be external.
-_LOADED = {"img", "script", "link", "iframe", "source", "video"}
+_RESOURCE_TAGS = {"img", "script", "link", "iframe", "source", "video"}
 
 
 class _Page(HTMLParser):
-    """A page's links and anchors."""
-
     def __init__(self, text: str) -> None:
         super().__init__()
         self.links: list[tuple[str, str]] = []
@@ -28,7 +26,7 @@ class _Page(HTMLParser):
                 self.anchors.add(value)
 
 
-def faults(site: Path) -> list[str]:
+def link_errors(site: Path) -> list[str]:
     """List a site's broken links and external resources."""
 
     @cache
@@ -40,7 +38,7 @@ def faults(site: Path) -> list[str]:
         for tag, link in dict.fromkeys(read(page).links):
             parts = urlsplit(link)
             if parts.scheme or parts.netloc:
-                if tag in _LOADED and parts.scheme != "data":
+                if tag in _RESOURCE_TAGS and parts.scheme != "data":
                     problems.append(f"{page.relative_to(site)}: <{tag}> loads {link}")
                 continue
             target = (page.parent / unquote(parts.path)).resolve() if parts.path else page

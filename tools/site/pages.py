@@ -12,11 +12,11 @@ import click
 from swarmbook.cli import main as command
 from swarmbook.record.notebook_page import outputs_html
 from swarmbook.record.notebooks import PARAMETER_TAGS, read_notebook
-from tools.site.executed import executed
-from tools.site.run_page import place, run_page
+from tools.site.executed import find_executed_notebook
+from tools.site.run_page import run_page, site_path
 
 ROOT = Path(__file__).resolve().parents[2]
-OWN = Path(__file__).parent / "theme"
+THEME = Path(__file__).parent / "theme"
 #: The modules that users import to write a notebook, a phase, a provider or a program that reads records.
 MODULES = (
     "swarmbook.api.functions", "swarmbook.api.results",
@@ -26,7 +26,7 @@ MODULES = (
 )  # fmt: skip
 
 
-def stage(folder: Path, runs: Sequence[Path]) -> None:
+def stage_pages(folder: Path, runs: Sequence[Path]) -> None:
     """Write the pages for Sphinx into ``folder``. Unchanged files are left untouched, so that Sphinx skips them."""
     contents = {folder / name: data for name, data in _pages(runs)}
     for path in [path for path in folder.rglob("*") if path.is_file() and path not in contents]:
@@ -42,20 +42,23 @@ def _pages(runs: Sequence[Path]) -> Iterator[tuple[str, bytes]]:
         for path in sorted(ROOT.glob(pattern)):
             if path.is_file():
                 data = path.read_bytes()
-                yield str(path.relative_to(ROOT)), _page(data.decode()).encode() if path.suffix == ".md" else data
-    for path in sorted(OWN.glob("*.md")):
+                yield (
+                    str(path.relative_to(ROOT)),
+                    _convert_markdown(data.decode()).encode() if path.suffix == ".md" else data,
+                )
+    for path in sorted(THEME.glob("*.md")):
         yield path.name, path.read_bytes()
-    yield "cast.html", _cast((ROOT / "docs" / "run.cast").read_bytes()).encode()
+    yield "cast.html", _render_player((ROOT / "docs" / "run.cast").read_bytes()).encode()
     yield "run.md", run_page(runs).encode()
     for path in sorted((ROOT / "notebooks").glob("*.ipynb")):
         yield f"notebooks/{path.name}", notebook(path, runs).encode()
     for path in sorted([*ROOT.glob("notebooks/exercises/*.ipynb"), *ROOT.glob("examples/*.ipynb")]):
         yield str(path.relative_to(ROOT)), notebook(path, ()).encode()
-    yield "reference/commands.md", _commands().encode()
-    yield "reference/api.md", _api().encode()
+    yield "reference/commands.md", _render_command_reference().encode()
+    yield "reference/api.md", _render_api_reference().encode()
 
 
-def _cast(recorded: bytes) -> str:
+def _render_player(recorded: bytes) -> str:
     """Render the player with the recording embedded, because a page opened as a local file cannot fetch it."""
     source = f"data:text/plain;base64,{base64.b64encode(recorded).decode()}"
     options = "{idleTimeLimit: 1, speed: 2, fit: 'width', poster: 'npt:1:30', terminalFontFamily: 'monospace'}"
@@ -65,7 +68,7 @@ def _cast(recorded: bytes) -> str:
     )
 
 
-def _page(text: str) -> str:
+def _convert_markdown(text: str) -> str:
     """Convert ``<a id>`` anchors to Sphinx targets, and add the navigation to the list of decisions."""
     if text.startswith("# Decisions\n"):
         text += "\n```{toctree}\n:hidden:\n:glob:\n\n[a-z]*\n```\n"
@@ -79,13 +82,13 @@ def _page(text: str) -> str:
 
 def notebook(path: Path, runs: Sequence[Path]) -> str:
     """Render a notebook as Markdown, with the results from the first run that executed it."""
-    run, saved = executed(runs, path.name) or (None, None)
+    run, saved = find_executed_notebook(runs, path.name) or (None, None)
     parts = []
     for cell in (saved or read_notebook(path)).cells:
         if cell.cell_type == "markdown":
             parts.append(cell.source)
         elif cell.cell_type == "code" and cell.source.strip():
-            parts.append(_code(cell))
+            parts.append(_render_code_cell(cell))
         if len(parts) == 1 and runs:
             parts.append(_source_note(run, path.name))
     return "\n\n".join(parts) + "\n"
@@ -94,12 +97,12 @@ def notebook(path: Path, runs: Sequence[Path]) -> str:
 def _source_note(run: Path | None, name: str) -> str:
     if run is None:
         return "```{note}\nThis notebook is shown without results, because the [recorded runs](../run.md) did not include it.\n```"
-    location = f"../{place(run)}"
+    location = f"../{site_path(run)}"
     files = f'<a href="{location}/report.html">the report</a> and <a href="{location}/{name}">the notebook itself</a>'
     return f"```{{note}}\nThe results on this page come from [a real run](../run.md) on {run.name[:10]}. See also {files}.\n```"
 
 
-def _code(cell: Mapping[str, object]) -> str:
+def _render_code_cell(cell: Mapping[str, object]) -> str:
     tags = set(cell["metadata"].get("tags", []))  # type: ignore[attr-defined]
     source = _fenced("python", str(cell["source"]))
     if tags & set(PARAMETER_TAGS):
@@ -118,8 +121,7 @@ def _fenced(kind: str, text: str) -> str:
 # -- reference ---------------------------------------------------------------------------------------------------------
 
 
-def _commands() -> str:
-    """Render every command's help."""
+def _render_command_reference() -> str:
     context = click.Context(command, info_name="swarmbook")
     parts = ["# Command options", "This page shows the output of `swarmbook COMMAND --help` for every command."]
     for name in command.list_commands(context):
@@ -132,7 +134,7 @@ def _commands() -> str:
     return "\n\n".join(parts) + "\n"
 
 
-def _api() -> str:
+def _render_api_reference() -> str:
     """Render the page that Sphinx fills from the docstrings."""
     head = "# Python modules\n\nThese modules define the names of the Python API."
     return (

@@ -15,12 +15,12 @@ from swarmbook.record.page import span, utc
 from swarmbook.record.reader import read_record
 
 #: Matches a report's link to the report of the previous or the resumed run.
-_EARLIER = re.compile(r'href="\.\./([\w-]+)/report\.html"')
-_NOT_SHOWN = """<!doctype html>
+_EARLIER_REPORT_LINK = re.compile(r'href="\.\./([\w-]+)/report\.html"')
+_PLACEHOLDER_REPORT = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><title>An earlier run</title>
 <p>This site does not include that run. <a href="../../../run.html">See the runs that it shows.</a></p></html>
 """
-_NONE = """# A real run
+_PAGE_WITHOUT_RUNS = """# A real run
 
 This site was built without a run, so the notebooks are shown without results.
 To include results, build a lab cluster and then rebuild the site:
@@ -32,7 +32,7 @@ make docs
 """
 
 
-def place(run: Path) -> str:
+def site_path(run: Path) -> str:
     """Return a run's path in the site, which is the same as in the project directory."""
     return f"runs/{run.parent.name}/{run.name}"
 
@@ -40,7 +40,7 @@ def place(run: Path) -> str:
 def run_page(runs: Sequence[Path]) -> str:
     """Render the page as Markdown."""
     if not runs:
-        return _NONE
+        return _PAGE_WITHOUT_RUNS
     parts = [
         "# A real run",
         "The notebook output on this site comes from the runs below.\n"
@@ -56,7 +56,7 @@ def run_page(runs: Sequence[Path]) -> str:
 
 
 def _describe_run(run: Path) -> str:
-    record, report, location = read_record(run), audit(run, home()), place(run)
+    record, report, location = read_record(run), audit(run, home()), site_path(run)
     nodes = record.parameters.get("nodes")
     rows = {
         "notebooks": ", ".join(
@@ -74,15 +74,15 @@ def _describe_run(run: Path) -> str:
     )
 
 
-def copy(runs: Sequence[Path], site: Path) -> None:
+def copy_runs(runs: Sequence[Path], site: Path) -> None:
     """Copy the run folders into the built site, for browsing and as zip downloads."""
     for run in runs:
-        target = site / place(run)
+        target = site / site_path(run)
         shutil.copytree(run, target)
         shutil.make_archive(str(target), "zip", run.parent, run.name)
     # A report is part of a signed record and cannot be edited, so create placeholder pages for its links.
-    for report in [report for run in runs for report in (site / place(run)).glob("report.html")]:
-        for name in _EARLIER.findall(report.read_text("utf-8")):
+    for report in [report for run in runs for report in (site / site_path(run)).glob("report.html")]:
+        for name in _EARLIER_REPORT_LINK.findall(report.read_text("utf-8")):
             if not (earlier := report.parent.with_name(name)).exists():
                 earlier.mkdir()
-                (earlier / "report.html").write_text(_NOT_SHOWN, "utf-8")
+                (earlier / "report.html").write_text(_PLACEHOLDER_REPORT, "utf-8")

@@ -15,7 +15,6 @@ from swarmbook.ssh.commands import sh
 
 #: The ID of Consul's built-in global-management policy.
 _GLOBAL_MANAGEMENT = "00000000-0000-0000-0000-000000000001"
-#: The description that Consul gives the bootstrap token.
 _BOOTSTRAP_DESCRIPTION = "Bootstrap Token"
 _MANAGEMENT_DESCRIPTION = "swarmbook management"
 #: Consul issues the bootstrap token only once. If that response was lost, this index allows another bootstrap.

@@ -25,7 +25,7 @@ from swarmbook.state.pki import Purpose
 
 T = TypeVar("T")
 
-_HEADER = "X-Consul-Token"
+_AUTH_HEADER = "X-Consul-Token"
 
 
 class ConsulBusy(WorldError):
@@ -43,7 +43,6 @@ class ConsulApi:
         name: The agent's node. The agent's certificate must contain this name.
         endpoint: The address at which this computer reaches the HTTPS API.
         ca: The CA file against which the agent's certificate is verified.
-        token: The ACL token for all requests.
         adapter: Sends the requests, instead of a direct TLS connection.
     """
 
@@ -60,7 +59,7 @@ class ConsulApi:
             f"the Consul CA cannot be loaded to connect to {name}", next="swarmbook run PARAMS --only 04"
         ):
             self._session.mount("https://", adapter or NamedAdapter(NamedContext.of(name, ca.read_bytes())))
-        self._session.headers[_HEADER] = token.reveal()
+        self._session.headers[_AUTH_HEADER] = token.reveal()
 
     def request(self, method: str, path: str, body: Any = None, **query: str) -> requests.Response:
         """Send a request and return the response, whatever its status.
@@ -76,11 +75,11 @@ class ConsulApi:
 
     def request_bootstrap_token(self) -> requests.Response:
         """Request the bootstrap token, which Consul issues only once."""
-        return self._send("PUT", "acl/bootstrap", {_HEADER: None}, None, {})
+        return self._send("PUT", "acl/bootstrap", {_AUTH_HEADER: None}, None, {})
 
     def anonymous_status(self, path: str) -> int:
         """Return the HTTP status of a GET request without a token."""
-        return self._send("GET", path, {_HEADER: None}, None, {}).status_code  # None removes the session's header
+        return self._send("GET", path, {_AUTH_HEADER: None}, None, {}).status_code  # None removes the session's header
 
     def _send(
         self, method: str, path: str, headers: Mapping[str, str | None], body: Any, query: Mapping[str, str]

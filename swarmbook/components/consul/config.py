@@ -12,7 +12,7 @@ from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
 from swarmbook.components.ca_rotation import cas_in_rotation
 from swarmbook.components.consul.tokens import Token
-from swarmbook.components.consul.version import MODERN
+from swarmbook.components.consul.version import MODERN_SINCE
 from swarmbook.components.swarm import stack
 from swarmbook.model.node import Node
 from swarmbook.params import Params
@@ -32,7 +32,6 @@ class DesiredConsul:
     """The desired state of Consul. ``private`` and ``secrets`` are never displayed.
 
     Args:
-        cluster: The cluster's name.
         document: The stack file.
         configs: Each agent's configuration, by node.
         private: The contents of each node's token, certificate and key files.
@@ -41,7 +40,6 @@ class DesiredConsul:
         version_requested: Whether ``consul_version`` is set, which permits an upgrade.
         secrets: The contents of the swarm secrets, by full name.
         tokens: The ACL tokens, by name.
-        gossip: The gossip encryption key.
     """
 
     cluster: str
@@ -197,7 +195,6 @@ def desired_consul(
         nameservers: Each node's own name servers.
         managers: The swarm managers, each of which runs a server.
         version: The Consul version in the image; empty if not known yet.
-        image: The image's tag.
     """
     params = book.params
     gossip = book.cluster.secret("consul-gossip-key", params.consul_gossip_key, secrets.gossip_key)
@@ -214,7 +211,7 @@ def desired_consul(
         role = "server" if name in managers else "client"
         agent = Token.of(book, f"agent-{name}", _agent_rules(name, role), f"consul-agent-{name}-token")
         leaf = book.leaf(Purpose.CONSUL, name, certificate_names(node, role, params.datacenter), KeyUsage.PEER)
-        configs[name] = agent_config(params, node, role, servers, nameservers.get(name, ()), version >= MODERN)
+        configs[name] = agent_config(params, node, role, servers, nameservers.get(name, ()), version >= MODERN_SINCE)
         private[name] = {
             "tokens.json": json.dumps(
                 {"acl": {"tokens": {"agent": agent.secret.reveal(), dns_token_key: dns.secret.reveal()}}}

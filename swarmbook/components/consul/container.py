@@ -22,7 +22,7 @@ from swarmbook.model.node import Endpoint
 
 #: The container removes itself after this many seconds, in case this process is killed.
 _LIFETIME_S = 1800
-_SEND = (
+_SEND_REQUEST_SCRIPT = (
     'printf %s "$1" | timeout 30 openssl s_client -quiet -verify_quiet -connect "$2" -CAfile "$3" '
     '-verify_return_error -verify_hostname "$4" 2> /dev/null'
 )
@@ -72,7 +72,7 @@ class ConsulContainer(BaseAdapter):
         body = request.body.decode() if isinstance(request.body, bytes) else str(request.body or "")
         lines = [f"{self.last_request} HTTP/1.0", *(f"{name}: {value}" for name, value in headers.items()), "", body]
         arguments = ["\r\n".join(lines), urlsplit(str(request.url)).netloc, f"{FOLDER}/ca.pem", self._node]
-        output = self._containers.run(self._id, ["sh", "-c", _SEND, "sh", *arguments]).output
+        output = self._containers.run(self._id, ["sh", "-c", _SEND_REQUEST_SCRIPT, "sh", *arguments]).output
         if not output.startswith("HTTP/"):
             raise requests.ConnectionError("no HTTP response")
         response = requests.Response()

@@ -14,7 +14,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.consul.api import ConsulApi, retry_while_busy
 from swarmbook.ssh.probe import understood
 
-_PATH = "operator/keyring"
+_KEYRING = "operator/keyring"
 
 
 def key_fingerprint(key: str) -> str:
@@ -31,16 +31,18 @@ def known_keys(consul: ConsulApi) -> frozenset[str]:
     Consul always updates it first. See KeyringOperation in
     https://github.com/hashicorp/consul/blob/v1.8.7/agent/consul/internal_endpoint.go
     """
-    response = consul.request("GET", _PATH, **{"local-only": "true"})
-    return frozenset(key_fingerprint(key) for key in _keys(consul, response.json())) if response.ok else frozenset()
+    response = consul.request("GET", _KEYRING, **{"local-only": "true"})
+    return frozenset(map(key_fingerprint, _parse_keyrings(consul, response.json()) if response.ok else ()))
 
 
 def install_key(book: Book, consul: ConsulApi, key: Secret) -> None:
     """Install a key on all agents and make it the primary key. Older keys remain valid for decryption."""
     body = {"Key": key.reveal()}
-    retry_while_busy(book, "all Consul agents have installed the gossip key", lambda: consul.write("POST", _PATH, body))
     retry_while_busy(
-        book, "all Consul agents use the gossip key as their primary key", lambda: consul.write("PUT", _PATH, body)
+        book, "all Consul agents have installed the gossip key", lambda: consul.write("POST", _KEYRING, body)
+    )
+    retry_while_busy(
+        book, "all Consul agents use the gossip key as their primary key", lambda: consul.write("PUT", _KEYRING, body)
     )
 
 
@@ -48,13 +50,13 @@ def remove_other_keys(book: Book, consul: ConsulApi, key: Secret) -> None:
     """Remove all other keys from the agents. Call this only after every agent has restarted with ``key``."""
 
     def remove() -> None:
-        for other in _keys(consul, consul.get(_PATH)) - {key.reveal()}:
-            consul.write("DELETE", _PATH, {"Key": other})
+        for other in _parse_keyrings(consul, consul.get(_KEYRING)) - {key.reveal()}:
+            consul.write("DELETE", _KEYRING, {"Key": other})
 
     retry_while_busy(book, "all Consul agents have removed the old gossip keys", remove)
 
 
-def _keys(consul: ConsulApi, rings: Any) -> set[str]:
+def _parse_keyrings(consul: ConsulApi, rings: Any) -> set[str]:
     with understood(consul.name):
         keys = {str(key) for ring in rings for key in ring["Keys"]}
     for key in keys:

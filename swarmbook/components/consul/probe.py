@@ -16,7 +16,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, name
 
 _FILES = ("tokens.json", "ca.pem", "cert.pem", "key.pem", PUBLIC_CA)
-_HASH = re.compile(r"[0-9a-f]{64}")
+_SHA256 = re.compile(r"[0-9a-f]{64}")
 
 
 @dataclass(frozen=True)
@@ -91,7 +91,7 @@ def node_probe(image: bool = False, label: str = "", drained: bool = False) -> P
         files = {}
         for line in facts.get("files", ()):
             digest, _, file = line.partition("  ")
-            if not _HASH.fullmatch(digest) or file not in _FILES:
+            if not _SHA256.fullmatch(digest) or file not in _FILES:
                 raise ValueError(f"invalid file hash: {line[:80]!r}")
             files[file] = digest
         config = "".join(facts.get("config", ()))

@@ -36,7 +36,7 @@ from swarmbook.state.pki import Purpose
 
 _NODE, _ADDRESS = "self-test", "127.0.0.10"
 #: A second agent at this address stands in for the upstream name server.
-_UPSTREAM = "127.0.0.11"
+_UPSTREAM_DNS = "127.0.0.11"
 _SERVICE, _SERVICE_ADDRESS = "galera", "127.0.0.12"
 
 
@@ -51,12 +51,12 @@ def ensure_tested(engine: Engine, image: str, timeout_s: int) -> None:
         return
     version = engine.image_labels(image)[CONSUL_VERSION]
     with doing("here", f"testing Consul {version}"), _temporary_book(timeout_s) as book:
-        desired = desired_consul(book, {_NODE: (_UPSTREAM,)}, [_NODE], tuple(map(int, version.split("."))), image)
-        with contextlib.closing(ConsulContainer(engine, image, _files(desired), _NODE)) as server:
+        desired = desired_consul(book, {_NODE: (_UPSTREAM_DNS,)}, [_NODE], tuple(map(int, version.split("."))), image)
+        with contextlib.closing(ConsulContainer(engine, image, _agent_files(desired), _NODE)) as server:
             try:
-                _test(book, desired, server)
+                _run_tests(book, desired, server)
             except (WorldError, LookupError, TypeError, ValueError, AttributeError) as error:
-                raise _failure(version, server.last_request, error) from None
+                raise _self_test_error(version, server.last_request, error) from None
     tag_image(engine, image, passed)
 
 
@@ -70,7 +70,7 @@ def _temporary_book(timeout_s: int) -> Iterator[Book]:
             yield book
 
 
-def _files(desired: DesiredConsul) -> dict[str, str | bytes]:
+def _agent_files(desired: DesiredConsul) -> dict[str, str | bytes]:
     """Return the files that an agent gets from its node and from the swarm, and the setting that its entrypoint adds."""
     files: dict[str, str | bytes] = {
         "node.json": json.dumps(desired.configs[_NODE], indent=2),
@@ -84,7 +84,7 @@ def _files(desired: DesiredConsul) -> dict[str, str | bytes]:
     }
 
 
-def _failure(version: str, request: str, error: Exception) -> WorldError:
+def _self_test_error(version: str, request: str, error: Exception) -> WorldError:
     detail = error.seen or error.what if isinstance(error, WorldError) else f"unexpected response: {error!r}"
     return WorldError(
         f"Consul {version} failed its self-test, so the image was not used",
@@ -103,10 +103,10 @@ def _expect(actual: Any, expected: Any) -> None:
         raise WorldError("unexpected response", seen=f"{actual!r} instead of {expected!r}")
 
 
-def _test(book: Book, desired: DesiredConsul, server: ConsulContainer) -> None:
+def _run_tests(book: Book, desired: DesiredConsul, server: ConsulContainer) -> None:
     server.run(f"consul validate {FOLDER}/node.json {FOLDER}/tokens.json /run/secrets/keys.json /tmp/paths.json")
     server.start("consul-entrypoint")
-    upstream = f"-dev -node upstream -bind {_UPSTREAM} -client {_UPSTREAM} -dns-port 53 -domain test"
+    upstream = f"-dev -node upstream -bind {_UPSTREAM_DNS} -client {_UPSTREAM_DNS} -dns-port 53 -domain test"
     server.start(f"CHECKPOINT_DISABLE=1 consul agent {upstream}")
     token = Secret("consul-self-test-token", secrets.token())
     consul = server.api(book.params.consul_https_port, book.authority(Purpose.CONSUL).file, token)
@@ -175,7 +175,7 @@ def _test_services(book: Book, consul: ConsulApi, server: ConsulContainer) -> No
     resolves("consul.service.consul", _ADDRESS)
     resolves(f"{_SERVICE}.service.consul", _SERVICE_ADDRESS)
     resolves(_SERVICE, _SERVICE_ADDRESS)
-    resolves("upstream.node.test.", _UPSTREAM)
+    resolves("upstream.node.test.", _UPSTREAM_DNS)
     (entry,) = consul.get(f"catalog/service/{_SERVICE}")
     fields = ("Node", "ServiceID", "ServiceName", "ServiceAddress", "ServicePort")
     _expect([entry[field] for field in fields], [_NODE, "member", _SERVICE, _SERVICE_ADDRESS, 3306])

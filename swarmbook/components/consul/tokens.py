@@ -25,7 +25,6 @@ class Token:
 
     Args:
         name: The name of the token and of its policy.
-        rules: The policy's rules.
         secret: The token's secret ID.
         fingerprint: The text in the description that identifies the token: its name, and hashes of its rules and secret.
     """
@@ -47,7 +46,7 @@ class Token:
 
 
 def known_tokens(consul: ConsulApi) -> frozenset[str]:
-    """List the marks of swarmbook's tokens in Consul; empty if Consul denies access."""
+    """List the fingerprints of swarmbook's tokens in Consul; empty if Consul denies access."""
     with understood(consul.name):
         descriptions = [str(entry["Description"]) for entry in consul.get_if_allowed("acl/tokens") or ()]
     return frozenset(
@@ -56,14 +55,16 @@ def known_tokens(consul: ConsulApi) -> frozenset[str]:
 
 
 def list_tokens(book: Book, name: str) -> frozenset[str]:
-    """List the marks of swarmbook's tokens through a node's agent, with retries if Consul has a leader."""
+    """List the fingerprints of swarmbook's tokens through a node's agent, with retries if Consul has a leader."""
     consul = api(book, name)
     return retry_if_leader(book, consul, "Consul lists its tokens", lambda: known_tokens(consul))
 
 
 def has_replaced_token(desired: Token, known: Collection[str]) -> bool:
     """Tell whether ``known``, from :func:`known_tokens`, still contains a replaced token of the same name."""
-    return any(mark.split(" ")[0] == desired.name and mark != desired.fingerprint for mark in known)
+    return any(
+        fingerprint.split(" ")[0] == desired.name and fingerprint != desired.fingerprint for fingerprint in known
+    )
 
 
 def write_token(book: Book, consul: ConsulApi, desired: Token) -> None:
@@ -72,7 +73,9 @@ def write_token(book: Book, consul: ConsulApi, desired: Token) -> None:
     The call is idempotent. A replaced token is not deleted yet.
     """
     started = time.monotonic()
-    retry_while_busy(book, f"Consul has stored the token {desired.name}", lambda: _write(consul, desired))
+    retry_while_busy(
+        book, f"Consul has stored the token {desired.name}", lambda: _write_policy_and_token(consul, desired)
+    )
     book.transcript.record(
         consul.name,
         f"consul acl policy create -name {desired.name} -rules - && consul acl token create -policy-name {desired.name}   # over the HTTPS API",
@@ -81,7 +84,7 @@ def write_token(book: Book, consul: ConsulApi, desired: Token) -> None:
     )
 
 
-def _write(consul: ConsulApi, desired: Token) -> None:
+def _write_policy_and_token(consul: ConsulApi, desired: Token) -> None:
     policy = {
         "Name": desired.name,
         "Description": f"{_DESCRIPTION_PREFIX}{desired.fingerprint.split()[1]}",
@@ -100,7 +103,7 @@ def _write(consul: ConsulApi, desired: Token) -> None:
     }
     existing = [
         id
-        for id in _tokens_named(consul, desired.name)
+        for id in _fingerprints_by_accessor(consul, desired.name)
         if consul.get(f"acl/token/{id}")["SecretID"] == token["SecretID"]
     ]
     if existing:
@@ -113,8 +116,8 @@ def delete_replaced_tokens(book: Book, consul: ConsulApi, desired: Iterable[Toke
     """Delete the tokens that the desired ones replaced. Call this only when the old tokens are no longer in use."""
 
     def delete(token: Token) -> None:
-        for id, mark in _tokens_named(consul, token.name).items():
-            if mark != token.fingerprint:
+        for id, fingerprint in _fingerprints_by_accessor(consul, token.name).items():
+            if fingerprint != token.fingerprint:
                 consul.delete(f"acl/token/{id}")
 
     for token in desired:
@@ -125,8 +128,7 @@ def delete_replaced_tokens(book: Book, consul: ConsulApi, desired: Iterable[Toke
         )
 
 
-def _tokens_named(consul: ConsulApi, name: str) -> dict[uuid.UUID, str]:
-    """Return the marks of swarmbook's tokens with this name, by accessor ID."""
+def _fingerprints_by_accessor(consul: ConsulApi, name: str) -> dict[uuid.UUID, str]:
     with understood(consul.name):
         listed = {uuid.UUID(entry["AccessorID"]): str(entry["Description"]) for entry in consul.get("acl/tokens")}
     return {

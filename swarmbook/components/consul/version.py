@@ -14,13 +14,13 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.text import join_with_verb
 from swarmbook.model.checks import Check
 
-#: From this version on, TLS settings have their own stanza.
-MODERN = (1, 12)
+#: From this version on, TLS settings have their own stanza. Debian's Consul is older, and HashiCorp's is newer.
+MODERN_SINCE = (1, 12)
 _FIRST_FIXED_PATCH: Mapping[tuple[int, ...], int] = {(1, 8): 15, (1, 9): 9, (1, 10): 2}
 #: From https://developer.hashicorp.com/consul/docs/upgrade/instructions
-_LONGEST_JUMP = 2
+_MAX_UPGRADE_RELEASES = 2
 #: 2.0 is the release after 1.22.
-_RELEASE_2_0 = 23
+_RELEASE_INDEX_OF_2_0 = 23
 _CVE = "CVE-2021-37219"
 
 
@@ -31,7 +31,7 @@ def clients_can_write_raft(version: tuple[int, ...]) -> bool:
     return bool(version) and (series < min(_FIRST_FIXED_PATCH) or patch < _FIRST_FIXED_PATCH.get(series, 0))
 
 
-def _clients(configs: Mapping[str, Mapping[str, Any]]) -> list[str]:
+def _client_nodes(configs: Mapping[str, Mapping[str, Any]]) -> list[str]:
     return sorted(name for name, config in configs.items() if not config["server"])
 
 
@@ -42,7 +42,7 @@ def refuse_open_raft(version: tuple[int, ...], configs: Mapping[str, Mapping[str
         configs: Each agent's configuration, by node.
         accepted: Whether the parameters accept the risk by requesting this Consul explicitly.
     """
-    clients = _clients(configs)
+    clients = _client_nodes(configs)
     if accepted or not clients or not clients_can_write_raft(version):
         return
     raise WorldError(
@@ -70,18 +70,20 @@ def refuse_version_change(version: tuple[int, ...], deployed: tuple[int, ...], r
     if not version or not deployed or version == deployed:
         return
     old, new = _format_version(deployed), _format_version(version)
-    keep = "set consul_source: debian and remove consul_version" if deployed < MODERN else f"set consul_version: {old}"
-    if version < MODERN <= deployed:
+    keep = (
+        "set consul_source: debian and remove consul_version"
+        if deployed < MODERN_SINCE
+        else f"set consul_version: {old}"
+    )
+    if version < MODERN_SINCE <= deployed:
         keep += " and consul_source: hashicorp"
     alternative = "to start again and delete the databases' data: swarmbook rebuild PARAMS"
     if version < deployed:
         reason = "Consul does not support downgrades"
-    elif _release(version) - _release(deployed) > _LONGEST_JUMP:
-        reason = f"an upgrade may advance by at most {_LONGEST_JUMP} releases"
-        if deployed >= MODERN:
-            alternative = (
-                f"to upgrade in steps, first set a 2.{_release(deployed) + _LONGEST_JUMP - _RELEASE_2_0}.x version"
-            )
+    elif _release_index(version) - _release_index(deployed) > _MAX_UPGRADE_RELEASES:
+        reason = f"an upgrade may advance by at most {_MAX_UPGRADE_RELEASES} releases"
+        if deployed >= MODERN_SINCE:
+            alternative = f"to upgrade in steps, first set a 2.{_release_index(deployed) + _MAX_UPGRADE_RELEASES - _RELEASE_INDEX_OF_2_0}.x version"
     elif not requested:
         reason, alternative = "consul_version is not set", f"to upgrade, set consul_version: {new}"
     else:
@@ -95,9 +97,9 @@ def refuse_version_change(version: tuple[int, ...], deployed: tuple[int, ...], r
     )
 
 
-def _release(version: tuple[int, ...]) -> int:
+def _release_index(version: tuple[int, ...]) -> int:
     """Return the position of a version's release series in the sequence ... 1.21, 1.22, 2.0, 2.1 ..."""
-    return version[1] + (_RELEASE_2_0 if version[0] > 1 else 0)
+    return version[1] + (_RELEASE_INDEX_OF_2_0 if version[0] > 1 else 0)
 
 
 def raft_check(version: tuple[int, ...], configs: Mapping[str, Mapping[str, Any]], accepted: bool) -> list[Check]:
@@ -107,7 +109,7 @@ def raft_check(version: tuple[int, ...], configs: Mapping[str, Mapping[str, Any]
     """
     if not version:
         return []
-    clients = _clients(configs)
+    clients = _client_nodes(configs)
     is_open = bool(clients) and clients_can_write_raft(version)
     actual = "servers alone"
     if is_open:
@@ -122,7 +124,7 @@ def version_check(version: tuple[int, ...]) -> list[Check]:
     """Report the Consul version, and whether it gets security updates."""
     if not version:
         return []
-    old = version < MODERN
+    old = version < MODERN_SINCE
     origin = " of Debian 11, which gets no security updates" if old else ", HashiCorp's signed release"
     return [Check("cluster", "Consul", "any", f"{_format_version(version)}{origin}", True)]
 

@@ -24,7 +24,6 @@ class Address:
         network: The overlay network on which the hostname resolves. Empty if the port is published.
         others: Alternative addresses, as HOST:PORT.
         user: ``mariadb_user``, which may be empty.
-        ca: The CA file for verifying the servers' certificates.
         password_file: The file with the user's password, or empty if swarmbook did not generate it.
     """
 

@@ -17,7 +17,7 @@ _SLOT_MULTIPLE = 24
 _CHECK_INTERVAL_MS = {"writer": 100, "reader": 250}
 
 # The keywords are documented at https://docs.haproxy.org/3.0/configuration.html.
-_CFG = """# The {role} of {cluster}: connections are passed on as they are, TLS included.
+_CONFIG_TEMPLATE = """# The {role} of {cluster}: connections are passed on as they are, TLS included.
 global
     log stdout format raw local0 notice
     maxconn 4000
@@ -85,7 +85,7 @@ backend members
 
 def haproxy_cfg(params: Params, role: str) -> str:
     """Return the HAProxy configuration for the role ``writer`` or ``reader``."""
-    return _CFG.format(
+    return _CONFIG_TEMPLATE.format(
         role=role,
         cluster=params.mariadb_cluster_name,
         balance="leastconn" if role == "reader" else "first",

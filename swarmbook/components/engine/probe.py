@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from swarmbook.base.sanitize import plain
 from swarmbook.components.engine.settings import DRIVER_FACTS, FOLDER, SETTINGS
-from swarmbook.components.engine.unit import options_of, start_line
+from swarmbook.components.engine.unit import options_of, parse_exec_start
 from swarmbook.components.host.distros import OS_RELEASE, read_os_release
 from swarmbook.components.host.ownership import DROP_IN, SWARM_OWNERSHIP
 from swarmbook.components.host.resolver import RESOLV_CONF, nameservers
@@ -19,10 +19,10 @@ from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts, Probe, name, number, word
 from swarmbook.ssh.probe import line as one_line
 
-__all__ = ["API_PORT", "DROP_IN", "ENGINE", "UNDO", "Engine", "Tasks", "tasks"]
+__all__ = ["API_PORT", "DROP_IN", "ENGINE", "ROLLBACK_FOLDER", "Engine", "Tasks", "tasks"]
 
 #: Holds the previous settings until the engine has started with the new ones.
-UNDO = "/etc/swarmbook/engine-undo"
+ROLLBACK_FOLDER = "/etc/swarmbook/engine-undo"
 _VERSION = re.compile(r"[0-9A-Za-z.+~:-]{0,60}")
 
 
@@ -43,8 +43,6 @@ class Engine:
         key: The SHA-256 of the certificate's key file.
         nameservers: The node's own name servers.
         driver: The running engine's storage driver.
-        labels: The running engine's labels.
-        swarm: The running engine's swarm state.
         api: How the API responded to clients with and without a certificate; empty if it was not tested.
         release: The node's os-release.
         data_filesystem: The file system type of the data directory, followed by ``ftype=0`` for XFS without ftype.
@@ -108,11 +106,11 @@ printf '%s\\n' "$info" | as info""",
     settings=SETTINGS,
     drop_in=DROP_IN,
     folder=FOLDER,
-    undo=UNDO,
+    undo=ROLLBACK_FOLDER,
 )
 
 
-def _read(facts: Facts) -> Engine:
+def _parse_engine(facts: Facts) -> Engine:
     def value(fact: str) -> str:
         return "".join(facts[fact]).strip()
 
@@ -122,7 +120,7 @@ def _read(facts: Facts) -> Engine:
     def text(fact: str) -> str:
         return plain(decoded(value(fact)))
 
-    line = plain(start_line(decoded(each) for each in facts["unit"] if each))
+    line = plain(parse_exec_start(decoded(each) for each in facts["unit"] if each))
     info = json.loads(value("info") or "null") or {}
     version = str(info["ServerVersion"]) if value("version") == "runs" else value("version")
     if not _VERSION.fullmatch(version):
@@ -150,7 +148,7 @@ def _read(facts: Facts) -> Engine:
 
 
 #: Probes a node's engine, without contacting its API.
-ENGINE: Probe[Engine] = Probe(lines(OS_RELEASE, RESOLV_CONF, _SCRIPT, DRIVER_FACTS), _read)
+ENGINE: Probe[Engine] = Probe(lines(OS_RELEASE, RESOLV_CONF, _SCRIPT, DRIVER_FACTS), _parse_engine)
 
 #: Probes the API port in swarmbook's drop-in; None if there is no drop-in yet.
 API_PORT: Probe[int | None] = Probe(
@@ -162,7 +160,7 @@ API_PORT: Probe[int | None] = Probe(
 Tasks = Mapping[str, str]
 
 
-def _read_tasks(facts: Facts) -> Tasks:
+def _parse_tasks(facts: Facts) -> Tasks:
     # An image can set any labels. JSON keeps a multi-line label on one line, so that it fails validation as a name.
     pairs = (json.loads(each) for each in facts["tasks"] if each)
     return {name(service): one_line(status) for service, status in pairs}
@@ -173,5 +171,5 @@ tasks: Probe[Tasks] = Probe(
         "docker ps --filter label=com.docker.swarm.service.name "
         """--format '[{{json (.Label "com.docker.swarm.service.name")}},{{json .Status}}]' | as tasks"""
     ),
-    _read_tasks,
+    _parse_tasks,
 )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from swarmbook.components.engine.probe import DROP_IN, UNDO
+from swarmbook.components.engine.probe import DROP_IN, ROLLBACK_FOLDER
 from swarmbook.components.engine.settings import SETTINGS
 from swarmbook.ssh.commands import Script, sh
 
@@ -10,7 +10,7 @@ from swarmbook.ssh.commands import Script, sh
 INVALID_SETTINGS = 65
 
 
-def save_settings(folder: str = UNDO, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
+def save_settings(folder: str = ROLLBACK_FOLDER, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
     """Return the script that saves exact copies of daemon.json and the drop-in in ``folder``.
 
     Copies saved by a killed run are kept, because they predate that run's changes.
@@ -28,7 +28,7 @@ find @{new} -exec sync {} + && mv @{new} @{folder}""",
     )
 
 
-def restore_settings(folder: str = UNDO, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
+def restore_settings(folder: str = ROLLBACK_FOLDER, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
     """Return the script that restores both files and prints a confirmation. It does nothing without saved copies."""
     return sh(
         """[ -e @{folder} ] || exit 0
@@ -42,7 +42,7 @@ back @{folder}/settings @{settings} && back @{folder}/drop-in @{drop_in} && rm -
 
 RESTORE_SETTINGS = restore_settings()
 #: Deletes the saved copies, once the engine has started with the new settings.
-DISCARD_SAVED_SETTINGS = sh("rm -rf @{folder}", folder=UNDO)
+DISCARD_SAVED_SETTINGS = sh("rm -rf @{folder}", folder=ROLLBACK_FOLDER)
 #: Validates the settings without starting the engine. Engines before version 23 lack this option and always pass.
 VALIDATE = sh(
     """dockerd --help 2>/dev/null | grep -q -e '--validate' || exit 0

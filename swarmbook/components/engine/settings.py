@@ -10,7 +10,7 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.components.host.engine_data import MOUNT_POINT, OLDEST_ENGINE
-from swarmbook.components.host.resolver import for_containers
+from swarmbook.components.host.resolver import reachable_from_containers
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
@@ -79,7 +79,7 @@ def settings_for(params: Params, node: Node, nameservers: tuple[str, ...], drive
         nameservers: The node's own name servers. Loopback addresses are dropped, because containers cannot reach them.
         driver: The result of :func:`driver_for`; by default the parameter ``storage_driver``.
     """
-    upstream = [a for a in (params.dns_primary, params.dns_secondary) if a] or for_containers(nameservers)
+    upstream = [a for a in (params.dns_primary, params.dns_secondary) if a] or reachable_from_containers(nameservers)
     settings: dict[str, Any] = {
         "storage-driver": driver or params.storage_driver,
         "dns": list(dict.fromkeys([node.private_address, *upstream])),
@@ -97,7 +97,7 @@ def settings_for(params: Params, node: Node, nameservers: tuple[str, ...], drive
 
 
 #: Engine settings that are incompatible with swarm mode or with swarmbook's services, each with the reason.
-_INCOMPATIBLE = {
+_INCOMPATIBLE_SETTINGS = {
     "live-restore": "it is incompatible with swarm mode",
     "cluster-store": "it belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
     "cluster-advertise": "it belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
@@ -107,7 +107,7 @@ _INCOMPATIBLE = {
 
 def _refuse_incompatible(host: str, settings: Mapping[str, Any], ours: Iterable[str], options: Collection[str]) -> None:
     """Refuse settings and command-line options that would keep an engine from starting or joining a swarm."""
-    for key, reason in _INCOMPATIBLE.items():
+    for key, reason in _INCOMPATIBLE_SETTINGS.items():
         if settings.get(key) or key in options:
             where = SETTINGS if settings.get(key) else "the dockerd command line (systemctl cat docker)"
             raise WorldError(

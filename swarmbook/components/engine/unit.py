@@ -7,14 +7,14 @@ from collections.abc import Iterable, Iterator, Sequence
 
 _MAX_LENGTH = 4096
 #: The daemon.json key of each dockerd option whose name differs.
-_KEYS = {
+_DAEMON_JSON_KEYS = {
     "dns-opt": "dns-opts", "exec-opt": "exec-opts", "host": "hosts", "label": "labels", "log-opt": "log-opts",
     "storage-opt": "storage-opts", "graph": "data-root", "b": "bridge", "D": "debug", "G": "group", "g": "data-root",
     "H": "hosts", "l": "log-level", "s": "storage-driver",
 }  # fmt: skip
 
 
-def start_line(files: Iterable[str]) -> str:
+def parse_exec_start(files: Iterable[str]) -> str:
     """Return the effective ``ExecStart``; empty if there is none.
 
     ``files`` are the texts of the unit and its drop-ins, in systemd's order.
@@ -25,7 +25,7 @@ def start_line(files: Iterable[str]) -> str:
     command = ""
     for text in files:
         section = ""
-        for line in _lines(text):
+        for line in _logical_lines(text):
             if line.startswith("["):
                 section = line
             elif section == "[Service]":
@@ -37,7 +37,7 @@ def start_line(files: Iterable[str]) -> str:
     return command
 
 
-def _lines(text: str) -> Iterator[str]:
+def _logical_lines(text: str) -> Iterator[str]:
     """Join continuation lines, and skip the comments between them."""
     pending = ""
     for raw in text.split("\n"):
@@ -71,7 +71,7 @@ def options_of(argv: Sequence[str], line: str) -> frozenset[str]:
         if word.startswith("--") and len(word) > 2:
             name = word[2:].partition("=")[0]
             if not word.lower().endswith("=false"):
-                options.add(_KEYS.get(name, name))
+                options.add(_DAEMON_JSON_KEYS.get(name, name))
         elif word.startswith("-") and len(word) > 1:
-            options.add(_KEYS.get(word[1], word[1]))
+            options.add(_DAEMON_JSON_KEYS.get(word[1], word[1]))
     return frozenset(options)

@@ -61,7 +61,6 @@ class HostFirewall:
 
     Args:
         manager: ``ufw`` or ``firewalld``; empty if neither is active.
-        rules: All of its rules.
         zones: firewalld's zone for each of the node's addresses.
     """
 
@@ -135,7 +134,7 @@ def _ufw_targets(own: str, ports: Sequence[Port]) -> Iterable[str]:
             yield f"to {own} port {','.join(numbers[start : start + _PORTS_PER_RULE])} proto {protocol}"
 
 
-def _commands(rules: Iterable[str], *, add: bool) -> Script:
+def _change_rules_script(rules: Iterable[str], *, add: bool) -> Script:
     commands = [sh("set -e")]
     batches: dict[tuple[str, str], list[str]] = {}
     for rule in rules:
@@ -154,9 +153,9 @@ def _commands(rules: Iterable[str], *, add: bool) -> Script:
 
 def add_rules(rules: Iterable[str]) -> Script:
     """Return the script that adds rules."""
-    return _commands(rules, add=True)
+    return _change_rules_script(rules, add=True)
 
 
 def remove_rules(rules: Iterable[str]) -> Script:
     """Return the script that removes rules."""
-    return _commands(rules, add=False)
+    return _change_rules_script(rules, add=False)

@@ -72,7 +72,6 @@ def rules_for(
         nodes: The private addresses of all nodes.
         near: This computer's addresses, if it reaches the nodes' ports directly instead of through SSH.
         clients: The networks that may use each client port, by port number.
-        ports: The cluster's ports.
     """
 
     def numbers(users: Users, protocol: str) -> str:
@@ -149,14 +148,12 @@ class FirewallState:
         rules: The hash of the rules file; empty if it is missing.
         loaded: Whether swarmbook's table is loaded.
         intact: Whether the table is unchanged since it was confirmed.
-        enabled_at_boot: Whether the table is loaded at boot.
         files: Those of :data:`FILES` that exist.
         allowed_addresses: The addresses in the ``nodes`` set.
         error: The error from listing the kernel's tables; empty on success, or if ``nft`` is missing.
         tool: Whether ``nft`` is installed.
         databases: Each database's client networks, by published port. Several databases with their own parameters may
             share a swarm.
-        host_firewall: The node's own firewall.
     """
 
     rules: str = ""
@@ -183,7 +180,7 @@ def _parse_hash(lines: Sequence[str]) -> str:
     return text
 
 
-def _read(facts: Facts) -> FirewallState:
+def _parse_firewall(facts: Facts) -> FirewallState:
     listed, confirmed = _parse_hash(facts["listed"]), _parse_hash(facts["confirmed"])
     return FirewallState(
         rules=_parse_hash(facts["rules"]),
@@ -227,5 +224,5 @@ true""",
         unit=UNIT,
         files=FILES,
     ),
-    _read,
+    _parse_firewall,
 )

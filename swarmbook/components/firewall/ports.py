@@ -55,7 +55,7 @@ def cluster_ports(params: Params) -> list[Port]:
 
 #: docker-proxy listens before its container starts and after it exits, so the listener alone does not identify the
 #: owner.
-_HOLDER = """ss -Hltnp "sport = :"@{port} | head -n 1 | while IFS= read -r listener; do
+_PORT_OWNER_SCRIPT = """ss -Hltnp "sport = :"@{port} | head -n 1 | while IFS= read -r listener; do
 case "$listener" in
 *'("docker-proxy",'*)
 found=$(docker ps --filter publish=@{port} --format '{{.Names}} {{.Label "com.docker.swarm.service.name"}}') || { echo "$listener"; continue; }
@@ -66,4 +66,4 @@ esac; done | head -n 1"""
 
 def port_owner(port: int, service: str) -> Script:
     """Return the script that prints the listener on a TCP port, unless it is a container of ``service`` (full name)."""
-    return sh(_HOLDER, port=port, service=service)
+    return sh(_PORT_OWNER_SCRIPT, port=port, service=service)

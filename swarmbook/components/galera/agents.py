@@ -50,7 +50,7 @@ class AgentStatus:
         replica: The replica's state, if this member runs it.
         full: The server has reached ``max_connections``.
         blocked_by: The session that blocked this member's last handover, if any.
-        stall: The session or the fault with which this member holds up commits, if it does.
+        stall: The session or fault on this member that blocks commits, if any.
     """
 
     container: str

@@ -14,7 +14,7 @@ from swarmbook.ssh.probe import Probe, line
 #: folder, the marker stays with its account through restores and replication.
 MARKER = "swarmbook_declared"
 
-_FOLLOWING = "SELECT JSON_ARRAY('following', source, wanted) FROM swarmbook.following WHERE id = 1"
+_REPLICATION_SOURCE_QUERY = "SELECT JSON_ARRAY('following', source, wanted) FROM swarmbook.following WHERE id = 1"
 _QUERY = f"""SELECT JSON_ARRAY('lowercase', @@lower_case_table_names = 1);
 SELECT JSON_ARRAY('database', SCHEMA_NAME) FROM information_schema.SCHEMATA;
 SELECT JSON_ARRAY('account', User, Host, JSON_EXTRACT(Priv, '$.account_locked'),
@@ -33,11 +33,11 @@ SELECT JSON_ARRAY('other', User, what) FROM (
   UNION SELECT User, Host, 'roles' FROM mysql.roles_mapping
 ) o WHERE Host = '%' AND User IN ({{users}});
 SET @q = IF(EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'swarmbook' AND TABLE_NAME = 'following'),
-  "{_FOLLOWING}", 'DO 0');
+  "{_REPLICATION_SOURCE_QUERY}", 'DO 0');
 EXECUTE IMMEDIATE @q"""  # noqa: S608 - constants
 
 #: In a grant, ``%`` and an unescaped ``_`` are wildcards.
-_ONE_DATABASE = re.compile(r"([A-Za-z0-9]|\\_)+")
+_LITERAL_DATABASE_NAME = re.compile(r"([A-Za-z0-9]|\\_)+")
 _USER, _PRIVILEGE = re.compile("[a-z][a-z0-9_]{0,31}"), re.compile("[A-Z]+( [A-Z]+)*")
 
 
@@ -105,7 +105,7 @@ def _parse_catalog(rows: Iterable[Sequence[Any]]) -> Catalog:
         privileges = frozenset(listed.split(",")) - {"USAGE"}
         if not all(map(_PRIVILEGE.fullmatch, privileges)):
             raise ValueError(f"invalid privileges: {listed[:80]!r}")
-        if not _ONE_DATABASE.fullmatch(pattern):
+        if not _LITERAL_DATABASE_NAME.fullmatch(pattern):
             others.append((user, f"privileges on the pattern {pattern}"))
         elif (database := pattern.replace("\\", "")) != MARKER:
             grants.setdefault(line(user), {})[database] = privileges

@@ -14,19 +14,18 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.galera.digests import TIMED_OUT, Reading, read_contents, read_schemas
+from swarmbook.components.galera.digests import TIMED_OUT, MemberDigests, read_contents, read_schemas
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import line
 
 #: Seconds for which a comparison is repeated while DDL statements interfere with it.
-_RETRY_S = 60
-#: The maximum number of objects that a check lists.
+_RETRY_TIMEOUT_S = 60
 _MAX_LISTED = 10
 
 
 @dataclass(frozen=True)
 class Comparison:
-    """The result of the readings so far.
+    """The result of the comparison attempts so far.
 
     An object passes as soon as one attempt finds it equal on all members. A difference counts only if no member started
     a DDL statement during the attempt, because the members do not run a statement at the same instant.
@@ -37,7 +36,7 @@ class Comparison:
         confirmed: Whether the suspects are known to differ.
     """
 
-    readings: Mapping[str, Reading] = field(default_factory=dict)
+    readings: Mapping[str, MemberDigests] = field(default_factory=dict)
     suspects: frozenset[str] | None = None
     confirmed: bool = False
 
@@ -46,7 +45,7 @@ class Comparison:
         """Whether another attempt would add nothing."""
         return self.confirmed or self.suspects == frozenset()
 
-    def add(self, readings: Mapping[str, Reading]) -> Comparison:
+    def add(self, readings: Mapping[str, MemberDigests]) -> Comparison:
         """Return the result after one more attempt, given its readings by node."""
         if any(each.error for each in readings.values()) or len({each.position for each in readings.values()}) > 1:
             return replace(self, readings=readings)
@@ -100,7 +99,7 @@ def _format_list(items: list[str]) -> str:
     return ", ".join([*map(line, items[:_MAX_LISTED]), *more])
 
 
-def _compare(book: Book, name: str, read: Callable[[Collection[str]], Mapping[str, Reading]]) -> list[Check]:
+def _compare(book: Book, name: str, read: Callable[[Collection[str]], Mapping[str, MemberDigests]]) -> list[Check]:
     # The first attempt may take hours, so it does not count towards the time for retries.
     result = Comparison().add(read(()))
 
@@ -111,7 +110,7 @@ def _compare(book: Book, name: str, read: Callable[[Collection[str]], Mapping[st
 
     if not result.finished and all(each.error != TIMED_OUT for each in result.readings.values()):
         with contextlib.suppress(WaitTimeout):
-            wait_for(f"a comparison of the {name}", retry, timeout_s=scaled(_RETRY_S, book.params.wait_timeout))
+            wait_for(f"a comparison of the {name}", retry, timeout_s=scaled(_RETRY_TIMEOUT_S, book.params.wait_timeout))
     return [result.check(node, name) for node in result.readings]
 
 

@@ -176,8 +176,8 @@ def sql_of(change: Change) -> str:
     account = f"'{change.user}'@'%'"
     if change.action in (Action.GRANT, Action.REVOKE):
         verb, to = ("GRANT", "TO") if change.action is Action.GRANT else ("REVOKE", "FROM")
-        return f"{verb} {', '.join(change.privileges)} ON {_pattern(change.database)} {to} {account};\n"
-    mark = f"GRANT SHOW VIEW ON {_pattern(MARKER)} TO {account};\n"
+        return f"{verb} {', '.join(change.privileges)} ON {_grant_target(change.database)} {to} {account};\n"
+    mark = f"GRANT SHOW VIEW ON {_grant_target(MARKER)} TO {account};\n"
     return {
         Action.MARK_LOGIN: mark,
         Action.RESET_GRANTS: f"REVOKE ALL PRIVILEGES, GRANT OPTION FROM {account};\n{mark}",
@@ -186,7 +186,7 @@ def sql_of(change: Change) -> str:
     }[change.action]
 
 
-def _pattern(database: str) -> str:
+def _grant_target(database: str) -> str:
     return "`" + database.replace("_", "\\_") + "`.*"
 
 

@@ -13,7 +13,7 @@ _MAX_LISTED = 10
 #: Bits of ``access`` in mysql.global_priv.
 _EXECUTE, _READ_ONLY_ADMIN = 1 << 18, 1 << 33
 #: Statements that write or that run other statements. INSERT(), REPLACE() and TRUNCATE() are also functions.
-_WRITES = (
+_WRITE_STATEMENT_PATTERN = (
     r"\\b((INSERT|REPLACE|TRUNCATE)\\b(?! *[(])|(UPDATE|DELETE|LOAD|CALL|EXECUTE|CREATE|ALTER|DROP|RENAME|GRANT|REVOKE"
     r"|NEXTVAL|SETVAL|NEXT\\s+VALUE)\\b)"
 )
@@ -31,7 +31,7 @@ WITH RECURSIVE accounts AS (
     FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA <> 'sys'
   UNION ALL SELECT 'event', db, name, definer, 1, '' FROM mysql.event
 ), writers AS (
-  SELECT kind, db, name, definer, as_definer FROM objects WHERE kind <> 'view' AND body RLIKE '(?i){_WRITES}'
+  SELECT kind, db, name, definer, as_definer FROM objects WHERE kind <> 'view' AND body RLIKE '(?i){_WRITE_STATEMENT_PATTERN}'
   UNION SELECT o.kind, o.db, o.name, o.definer, o.as_definer FROM writers w JOIN objects o
     WHERE w.kind <> 'procedure' AND o.body RLIKE CONCAT('(?i)\\\\b\\\\Q', w.name, '\\\\E\\\\b')
 ), grants (User, Host, pattern) AS (

@@ -22,19 +22,19 @@ from swarmbook.ssh.probe import line, number, understood, word
 
 TIMED_OUT = "timed out"
 #: Seconds in which all members have to reach the barrier.
-_BARRIER_S = 60
+_BARRIER_TIMEOUT_S = 60
 #: Above this number of tables, a retry reads all tables, because the names would not fit on a command line.
-_MAX_SELECTED = 200
+_MAX_SELECTED_TABLES = 200
 
 # The inner timeout ends the client, which would outlive `docker exec`.
-_CLIENT = """c=$(@!{running} -q | head -n 1)
+_CLIENT_SCRIPT = """c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || { echo 'the member is not running' >&2; exit 1; }
 sql() {
   docker exec -i "$c" timeout @{seconds} mariadb --batch --raw --skip-column-names --binary-mode --skip-reconnect \\
     --default-character-set=utf8mb4 --database=mysql --delimiter=// --init-command=@{session} "$@"
 }
 @!{work}"""
-_STATEMENTS = "printf '%s' @{statements} | sql"
+_STATEMENTS_SCRIPT = "printf '%s' @{statements} | sql"
 
 # Independent of mariadb_settings. A lock wait is short, because the caller retries.
 SESSION = (
@@ -46,19 +46,21 @@ SESSION = (
 _DDL_COUNT = """(SELECT CAST(SUM(VARIABLE_VALUE) AS UNSIGNED) FROM information_schema.GLOBAL_STATUS
   WHERE VARIABLE_NAME REGEXP '^COM_(CREATE|ALTER|DROP|RENAME|TRUNCATE|OPTIMIZE|REPAIR)' AND VARIABLE_NAME NOT LIKE '%TEMPORARY%')"""
 # Waits until the member has applied all earlier commits.
-_SYNC = """SET SESSION wsrep_sync_wait = 1//
+_SYNC_WAIT = """SET SESSION wsrep_sync_wait = 1//
 SELECT COUNT(*) INTO @synced FROM mysql.wsrep_cluster//
 SET SESSION wsrep_sync_wait = 0//
 """
-_AFTER = f"{_SYNC}SELECT JSON_ARRAY('after', {_DDL_COUNT})//\n"
+_FINAL_DDL_COUNT = f"{_SYNC_WAIT}SELECT JSON_ARRAY('after', {_DDL_COUNT})//\n"
 
 # The server lists any directory in its data directory as a schema, with the prefix #mysql50# if the name is not valid.
-_USER_SCHEMA = "{0} NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND {0} NOT LIKE '#mysql50#%'"
+_IS_USER_SCHEMA = (
+    "{0} NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND {0} NOT LIKE '#mysql50#%'"
+)
 
 #: The parts of a definition: view of information_schema, namespace, schema column, name column and compared columns.
 #: Omitted because they differ between healthy members: AUTO_INCREMENT, statistics, timestamps, and an event's status
 #: and originator.
-_PARTS = (
+_DEFINITION_SOURCES = (
     ("SCHEMATA", "'database'", "SCHEMA_NAME", "NULL", "DEFAULT_COLLATION_NAME, SCHEMA_COMMENT"),
     (
         "TABLES", "'table'", "TABLE_SCHEMA", "TABLE_NAME",
@@ -97,49 +99,49 @@ _PARTS = (
 )  # fmt: skip
 
 #: A 64-bit hash. The sum of these hashes does not depend on the order of the rows.
-_HASH = "CAST(CONV(LEFT(MD5({0}), 16), 16, 10) AS UNSIGNED)"
+_HASH_64 = "CAST(CONV(LEFT(MD5({0}), 16), 16, 10) AS UNSIGNED)"
 QUOTED = "CONCAT('`', REPLACE({0}, '`', '``'), '`')"
-_TABLE = f"CONCAT({QUOTED.format('t.db')}, '.', {QUOTED.format('t.name')})"
+_QUOTED_TABLE = f"CONCAT({QUOTED.format('t.db')}, '.', {QUOTED.format('t.name')})"
 
 #: Sets @digest to an aggregate expression for the count and the hash of the rows of the table t.db, t.name. A FLOAT is
 #: widened because its text has only six digits.
 ROWS_DIGEST = f"""SELECT GROUP_CONCAT('IFNULL(MD5(', {QUOTED.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '), ''-'')'
                         ORDER BY ORDINAL_POSITION) INTO @columns
       FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND IS_GENERATED = 'NEVER';
-    SET @digest = CONCAT('CONCAT(COUNT(*), '':'', IFNULL(SUM({_HASH.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))')"""  # noqa: S608 - constants
+    SET @digest = CONCAT('CONCAT(COUNT(*), '':'', IFNULL(SUM({_HASH_64.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))')"""  # noqa: S608 - constants
 
 _DEFINITIONS = " UNION ALL ".join(
     # Only constants are interpolated.
     f"SELECT CONCAT({kind}, ' ', CONCAT_WS('.', {schema}, {name})) COLLATE utf8mb3_bin AS object, "  # noqa: S608
-    f"{_HASH.format(f'JSON_ARRAY({columns})')} AS hash FROM information_schema.{view} WHERE {_USER_SCHEMA.format(schema)}\n"
-    for view, kind, schema, name, columns in _PARTS
+    f"{_HASH_64.format(f'JSON_ARRAY({columns})')} AS hash FROM information_schema.{view} WHERE {_IS_USER_SCHEMA.format(schema)}\n"
+    for view, kind, schema, name, columns in _DEFINITION_SOURCES
 )
 
 # A sequence stores its options in its only row.
-_SCHEMA = f"""SELECT JSON_ARRAY('before', {_DDL_COUNT})//
-{_SYNC}SELECT JSON_ARRAY('digest', object, CONCAT(SUM(hash))) FROM ({_DEFINITIONS}) parts GROUP BY object//
+_SCHEMA_DIGESTS_SQL = f"""SELECT JSON_ARRAY('before', {_DDL_COUNT})//
+{_SYNC_WAIT}SELECT JSON_ARRAY('digest', object, CONCAT(SUM(hash))) FROM ({_DEFINITIONS}) parts GROUP BY object//
 BEGIN NOT ATOMIC
   DECLARE CONTINUE HANDLER FOR 1054, 1146 DO 0;
   FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
-            WHERE TABLE_TYPE = 'SEQUENCE' AND {_USER_SCHEMA.format("TABLE_SCHEMA")}) DO
+            WHERE TABLE_TYPE = 'SEQUENCE' AND {_IS_USER_SCHEMA.format("TABLE_SCHEMA")}) DO
     SET @object = CONCAT('sequence ', t.db, '.', t.name), @query = CONCAT('SELECT JSON_ARRAY(''digest'', @object, ',
-      'MD5(JSON_ARRAY(minimum_value, maximum_value, start_value, increment, cache_size, cycle_option))) FROM ', {_TABLE});
+      'MD5(JSON_ARRAY(minimum_value, maximum_value, start_value, increment, cache_size, cycle_option))) FROM ', {_QUOTED_TABLE});
     EXECUTE IMMEDIATE @query;
   END FOR;
 END//
-{_AFTER}"""  # noqa: S608 - constants
+{_FINAL_DDL_COUNT}"""  # noqa: S608 - constants
 
 # Prints the statements that read the tables. The DDL count includes the barrier's statement in advance.
 # A table's first digest is empty, and remains so if a schema change makes the second statement fail or rolls the
 # transaction back. The rollback to the savepoint releases the table's metadata lock.
-_CHECKSUMS = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {_DDL_COUNT} + 1, ')//')//
-{_SYNC}BEGIN NOT ATOMIC
+_GENERATE_CHECKSUMS_SQL = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {_DDL_COUNT} + 1, ')//')//
+{_SYNC_WAIT}BEGIN NOT ATOMIC
   FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, HEX(CONCAT('table ', TABLE_SCHEMA, '.', TABLE_NAME)) AS object
-            FROM information_schema.TABLES WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND {_USER_SCHEMA.format("TABLE_SCHEMA")}
+            FROM information_schema.TABLES WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND {_IS_USER_SCHEMA.format("TABLE_SCHEMA")}
             HAVING @selected = '' OR FIND_IN_SET(object, @selected)) DO
     SET @start = CONCAT('SELECT JSON_ARRAY(''digest'', _utf8mb4 0x', t.object, ', ');
     {ROWS_DIGEST};
-    SELECT CONCAT(@start, QUOTE(''), ')// ', @start, @digest, ') FROM ', {_TABLE},
+    SELECT CONCAT(@start, QUOTE(''), ')// ', @start, @digest, ') FROM ', {_QUOTED_TABLE},
       ' WHERE @@in_transaction HAVING @@in_transaction// ROLLBACK TO unlocked//');
   END FOR;
 END//
@@ -149,11 +151,13 @@ END//
 # runs the statement at the same position on every member, and commits nothing later while the statement waits for the
 # lock.
 # So all snapshots contain the same transactions. A member releases its lock as soon as it has its own snapshot.
-_DROP = f"DROP TABLE IF EXISTS {VERIFY_SCHEMA}.{{barrier}}"
-_BLOCKED = f"""EXISTS (SELECT 1 FROM information_schema.PROCESSLIST
-  WHERE INFO = '{_DROP}' AND STATE = 'Waiting for table metadata lock')"""  # noqa: S608 - constants
-_LOCKED = "EXISTS (SELECT 1 FROM information_schema.PROCESSLIST WHERE INFO LIKE '%{barrier}%' AND STATE = 'User lock')"
-_WAIT = """BEGIN NOT ATOMIC
+_BARRIER_STATEMENT = f"DROP TABLE IF EXISTS {VERIFY_SCHEMA}.{{barrier}}"
+_BARRIER_IS_BLOCKED = f"""EXISTS (SELECT 1 FROM information_schema.PROCESSLIST
+  WHERE INFO = '{_BARRIER_STATEMENT}' AND STATE = 'Waiting for table metadata lock')"""  # noqa: S608 - constants
+_BARRIER_LOCK_IS_HELD = (
+    "EXISTS (SELECT 1 FROM information_schema.PROCESSLIST WHERE INFO LIKE '%{barrier}%' AND STATE = 'User lock')"
+)
+_WAIT_UNTIL_SQL = """BEGIN NOT ATOMIC
   DECLARE deadline DATETIME DEFAULT SYSDATE() + INTERVAL {seconds} SECOND;
   WHILE NOT {condition} AND SYSDATE() < deadline DO DO SLEEP(0.02); END WHILE;
 END//
@@ -162,23 +166,23 @@ END//
 # holder's current statement when the barrier arrives, and MariaDB 11.8.9 can crash if that statement reads
 # information_schema. The lock survives the interruption. The five short waits that follow limit how long commits can
 # pause.
-_HOLD = f"""SET SESSION wsrep_on = OFF, wait_timeout = 5//
+_HOLD_BARRIER_LOCK_SQL = f"""SET SESSION wsrep_on = OFF, wait_timeout = 5//
 {{wait}}BACKUP LOCK {VERIFY_SCHEMA}.{{barrier}}//
 DO GET_LOCK('{{barrier}}', {{seconds}})//
 {"DO GET_LOCK('{barrier}', 1)//" * 5}
 """
 # If the client stops while commits wait for it, wait_timeout closes the session.
-_SNAPSHOT = f"""SET SESSION wait_timeout = 5//
+_START_SNAPSHOT_SQL = f"""SET SESSION wait_timeout = 5//
 SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ//
 DO GET_LOCK('{{barrier}}', 0)//
 {{wait}}START TRANSACTION READ ONLY, WITH CONSISTENT SNAPSHOT//
 SET @position = (SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'WSREP_LAST_COMMITTED')//
-IF {_BLOCKED} THEN SELECT JSON_ARRAY('position', @position); ELSE ROLLBACK; END IF//
+IF {_BARRIER_IS_BLOCKED} THEN SELECT JSON_ARRAY('position', @position); ELSE ROLLBACK; END IF//
 DO RELEASE_LOCK('{{barrier}}')//
 SET SESSION wait_timeout = DEFAULT//
 SAVEPOINT unlocked//
 """  # noqa: S608 - constants
-_CONTENTS = """checksums=$(printf '%s' @{checksums} | sql) || exit
+_CONTENTS_SCRIPT = """checksums=$(printf '%s' @{checksums} | sql) || exit
 printf '%s' @{hold} | sql --force 2>/dev/null &
 printf '%s\\n' @{snapshot} "$checksums" @{end} | sql --force
 code=$?
@@ -187,7 +191,7 @@ exit $code"""
 
 
 @dataclass(frozen=True)
-class Reading:
+class MemberDigests:
     """One member's result in one comparison attempt.
 
     Args:
@@ -205,7 +209,7 @@ class Reading:
     error: str = ""
 
 
-def parse(output: Output, node: str) -> Reading:
+def parse_digests(output: Output, node: str) -> MemberDigests:
     """Parse a member's output, which has one JSON array per line. Raise Refused if it has another format."""
     digests: dict[str, str] = {}
     numbers: dict[str, int] = {}
@@ -223,54 +227,57 @@ def parse(output: Output, node: str) -> Reading:
         # The client prints the failed statement before the error.
         last = output.stderr.strip().rpartition("\n")[2]
         error = TIMED_OUT if output.exit == 124 else line(last) or "incomplete output"
-    return Reading(digests, numbers.get("before"), after, numbers.get("position"), error)
+    return MemberDigests(digests, numbers.get("before"), after, numbers.get("position"), error)
 
 
 def _run(book: Book, node: str, work: Script, timeout_s: float) -> Output:
     running = docker_ps_command(service_name(book.params, node))
-    script = sh(_CLIENT, running=running, seconds=f"{timeout_s:.0f}", session=SESSION, work=work)
+    script = sh(_CLIENT_SCRIPT, running=running, seconds=f"{timeout_s:.0f}", session=SESSION, work=work)
     return book.fleet[node].run(script, check=False, timeout_s=timeout_s)
 
 
 def _run_on_all(book: Book, statements: str, nodes: Collection[str]) -> dict[str, Output]:
-    work = sh(_STATEMENTS, statements=statements)
+    work = sh(_STATEMENTS_SCRIPT, statements=statements)
     return book.fleet.each(lambda host: _run(book, host.name, work, book.params.wait_timeout), nodes)
 
 
-def read_schemas(book: Book) -> dict[str, Reading]:
+def read_schemas(book: Book) -> dict[str, MemberDigests]:
     """Read a digest of every object's definition on every member."""
-    return {node: parse(output, node) for node, output in _run_on_all(book, _SCHEMA, book.params.members()).items()}
+    return {
+        node: parse_digests(output, node)
+        for node, output in _run_on_all(book, _SCHEMA_DIGESTS_SQL, book.params.members()).items()
+    }
 
 
-def read_contents(book: Book, objects: Collection[str]) -> dict[str, Reading]:
+def read_contents(book: Book, objects: Collection[str]) -> dict[str, MemberDigests]:
     """Read a digest of the rows of every InnoDB table on every member, from snapshots at the same position.
 
     ``objects`` limits the reading to these tables, named as in a previous reading. If it is empty, all are read.
     """
     params, nodes = book.params, book.params.members()
-    barrier, seconds = f"barrier_{secrets.token_hex(8)}", round(scaled(_BARRIER_S, params.wait_timeout))
-    selected = ",".join(name.encode().hex().upper() for name in objects) if len(objects) <= _MAX_SELECTED else ""
+    barrier, seconds = f"barrier_{secrets.token_hex(8)}", round(scaled(_BARRIER_TIMEOUT_S, params.wait_timeout))
+    selected = ",".join(name.encode().hex().upper() for name in objects) if len(objects) <= _MAX_SELECTED_TABLES else ""
 
     def wait(condition: str, limit_s: int) -> str:
-        return _WAIT.format(condition=condition.format(barrier=barrier), seconds=limit_s)
+        return _WAIT_UNTIL_SQL.format(condition=condition.format(barrier=barrier), seconds=limit_s)
 
     # Each session outlasts the one that it waits for.
     contents = sh(
-        _CONTENTS,
-        checksums=f"SET @selected = '{selected}'//\n{_CHECKSUMS}",
-        hold=_HOLD.format(
+        _CONTENTS_SCRIPT,
+        checksums=f"SET @selected = '{selected}'//\n{_GENERATE_CHECKSUMS_SQL}",
+        hold=_HOLD_BARRIER_LOCK_SQL.format(
             barrier=barrier, wait=wait("IS_USED_LOCK('{barrier}') IS NOT NULL", seconds), seconds=3 * seconds
         ),
-        snapshot=_SNAPSHOT.format(barrier=barrier, wait=wait(_BLOCKED, 2 * seconds)),
-        end=f"COMMIT//\n{_AFTER}",
+        snapshot=_START_SNAPSHOT_SQL.format(barrier=barrier, wait=wait(_BARRIER_IS_BLOCKED, 2 * seconds)),
+        end=f"COMMIT//\n{_FINAL_DDL_COUNT}",
     )
 
-    def work(node: str) -> Reading:
+    def work(node: str) -> MemberDigests:
         if not node:
-            _run_on_all(book, wait(_LOCKED, seconds), nodes)
-            _run_on_all(book, _DROP.format(barrier=barrier), nodes[:1])
-            return Reading()
-        reading = parse(_run(book, node, contents, params.verify_timeout), node)
+            _run_on_all(book, wait(_BARRIER_LOCK_IS_HELD, seconds), nodes)
+            _run_on_all(book, _BARRIER_STATEMENT.format(barrier=barrier), nodes[:1])
+            return MemberDigests()
+        reading = parse_digests(_run(book, node, contents, params.verify_timeout), node)
         return (
             reading
             if reading.error or reading.position is not None

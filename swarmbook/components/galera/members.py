@@ -71,7 +71,7 @@ def running_containers_probe(service: str) -> Probe[tuple[str, ...]]:
     )
 
 
-_ROWS = """c=$(@!{running} -q | head -n 1)
+_QUERY_SCRIPT = """c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || exit 0
 docker exec "$c" mariadb --batch --raw --skip-column-names --default-character-set=utf8mb4 -e @{query} 2>/dev/null | as rows"""
 
@@ -86,7 +86,7 @@ def rows_of(service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Ro
         lines = [each for each in facts.get("rows", ()) if each]
         return tuple(row(*json.loads(each)) for each in lines[:-1]) if lines[-1:] == ["whole"] else None
 
-    return Probe(sh(_ROWS, running=docker_ps_command(service), query=f"{query}; SELECT 'whole'"), read)
+    return Probe(sh(_QUERY_SCRIPT, running=docker_ps_command(service), query=f"{query}; SELECT 'whole'"), read)
 
 
 def sql_command(container: str, sql: str) -> Script:

@@ -14,22 +14,22 @@ from swarmbook.params import Params
 from swarmbook.params.server_settings import canonical_name, refusals
 from swarmbook.ssh.commands import Script, sh
 
-_FILE = "file:"
+_FILE_PREFIX = "file:"
 #: The groups that a MariaDB server reads; a group with a series applies only to that series.
-_GROUPS = re.compile(r"(?:mariadbd|mysqld|mariadb)(?:-(?P<series>\d+\.\d+))?|server|galera|client-server")
+_SERVER_GROUPS = re.compile(r"(?:mariadbd|mysqld|mariadb)(?:-(?P<series>\d+\.\d+))?|server|galera|client-server")
 #: The part of a line before its comment, which starts at the first # outside quotes.
-_CODE = re.compile(r"""(?:[^#'"]+|"(?:\\.|[^"])*"?|'(?:\\.|[^'])*'?)*""")
+_BEFORE_COMMENT = re.compile(r"""(?:[^#'"]+|"(?:\\.|[^"])*"?|'(?:\\.|[^'])*'?)*""")
 #: Options for which each occurrence adds to the earlier ones.
-_CUMULATIVE = re.compile(
+_CUMULATIVE_OPTIONS = re.compile(
     r"plugin_load_add|replicate_(wild_)?(do|ignore|rewrite)_(db|table)|ignore_db_dirs|optimizer_(switch|trace)"
     r"|performance_schema_instrument"
 )
 #: In the parameters, ``NAME=`` is an option without a value. For these options it is the empty string.
-_EMPTY = ("sql_mode", "old_mode", "init_connect", "ft_stopword_file", "secure_file_priv")
+_EMPTY_STRING_OPTIONS = ("sql_mode", "old_mode", "init_connect", "ft_stopword_file", "secure_file_priv")
 #: MariaDB splits a longer line into two options.
-_MAX_LINE = 4094
+_MAX_LINE_BYTES = 4094
 #: All settings become one command-line argument, which Linux limits to 128 KiB.
-_MAX_TOTAL = 64 << 10
+_MAX_TOTAL_BYTES = 64 << 10
 
 
 def custom_settings(params: Params) -> dict[str, str]:
@@ -40,23 +40,25 @@ def custom_settings(params: Params) -> dict[str, str]:
     """
     by_name: dict[str, list[str]] = {}
     for entry in params.mariadb_settings:
-        if entry.startswith(_FILE):
-            options = _read_option_file(Path(entry[len(_FILE) :]).expanduser(), params)
+        if entry.startswith(_FILE_PREFIX):
+            options = _read_option_file(Path(entry[len(_FILE_PREFIX) :]).expanduser(), params)
         elif refused := refusals([entry]):
             raise _settings_error("mariadb_settings", refused)
         else:
             name, _, value = (part.strip() for part in entry.partition("="))
-            options = [f"{name}={value}" if value or canonical_name(name) in _EMPTY else name]
+            options = [f"{name}={value}" if value or canonical_name(name) in _EMPTY_STRING_OPTIONS else name]
         for option in options:
             name = option.partition("=")[0]
             key = name if name.lower().startswith("maximum") else canonical_name(name).removeprefix("skip_")
-            if _CUMULATIVE.fullmatch(key):
+            if _CUMULATIVE_OPTIONS.fullmatch(key):
                 by_name.setdefault(key, []).append(option)
             else:  # the last value wins, however its name is written
                 by_name[key] = [option]
     settings = {key: "\n".join(lines) for key, lines in by_name.items()}
-    if sum(len(lines.encode()) for lines in settings.values()) > _MAX_TOTAL:
-        raise _settings_error("mariadb_settings", [f"the settings are larger than {_MAX_TOTAL >> 10} KiB in total"])
+    if sum(len(lines.encode()) for lines in settings.values()) > _MAX_TOTAL_BYTES:
+        raise _settings_error(
+            "mariadb_settings", [f"the settings are larger than {_MAX_TOTAL_BYTES >> 10} KiB in total"]
+        )
     return settings
 
 
@@ -94,7 +96,7 @@ def _read_option_file(file: Path, params: Params) -> list[str]:
             errors[number] = "an option file cannot include other files; list each file in mariadb_settings"
         elif line[0] == "[":
             group = line[1:].partition("]")[0].rstrip().lower()
-            match = _GROUPS.fullmatch(group.lstrip())
+            match = _SERVER_GROUPS.fullmatch(group.lstrip())
             applies = match is not None and (not match["series"] or match["series"] == params.mariadb_version)
             has_server_group |= match is not None
             if "]" not in line or (match and group[0].isspace()):
@@ -102,11 +104,11 @@ def _read_option_file(file: Path, params: Params) -> list[str]:
         elif group is None:
             errors[number] = "the option is in no group; add the line [mariadbd] above it"
         elif applies:
-            name, equals, value = (part.strip() for part in _CODE.findall(line)[0].partition("="))
+            name, equals, value = (part.strip() for part in _BEFORE_COMMENT.findall(line)[0].partition("="))
             if group == "client-server" and name in ("port", "socket"):
                 continue  # these connect local clients to the server, which the container does itself
             options.append(f"{name}{equals}{value}")
-            if why := _why_refused(name, options[-1]):
+            if why := _refusal_reason(name, options[-1]):
                 errors[number] = why
     if errors:
         raise _settings_error(
@@ -117,13 +119,13 @@ def _read_option_file(file: Path, params: Params) -> list[str]:
     return options
 
 
-def _why_refused(name: str, option: str) -> str:
+def _refusal_reason(name: str, option: str) -> str:
     if not re.fullmatch(r"[\w.-]+", name, re.ASCII):
         return "not an option; write NAME = VALUE"
     if "\N{REPLACEMENT CHARACTER}" in option:
         return f"{name}: the value is not UTF-8; save the file as UTF-8"
-    if len(option.encode()) > _MAX_LINE:
-        return f"{name}: the line is longer than the {_MAX_LINE:,} bytes that MariaDB reads"
+    if len(option.encode()) > _MAX_LINE_BYTES:
+        return f"{name}: the line is longer than the {_MAX_LINE_BYTES:,} bytes that MariaDB reads"
     return "".join(refusals([option]))
 
 

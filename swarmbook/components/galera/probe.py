@@ -25,7 +25,7 @@ from swarmbook.ssh.probe import Facts, Probe, container_id, line, number, word
 __all__ = ["Galera", "Member", "Position", "Wsrep", "member_probe", "no_serving_member_error", "read_wsrep"]
 
 #: Log lines that show how and when a member got its data.
-_MILESTONES = "galera: (bootstrapping|joining|copied the data|resuming|continuing|founding|got the data|going on)|mariabackup [SI]ST completed on joiner|Synchronized with group"
+_STARTUP_LOG_PATTERN = "galera: (bootstrapping|joining|copied the data|resuming|continuing|founding|got the data|going on)|mariabackup [SI]ST completed on joiner|Synchronized with group"
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 #: Output with more containers for one service is rejected as invalid.
 _MAX_CONTAINERS = 200
@@ -40,7 +40,6 @@ class Wsrep:
         component: ``wsrep_cluster_status``.
         ready: Whether it accepts statements.
         size: The number of members in its component.
-        uuid: The cluster's state UUID.
         series: MariaDB's series, such as ``11.8``.
         writer: Whether it is the elected writer.
         paused: The fraction of time for which flow control paused writes, if that was sampled.
@@ -78,7 +77,6 @@ class Member:
         waiting: Why it cannot resume after an outage. Usually empty.
         position: The position in grastate.dat, or None without that file. The seqno is -1 after an unclean stop.
         spec: The specification hash on its service, or empty if there is no service.
-        running: Its container is running.
         healthy: Its health check passes. Docker's DNS returns only healthy members.
         exited_containers: The IDs of its exited containers, including old ones that Swarm still keeps.
         port_taken: The other process that listens on its published port, if any.
@@ -126,7 +124,6 @@ class Galera:
     """The observed state of the Galera cluster.
 
     Args:
-        members: The members, by node.
         secrets: The names of the swarm's secrets.
         configs: The names of the swarm's configs.
         token: Whether Consul has the members' token, or None if Consul did not respond.
@@ -211,7 +208,7 @@ def member_probe(params: Params, node: str, *, image: bool = True, spec: str = "
         containers=docker_ps_command(service),
         # Only phase 07 declares the port. It is 0 if the port is not published.
         holder=port_owner(params.mariadb_port, service) if port and params.mariadb_port else sh("true"),
-        milestones=_MILESTONES,
+        milestones=_STARTUP_LOG_PATTERN,
     )
     return Probe(script, lambda facts: read_member(facts, image=image, spec=spec))
 
@@ -232,20 +229,20 @@ def read_member(facts: Facts, *, image: bool, spec: str) -> Member:
         bootstrapped="bootstrapped" in files,
         restored=word("".join(facts.get("restored", ()))),
         member_list=tuple(word(each) for each in facts.get("listed", ()) if each),
-        waiting=_waiting("".join(facts.get("wsrep", ()))),
-        position=_position(facts.get("position", ())),
+        waiting=_parse_wait_reason("".join(facts.get("wsrep", ()))),
+        position=_parse_position(facts.get("position", ())),
         spec=spec,
         running=running,
         healthy=running and list(facts["running"]) == ["healthy"],
         exited_containers=ended,
         port_taken="" if running else line("".join(facts.get("port", ()))),
         wsrep=read_wsrep("".join(facts.get("wsrep", ()))),
-        script=_script(facts.get("script", ())),
-        transfer=_transfer(facts.get("log", ())),
+        script=_parse_script_progress(facts.get("script", ())),
+        transfer=_describe_transfer(facts.get("log", ())),
     )
 
 
-def _position(lines: Sequence[str]) -> Position | None:
+def _parse_position(lines: Sequence[str]) -> Position | None:
     if not lines:
         return None
     values = dict(line.split(" ", 1) for line in lines)
@@ -274,18 +271,18 @@ def read_wsrep(text: str) -> Wsrep | None:
     )
 
 
-def _waiting(text: str) -> str:
+def _parse_wait_reason(text: str) -> str:
     return line(str(json.loads(text).get("waiting", ""))) if text.startswith("{") else ""
 
 
-def _script(lines: Sequence[str]) -> Progress | None:
+def _parse_script_progress(lines: Sequence[str]) -> Progress | None:
     if len(lines) < 4:
         return None
     name, read, size, seconds, *statement = lines
     return Progress(line(name), number(read), number(size), number(seconds), line("".join(statement)))
 
 
-def _transfer(log: Sequence[str]) -> str:
+def _describe_transfer(log: Sequence[str]) -> str:
     """Describe how a member got its data and how long that took, from the milestones in its log."""
     supervisor_lines = [index for index, line in enumerate(log) if "galera: " in line]
     # Use the last start: the bootstrapping member is Synced once alone, and again with the other members.

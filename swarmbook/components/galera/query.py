@@ -30,11 +30,11 @@ def query(
     """Run a statement; see :meth:`swarmbook.book.book.Book.sql`."""
     nodes = {member_name(book.params, node): node for node in book.params.members()}
     if member == "all":
-        frames = book.fleet.each(lambda host: _query(book, host, statement, args, True), nodes.values())
+        frames = book.fleet.each(lambda host: _query_member(book, host, statement, args, True), nodes.values())
         for name, node in nodes.items():
             frames[node].insert(0, "member", name, allow_duplicates=True)
         return pandas.concat(frames.values(), ignore_index=True)
-    node = _writer(book) if member == "writer" else nodes.get(member, member)
+    node = _writer_node(book) if member == "writer" else nodes.get(member, member)
     if node not in nodes.values():
         raise UsageError(
             f"there is no member {member}",
@@ -42,10 +42,10 @@ def query(
             next="swarmbook status PARAMS",
             code=Code.NODE_UNKNOWN,
         )
-    return _query(book, book.fleet[node], statement, args, read_only)
+    return _query_member(book, book.fleet[node], statement, args, read_only)
 
 
-def _writer(book: Book) -> str:
+def _writer_node(book: Book) -> str:
     """Return the writer's node. Without the endpoint, every member accepts writes, and the first Synced one is used."""
     reports = ask_agents(book, require_all=False)
     elected = any(report.term for report in reports.values())
@@ -55,7 +55,7 @@ def _writer(book: Book) -> str:
     raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
 
 
-def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -> pandas.DataFrame:
+def _query_member(book: Book, host: Host, statement: str, args: Any, read_only: bool) -> pandas.DataFrame:
     service = service_name(book.params, host.name)
     containers = host.ask(running_containers_probe(service), quiet=True)
     if not containers:
@@ -108,7 +108,6 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
 
 
 def _reveal_secrets(args: Any) -> Any:
-    """Replace each secret among a statement's arguments with its value."""
     if isinstance(args, Mapping):
         return {name: _reveal_secrets(value) for name, value in args.items()}
     if isinstance(args, (list, tuple)):

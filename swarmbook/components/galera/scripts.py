@@ -20,15 +20,15 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.text import many
 
 #: The supported extensions, matched case-insensitively: SQL (plain or compressed) and bash scripts.
-KINDS = (".sql", ".sql.gz", ".sql.xz", ".sql.zst", ".sql.bz2", ".sh")
+SCRIPT_EXTENSIONS = (".sql", ".sql.gz", ".sql.xz", ".sql.zst", ".sql.bz2", ".sh")
 #: Matches the client's include commands at the start of a statement: ``source NAME`` or ``\\. NAME``.
-_SOURCE = re.compile(rb"^\s*(?:source|\\\.)\s+(\S.*?)\s*;?\s*$", re.IGNORECASE)
+_SOURCE_COMMAND = re.compile(rb"^\s*(?:source|\\\.)\s+(\S.*?)\s*;?\s*$", re.IGNORECASE)
 #: Matches a line after which a new statement begins.
 _STATEMENT_END = re.compile(
     rb"(?:^\s*(?:--.*|#.*|/\*.*\*/\s*;?|delimiter\s.*)?|;\s*(?:--.*)?|\$\$|//)\s*$", re.IGNORECASE
 )
 #: Longer lines are treated as data.
-_MAX_LINE = 4096
+_MAX_LINE_BYTES = 4096
 _OPENERS: Mapping[str, Callable[[Path], Any]] = {
     ".sql": lambda path: path.open("rb"),
     ".sql.gz": gzip.GzipFile,
@@ -37,7 +37,7 @@ _OPENERS: Mapping[str, Callable[[Path], Any]] = {
     ".sql.zst": lambda path: io.BufferedReader(zstandard.open(path, "rb")),
 }
 #: The first bytes of files that the MariaDB client and bash cannot run.
-_NOT_TEXT = {
+_BINARY_SIGNATURES = {
     (b"\xff\xfe", b"\xfe\xff"): "encoded as UTF-16: save it as UTF-8",
     (
         b"\x1f\x8b",
@@ -46,7 +46,7 @@ _NOT_TEXT = {
         b"BZh",
     ): "contains compressed data: correct its extension, or decompress it",
 }
-_REASONS = {
+_REJECTION_REASONS = {
     ".zip": "an archive: extract it",
     ".tar": "an archive: extract it",
     ".tgz": "an archive: extract it",
@@ -59,7 +59,7 @@ _REASONS = {
     ".sql.lz4": "unsupported compression format: use gz, xz, zst or bz2",
     ".dump": "not used by any script: rename it to .sql, or source it from a script",
 }
-_DEFAULT_REASON = "not a script, and not used by any script"
+_DEFAULT_REJECTION_REASON = "not a script, and not used by any script"
 
 
 @dataclass(frozen=True)
@@ -82,7 +82,6 @@ class Progress:
     Args:
         read: The number of bytes read so far.
         size: The script's size in bytes.
-        seconds: The elapsed time.
         statement: The first words of the current statement. Its values never leave the server.
     """
 
@@ -148,19 +147,19 @@ def initial_scripts(folder: str, *, look: bool = True) -> Scripts:
 
 
 def _supported_patterns() -> str:
-    return ", ".join(f"*{kind}" for kind in KINDS)
+    return ", ".join(f"*{kind}" for kind in SCRIPT_EXTENSIONS)
 
 
-def _kind(name: str) -> str:
-    return next((kind for kind in sorted(KINDS, key=len, reverse=True) if name.lower().endswith(kind)), "")
+def _script_extension(name: str) -> str:
+    return next((kind for kind in sorted(SCRIPT_EXTENSIONS, key=len, reverse=True) if name.lower().endswith(kind)), "")
 
 
 def _classify(entries: Sequence[Path]) -> tuple[dict[str, str], Scripts]:
     """Return the problem with each unusable entry, and the usable scripts with the files that they read."""
     problems = {path.name: why for path in entries if (why := _file_problem(path))}
     files = [path for path in entries if path.name not in problems]
-    scripts = [path for path in files if _kind(path.name)]
-    others = {path.name: path for path in files if not _kind(path.name)}
+    scripts = [path for path in files if _script_extension(path.name)]
+    others = {path.name: path for path in files if not _script_extension(path.name)}
     read: set[str] = set()
     for path in scripts:
         try:
@@ -186,12 +185,12 @@ def _classify(entries: Sequence[Path]) -> tuple[dict[str, str], Scripts]:
 
 
 def _content_problem(path: Path) -> str:
-    kind = _kind(path.name)
+    kind = _script_extension(path.name)
     with _OPENERS.get(kind, _OPENERS[".sql"])(path) as content:
         start = content.read(8)
     if not start and kind not in (".sql", ".sh"):  # the usual result of a failed `mariadb-dump | gzip`
         return "empty: create the compressed file again"
-    return next((why for signatures, why in _NOT_TEXT.items() if start.startswith(signatures)), "")
+    return next((why for signatures, why in _BINARY_SIGNATURES.items() if start.startswith(signatures)), "")
 
 
 def _file_problem(path: Path) -> str:
@@ -207,22 +206,24 @@ def _file_problem(path: Path) -> str:
 
 
 def _rejection_reason(name: str) -> str:
-    endings = sorted(_REASONS, key=len, reverse=True)
-    return next((_REASONS[ending] for ending in endings if name.lower().endswith(ending)), _DEFAULT_REASON)
+    endings = sorted(_REJECTION_REASONS, key=len, reverse=True)
+    return next(
+        (_REJECTION_REASONS[ending] for ending in endings if name.lower().endswith(ending)), _DEFAULT_REJECTION_REASON
+    )
 
 
 def _referenced_files(path: Path, others: Iterable[str]) -> Iterator[str]:
     """Yield the files that an SQL script sources, or whose names appear in a bash script."""
-    kind = _kind(path.name)
+    kind = _script_extension(path.name)
     if kind == ".sh":
         text = path.read_bytes()
         yield from (name for name in others if name.encode() in text)
         return
     with _OPENERS[kind](path) as lines:
         at_statement_start = True
-        while line := lines.readline(_MAX_LINE):
-            complete_line = line.endswith(b"\n") or len(line) < _MAX_LINE
-            if at_statement_start and complete_line and (match := _SOURCE.match(line)):
+        while line := lines.readline(_MAX_LINE_BYTES):
+            complete_line = line.endswith(b"\n") or len(line) < _MAX_LINE_BYTES
+            if at_statement_start and complete_line and (match := _SOURCE_COMMAND.match(line)):
                 name = match[1].decode(errors="replace").strip("'\"")
                 yield name.removeprefix("./")
                 continue

@@ -22,8 +22,6 @@ class Machine:
     """A node's resources. The defaults stand for a node that does not exist yet.
 
     Args:
-        memory_mb: The total memory, in MiB.
-        cores: The number of cores.
         disk_mb: The size of the file system that holds the data, in MiB.
         shared: The node is a lab container, so it reports the memory and cores of the whole computer.
     """
@@ -45,7 +43,7 @@ class Sizes:
 
 
 def sizes_for(machine: Machine, nodes: int) -> Sizes:
-    """Size a member. No size is below that of a cluster without automatic sizing.
+    """Size a member. The sizes of a cluster without automatic sizing are the minimum.
 
     Example:
         >>> sizes_for(Machine(memory_mb=15_990, cores=4, disk_mb=100_000), nodes=3)
@@ -58,12 +56,12 @@ def sizes_for(machine: Machine, nodes: int) -> Sizes:
     if machine.shared:
         memory_mb = min(machine.memory_mb // 2 // nodes, _LAB_NODE_MB)
         machine = replace(machine, memory_mb=memory_mb, cores=machine.cores // nodes)
-    pool = max(_rounded((machine.memory_mb - _RESERVED_MB) * 3 // 4), 128)
-    file = min(_rounded(machine.disk_mb // 20), _LARGEST_FILE_MB)
+    pool = max(_round_down_mb((machine.memory_mb - _RESERVED_MB) * 3 // 4), 128)
+    file = min(_round_down_mb(machine.disk_mb // 20), _LARGEST_FILE_MB)
     return Sizes(pool, max(min(pool // 2, file), 96), max(min(pool, file), 128), min(max(2 * machine.cores, 2), 16))
 
 
-def _rounded(mb: int) -> int:
+def _round_down_mb(mb: int) -> int:
     """Round down coarsely. The reported memory varies slightly between kernels, and a new size restarts the member."""
     step = 1 << max(mb.bit_length() - 4, 7)
     return mb // step * step

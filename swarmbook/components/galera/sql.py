@@ -41,7 +41,6 @@ def connect(
     Args:
         name: The node.
         tls: Set to false to test that a login without TLS is refused.
-        database: The default database.
         endpoint: Connect to the node's endpoint container for this role instead of to its member.
         at: The result of :func:`address_of`, if it is already known.
 

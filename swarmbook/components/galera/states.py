@@ -12,7 +12,7 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
 from swarmbook.components.galera.members import docker_ps_command, service_name
-from swarmbook.render.drawing import states
+from swarmbook.render.drawing import draw_member_states
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
 
@@ -46,7 +46,8 @@ def show_state_timeline(book: Book) -> Iterator[None]:
         if book.samples:
             shifts = {} if interrupted else _logged_changes(book, time.time() - book.samples[0][0] + _LOG_MARGIN_S)
             show_picture(
-                states(timeline(book.samples, shifts), "Member states during startup"), "member states during startup"
+                draw_member_states(timeline(book.samples, shifts), "Member states during startup"),
+                "member states during startup",
             )
 
 

@@ -44,7 +44,7 @@ class Table:
         return f"{self.database}.{self.table}"
 
     @property
-    def why(self) -> str:
+    def problem(self) -> str:
         if self.table.endswith(KEPT):
             return "original of a converted table"
         return "no primary key" if self.engine == "InnoDB" else self.engine
@@ -52,10 +52,10 @@ class Table:
 
 def tables_of(service: str) -> Probe[tuple[Table, ...] | None]:
     """Build a probe for unreplicated tables and tables without a primary key. It gives None if the member is down."""
-    return rows_of(service, _QUERY, _table)
+    return rows_of(service, _QUERY, _parse_table)
 
 
-def _table(database: object, table: object, engine: object, plain: object) -> Table:
+def _parse_table(database: object, table: object, engine: object, plain: object) -> Table:
     schema, name = line(str(database)), line(str(table))
     if name.endswith(NEW):
         return Table(schema, name.removesuffix(NEW), CONVERTING)
@@ -64,7 +64,7 @@ def _table(database: object, table: object, engine: object, plain: object) -> Ta
 
 def _format_list(tables: Sequence[Table], more: str) -> str:
     others = [f"and {len(tables) - _MAX_LISTED}{more} others"] if len(tables) > _MAX_LISTED else []
-    return ", ".join([*(f"{table.name} ({table.why})" for table in tables[:_MAX_LISTED]), *others])
+    return ", ".join([*(f"{table.name} ({table.problem})" for table in tables[:_MAX_LISTED]), *others])
 
 
 def check_replicated(tables: tuple[Table, ...] | None, accepted: Collection[str], *, one_writer: bool) -> Check:

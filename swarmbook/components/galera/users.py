@@ -37,8 +37,6 @@ class Login:
         last_hash: The hash that the server should try last, because some clients try only the first. Not read back.
         plugin: The authentication plugin. Empty for certificate authentication.
         subject: The required certificate subject, or empty if any TLS connection is accepted.
-        tls: Whether TLS is required.
-        locked: Whether the account cannot log in at all.
         schema: The schema in which it has all privileges. Empty means all schemas, and None leaves its grants
             unchanged. Not read back.
     """
@@ -84,9 +82,7 @@ class Logins:
     """The accounts read from one member.
 
     Args:
-        container: The member's container ID.
         by_name: The requested accounts that exist, by name.
-        node: The member's node.
         catalog: Its databases, accounts and grants.
     """
 
@@ -126,11 +122,11 @@ def read_logins(facts: Facts) -> Logins | None:
     if lines[-1:] != ["whole"]:
         return None
     rows = [json.loads(each) for each in lines[:-1]]
-    logins = {_name(str(row["name"])): _login(row["priv"]) for row in rows}
+    logins = {_parse_account_name(str(row["name"])): _parse_login(row["priv"]) for row in rows}
     return Logins(container_id("".join(facts["container"])), logins)
 
 
-def _name(text: str) -> str:
+def _parse_account_name(text: str) -> str:
     """Parse an account name.
 
     The name is validated like a parameter, because it is inserted into the statement that removes the account.
@@ -140,7 +136,7 @@ def _name(text: str) -> str:
     return text
 
 
-def _login(priv: Mapping[str, Any]) -> Login:
+def _parse_login(priv: Mapping[str, Any]) -> Login:
     methods = [method or priv for method in priv.get("auth_or", [priv])]
     plugins = {line(str(method.get("plugin", NATIVE))) for method in methods}
     hashes = {str(method.get("authentication_string", "")) for method in methods} - {""}

@@ -10,16 +10,16 @@ from typing import Any
 from swarmbook.base.text import gib
 from swarmbook.components.host import layouts
 from swarmbook.components.host.engine_data import MOUNT_POINT
-from swarmbook.components.host.layouts import GUARD_FILE
+from swarmbook.components.host.layouts import MOUNT_DROP_IN_FILE
 from swarmbook.render.changes import describe_layers
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts, Probe, line, number, word
 from swarmbook.ssh.probe import device as device_path
 
 #: The minimum size in bytes of an automatically selected second disk. The images alone need more than this.
-SMALLEST = 4 * 2**30
-_KINDS = ("disk", "loop", "mpath")
-_SYSTEM = ("/", "/boot", "/boot/efi", "/usr", "/var", "[SWAP]")
+MIN_DISK_BYTES = 4 * 2**30
+_DISK_TYPES = ("disk", "loop", "mpath")
+_SYSTEM_MOUNTS = ("/", "/boot", "/boot/efi", "/usr", "/var", "[SWAP]")
 
 
 @dataclass(frozen=True)
@@ -77,12 +77,12 @@ class Disk:
 # have a volume group `docker`, and its device nodes are not created without udev. A kernel without a modules directory
 # may have any feature built in or provided by its host. In that case, /proc decides for device mapper, and file systems
 # are assumed to work.
-_KERNEL = """modules=/lib/modules/$(uname -r)
+_KERNEL_FEATURES_SCRIPT = """modules=/lib/modules/$(uname -r)
 loads() { [ -d "$modules" ] && modprobe -n -q "$1" 2>/dev/null; }
 { for fs in btrfs xfs; do { grep -qw $fs /proc/filesystems || [ ! -d "$modules" ] || loads $fs; } && echo $fs; done
 if ! systemd-detect-virt -cq && { grep -qw device-mapper /proc/misc || loads dm_mod; }; then echo dm; { [ -d /sys/module/dm_thin_pool ] || loads dm_thin_pool; } && echo thin; fi; } | as kernel"""
 
-_DISKS = """PATH=$PATH:/usr/sbin:/sbin; at=@{at}
+_DISKS_SCRIPT = """PATH=$PATH:/usr/sbin:/sbin; at=@{at}
 found=$(lsblk -J -b -p -o NAME,KNAME,TYPE,SIZE,RO,RM,MOUNTPOINT @!{only} 2>/dev/null)
 echo "$found" | as disks
 { [ -n "$found" ] || { ls -lL @{device}; lsblk @{device}; } 2>&1 >/dev/null; } | as absent
@@ -111,8 +111,8 @@ def second_disk(device: str) -> Probe[Disk]:
     If ``device`` is empty, the probe selects the disk with a swarmbook layout, or else the only empty disk.
     """
     only = sh('"$(readlink -f @{device})"', device=device) if device else sh("-e 1,2,7,11")
-    disks = sh(_DISKS, at=MOUNT_POINT, only=only, device=device or "/dev/null", guard=GUARD_FILE)
-    script = lines(sh(_KERNEL), disks)
+    disks = sh(_DISKS_SCRIPT, at=MOUNT_POINT, only=only, device=device or "/dev/null", guard=MOUNT_DROP_IN_FILE)
+    script = lines(sh(_KERNEL_FEATURES_SCRIPT), disks)
     return Probe(script, lambda facts: read_disk(facts, device))
 
 
@@ -121,9 +121,7 @@ _Content = tuple[tuple[str, ...], str, bool]
 
 
 @dataclass(frozen=True)
-class _Output:
-    """The parsed sections of the probe's output."""
-
+class _ProbeOutput:
     sections: Mapping[str, list[str]]
     signatures: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
 
@@ -137,26 +135,28 @@ def read_disk(facts: Facts, device: str) -> Disk:
     for needed in ("kernel", "disks", "signatures", "ids", "fstab", "mount", "under", "guard", "occupied", "partscan"):
         if needed not in sections:
             raise ValueError(f"the probe output has no {needed} section")
-    output = _Output(sections, _signatures(sections["signatures"]))
+    output = _ProbeOutput(sections, _parse_signatures(sections["signatures"]))
     disks = json.loads("\n".join(sections["disks"]) or "{}").get("blockdevices", [])
     common = Disk(
         device=device,
         kernel=tuple(word(each) for each in sections["kernel"] if each),
         mount_point_has_files=any(sections["occupied"]),
         current_filesystem=line(" ".join(sections["under"])),
-        has_mount_dependency="\n".join(sections["guard"]).strip() == layouts.GUARD.strip(),
+        has_mount_dependency="\n".join(sections["guard"]).strip() == layouts.MOUNT_DROP_IN.strip(),
         absent=line("; ".join(each for each in sections.get("absent", []) if each)),
     )
     # udev puts the disk's model into link names. Skip links whose names are unsafe in a command.
     ids = [pair for pair in (each.split() for each in sections["ids"]) if len(pair) == 2 and _is_device(pair[0])]
     parsed = {
-        disk["name"]: _disk(output, disk, replace(common, device=device or _by_id(device_path(disk["name"]), ids)))
+        disk["name"]: _parse_disk(
+            output, disk, replace(common, device=device or _stable_path(device_path(disk["name"]), ids))
+        )
         for disk in disks
-        if disk["type"] in _KINDS
+        if disk["type"] in _DISK_TYPES
     }
     if device:
         return next(iter(parsed.values()), common)
-    return _choose(parsed, disks, common, in_use=common.mount_point_has_files or any(sections["mount"]))
+    return _choose_disk(parsed, disks, common, in_use=common.mount_point_has_files or any(sections["mount"]))
 
 
 def _is_device(path: str) -> bool:
@@ -166,14 +166,14 @@ def _is_device(path: str) -> bool:
         return False
 
 
-def _choose(parsed: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], common: Disk, *, in_use: bool) -> Disk:
+def _choose_disk(parsed: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], common: Disk, *, in_use: bool) -> Disk:
     """Choose the disk with a swarmbook layout, or else the only empty disk. Otherwise list the candidates."""
     managed = [disk for disk in parsed.values() if layouts.matching(disk.content)]
     fixed = {disk["name"] for disk in raw if not disk["ro"] and not disk["rm"] and disk["type"] != "loop"}
     empty = [
         disk
         for name, disk in parsed.items()
-        if name in fixed and not disk.content and not disk.mounts and disk.size >= SMALLEST
+        if name in fixed and not disk.content and not disk.mounts and disk.size >= MIN_DISK_BYTES
     ]
     chosen = managed or empty
     # The drop-in shows that the node had a data disk, even if that disk is missing now.
@@ -191,11 +191,11 @@ def _describe(disk: Disk) -> str:
     if disk.system:
         return "system disk"
     if not disk.content:
-        return "empty" if disk.size >= SMALLEST else f"empty, below {gib(SMALLEST)}"
+        return "empty" if disk.size >= MIN_DISK_BYTES else f"empty, below {gib(MIN_DISK_BYTES)}"
     return describe_layers(disk.content, disk.unfinished)
 
 
-def _by_id(name: str, ids: Sequence[Sequence[str]]) -> str:
+def _stable_path(name: str, ids: Sequence[Sequence[str]]) -> str:
     """Return a stable path for a disk, or the kernel's name if there is none.
 
     A link with the model and serial number is preferred to one with an opaque ID.
@@ -208,7 +208,7 @@ def _by_id(name: str, ids: Sequence[Sequence[str]]) -> str:
     )
 
 
-def _signatures(lines: Sequence[str]) -> dict[str, dict[str, str]]:
+def _parse_signatures(lines: Sequence[str]) -> dict[str, dict[str, str]]:
     signatures: dict[str, dict[str, str]] = {}
     values: dict[str, str] = {}
     for each in lines:
@@ -221,12 +221,12 @@ def _signatures(lines: Sequence[str]) -> dict[str, dict[str, str]]:
     return signatures
 
 
-def _walk(tree: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    return [tree, *(below for child in tree.get("children", ()) for below in _walk(child))]
+def _flatten_devices(tree: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    return [tree, *(below for child in tree.get("children", ()) for below in _flatten_devices(child))]
 
 
-def _disk(output: _Output, tree: Mapping[str, Any], common: Disk) -> Disk:
-    nodes = _walk(tree)
+def _parse_disk(output: _ProbeOutput, tree: Mapping[str, Any], common: Disk) -> Disk:
+    nodes = _flatten_devices(tree)
     mounts = tuple(dict.fromkeys(line(node["mountpoint"]) for node in nodes if node["mountpoint"]))
     content, top, unfinished = _disk_content(output, tree)
     uuid = word(output.signatures.get(top, {}).get("UUID", ""))
@@ -253,19 +253,18 @@ def _disk(output: _Output, tree: Mapping[str, Any], common: Disk) -> Disk:
         fstab=fstab,
         foreign_fstab_entry=line(next(iter(foreign), "")),
         foreign_mount=common.current_filesystem if any(output.sections["mount"]) and not is_mounted else "",
-        system=any(mount in _SYSTEM for mount in mounts),
+        system=any(mount in _SYSTEM_MOUNTS for mount in mounts),
         shared=next((group for name, group in output.rows("pvs") if group in groups and name not in names), ""),
     )
 
 
-def _disk_content(output: _Output, tree: Mapping[str, Any]) -> _Content:
-    """Return the content of a disk."""
+def _disk_content(output: _ProbeOutput, tree: Mapping[str, Any]) -> _Content:
     values = output.signatures.get(tree["name"], {})
     parts = [child for child in tree.get("children", ()) if child["type"] == "part"]
     if "PTTYPE" not in values and not parts:
         return _device_content(output, tree)
     names = [output.signatures.get(part["name"], {}).get("PART_ENTRY_NAME", "") for part in parts]
-    if values.get("PTTYPE") == "gpt" and names == [layouts.MARK]:
+    if values.get("PTTYPE") == "gpt" and names == [layouts.PARTITION_NAME]:
         content, top, unfinished = _device_content(output, parts[0])
         return (layouts.TABLE, *content), top, unfinished
     inside = [
@@ -277,7 +276,7 @@ def _disk_content(output: _Output, tree: Mapping[str, Any]) -> _Content:
     return (f"{values.get('PTTYPE', 'partitions')}" + (f" ({partitions})" if parts else ""),), tree["name"], False
 
 
-def _device_content(output: _Output, node: Mapping[str, Any]) -> _Content:
+def _device_content(output: _ProbeOutput, node: Mapping[str, Any]) -> _Content:
     """Return the content of an unpartitioned device."""
     name = node["name"]
     values = output.signatures.get(name, {})
@@ -300,7 +299,7 @@ def _device_content(output: _Output, node: Mapping[str, Any]) -> _Content:
     return ((f"held by {', '.join(holders)}",) if holders else ()), name, False
 
 
-def _lvm_content(output: _Output, node: Mapping[str, Any]) -> _Content:
+def _lvm_content(output: _ProbeOutput, node: Mapping[str, Any]) -> _Content:
     """Return the content of an LVM physical volume, as far as the LVM commands are installed to report it."""
     name = node["name"]
     group = next((group for pv, group in output.rows("pvs") if pv == name), "")
@@ -310,15 +309,15 @@ def _lvm_content(output: _Output, node: Mapping[str, Any]) -> _Content:
     below = (layouts.PHYSICAL, f"vg:{group}")
     if not volumes:
         return below, name, False
-    known_volumes = {"data": layouts.DATA, "thinpool": layouts.POOL}
+    known_volumes = {"data": layouts.DATA_VOLUME, "thinpool": layouts.THIN_POOL}
     if group != "docker" or len(volumes) > 1 or volumes[0][0] not in known_volumes:
         return (*below, f"volumes {' '.join(lv for lv, _, _ in volumes)}"), name, False
     volume, kind, active = volumes[0]
     layer = known_volumes[volume]
-    if active != "active" or (layer == layouts.POOL and kind != "thin-pool"):
+    if active != "active" or (layer == layouts.THIN_POOL and kind != "thin-pool"):
         return (*below, layer), name, True
     child = next((child for child in node.get("children", ()) if child["name"].endswith("/docker-data")), None)
-    if layer == layouts.POOL or child is None:
+    if layer == layouts.THIN_POOL or child is None:
         return (*below, layer), name, False
     content, top, unfinished = _device_content(output, child)
     return (*below, layer, *content), top, unfinished

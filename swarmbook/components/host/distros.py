@@ -34,8 +34,8 @@ class Family:
     Args:
         name: debian or rhel.
         names: The package name for each purpose.
-        installed: A script template that prints the installed ones among ``packages``, one per line.
-        versions: A script template that prints the name and version of each installed one among ``packages``.
+        installed: A script template that prints which of ``packages`` are installed, one per line.
+        versions: A script template that prints the name and version of each of ``packages`` that is installed.
         refresh: Downloads the package lists.
         updates: Prints the number of pending updates.
         upgrade: Installs the pending updates.
@@ -117,7 +117,7 @@ FAMILIES: Mapping[str, Family] = {
 }  # fmt: skip
 
 #: The oldest supported version of each distribution.
-_OLDEST: Mapping[str, tuple[int, ...]] = {
+_OLDEST_VERSIONS: Mapping[str, tuple[int, ...]] = {
     "debian": (12,),
     "ubuntu": (22, 4),
     "rocky": (9,),
@@ -133,7 +133,7 @@ _FAMILY_BY_ID = {
     "rocky": "rhel",
     "almalinux": "rhel",
 }
-_SUPPORTED = "Debian 12 or later, Ubuntu 22.04 or later, Rocky, Alma or RHEL 9 or later, or a derivative that lists one of them in ID_LIKE"
+_SUPPORTED_SYSTEMS = "Debian 12 or later, Ubuntu 22.04 or later, Rocky, Alma or RHEL 9 or later, or a derivative that lists one of them in ID_LIKE"
 
 
 def read_os_release(lines: Iterable[str]) -> dict[str, str]:
@@ -154,12 +154,12 @@ def family_of(host: str, system: Mapping[str, str]) -> Family:
     )
     numbers = tuple(int(part) for part in version.split(".") if part.isdigit())
     # Debian testing has no version number, and the numbers of derivatives are not comparable.
-    if family_name and (id not in _OLDEST or not numbers or numbers >= _OLDEST[id]):
+    if family_name and (id not in _OLDEST_VERSIONS or not numbers or numbers >= _OLDEST_VERSIONS[id]):
         return FAMILIES[family_name]
     raise WorldError(
         f"the operating system of {host} is {'too old' if family_name else 'not supported'}; nothing was changed",
         where=host,
-        wanted=_SUPPORTED,
+        wanted=_SUPPORTED_SYSTEMS,
         seen=system.get("PRETTY_NAME") or f"{id} {version}".strip() or "no /etc/os-release",
         next="install a supported system on the host, or remove the host from nodes",
     )
@@ -169,7 +169,10 @@ def family_of(host: str, system: Mapping[str, str]) -> Family:
 
 _DOCKER_DOWNLOADS = "https://download.docker.com/linux"
 #: The fingerprints of Docker's package signing keys. A downloaded key is verified against them before it is trusted.
-_KEYS = {"debian": "9DC858229FC7DD38854AE2D88D81803C0EBFCD88", "rhel": "060A61C51B558A7F742B77AAC52FEB6B621E9F35"}
+_SIGNING_KEY_FINGERPRINTS = {
+    "debian": "9DC858229FC7DD38854AE2D88D81803C0EBFCD88",
+    "rhel": "060A61C51B558A7F742B77AAC52FEB6B621E9F35",
+}
 
 
 def lacks_engine_package(system: Mapping[str, str], candidate: str = "") -> bool:
@@ -250,7 +253,7 @@ if [ "$seen" != @{pinned} ]; then echo "the key at "@{url}" is not Docker's: exp
 mkdir -p @{folder}
 install -m 644 "$aside/key" @{into}""",
         url=url,
-        pinned=_KEYS[family],
+        pinned=_SIGNING_KEY_FINGERPRINTS[family],
         folder=into.rpartition("/")[0],
         into=into,
     )

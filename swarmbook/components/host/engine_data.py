@@ -1,4 +1,4 @@
-"""Where an engine keeps its data, and which engine versions swarmbook supports."""
+"""The engine's data directory, and the supported engine versions."""
 
 from __future__ import annotations
 

@@ -13,22 +13,22 @@ from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.ssh.commands import Script, lines, sh
 
 #: The name of the only partition. It is written with the partition table, so the first write identifies the disk.
-MARK = "swarmbook-docker"
-TABLE = f"gpt:{MARK}"
+PARTITION_NAME = "swarmbook-docker"
+TABLE = f"gpt:{PARTITION_NAME}"
 PHYSICAL = "LVM2_member"
-GROUP = "vg:docker"
-DATA = "lv:data"
-POOL = "lv:thinpool"
+VOLUME_GROUP = "vg:docker"
+DATA_VOLUME = "lv:data"
+THIN_POOL = "lv:thinpool"
 BTRFS = "btrfs:docker"
 XFS = "xfs:docker"
 
 #: Prevents the engine from starting if the disk is not mounted. It would fill the first disk and start without its
 #: containers. RequiresMountsFor waits for the mount if systemd generated a unit from fstab; the assertion always
 #: applies.
-GUARD_FILE = "/etc/systemd/system/docker.service.d/swarmbook-disk.conf"
-GUARD = f"[Unit]\nRequiresMountsFor={MOUNT_POINT}\nAssertPathIsMountPoint={MOUNT_POINT}\n"
+MOUNT_DROP_IN_FILE = "/etc/systemd/system/docker.service.d/swarmbook-disk.conf"
+MOUNT_DROP_IN = f"[Unit]\nRequiresMountsFor={MOUNT_POINT}\nAssertPathIsMountPoint={MOUNT_POINT}\n"
 
-_PROFILE = "/etc/lvm/profile/docker-thinpool.profile"
+_THIN_POOL_PROFILE = "/etc/lvm/profile/docker-thinpool.profile"
 
 
 @dataclass(frozen=True)
@@ -55,21 +55,21 @@ class Layout:
         return self.layers[-1].partition(":")[0] if self.options else ""
 
     @property
-    def unwanted(self) -> tuple[str, ...]:
+    def obsolete_options(self) -> tuple[str, ...]:
         """Options that earlier versions set and that slow a large database down."""
         return ("autodefrag",) if self.filesystem == "btrfs" else ()
 
     def has_mount_options(self, options: str) -> bool:
         """Tell whether the mount options that the kernel reports match this layout."""
         actual = set(options.split(","))
-        return set(self.options.split(",")) <= actual and not actual & set(self.unwanted)
+        return set(self.options.split(",")) <= actual and not actual & set(self.obsolete_options)
 
     def on(self, bare: bool) -> tuple[str, ...]:
         """Return the layers for a disk. A ``bare`` disk gets no partition table, because the kernel would ignore it."""
         return self.layers[1:] if bare else self.layers
 
 
-_LVM = (TABLE, PHYSICAL, GROUP)
+_LVM_LAYERS = (TABLE, PHYSICAL, VOLUME_GROUP)
 
 #: The layouts by name. ``auto`` selects the first in :data:`AUTO` that the kernel supports.
 LAYOUTS: Mapping[str, Layout] = {
@@ -77,16 +77,20 @@ LAYOUTS: Mapping[str, Layout] = {
     for layout in (
         Layout(
             "lvm-btrfs",
-            (*_LVM, DATA, BTRFS),
+            (*_LVM_LAYERS, DATA_VOLUME, BTRFS),
             frozenset({"dm", "btrfs"}),
             ("partitions", "lvm", "btrfs"),
             "noatime",
         ),
         Layout(
-            "lvm-xfs", (*_LVM, DATA, XFS), frozenset({"dm", "xfs"}), ("partitions", "lvm", "xfs"), "noatime,prjquota"
+            "lvm-xfs",
+            (*_LVM_LAYERS, DATA_VOLUME, XFS),
+            frozenset({"dm", "xfs"}),
+            ("partitions", "lvm", "xfs"),
+            "noatime,prjquota",
         ),
         Layout("btrfs", (TABLE, BTRFS), frozenset({"btrfs"}), ("partitions", "btrfs"), "noatime"),
-        Layout("lvm-thin", (*_LVM, POOL), frozenset({"dm", "thin"}), ("partitions", "lvm", "thin"), ""),
+        Layout("lvm-thin", (*_LVM_LAYERS, THIN_POOL), frozenset({"dm", "thin"}), ("partitions", "lvm", "thin"), ""),
     )
 }
 AUTO = ("lvm-btrfs", "lvm-xfs", "btrfs")
@@ -129,28 +133,30 @@ def choose(requested: str, kernel: Sequence[str], content: Sequence[str], unfini
 
 # -- commands --------------------------------------------------------------------------------------------------------
 
-_SETTLE = sh("[ ! -S /run/udev/control ] || udevadm settle --timeout=30")
+_UDEV_SETTLE = sh("[ ! -S /run/udev/control ] || udevadm settle --timeout=30")
 #: Marks swarmbook's fstab entry. mount and systemd ignore options that begin with ``x-``.
 FSTAB_MARK = "x-swarmbook"
 #: A sed command that deletes the marked fstab entry. Earlier versions wrote no mark; their entries are found by UUID.
-_DELETE_MARKED = rf"\|^[^#]*[[:space:]]{MOUNT_POINT}[[:space:]].*{FSTAB_MARK}|d"
+_DELETE_FSTAB_ENTRY = rf"\|^[^#]*[[:space:]]{MOUNT_POINT}[[:space:]].*{FSTAB_MARK}|d"
 
 
-def _resolved(disk: str) -> Script:
+def _resolved_device(disk: str) -> Script:
     """Return a shell expression for the device that a path resolves to."""
     return sh("$(readlink -f @{disk})", disk=disk)
 
 
 def _partition(disk: str) -> Script:
     """Return a shell expression for the disk's only partition, whose name varies (sdb1, nvme0n1p1)."""
-    return sh("""$(lsblk -nrpo NAME,TYPE @!{disk} | awk '$2 == "part" { print $1; exit }')""", disk=_resolved(disk))
+    return sh(
+        """$(lsblk -nrpo NAME,TYPE @!{disk} | awk '$2 == "part" { print $1; exit }')""", disk=_resolved_device(disk)
+    )
 
 
 def filesystem_device(layout: Layout, disk: str, bare: bool) -> Script:
     """Return a shell expression for the device that holds the file system."""
-    if DATA in layout.layers:
+    if DATA_VOLUME in layout.layers:
         return sh("/dev/docker/data")
-    return _resolved(disk) if bare else _partition(disk)
+    return _resolved_device(disk) if bare else _partition(disk)
 
 
 # An existing file system is left unchanged. mkfs.btrfs writes its magic number last. mkfs.xfs writes it first, and sets
@@ -177,18 +183,18 @@ def make_commands(layout: Layout, disk: str, layers: Sequence[str], bare: bool) 
     commands = {
         TABLE: sh(
             "echo @{table} | sfdisk -q --label gpt --wipe always --wipe-partitions always @!{disk} && @!{settle}",
-            table=f"type={kind}, name={MARK}",
-            disk=_resolved(disk),
-            settle=_SETTLE,
+            table=f"type={kind}, name={PARTITION_NAME}",
+            disk=_resolved_device(disk),
+            settle=_UDEV_SETTLE,
         ),
         PHYSICAL: sh("pvcreate -q -y @!{partition}", partition=_partition(disk)),
-        GROUP: sh("vgcreate -q -y docker @!{partition}", partition=_partition(disk)),
-        DATA: sh(
+        VOLUME_GROUP: sh("vgcreate -q -y docker @!{partition}", partition=_partition(disk)),
+        DATA_VOLUME: sh(
             "if lvs docker/data >/dev/null 2>&1; then lvchange -q -ay docker/data; "
             "else lvcreate -q -y -W y -l 100%FREE -n data docker; fi && @!{settle}",
-            settle=_SETTLE,
+            settle=_UDEV_SETTLE,
         ),
-        POOL: sh(_MAKE_POOL, folder=_PROFILE.rpartition("/")[0], profile=_PROFILE),
+        THIN_POOL: sh(_MAKE_POOL, folder=_THIN_POOL_PROFILE.rpartition("/")[0], profile=_THIN_POOL_PROFILE),
         BTRFS: sh(_MAKE_BTRFS, device=device),
         XFS: sh(_MAKE_XFS, device=device),
     }
@@ -222,12 +228,12 @@ printf %s @{guard} > @{file}
 sync /etc/fstab @{file} /etc @{folder}
 systemctl daemon-reload""",
             device=filesystem_device(layout, disk, bare),
-            marked=_DELETE_MARKED,
+            marked=_DELETE_FSTAB_ENTRY,
             entry=f"{MOUNT_POINT} {layout.filesystem} {fstab_options(layout)} 0 0",
             at=MOUNT_POINT,
-            folder=GUARD_FILE.rpartition("/")[0],
-            guard=GUARD,
-            file=GUARD_FILE,
+            folder=MOUNT_DROP_IN_FILE.rpartition("/")[0],
+            guard=MOUNT_DROP_IN,
+            file=MOUNT_DROP_IN_FILE,
         )
     ]
     if how == "mount":
@@ -236,7 +242,7 @@ systemctl daemon-reload""",
         script.append(
             sh(
                 "systemctl is-active -q docker.service && mount -o @{options} @{at} || { umount @{at} && mount @{at}; }",
-                options=",".join(["remount", layout.options, *(f"no{option}" for option in layout.unwanted)]),
+                options=",".join(["remount", layout.options, *(f"no{option}" for option in layout.obsolete_options)]),
                 at=MOUNT_POINT,
             )
         )
@@ -252,7 +258,7 @@ for part in $(parts); do wipefs -a -q -f "$part"; done
 wipefs -a -q -f "$disk"
 for try in 1 2 3 4 5; do [ -n "$(parts)" ] || break; @!{settle}; blockdev --rereadpt "$disk" 2>/dev/null || true; done
 @!{settle}""",
-    settle=_SETTLE,
+    settle=_UDEV_SETTLE,
 )
 
 
@@ -280,9 +286,9 @@ rm -f @{file}; rmdir @{folder} 2>/dev/null || true
 systemctl daemon-reload""",
             disk=disk,
             at=MOUNT_POINT,
-            marked=_DELETE_MARKED,
-            file=GUARD_FILE,
-            folder=GUARD_FILE.rpartition("/")[0],
+            marked=_DELETE_FSTAB_ENTRY,
+            file=MOUNT_DROP_IN_FILE,
+            folder=MOUNT_DROP_IN_FILE.rpartition("/")[0],
         ),
         sh(
             """set -e
@@ -294,7 +300,7 @@ if command -v vgs >/dev/null && vgs docker >/dev/null 2>&1; then
 fi
 @!{empty}""",
             disk=disk,
-            profile=_PROFILE,
+            profile=_THIN_POOL_PROFILE,
             empty=_WIPE_SIGNATURES,
         ),
     ]

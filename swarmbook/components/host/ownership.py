@@ -1,4 +1,4 @@
-"""Records on a node that show what swarmbook created there, so that it removes nothing else."""
+"""Ownership records on a node, so that swarmbook removes only the resources that it created."""
 
 from __future__ import annotations
 

@@ -46,7 +46,6 @@ def with_package_tracking(
 
     Args:
         family: debian or rhel.
-        packages: The requested packages.
         install: The script that installs ``"$@"``.
         further: A script that prints additional package names.
         folder: The record's directory.
@@ -110,13 +109,13 @@ _PATH = re.compile(r"/[A-Za-z0-9/_.-]+")
 _ENTRY_TYPES = ("purge", "remove", "file")
 
 
-def _package(text: str) -> str:
+def _parse_package_name(text: str) -> str:
     if not _PACKAGE.fullmatch(text):
         raise ValueError(f"invalid package name: {text[:80]!r}")
     return text
 
 
-def _read(facts: Facts) -> AddedPackages:
+def _parse_added_packages(facts: Facts) -> AddedPackages:
     family = word("".join(facts.get("family", ())))
     entries = [each.partition(" ")[::2] for each in facts.get("added", ()) if each]
     if invalid := [action for action, _ in entries if action not in _ENTRY_TYPES]:
@@ -131,10 +130,10 @@ def _read(facts: Facts) -> AddedPackages:
     changed = (each.partition(" ")[::2] for each in facts.get("changed", ()) if each)
     return AddedPackages(
         family,
-        {_package(name): action for action, name in entries if action != "file"},
+        {_parse_package_name(name): action for action, name in entries if action != "file"},
         tuple(files),
-        {_package(package): line(path) for package, path in changed},
-        tuple(_package(package) for package in facts.get("claimed", ()) if package),
+        {_parse_package_name(package): line(path) for package, path in changed},
+        tuple(_parse_package_name(package) for package in facts.get("claimed", ()) if package),
         uses,
         device(undone) if (undone := "".join(facts.get("undone", ()))) else "",
     )
@@ -187,7 +186,7 @@ true""",
         settle=_RECORD_FUNCTIONS,
         undone=undone,
     )
-    return Probe(script, _read)
+    return Probe(script, _parse_added_packages)
 
 
 #: `needed` prints each package in $all on which a remaining package depends without an alternative, followed by that
@@ -242,8 +241,8 @@ printf '%s\\n' $all | as goes""",
     def read(facts: Facts) -> tuple[tuple[str, ...], Mapping[str, str]]:
         pairs = (each.partition(" ")[::2] for each in facts["stays"] if each)
         return (
-            tuple(sorted(_package(each) for each in facts["goes"] if each)),
-            {_package(package): line(other) for package, other in pairs},
+            tuple(sorted(_parse_package_name(each) for each in facts["goes"] if each)),
+            {_parse_package_name(package): line(other) for package, other in pairs},
         )
 
     return Probe(script, read)
@@ -261,7 +260,7 @@ _FIND_DEPENDENT = {
 # -- removal -----------------------------------------------------------------------------------------------------------
 
 #: The file systems and volume types that need each package.
-_NEEDED_FOR = {
+_DISK_TYPES_BY_PACKAGE = {
     "lvm2": ("LVM2_member",), "thin-provisioning-tools": ("LVM2_member",),
     "device-mapper-persistent-data": ("LVM2_member",), "btrfs-progs": ("btrfs",),
     "xfsprogs": ("xfs",),
@@ -279,7 +278,7 @@ def packages_to_keep(added: AddedPackages, engine: Iterable[str], why: str) -> d
     for package in added.packages:
         disks = [
             each
-            for kind in _NEEDED_FOR.get(package, ())
+            for kind in _DISK_TYPES_BY_PACKAGE.get(package, ())
             for each in added.disks_by_type.get(kind, ())
             if each != added.removed_disk
         ]
@@ -295,7 +294,7 @@ def packages_to_keep(added: AddedPackages, engine: Iterable[str], why: str) -> d
 
 
 #: Removing docker.io leaves a script behind that a later purge runs, which would delete the engine's data directory.
-_REMOVE = sh("""nuke=/var/lib/docker/nuke-graph-directory.sh
+_APT_REMOVE = sh("""nuke=/var/lib/docker/nuke-graph-directory.sh
 [ ! -e $nuke ] || nuke=
 DEBIAN_FRONTEND=noninteractive apt-get remove -y -q -- $all || exit
 [ -z "$nuke" ] || rm -f $nuke""")
@@ -324,7 +323,7 @@ other=$(beside $all)
             )
         )
     if family == "debian" and to_remove:
-        script.append(_REMOVE)
+        script.append(_APT_REMOVE)
         if purged := [package for package in to_remove if package not in kept]:
             # A package without configuration files is already gone, and apt may no longer know its name.
             script.append(

@@ -17,23 +17,23 @@ USERS_SCRIPT = sh("""find /proc/[0-9]*/fd -maxdepth 1 \\( -lname /var/lib/dpkg/l
 cut -d / -f 3 | sort -un | while read -r pid; do [ ! -e /proc/$pid/comm ] || echo "$pid $(cat /proc/$pid/comm 2>/dev/null)"; done""")
 
 
-def _users(facts: Facts) -> str:
+def _describe_lock_holders(facts: Facts) -> str:
     pairs = (entry.partition(" ") for entry in facts["users"] if entry)
     return ", ".join(f"{line(name) or '?'} (process {number(pid)})" for pid, _, name in pairs)
 
 
 #: Describes the processes that are using the package manager; empty if there are none.
-PACKAGE_MANAGER_USERS: Probe[str] = Probe(sh("{ @!{users}; } | as users", users=USERS_SCRIPT), _users)
+PACKAGE_MANAGER_USERS: Probe[str] = Probe(sh("{ @!{users}; } | as users", users=USERS_SCRIPT), _describe_lock_holders)
 
 #: Prints cloud-init's progress unless it has finished. It creates users, mounts disks and may reboot the machine.
-_CLOUD_INIT = """[ -e /run/cloud-init/enabled ] || [ -e /run/cloud-init/status.json ] || exit 0
+_CLOUD_INIT_SCRIPT = """[ -e /run/cloud-init/enabled ] || [ -e /run/cloud-init/status.json ] || exit 0
 [ ! -e /run/cloud-init/result.json ] || exit 0
 ! systemctl is-failed -q cloud-final.service cloud-init.service 2>/dev/null || exit 0
 echo "cloud-init is at work: $(tail -n 1 /var/log/cloud-init-output.log 2>/dev/null)\""""
 
 #: Describes the unfinished part of a machine's first boot; empty once the boot is complete.
-STARTING: Probe[str] = Probe(
-    sh("(@!{ask}) | as starting", ask=sh(_CLOUD_INIT)), lambda facts: line(" ".join(facts["starting"]))
+FIRST_BOOT_PROGRESS: Probe[str] = Probe(
+    sh("(@!{ask}) | as starting", ask=sh(_CLOUD_INIT_SCRIPT)), lambda facts: line(" ".join(facts["starting"]))
 )
 
 
@@ -41,7 +41,7 @@ def wait_for_first_boot(host: Host, timeout_s: float) -> None:
     """Wait until a machine has finished its first boot."""
 
     def booted() -> tuple[bool, str]:
-        progress = host.ask(STARTING, quiet=True)
+        progress = host.ask(FIRST_BOOT_PROGRESS, quiet=True)
         return not progress, progress
 
     wait_for(

@@ -26,24 +26,26 @@ def nameservers(facts: Facts) -> tuple[str, ...]:
     If all of them are loopback addresses, which only the node can reach, systemd-resolved's upstream servers are added.
     Invalid addresses are skipped, as glibc does.
     """
-    configured = _read(facts["resolver"])
+    configured = _parse_nameservers(facts["resolver"])
     upstream = (
-        _read(facts.get("resolved", ())) if configured and all(ip_address(a).is_loopback for a in configured) else ()
+        _parse_nameservers(facts.get("resolved", ()))
+        if configured and all(ip_address(a).is_loopback for a in configured)
+        else ()
     )
     return tuple(dict.fromkeys((*configured, *upstream)))
 
 
-def _read(lines: Iterable[str]) -> tuple[str, ...]:
+def _parse_nameservers(lines: Iterable[str]) -> tuple[str, ...]:
     """Parse as glibc does: the keyword at the start of a line, spaces or tabs, and an address. The rest is ignored."""
     addresses = []
     for line in lines:
         keyword, *rest = re.split(r"[ \t]+", line.rstrip("\r\n"), maxsplit=1)
-        if keyword == "nameserver" and rest and (address := _address(re.split(r"[ \t]", rest[0])[0])):
+        if keyword == "nameserver" and rest and (address := _canonical_address(re.split(r"[ \t]", rest[0])[0])):
             addresses.append(address)
     return tuple(addresses[:_MAX_NAMESERVERS])
 
 
-def _address(text: str) -> str:
+def _canonical_address(text: str) -> str:
     """Return an address in canonical form; empty if it is invalid or has an IPv6 zone ID."""
     try:
         if ":" in text:
@@ -54,7 +56,7 @@ def _address(text: str) -> str:
         return ""
 
 
-def for_containers(addresses: Iterable[str]) -> list[str]:
+def reachable_from_containers(addresses: Iterable[str]) -> list[str]:
     """List the addresses that containers can reach and that the engine accepts as DNS servers."""
     parsed = ((text, ip_address(text)) for text in addresses)
     return [

@@ -38,7 +38,7 @@ cut -d ' ' -f 1,2 @{folder}/key.pub""",
 )
 _CLEAN_UP = sh("systemctl stop @{unit} 2> /dev/null || true; rm -rf @{folder}", unit=_UNIT, folder=_FOLDER)
 #: Validates the public key that a node returns, because it is inserted into another node's commands and files.
-_KEY = re.compile(r"ecdsa-sha2-nistp256 [A-Za-z0-9+/]{80,200}={0,2}")
+_PUBLIC_KEY_PATTERN = re.compile(r"ecdsa-sha2-nistp256 [A-Za-z0-9+/]{80,200}={0,2}")
 
 
 def relay(book: Book, images: Sequence[str], source: str, targets: Sequence[str]) -> list[str]:
@@ -65,9 +65,8 @@ def relay(book: Book, images: Sequence[str], source: str, targets: Sequence[str]
 
 
 def _generate_key(host: Host) -> str:
-    """Generate a temporary key on a node, and return its public key."""
     key = host.run(_GENERATE_KEY).stdout.strip()
-    if not _KEY.fullmatch(key):
+    if not _PUBLIC_KEY_PATTERN.fullmatch(key):
         raise Refused(
             f"{host.name} returned an invalid public key", where=host.name, seen=line(key), code=Code.ANSWER_REFUSED
         )

@@ -14,7 +14,7 @@ from swarmbook.model.health import SwarmState
 from swarmbook.params import Params
 
 #: The key's name among the cluster's secrets.
-KEY = "swarm-unlock-key"
+UNLOCK_KEY_NAME = "swarm-unlock-key"
 
 
 def is_unlock_key_saved(book: Book, manager: str) -> bool:
@@ -23,11 +23,11 @@ def is_unlock_key_saved(book: Book, manager: str) -> bool:
     The stored key can be outdated after an interrupted or manual rotation. ``manager`` must be an unlocked manager of a
     swarm with autolock.
     """
-    return _key_file_exists(book) and book.cluster.secret(KEY) == unlock_key(book.engine(manager))
+    return _key_file_exists(book) and book.cluster.secret(UNLOCK_KEY_NAME) == unlock_key(book.engine(manager))
 
 
 def _key_file_exists(book: Book) -> bool:
-    return (book.cluster.secrets_folder / KEY).exists()
+    return (book.cluster.secrets_folder / UNLOCK_KEY_NAME).exists()
 
 
 def lock(book: Book, manager: str, on: bool) -> None:
@@ -36,10 +36,10 @@ def lock(book: Book, manager: str, on: bool) -> None:
     set_autolock(engine, on)
     if on:
         key = unlock_key(engine)
-        book.cluster.replace_secret(KEY, key.reveal)
+        book.cluster.replace_secret(UNLOCK_KEY_NAME, key.reveal)
     else:
-        (book.cluster.secrets_folder / KEY).unlink(missing_ok=True)
-        book.cluster.delete_previous_secret(KEY)
+        (book.cluster.secrets_folder / UNLOCK_KEY_NAME).unlink(missing_ok=True)
+        book.cluster.delete_previous_secret(UNLOCK_KEY_NAME)
 
 
 def rotate_unlock_key(book: Book, manager: str) -> None:
@@ -47,7 +47,7 @@ def rotate_unlock_key(book: Book, manager: str) -> None:
     engine = book.engine(manager)
     replace_unlock_key(engine)
     key = unlock_key(engine)
-    book.cluster.replace_secret(KEY, key.reveal, keep=True)
+    book.cluster.replace_secret(UNLOCK_KEY_NAME, key.reveal, keep=True)
 
 
 def refuse_key_to_worker(params: Params, name: str) -> None:
@@ -81,7 +81,11 @@ def unlock_manager(book: Book, name: str) -> None:
     if engine.info().swarm is not SwarmState.LOCKED:
         return
     refuse_key_to_worker(book.params, name)
-    stored_keys = [book.cluster.secret(KEY), *book.cluster.previous_secret(KEY)] if _key_file_exists(book) else []
+    stored_keys = (
+        [book.cluster.secret(UNLOCK_KEY_NAME), *book.cluster.previous_secret(UNLOCK_KEY_NAME)]
+        if _key_file_exists(book)
+        else []
+    )
     for key in stored_keys:
         try:
             unlock(engine, key)
@@ -89,7 +93,7 @@ def unlock_manager(book: Book, name: str) -> None:
             reason = error.seen
         else:
             return
-    file = book.cluster.folder / "secrets" / KEY
+    file = book.cluster.folder / "secrets" / UNLOCK_KEY_NAME
     raise WorldError(
         f"{name} is locked, and no stored unlock key works",
         where=name,

@@ -18,10 +18,10 @@ from swarmbook.ssh.probe import Facts, Probe, number
 _PORTS = (2377, 7946, 8300, 8301)
 _TIMEOUT_S = 10
 #: Size of the IP and ICMP headers, in bytes.
-_HEADERS = 28
+_HEADER_BYTES = 28
 _CONNECT = """timeout @{seconds} bash -c 'until : <> /dev/tcp/$0/$1; do sleep 0.5; done' @{address} @{port}"""
 _PING = "nsenter --net --target @{pid} ping -q -c 1 -i 0.2 -w @{seconds} -M do -s @{size} @{address}"
-_INTERFACE = """command -v nsenter >/dev/null && command -v ping >/dev/null || exit 0
+_INTERFACE_SCRIPT = """command -v nsenter >/dev/null && command -v ping >/dev/null || exit 0
 pid=$(@!{running} -q | head -n 1 | xargs -r docker inspect -f '{{.State.Pid}}')
 inside() { nsenter --net --target "$pid" "$@"; }
 inside ip route flush cache 2>/dev/null  # the kernel would remember a wrong MTU for ten minutes after its repair
@@ -49,7 +49,7 @@ def _failures_probe(tests: Mapping[tuple[str, int], Script]) -> Probe[list[tuple
     return Probe(script, lambda facts: [key for index, key in enumerate(tests) if str(index) not in facts["passed"]])
 
 
-_LISTENING: Probe[list[int]] = Probe(
+_LISTENING_PORTS: Probe[list[int]] = Probe(
     sh("ss -Hltn | awk '{ print $4 }' | as listening"),
     lambda facts: [port for port in _PORTS if any(each.endswith(f":{port}") for each in facts["listening"])],
 )
@@ -58,7 +58,7 @@ _LISTENING: Probe[list[int]] = Probe(
 def port_checks(book: Book) -> list[Check]:
     """Check that every node can connect to the ports on which the other nodes' swarm and Consul listen."""
     addresses = {node.name: node.private_address for node in book.nodes}
-    listening = book.fleet.each(lambda host: host.ask(_LISTENING, quiet=True))
+    listening = book.fleet.each(lambda host: host.ask(_LISTENING_PORTS, quiet=True))
     seconds = int(scaled(_TIMEOUT_S, book.params.wait_timeout))
 
     def check(host: Host) -> Check:
@@ -82,7 +82,7 @@ def _parse_interface(facts: Facts) -> _Interface | None:
 
 
 def _interface_probe(running: Script, subnet: str, address: str) -> Probe[_Interface | None]:
-    return Probe(sh(_INTERFACE, running=running, subnet=subnet, address=address), _parse_interface)
+    return Probe(sh(_INTERFACE_SCRIPT, running=running, subnet=subnet, address=address), _parse_interface)
 
 
 def overlay_checks(book: Book, containers: Mapping[str, Script]) -> list[Check]:
@@ -105,7 +105,7 @@ def overlay_checks(book: Book, containers: Mapping[str, Script]) -> list[Check]:
         tests = {
             (name, size): sh(_PING, pid=own.pid, seconds=seconds, size=size, address=other.address)
             for name, other in found.items()
-            for size in (0, own.mtu - _HEADERS)
+            for size in (0, own.mtu - _HEADER_BYTES)
             if name != host.name
         }
         lost = host.ask(_failures_probe(tests), quiet=True)

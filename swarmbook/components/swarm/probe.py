@@ -21,9 +21,7 @@ class LocalSwarmState:
     """A node's own view of its swarm membership.
 
     Args:
-        state: Its swarm state.
         id: Its node ID; empty if it is not in a swarm.
-        manager: Whether it is a manager.
         swarm: The swarm's ID; empty if the node does not know it.
         autolock: Whether the node reports that autolock is on.
         heartbeat_s: The swarm's heartbeat period in seconds; 0 if the node does not know it.
@@ -52,7 +50,6 @@ class LocalSwarmState:
 
 
 def _describe_unit(unit: Sequence[str]) -> str:
-    """Describe an unresponsive engine from the properties of its systemd unit."""
     known = dict(entry.split("=", 1) for entry in unit if "=" in entry)
     if known.get("LoadState") == "not-found":
         return NOT_INSTALLED
@@ -98,7 +95,7 @@ LOCAL: Probe[LocalSwarmState] = Probe(
 )
 
 
-def _parse_listing(facts: Facts) -> tuple[SwarmNode, ...] | str:
+def _parse_nodes(facts: Facts) -> tuple[SwarmNode, ...] | str:
     text = "".join(facts["nodes"])
     if not text.startswith("["):
         return line(text)
@@ -107,5 +104,5 @@ def _parse_listing(facts: Facts) -> tuple[SwarmNode, ...] | str:
 
 #: Run on a manager. Returns the swarm's nodes, or the engine's error message if it cannot list them.
 LISTING: Probe[tuple[SwarmNode, ...] | str] = Probe(
-    sh("docker node inspect $(docker node ls -q) 2>&1 | as nodes"), _parse_listing
+    sh("docker node inspect $(docker node ls -q) 2>&1 | as nodes"), _parse_nodes
 )

@@ -30,7 +30,7 @@ CLUSTER_LABEL = "swarmbook.cluster"
 #: The name of Consul's stack. The name of Galera's stack is a parameter.
 CONSUL = "consul"
 _FOLDER = "/etc/swarmbook/stacks"
-_HASHED = re.compile("-[0-9a-f]{10}$")
+_HASH_SUFFIX = re.compile("-[0-9a-f]{10}$")
 
 
 class _DockerDumper(yaml.SafeDumper):
@@ -50,7 +50,7 @@ def _represent_string(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
 _DockerDumper.add_representer(str, _represent_string)
 
 
-def _yaml(document: Mapping[str, Any]) -> str:
+def _to_yaml(document: Mapping[str, Any]) -> str:
     return yaml.dump(dict(document), Dumper=_DockerDumper, sort_keys=False)
 
 
@@ -65,7 +65,7 @@ def file(cluster: str, name: str, document: Mapping[str, Any]) -> str:
     """Render the file of the stack ``name`` for ``docker stack deploy``."""
     command = f"docker stack deploy --resolve-image never -c stack-{name}.yaml {name}"
     head = f"# Stack {name} of cluster {cluster}; deploy: {command}\n"
-    return head + _yaml(document)
+    return head + _to_yaml(document)
 
 
 def saved_file(cluster: Cluster, name: str) -> Path:
@@ -83,7 +83,7 @@ def deploy(
     write_atomic(saved_file(book.cluster, name), file(book.cluster.name, name, document))
     host = book.fleet[manager]
     path = f"{_FOLDER}/{name}.yaml"
-    host.put(path, _yaml(part or document))
+    host.put(path, _to_yaml(part or document))
     host.run(sh("docker stack deploy --resolve-image never -c @{path} @{name}", path=path, name=name))
 
 
@@ -127,7 +127,9 @@ def replaced_secrets(existing: Iterable[str], desired: Iterable[str], bases: Ite
     """
     desired = set(desired)
     own_bases = {*map(secret_base, desired), *bases}
-    return tuple(sorted(n for n in existing if n not in desired and secret_base(n) in own_bases and _HASHED.search(n)))
+    return tuple(
+        sorted(n for n in existing if n not in desired and secret_base(n) in own_bases and _HASH_SUFFIX.search(n))
+    )
 
 
 def replaced_secrets_check(existing: Iterable[str], desired: Iterable[str], bases: Iterable[str] = ()) -> Check:

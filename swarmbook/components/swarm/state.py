@@ -12,7 +12,7 @@ from swarmbook.base.text import join_with_verb
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.shared_probes import ask_cached
-from swarmbook.components.preconditions import no_leader, trusted_manager
+from swarmbook.components.preconditions import no_leader_error, trusted_manager
 from swarmbook.components.swarm.autolock import is_unlock_key_saved
 from swarmbook.components.swarm.probe import LISTING, LOCAL, NOT_INSTALLED, LocalSwarmState
 from swarmbook.docker.types import SwarmNode
@@ -113,7 +113,7 @@ def read(book: Book, local: Mapping[str, LocalSwarmState]) -> Swarm:
         return Swarm(local)
     nodes = {node.id: node for node in list_nodes(book, manager)}
     if not local[manager].swarm:
-        local = {**local, manager: _after_election(book, manager)}
+        local = {**local, manager: _state_after_election(book, manager)}
     foreign = [name for name, view in local.items() if view.state is SwarmState.ACTIVE and view.id not in nodes]
     if foreign:
         raise ForeignData(
@@ -128,7 +128,7 @@ def read(book: Book, local: Mapping[str, LocalSwarmState]) -> Swarm:
     return Swarm(local, nodes, view.swarm, view.autolock, view.heartbeat_s, key)
 
 
-def _after_election(book: Book, manager: str) -> LocalSwarmState:
+def _state_after_election(book: Book, manager: str) -> LocalSwarmState:
     """Query a manager again after a leader election.
 
     Without a leader, a manager reports neither the swarm's ID nor its settings, as if there were no swarm.
@@ -178,7 +178,7 @@ def list_nodes(book: Book, manager: str) -> tuple[SwarmNode, ...]:
             where=manager,
         )
     if isinstance(found, str):
-        raise no_leader(manager, found)
+        raise no_leader_error(manager, found)
     return found
 
 

@@ -18,7 +18,6 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import Purpose
 from swarmbook.workload.session import Failed, Login, Session, log_in
 
-#: Timeout for looking up a container's address on a node, in seconds.
 _LOOKUP_TIMEOUT_S = 10.0
 
 
@@ -80,7 +79,6 @@ class SshConnector:
             self._close_tunnel()
 
     def _local_port(self) -> int:
-        """Return the tunnel's local port, opening the tunnel if needed."""
         # The node may be down, so only one thread waits for the lookup and the others fail at once.
         if not self._lock.acquire(blocking=False):
             raise Failed(
@@ -113,7 +111,7 @@ class SshConnector:
 
 def role_connectors(book: Book, role: str) -> list[DirectConnector | SshConnector]:
     """Return one connector per node for a role. They use the published port if there is one, or else SSH."""
-    login, context = login_of(book), _contexts(book)
+    login, context = login_of(book), _tls_context_factory(book)
     endpoints = published_endpoints(book, role)
     if endpoints:
         return [DirectConnector(node, endpoint, login, context(endpoint.host)) for node, endpoint in endpoints.items()]
@@ -124,13 +122,13 @@ def role_connectors(book: Book, role: str) -> list[DirectConnector | SshConnecto
 
 def member_connectors(book: Book) -> Mapping[str, SshConnector]:
     """Return a connector to each member that bypasses the endpoint, by node."""
-    login, context, params = login_of(book), _contexts(book), book.params
+    login, context, params = login_of(book), _tls_context_factory(book), book.params
     return {
         node: SshConnector(book.fleet[node], service_name(params, node), login, context(member_name(params, node)))
         for node in book.ready(params.members())
     }
 
 
-def _contexts(book: Book) -> Callable[[str], NamedContext]:
+def _tls_context_factory(book: Book) -> Callable[[str], NamedContext]:
     bundle = book.authority(Purpose.DATABASE).bundle
     return lambda name: NamedContext.of(name, bundle)

@@ -14,8 +14,8 @@ from swarmbook.base.files import write_atomic
 from swarmbook.model.rundir import home
 from swarmbook.record.runs import new_folder
 
-FIGURES = "figures.json"
-_REMOVED = "tables-removed"
+FIGURES_FILE = "figures.json"
+_TABLES_REMOVED_FILE = "tables-removed"
 
 
 def _cluster_folder(cluster: str) -> Path:
@@ -33,7 +33,7 @@ def last_run_folder(cluster: str) -> Path:
     Raises:
         OutOfOrder: No run has completed, or its tables have been removed.
     """
-    folders = sorted(path.parent for path in _cluster_folder(cluster).glob(f"*/{FIGURES}"))
+    folders = sorted(path.parent for path in _cluster_folder(cluster).glob(f"*/{FIGURES_FILE}"))
     if not folders:
         raise OutOfOrder(
             "the sample application has not run on this cluster, so there are no commits to verify",
@@ -41,8 +41,8 @@ def last_run_folder(cluster: str) -> Path:
             wanted="the journals of a sample application run",
             next="run the previous cell, or: swarmbook use PARAMS",
         )
-    latest = max(folders, key=lambda folder: ((folder / FIGURES).stat().st_mtime_ns, folder.name))
-    if (latest / _REMOVED).exists():
+    latest = max(folders, key=lambda folder: ((folder / FIGURES_FILE).stat().st_mtime_ns, folder.name))
+    if (latest / _TABLES_REMOVED_FILE).exists():
         raise OutOfOrder(
             "the sample application's tables have already been removed, so its commits cannot be verified",
             where=str(latest),
@@ -54,17 +54,17 @@ def last_run_folder(cluster: str) -> Path:
 def mark_removed(cluster: str) -> None:
     """Record that the application's tables were removed, so that their rows are not reported as lost."""
     with contextlib.suppress(OutOfOrder):
-        (last_run_folder(cluster) / _REMOVED).touch()
+        (last_run_folder(cluster) / _TABLES_REMOVED_FILE).touch()
 
 
 def save_figures(folder: Path, figures: dict[str, Any]) -> None:
     """Save the figures next to the journals."""
-    write_atomic(folder / FIGURES, json.dumps(figures, indent=2) + "\n")
+    write_atomic(folder / FIGURES_FILE, json.dumps(figures, indent=2) + "\n")
 
 
 def load_figures(folder: Path) -> dict[str, Any]:
     """Load the figures that :func:`save_figures` saved."""
-    figures: dict[str, Any] = json.loads((folder / FIGURES).read_text(encoding="utf-8"))
+    figures: dict[str, Any] = json.loads((folder / FIGURES_FILE).read_text(encoding="utf-8"))
     return figures
 
 

@@ -18,13 +18,13 @@ from swarmbook.components.galera.members import member_name
 from swarmbook.components.workload.connections import member_connectors, role_connectors
 from swarmbook.components.workload.folder import create_run_folder, load_figures, mark_removed, save_figures
 from swarmbook.model.checks import Check, CheckTable, Table, equal
-from swarmbook.render.load import load, milliseconds
+from swarmbook.render.load import draw_load, milliseconds
 from swarmbook.workload import accounts
 from swarmbook.workload.accounts import TOTAL
 from swarmbook.workload.application import Application
-from swarmbook.workload.figures import Figures, columns, figures, gaps, writers
-from swarmbook.workload.journal import Journal, journals
-from swarmbook.workload.oracle import Verdict, judge
+from swarmbook.workload.figures import Figures, figures, gaps, split_into_intervals, writers
+from swarmbook.workload.journal import Journal, read_journals
+from swarmbook.workload.oracle import Verdict, compare_with_journals
 from swarmbook.workload.session import Client, Connector, Session
 from swarmbook.workload.tally import Counters
 
@@ -35,7 +35,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class WorkloadResult:
-    """A completed workload run: its journal folder, its counters (``counters``) and its figures."""
+    """A completed workload run: its journal folder, its counters and its figures."""
 
     folder: Path
     counters: Counters
@@ -114,7 +114,7 @@ def run_workload(
 def draw_workload(counters: Counters, last_s: float = 0.0, title: str = "Commits per second and latency") -> str:
     """Draw a run's throughput and latency. If ``last_s`` is not 0, draw only the last ``last_s`` seconds."""
     begin = max(0.0, counters.seconds - last_s) if last_s else 0.0
-    width, intervals = columns(counters.commits, begin, counters.seconds)
+    width, intervals = split_into_intervals(counters.commits, begin, counters.seconds)
     points = [(each.begin, each.per_second, each.median_s, each.slowest_s) for each in intervals]
     changes = list(writers(counters.writer_sessions))
     shown = [
@@ -122,7 +122,7 @@ def draw_workload(counters: Counters, last_s: float = 0.0, title: str = "Commits
         for number, (at, member) in enumerate(changes)
         if at >= begin or number == len(changes) - 1
     ]
-    return load(points, width, gaps(counters.commits, counters.seconds), shown, title)
+    return draw_load(points, width, gaps(counters.commits, counters.seconds), shown, title)
 
 
 def figures_table(measured: Figures) -> Table:
@@ -149,14 +149,17 @@ def figures_table(measured: Figures) -> Table:
 
 def verify_journals(book: Book, folder: Path) -> CheckTable:
     """Compare a completed run's journals with every member, or raise WorldError if a journal is corrupt."""
-    all_journals, measured = journals(folder), load_figures(folder)
+    all_journals, measured = read_journals(folder), load_figures(folder)
     acknowledged = sum(len(journal.acknowledged) for journal in all_journals)
     connectors = member_connectors(book)
     verdicts = book.fleet.each(lambda host: _verify_member(connectors[host.name], all_journals), connectors)
     rows = [
         Check("application", "commits acknowledged", "some", str(acknowledged), acknowledged > 0),
         equal(
-            "application", "accounts together, in each read", f"{TOTAL}", _totals(measured["reads"], measured["wrong"])
+            "application",
+            "accounts together, in each read",
+            f"{TOTAL}",
+            _describe_totals(measured["reads"], measured["wrong"]),
         ),
     ]
     for node, verdict in verdicts.items():
@@ -164,14 +167,14 @@ def verify_journals(book: Book, folder: Path) -> CheckTable:
     return CheckTable(rows)
 
 
-def _totals(reads: int, wrong: int) -> str:
+def _describe_totals(reads: int, wrong: int) -> str:
     return f"a different total in {wrong} of {many(reads, 'read')}" if wrong else f"{TOTAL}"
 
 
 def _verify_member(connector: Connector, all_journals: Sequence[Journal]) -> Verdict | str:
     """Compare the journals with one member, retrying while it is down. Return the reason if it stays down."""
     try:
-        return with_retries(connector, lambda session: judge(all_journals, accounts.read_bank(session)))
+        return with_retries(connector, lambda session: compare_with_journals(all_journals, accounts.read_bank(session)))
     except SwarmbookError as error:
         return error.seen or error.what
 
@@ -197,7 +200,7 @@ def _rows(member: str, acknowledged: int, verdict: Verdict | str) -> list[Check]
         equal(member, "accounts together", TOTAL, verdict.total),
         equal(
             member, "accounts that hold what the transfers make of them", "all",
-            "all but " + ", ".join(map(str, verdict.balances[:10])) if verdict.balances else "all",
+            "all but " + ", ".join(map(str, verdict.wrong_balances[:10])) if verdict.wrong_balances else "all",
         ),
     ]  # fmt: skip
 

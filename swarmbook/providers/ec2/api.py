@@ -22,14 +22,14 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.translate import is_external
 from swarmbook.net.http import limit_responses
 from swarmbook.providers.ec2.credentials import credentials
-from swarmbook.providers.ec2.types import CLUSTER, Image, Instance, InstanceType, Rule, SecurityGroup, Spec, Subnet
+from swarmbook.providers.ec2.types import CLUSTER_TAG, Image, Instance, InstanceType, Rule, SecurityGroup, Spec, Subnet
 from swarmbook.ssh.probe import device, line, name, network, number, understood
 
 T = TypeVar("T")
-_PAUSES_S = (0.5, 1.0, 2.0, 4.0, 8.0)
+_RETRY_DELAYS_S = (0.5, 1.0, 2.0, 4.0, 8.0)
 _LOOPBACK = "127.0.0.1", "localhost", "::1"
 #: Matches the EC2 error code, which libcloud puts before the first colon of the message.
-_CODE = re.compile(r"\b([A-Z][A-Za-z]+(?:\.[A-Za-z]+)*): ")
+_ERROR_CODE = re.compile(r"\b([A-Z][A-Za-z]+(?:\.[A-Za-z]+)*): ")
 _NAMESPACE = re.compile(r' xmlns="[^"]*"')
 _CREDENTIAL_ERRORS = ("AuthFailure", "InvalidClientTokenId", "SignatureDoesNotMatch", "RequestExpired", "ExpiredToken")
 _RATE_LIMIT_ERRORS = ("RequestLimitExceeded", "Throttling")
@@ -52,7 +52,7 @@ _HINTS = {
 }
 
 
-def installed() -> str:
+def libcloud_version() -> str:
     """Return the version of libcloud, or raise UsageError if it is not installed."""
     try:
         import libcloud
@@ -82,7 +82,6 @@ class Ec2Api:
     Args:
         region: Region name, such as ``eu-central-1``.
         endpoint: URL of the service. Defaults to Amazon's endpoint in the region.
-        timeout_s: Timeout for one call, in seconds.
 
     Raises:
         UsageError: libcloud or the credentials are missing, or a remote endpoint does not use HTTPS.
@@ -91,7 +90,7 @@ class Ec2Api:
     def __init__(
         self, region: str, endpoint: str = "", *, timeout_s: float = 60, sleep: Callable[[float], None] = time.sleep
     ) -> None:
-        installed()
+        libcloud_version()
         self.region = region
         # libcloud's list of regions is years out of date, so build the URL from the region name.
         self.endpoint = endpoint or f"https://ec2.{region}.amazonaws.com{'.cn' if region.startswith('cn-') else ''}"
@@ -144,26 +143,30 @@ class Ec2Api:
         """Look up an image, or raise ProviderError if the region does not have it."""
         field = self._describe_one(f"the image {id}", "DescribeImages", {"ImageId.1": id}, "imagesSet/item")
         with self._parsing():
-            return _image(field)
+            return _parse_image(field)
 
     def images(self, owner: str, pattern: str) -> list[Image]:
         """List an account's available images whose names match a pattern."""
-        params = {"Owner.1": owner, **_filters({"name": [pattern], "state": ["available"]})}
+        params = {"Owner.1": owner, **_filter_params({"name": [pattern], "state": ["available"]})}
         found = self._items(f"the images {pattern}", "DescribeImages", params, "imagesSet/item")
         with self._parsing():
-            return [_image(partial(_text, each)) for each in found]
+            return [_parse_image(partial(_field_text, each)) for each in found]
 
     def security_groups(self, filters: Mapping[str, Sequence[str]], *, optional: bool) -> list[SecurityGroup]:
         """List security groups. The result of an ``optional`` call is empty if the call is not allowed."""
         action, path = "DescribeSecurityGroups", "securityGroupInfo/item"
-        found = self._items("the security groups", action, _filters(filters), path, optional=optional)
+        found = self._items("the security groups", action, _filter_params(filters), path, optional=optional)
         with self._parsing():
             return [
-                SecurityGroup(name(_text(each, "groupId")), line(_text(each, "groupName")), frozenset(_rules(each)))
+                SecurityGroup(
+                    name(_field_text(each, "groupId")),
+                    line(_field_text(each, "groupName")),
+                    frozenset(_parse_rules(each)),
+                )
                 for each in found
             ]
 
-    def kind(self, type: str) -> InstanceType:
+    def instance_type(self, type: str) -> InstanceType:
         """Look up an instance type, or raise ProviderError if the region does not have it."""
         params = {"InstanceType.1": type}
         field = self._describe_one(f"the type {type}", "DescribeInstanceTypes", params, "instanceTypeSet/item")
@@ -181,15 +184,17 @@ class Ec2Api:
         Raises:
             ProviderError: The region lacks one of the IDs.
         """
-        params = {f"SubnetId.{place}": id for place, id in enumerate(ids, 1)} or _filters({"default-for-az": ["true"]})
+        params = {f"SubnetId.{place}": id for place, id in enumerate(ids, 1)} or _filter_params(
+            {"default-for-az": ["true"]}
+        )
         found = self._items("the subnets", "DescribeSubnets", params, "subnetSet/item", optional=optional or not ids)
         with self._parsing():
             return [
                 Subnet(
-                    name(_text(each, "subnetId")),
-                    name(_text(each, "availabilityZone")),
-                    name(_text(each, "vpcId")),
-                    network(_text(each, "cidrBlock")),
+                    name(_field_text(each, "subnetId")),
+                    name(_field_text(each, "availabilityZone")),
+                    name(_field_text(each, "vpcId")),
+                    network(_field_text(each, "cidrBlock")),
                 )
                 for each in found
             ]
@@ -199,16 +204,17 @@ class Ec2Api:
 
         The result is empty if the credentials or the service do not allow the call.
         """
-        params = {"LocationType": "availability-zone", **_filters({"instance-type": [type]})}
+        params = {"LocationType": "availability-zone", **_filter_params({"instance-type": [type]})}
         action, path = "DescribeInstanceTypeOfferings", "instanceTypeOfferingSet/item"
         return {
-            _text(each, "location") for each in self._items(f"the zones of {type}", action, params, path, optional=True)
+            _field_text(each, "location")
+            for each in self._items(f"the zones of {type}", action, params, path, optional=True)
         }
 
     def instances(self, cluster: str) -> list[Instance]:
         """List the instances with a cluster's tag, sorted by ID. Recently terminated instances are included."""
         found = self._call(
-            "the account's instances", lambda ec2: ec2.list_nodes(ex_filters={f"tag:{CLUSTER}": cluster})
+            "the account's instances", lambda ec2: ec2.list_nodes(ex_filters={f"tag:{CLUSTER_TAG}": cluster})
         )
         with self._parsing():
             return sorted((Instance.from_libcloud(each) for each in found), key=lambda instance: instance.id)
@@ -219,9 +225,9 @@ class Ec2Api:
 
         def read(ec2: Any) -> str:
             try:
-                return _text(ec2.connection.request(ec2.path, params=params).object, "output")
+                return _field_text(ec2.connection.request(ec2.path, params=params).object, "output")
             except Exception as error:
-                if _code(error) in _UNSUPPORTED_ERRORS:
+                if _error_code(error) in _UNSUPPORTED_ERRORS:
                     return ""
                 raise
 
@@ -239,7 +245,7 @@ class Ec2Api:
         with self._parsing():
             if not found:
                 raise ValueError(f"{what}: missing from the response")
-            return lambda field: _text(found[0], field)
+            return lambda field: _field_text(found[0], field)
 
     def _items(self, what: str, action: str, params: dict[str, str], path: str, *, optional: bool = False) -> list[Any]:
         """Call an action and return the XML elements at a path.
@@ -251,10 +257,10 @@ class Ec2Api:
             try:
                 response = ec2.connection.request(ec2.path, params={"Action": action, **params}).object
             except Exception as error:
-                if optional and _code(error) in ("UnauthorizedOperation", *_UNSUPPORTED_ERRORS):
+                if optional and _error_code(error) in ("UnauthorizedOperation", *_UNSUPPORTED_ERRORS):
                     return []
                 raise
-            return list(response.findall(_path(path)))
+            return list(response.findall(_xml_path(path)))
 
         return self._call(what, read)
 
@@ -281,7 +287,7 @@ class Ec2Api:
         """``Authorize`` or ``Revoke`` inbound rules."""
         for rule in rules:
             fields = {"IpProtocol": rule.protocol}
-            fields |= {"FromPort": str(rule.first), "ToPort": str(rule.last)} if rule.last else {}
+            fields |= {"FromPort": str(rule.from_port), "ToPort": str(rule.to_port)} if rule.to_port else {}
             fields["IpRanges.1.CidrIp" if rule.is_range else "Groups.1.GroupId"] = rule.source
             params = {"GroupId": group, **{f"IpPermissions.1.{key}": value for key, value in fields.items()}}
             done = "InvalidPermission.Duplicate" if verb == "Authorize" else "InvalidPermission.NotFound"
@@ -305,7 +311,7 @@ class Ec2Api:
             try:
                 ec2.connection.request(ec2.path, params={"Action": action, **params})
             except Exception as error:
-                if _code(error) != done:
+                if _error_code(error) != done:
                     raise
 
         self._call(what, write)
@@ -332,24 +338,24 @@ class Ec2Api:
             what,
             lambda ec2: ec2.create_node(
                 spec.tags["Name"],
-                SimpleNamespace(id=spec.kind),
+                SimpleNamespace(id=spec.instance_type),
                 SimpleNamespace(id=spec.image.id),
-                ex_keyname=spec.key,
+                ex_keyname=spec.key_name,
                 ex_metadata=spec.tags,
                 ex_clienttoken=token,
                 ex_blockdevicemappings=spec.disks(),
                 ex_subnet=SimpleNamespace(id=spec.subnet) if spec.subnet else None,
                 ex_security_group_ids=list(spec.groups),
-                ex_assign_public_ip=spec.public,
+                ex_assign_public_ip=spec.assign_public_ip,
             ),
-            once=True,
+            is_order=True,
         )
 
     # -- errors ------------------------------------------------------------------------------------------------
 
-    def _call(self, what: str, call: Callable[[Any], T], *, once: bool = False) -> T:
-        """Make an API call with retries. With ``once``, retry only after rate limiting."""
-        for pause in (*_PAUSES_S, None):
+    def _call(self, what: str, call: Callable[[Any], T], *, is_order: bool = False) -> T:
+        """Make an API call with retries. An order is retried only after rate limiting."""
+        for pause in (*_RETRY_DELAYS_S, None):
             try:
                 with self._driver() as driver:
                     return call(driver)
@@ -357,7 +363,7 @@ class Ec2Api:
                 if not is_external(error) and not isinstance(error, (ValueError, KeyError, TypeError, AttributeError)):
                     raise
                 unanswered, limited = _outcome_unknown(error), _is_rate_limited(error)
-                if once and (unanswered or not _is_api_error(error)):
+                if is_order and (unanswered or not _is_api_error(error)):
                     raise self._uncertain_error(what, error) from None
                 if pause is None or not (unanswered or limited):
                     raise self._provider_error(what, error, unanswered=unanswered, limited=limited) from None
@@ -374,7 +380,7 @@ class Ec2Api:
         )
 
     def _provider_error(self, what: str, error: Exception, *, unanswered: bool, limited: bool) -> ProviderError:
-        code, detail = _code(error), _error_text(error)
+        code, detail = _error_code(error), _error_text(error)
         if code.startswith(_CREDENTIAL_ERRORS):
             return ProviderError(
                 "EC2 rejected the credentials",
@@ -397,7 +403,7 @@ class Ec2Api:
             return ProviderError(
                 f"{what}: EC2 does not respond",
                 where=self.endpoint,
-                wanted=f"a response within {self._timeout_s:g} s, in {len(_PAUSES_S) + 1} attempts",
+                wanted=f"a response within {self._timeout_s:g} s, in {len(_RETRY_DELAYS_S) + 1} attempts",
                 seen=detail,
                 next=f"check ec2_region ({self.region}) and ec2_endpoint, then run again",
             )
@@ -435,12 +441,12 @@ def _response_class() -> type:
     return Response
 
 
-def _path(path: str) -> str:
+def _xml_path(path: str) -> str:
     """Return an ElementTree path that matches in any XML namespace."""
     return "/".join(f"{{*}}{part}" for part in path.split("/"))
 
 
-def _filters(filters: Mapping[str, Sequence[str]]) -> dict[str, str]:
+def _filter_params(filters: Mapping[str, Sequence[str]]) -> dict[str, str]:
     params = {}
     for place, (key, values) in enumerate(filters.items(), 1):
         params[f"Filter.{place}.Name"] = key
@@ -448,40 +454,40 @@ def _filters(filters: Mapping[str, Sequence[str]]) -> dict[str, str]:
     return params
 
 
-def _image(field: Callable[[str], str]) -> Image:
+def _parse_image(field: Callable[[str], str]) -> Image:
     return Image(
         name(field("imageId")), line(field("name")), device(field("rootDeviceName")), line(field("architecture"))
     )
 
 
-def _rules(group: Any) -> Iterator[Rule]:
-    for permission in group.findall(_path("ipPermissions/item")):
-        protocol = line(_text(permission, "ipProtocol"))
+def _parse_rules(group: Any) -> Iterator[Rule]:
+    for permission in group.findall(_xml_path("ipPermissions/item")):
+        protocol = line(_field_text(permission, "ipProtocol"))
         first, last = (
-            number(_text(permission, key)) if protocol in ("tcp", "udp") else 0 for key in ("fromPort", "toPort")
+            number(_field_text(permission, key)) if protocol in ("tcp", "udp") else 0 for key in ("fromPort", "toPort")
         )
-        ranges = map(network, _text(permission, "ipRanges/item/cidrIp").split())
-        ids = f"{_text(permission, 'groups/item/groupId')} {_text(permission, 'prefixListIds/item/prefixListId')}"
+        ranges = map(network, _field_text(permission, "ipRanges/item/cidrIp").split())
+        ids = f"{_field_text(permission, 'groups/item/groupId')} {_field_text(permission, 'prefixListIds/item/prefixListId')}"
         yield from (Rule(protocol, first, last, source) for source in (*ranges, *map(name, ids.split())))
 
 
-def _text(element: Any, field: str) -> str:
+def _field_text(element: Any, field: str) -> str:
     """Return a field's text; the items of a list are separated by spaces."""
-    return " ".join(str(each.text or "").strip() for each in element.findall(_path(field)))
+    return " ".join(str(each.text or "").strip() for each in element.findall(_xml_path(field)))
 
 
-def _code(error: Exception) -> str:
-    match = _CODE.search(str(error))
+def _error_code(error: Exception) -> str:
+    match = _ERROR_CODE.search(str(error))
     return match[1] if match else ""
 
 
-def _status(error: Exception) -> int:
+def _http_status(error: Exception) -> int:
     status = getattr(error, "code", 0)
     return status if isinstance(status, int) else 0
 
 
 def _is_rate_limited(error: Exception) -> bool:
-    return _status(error) == 429 or _code(error).startswith(_RATE_LIMIT_ERRORS)
+    return _http_status(error) == 429 or _error_code(error).startswith(_RATE_LIMIT_ERRORS)
 
 
 def _is_api_error(error: Exception) -> bool:
@@ -493,14 +499,13 @@ def _is_api_error(error: Exception) -> bool:
 
 
 def _outcome_unknown(error: Exception) -> bool:
-    """Tell whether the error leaves the outcome of the call unknown."""
     from libcloud.common.exceptions import BaseHTTPError
     from libcloud.common.types import LibcloudError, MalformedResponseError
     from libcloud.compute.drivers.ec2 import IdempotentParamError
 
     if isinstance(error, BaseHTTPError):
         # EC2 also returns 500 when it has no capacity for an instance.
-        return _status(error) >= 500 and not _code(error).startswith(("Insufficient", *_RATE_LIMIT_ERRORS))
+        return _http_status(error) >= 500 and not _error_code(error).startswith(("Insufficient", *_RATE_LIMIT_ERRORS))
     if isinstance(error, LibcloudError):
         # IdempotentParamError means that EC2 accepted a different order with this token.
         return isinstance(error, (MalformedResponseError, IdempotentParamError))
@@ -508,5 +513,4 @@ def _outcome_unknown(error: Exception) -> bool:
 
 
 def _error_text(error: Exception) -> str:
-    """Return the error message, truncated and with secrets masked."""
-    return mask(f"{type(error).__name__}: {error}" if not _code(error) else str(error))[:500]
+    return mask(f"{type(error).__name__}: {error}" if not _error_code(error) else str(error))[:500]

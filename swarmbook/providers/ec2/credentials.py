@@ -11,7 +11,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.secrets import register
 
-_NAMES = ("aws_access_key_id", "aws_secret_access_key", "aws_session_token")
+_CREDENTIAL_KEYS = ("aws_access_key_id", "aws_secret_access_key", "aws_session_token")
 
 
 @dataclass(frozen=True)
@@ -30,12 +30,12 @@ def credentials() -> Credentials:
     Raises:
         UsageError: The access key or the secret key is missing.
     """
-    source, values = "the environment", {name: os.environ.get(name.upper(), "") for name in _NAMES}
+    source, values = "the environment", {name: os.environ.get(name.upper(), "") for name in _CREDENTIAL_KEYS}
     if not any(values.values()):
         file = Path(os.environ.get("AWS_SHARED_CREDENTIALS_FILE") or "~/.aws/credentials").expanduser()
         profile = os.environ.get("AWS_PROFILE") or "default"
         source, values = f"{file}, profile {profile}", _read_profile(file, profile)
-    key, secret, token = (values.get(name, "") for name in _NAMES)
+    key, secret, token = (values.get(name, "") for name in _CREDENTIAL_KEYS)
     if not key or not secret:
         raise UsageError(
             "no credentials for EC2",

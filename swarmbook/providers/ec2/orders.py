@@ -56,7 +56,7 @@ class Orders:
         with contextlib.suppress(OSError):
             if time.time() - file.stat().st_mtime < _TOKEN_LIFETIME_S:
                 token = file.read_text(encoding="utf-8").strip()
-                if token and token not in [instance.token for instance in self._list_instances()]:
+                if token and token not in [instance.client_token for instance in self._list_instances()]:
                     return token
         token = uuid.uuid4().hex
         write_private(file, token + "\n")
@@ -84,10 +84,8 @@ class Orders:
             self._transcript.record("here", spec.cli_command(self._api.region, token), exit_code, seconds, outcome)
 
     def _wait_for_instance(self, spec: Spec, token: str, error: OrderUncertain) -> None:
-        """Wait for an instance to appear after the response to its order was lost."""
-
         def poll() -> tuple[bool, str]:
-            return any(instance.token == token for instance in self._list_instances()), "not found"
+            return any(instance.client_token == token for instance in self._list_instances()), "not found"
 
         try:
             self._wait_for(f"{spec.node} appears in the account", poll, timeout_s=self._settle_s)

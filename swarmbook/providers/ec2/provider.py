@@ -33,12 +33,12 @@ from swarmbook.model.health import MachineState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.subnets import Networks, refuse_conflict
 from swarmbook.providers.base import Found, Offer
-from swarmbook.providers.ec2.api import Ec2Api, installed, list_price
+from swarmbook.providers.ec2.api import Ec2Api, libcloud_version, list_price
 from swarmbook.providers.ec2.credentials import credentials
 from swarmbook.providers.ec2.images import ImageChoice
 from swarmbook.providers.ec2.orders import Orders
 from swarmbook.providers.ec2.security_groups import ClusterGroup, refuse_blocking_groups
-from swarmbook.providers.ec2.types import CLUSTER, Instance, InstanceType, Spec, Subnet
+from swarmbook.providers.ec2.types import CLUSTER_TAG, Instance, InstanceType, Spec, Subnet
 from swarmbook.providers.readiness import wait_for_host_key, wait_until_running
 from swarmbook.render.progress import Progress
 from swarmbook.ssh.fleet import fan_out
@@ -49,7 +49,7 @@ _STATES = {"pending": MachineState.COMING_UP, "stopping": MachineState.HALTED, "
 _HOST_KEYS = re.compile(r"-----BEGIN SSH HOST KEY KEYS-----(.*?)-----END SSH HOST KEY KEYS-----", re.DOTALL)
 #: Matches the client token of an instance that swarmbook ordered. The token is empty if the service does not report
 #: tokens. Other tools use other formats.
-_TOKEN = re.compile("([0-9a-f]{32})?")
+_OUR_CLIENT_TOKEN = re.compile("([0-9a-f]{32})?")
 _GROUP_ACTIONS = (Action.SECURITY_GROUP, Action.JOIN_SECURITY_GROUP)
 #: Docker's names for EC2's architectures.
 _ARCHITECTURES = {"x86_64": "amd64", "arm64": "arm64"}
@@ -83,7 +83,7 @@ class Ec2Provider:
         self._scan = scan
         self._console_s, self._settle_s = console_s, settle_s
         self._wait_for: Callable[..., Any] = partial(wait_for, first_s=first_s, slowest_s=slowest_s)
-        self._kind: Callable[[str], InstanceType] = cache(lambda name: self._api.kind(name))
+        self._instance_type: Callable[[str], InstanceType] = cache(lambda name: self._api.instance_type(name))
 
     @cached_property
     def _api(self) -> Ec2Api:
@@ -92,11 +92,11 @@ class Ec2Provider:
     @cached_property
     def _image_choice(self) -> ImageChoice:
         params = self._book.params
-        architecture = "arm64" if "arm64" in self._kind(params.ec2_type).architectures else "amd64"
+        architecture = "arm64" if "arm64" in self._instance_type(params.ec2_type).architectures else "amd64"
         return ImageChoice(self._api, params.ec2_image, architecture, self._book.cluster.folder)
 
     @property
-    def _group(self) -> ClusterGroup:
+    def _cluster_group(self) -> ClusterGroup:
         return ClusterGroup(self._api, self._key_name, self._book.params)
 
     @property
@@ -108,7 +108,6 @@ class Ec2Provider:
 
     @property
     def _public_key(self) -> str:
-        """The cluster's public key, or an empty string if it has not been generated yet."""
         path = self._book.cluster.key_file.with_suffix(".pub")
         return path.read_text(encoding="utf-8").strip() if path.exists() else ""
 
@@ -130,8 +129,9 @@ class Ec2Provider:
 
         A copy of an instance has the same tags and key, but a different client token.
         """
-        return instance.key == self._key_name and (
-            bool(_TOKEN.fullmatch(instance.token)) or instance.id in [node.id for node in self._book.cluster.nodes]
+        return instance.key_name == self._key_name and (
+            bool(_OUR_CLIENT_TOKEN.fullmatch(instance.client_token))
+            or instance.id in [node.id for node in self._book.cluster.nodes]
         )
 
     def _active_instances(self) -> list[Instance]:
@@ -139,7 +139,6 @@ class Ec2Provider:
         return [each for each in self._instances() if self._is_ours(each) and not each.terminating]
 
     def _instances_by_name(self) -> dict[str, Instance]:
-        """Return this cluster's instances by node name, or raise WorldError if a name is duplicated."""
         found: dict[str, Instance] = {}
         for instance in self._active_instances():
             if instance.node in found:
@@ -167,10 +166,10 @@ class Ec2Provider:
                 "but were created with another SSH key or another tool",
                 where=f"{self._api.endpoint}, region {self._api.region}",
                 wanted=f"instances with the key pair {self._key_name}, or no instances of this cluster",
-                seen=", ".join(f"{each.id} ({each.node}): {each.key or 'no key pair'}" for each in others),
+                seen=", ".join(f"{each.id} ({each.node}): {each.key_name or 'no key pair'}" for each in others),
                 next=(
                     "choose another name for `cluster`; "
-                    f"if the instances are copies: aws ec2 delete-tags --tags Key={CLUSTER} --resources {ids}; "
+                    f"if the instances are copies: aws ec2 delete-tags --tags Key={CLUSTER_TAG} --resources {ids}; "
                     f"if they are yours and their key is lost: aws ec2 terminate-instances --instance-ids {ids}"
                 ),
             )
@@ -180,7 +179,7 @@ class Ec2Provider:
     def prerequisites(self) -> list[Check]:
         rows = []
         for what, expected, probe in (
-            ("apache-libcloud", "installed", installed),
+            ("apache-libcloud", "installed", libcloud_version),
             ("credentials", "of an account", lambda: f"from {credentials().source}"),
         ):
             try:
@@ -196,7 +195,7 @@ class Ec2Provider:
             UsageError: The instance type cannot run the image.
         """
         params = self._book.params
-        kind, image = self._kind(params.ec2_type), self._image_choice.image
+        kind, image = self._instance_type(params.ec2_type), self._image_choice.image
         if kind.architectures and image.architecture and image.architecture not in kind.architectures:
             raise UsageError(
                 f"the instance type {kind.name} cannot run the image {image.id}; nothing was ordered",
@@ -240,7 +239,7 @@ class Ec2Provider:
         zones = (
             many(len({subnet.zone for subnet in self._subnets}), "zone") if self._subnets else "not spread over zones"
         )
-        kind, image = self._kind(params.ec2_type), self._image_choice.image
+        kind, image = self._instance_type(params.ec2_type), self._image_choice.image
         what = (
             f"{kind.name}: {kind.cpus} cores, {kind.memory_mb} MB, {params.ec2_os_disk} + {params.ec2_docker_disk} GB {params.ec2_disk_type}, "
             f"{image.name or image.id}, {params.ec2_region} ({zones})"
@@ -261,11 +260,10 @@ class Ec2Provider:
 
     def _state(self, instance: Instance) -> MachineState:
         if instance.state == "running":
-            return MachineState.RUNNING if self._address(instance) else MachineState.COMING_UP
+            return MachineState.RUNNING if self._ssh_address(instance) else MachineState.COMING_UP
         return _STATES.get(instance.state, MachineState.UNKNOWN)
 
-    def _address(self, instance: Instance) -> str:
-        """Return the address to use for SSH, or an empty string if it has not been assigned yet."""
+    def _ssh_address(self, instance: Instance) -> str:
         private = self._book.params.ec2_ssh_interface == "private"
         return instance.private_address if private else instance.public_address
 
@@ -290,8 +288,8 @@ class Ec2Provider:
                 refuse_conflict(parameter, params.subnets(), networks)
         if params.ec2_ssh_from:
             self._vpc()
-            return self._group.plan(self._active_instances())
-        if ordering and ((ids := self._groups()) or self._known_subnets):
+            return self._cluster_group.plan(self._active_instances())
+        if ordering and ((ids := self._security_group_ids()) or self._known_subnets):
             default = {"group-name": ["default"], "vpc-id": [subnet.vpc for subnet in self._known_subnets]}
             if groups := self._api.security_groups({"group-id": ids} if ids else default, optional=True):
                 refuse_blocking_groups(groups, [subnet.cidr for subnet in self._known_subnets], ports, params)
@@ -304,7 +302,6 @@ class Ec2Provider:
         return self._api.subnets([single], optional=True) if single else self._subnets
 
     def _vpc(self) -> str:
-        """Return the VPC for the cluster's security group."""
         if not self._known_subnets:
             raise UsageError(
                 "the VPC for the security group is not known; nothing was ordered",
@@ -314,9 +311,9 @@ class Ec2Provider:
             )
         return self._known_subnets[0].vpc
 
-    def _groups(self) -> list[str]:
+    def _security_group_ids(self) -> list[str]:
         """List the security groups of new instances; empty for the VPC's default group."""
-        own = self._group.find()
+        own = self._cluster_group.find()
         return [*self._book.params.ec2_security_groups, *([own.id] if own else [])]
 
     # -- ordering ----------------------------------------------------------------------------------------------
@@ -324,7 +321,7 @@ class Ec2Provider:
     def _specs(self, names: Sequence[str], existing: Iterable[Instance]) -> dict[str, Spec]:
         """Describe the new instances, placing each in the zone with the fewest of the cluster's instances."""
         used = Counter(instance.zone for instance in existing)
-        specs, groups = {}, self._groups() if names else []
+        specs, groups = {}, self._security_group_ids() if names else []
         for name in names:
             subnet = min(self._subnets, key=lambda each: used[each.zone], default=None)
             used.update([subnet.zone] if subnet else [])
@@ -337,11 +334,11 @@ class Ec2Provider:
             cluster=self._book.cluster.name,
             node=name,
             image=self._image_choice.image,
-            kind=params.ec2_type,
-            key=self._key_name,
+            instance_type=params.ec2_type,
+            key_name=self._key_name,
             subnet=subnet,
             groups=tuple(groups),
-            public=bool(subnet) and params.ec2_ssh_interface == "public",
+            assign_public_ip=bool(subnet) and params.ec2_ssh_interface == "public",
             disks_gb=(params.ec2_os_disk, params.ec2_docker_disk),
             disk_type=params.ec2_disk_type,
             encrypted=params.ec2_encrypted,
@@ -359,7 +356,7 @@ class Ec2Provider:
     def provision(self, changes: Sequence[Change]) -> None:
         existing = self._instances_by_name() if changes else {}
         if group_changes := [change for change in changes if change.action in _GROUP_ACTIONS]:
-            self._group.apply(group_changes, list(existing.values()), self._vpc(), self._wait_for)
+            self._cluster_group.apply(group_changes, list(existing.values()), self._vpc(), self._wait_for)
         changes = [change for change in changes if change.action not in _GROUP_ACTIONS]
         new = [change.host for change in changes if change.action is Action.ORDER and change.host not in existing]
         specs = self._specs(new, existing.values())
@@ -424,7 +421,7 @@ class Ec2Provider:
             return f"{terminated_id} was terminated" if terminated_id else "not found"
         if instance.state != "running":
             return f"{instance.id} is {instance.state}"
-        if self._address(instance):
+        if self._ssh_address(instance):
             return ""
         return f"{instance.id} is running, but has no {self._book.params.ec2_ssh_interface} address"
 
@@ -433,11 +430,11 @@ class Ec2Provider:
 
         The host key is pinned once. The public address can change at every start.
         """
-        address = self._address(instance)
+        address = self._ssh_address(instance)
         endpoint = Endpoint(address, 22)
         pinned = known is not None and known.id == instance.id and self._book.cluster.pins(known)
         key = known.host_key if known is not None and pinned else self._verify_host_key(instance, endpoint, progress)
-        disk = instance.second_disk(self._kind(instance.kind))
+        disk = instance.second_disk(self._instance_type(instance.instance_type))
         user = self._book.params.ec2_user
         # Docker and Consul are reached through SSH tunnels, so the security groups only need to allow SSH.
         return Node(
@@ -506,7 +503,7 @@ class Ec2Provider:
     def doomed(self) -> list[str]:
         self._refuse_foreign_instances()
         found = [description for _, description in self.parts([each.node for each in self._active_instances()])]
-        if group := self._group.find():
+        if group := self._cluster_group.find():
             found.append(f"security group {group.name} ({group.id})")
         return found + ([f"SSH key {self._key_name} in the account"] if self._api.has_key(self._key_name) else [])
 
@@ -526,7 +523,7 @@ class Ec2Provider:
     def destroy(self) -> list[str]:
         removed = self.doomed()
         self.remove([each.node for each in self._active_instances()])
-        self._group.delete(self._wait_for)
+        self._cluster_group.delete(self._wait_for)
         if self._api.has_key(self._key_name):
             self._api.remove_key(self._key_name)
         return removed

@@ -13,8 +13,8 @@ from swarmbook.params import Params
 from swarmbook.providers.ec2.api import Ec2Api
 from swarmbook.providers.ec2.types import ALL_PROTOCOLS, Instance, Rule, SecurityGroup
 
-_PRIVATE = tuple(map(IPv4Network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16")))
-_ASK_FOR_A_GROUP = (
+_PRIVATE_NETWORKS = tuple(map(IPv4Network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16")))
+_CREATE_GROUP_ADVICE = (
     "to let swarmbook create a suitable group, set ec2_ssh_from: [ADDRESS/32] to the address from which this computer "
     "connects (curl https://checkip.amazonaws.com prints its public address); then: swarmbook plan PARAMS --only 01"
 )
@@ -33,7 +33,7 @@ def admits_ssh(rules: Collection[Rule], params: Params) -> bool:
             return True
         # On Amazon's EC2, connections to a public address come from the Internet.
         return rule.is_range and (
-            bool(params.ec2_endpoint) or not any(map(IPv4Network(rule.source).subnet_of, _PRIVATE))
+            bool(params.ec2_endpoint) or not any(map(IPv4Network(rule.source).subnet_of, _PRIVATE_NETWORKS))
         )
 
     return any(rule.covers("tcp", 22) and plausible(rule) for rule in rules)
@@ -68,7 +68,7 @@ def refuse_blocking_groups(
             where=", ".join(f"{group.id} ({group.name})" for group in groups),
             wanted="rules that admit SSH from this computer, and the cluster's traffic between the nodes",
             seen=f"no rule admits {', or '.join(problems)}",
-            next=f"add the rules; or, {_ASK_FOR_A_GROUP}",
+            next=f"add the rules; or, {_CREATE_GROUP_ADVICE}",
             code=Code.SECURITY_GROUP_CLOSED,
         )
 
@@ -102,7 +102,7 @@ class ClusterGroup:
                 "ec2_ssh_from has only private addresses, but SSH uses the instances' public addresses",
                 where="ec2_ssh_from",
                 seen=", ".join(ranges),
-                next=f"if you connect through a VPN, set ec2_ssh_interface: private; otherwise, {_ASK_FOR_A_GROUP}",
+                next=f"if you connect through a VPN, set ec2_ssh_interface: private; otherwise, {_CREATE_GROUP_ADVICE}",
                 code=Code.SECURITY_GROUP_CLOSED,
             )
         group = self.find()

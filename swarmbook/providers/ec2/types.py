@@ -10,7 +10,7 @@ from typing import Any
 from swarmbook.ssh.probe import address, line, name, word
 
 #: Tags that identify a cluster's instances. ``Name`` is only for display, because users may change it.
-CLUSTER, NODE = "swarmbook-cluster", "swarmbook-node"
+CLUSTER_TAG, NODE_TAG = "swarmbook-cluster", "swarmbook-node"
 #: Device name of the second disk in an order. For its path inside the instance, see :meth:`Instance.second_disk`.
 SECOND_DISK = "/dev/sdf"
 ALL_PROTOCOLS = "-1"
@@ -36,12 +36,12 @@ class InstanceType:
 class Image:
     """A machine image.
 
-    ``root`` is the device name of its disk. ``architecture`` is a value such as ``x86_64`` or ``arm64``.
+    ``architecture`` is a value such as ``x86_64`` or ``arm64``.
     """
 
     id: str
     name: str
-    root: str
+    root_device: str
     architecture: str
 
 
@@ -61,13 +61,13 @@ class Rule:
 
     Args:
         protocol: ``tcp``, ``udp``, ``icmp``, a protocol number, or ``ALL_PROTOCOLS``.
-        first: The first port; 0 for protocols other than TCP and UDP.
+        from_port: The first port; 0 for protocols other than TCP and UDP.
         source: An IPv4 range, or the ID of a group or of a prefix list.
     """
 
     protocol: str
-    first: int
-    last: int
+    from_port: int
+    to_port: int
     source: str
 
     @property
@@ -79,7 +79,7 @@ class Rule:
         return self.source.startswith("pl-")
 
     def covers(self, protocol: str, port: int) -> bool:
-        return self.protocol == ALL_PROTOCOLS or (self.protocol == protocol and self.first <= port <= self.last)
+        return self.protocol == ALL_PROTOCOLS or (self.protocol == protocol and self.from_port <= port <= self.to_port)
 
 
 @dataclass(frozen=True)
@@ -96,11 +96,9 @@ class Spec:
     """The specification of an instance to order.
 
     Args:
-        kind: Instance type.
-        key: Name of the SSH key pair.
         subnet: Subnet ID. If empty, EC2 chooses a subnet of the default VPC.
         groups: Security group IDs. If empty, the VPC's default group applies.
-        public: Whether to request a public address even if the subnet does not assign one by default.
+        assign_public_ip: Whether to request a public address even if the subnet does not assign one by default.
         disks_gb: Sizes of the system disk and the second disk.
         encrypted: Whether to encrypt both disks. If false, the image and the account's default decide.
     """
@@ -108,11 +106,11 @@ class Spec:
     cluster: str
     node: str
     image: Image
-    kind: str
-    key: str
+    instance_type: str
+    key_name: str
     subnet: str
     groups: tuple[str, ...]
-    public: bool
+    assign_public_ip: bool
     disks_gb: tuple[int, int]
     disk_type: str
     encrypted: bool
@@ -120,7 +118,7 @@ class Spec:
     @property
     def tags(self) -> dict[str, str]:
         """The tags that the instance is created with."""
-        return {"Name": f"{self.cluster}-{self.node}", CLUSTER: self.cluster, NODE: self.node}
+        return {"Name": f"{self.cluster}-{self.node}", CLUSTER_TAG: self.cluster, NODE_TAG: self.node}
 
     def disks(self) -> list[dict[str, Any]]:
         """Return the block device mappings. Both disks are deleted when the instance is terminated."""
@@ -129,7 +127,7 @@ class Spec:
             options["Encrypted"] = "true"
         return [
             {"DeviceName": device, "Ebs": {"VolumeSize": size, **options}}
-            for device, size in zip((self.image.root, SECOND_DISK), self.disks_gb)
+            for device, size in zip((self.image.root_device, SECOND_DISK), self.disks_gb)
         ]
 
     def cli_command(self, region: str, token: str) -> str:
@@ -150,10 +148,10 @@ class Spec:
             "--image-id",
             self.image.id,
         ]
-        command += ["--instance-type", self.kind, "--key-name", self.key]
+        command += ["--instance-type", self.instance_type, "--key-name", self.key_name]
         command += ["--subnet-id", self.subnet] if self.subnet else []
         command += ["--security-group-ids", *self.groups] if self.groups else []
-        command += ["--associate-public-ip-address"] if self.public else []
+        command += ["--associate-public-ip-address"] if self.assign_public_ip else []
         command += ["--block-device-mappings", *disks, "--tag-specifications", f"ResourceType=instance,Tags=[{tags}]"]
         return shlex.join(command)
 
@@ -164,23 +162,21 @@ class Instance:
 
     Args:
         state: ``pending``, ``running``, ``stopping``, ``stopped``, ``shutting-down`` or ``terminated``.
-        kind: Instance type.
-        key: Name of the SSH key pair that it was ordered with.
-        token: Client token of its order.
+        key_name: Name of the SSH key pair that it was ordered with.
         node: Node name, from its tag.
-        volume: Volume ID of the second disk, or empty if none is attached yet.
+        second_disk_volume: The volume ID, or empty if none is attached yet.
         groups: Security group IDs.
     """
 
     id: str
     state: str
-    kind: str
-    key: str
-    token: str
+    instance_type: str
+    key_name: str
+    client_token: str
     node: str
     public_address: str
     private_address: str
-    volume: str
+    second_disk_volume: str
     zone: str
     groups: tuple[str, ...]
 
@@ -192,13 +188,13 @@ class Instance:
         return cls(
             id=name(libcloud_node.id),
             state=word(extra["status"]),
-            kind=name(extra["instance_type"]),
-            key=line(extra["key_name"] or ""),
-            token=line(extra["client_token"] or ""),
-            node=line(extra["tags"].get(NODE) or ""),
+            instance_type=name(extra["instance_type"]),
+            key_name=line(extra["key_name"] or ""),
+            client_token=line(extra["client_token"] or ""),
+            node=line(extra["tags"].get(NODE_TAG) or ""),
             public_address=next((address(each) for each in libcloud_node.public_ips), ""),
             private_address=next((address(each) for each in libcloud_node.private_ips), ""),
-            volume=name(volumes[SECOND_DISK]) if volumes.get(SECOND_DISK) else "",
+            second_disk_volume=name(volumes[SECOND_DISK]) if volumes.get(SECOND_DISK) else "",
             zone=line(extra["availability"] or ""),
             groups=tuple(name(group["group_id"]) for group in extra["groups"]),
         )
@@ -214,8 +210,8 @@ class Instance:
         On Nitro, NVMe devices are numbered in the order in which they respond, so only the serial number (the volume
         ID) is reliable. On other instances, the kernel renames ``/dev/sd*`` to ``/dev/xvd*``.
         """
-        if not self.volume:
+        if not self.second_disk_volume:
             return ""
         if kind.nvme:
-            return f"/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_{self.volume.replace('-', '')}"
+            return f"/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_{self.second_disk_volume.replace('-', '')}"
         return SECOND_DISK.replace("/sd", "/xvd")

@@ -47,13 +47,11 @@ class HostInfo:
 
     Args:
         id: The machine ID, or empty if there is none.
-        addresses: The host's IPv4 addresses.
-        source: The source address of its default route.
     """
 
     id: str = ""
     addresses: tuple[str, ...] = ()
-    source: tuple[str, ...] = ()
+    default_route_source: tuple[str, ...] = ()
 
 
 def _parse_host_info(facts: Facts) -> HostInfo:
@@ -64,7 +62,7 @@ def _parse_host_info(facts: Facts) -> HostInfo:
 
 
 HOST_INFO: Probe[HostInfo] = Probe(_HOST_INFO_SCRIPT, _parse_host_info)
-#: Directories created on every node (the first from notebook 03, the second by 02). Notebook 90 removes them.
+#: Directories that a build creates on every node. Notebook 90 removes them.
 _INSTALLED_DIRS = ("/etc/swarmbook", "/etc/swarmbook-wall")
 
 
@@ -214,13 +212,7 @@ class GenericProvider(Provider):
         return nodes[0]
 
     def _inspect_host(self, name: str, known: Node | None) -> Node:
-        """Log in to a host once and return it as a node. ``known`` is its inventory entry, if any.
-
-        Raises:
-            HostUnreachable: The host does not respond.
-            LoginRefused: The host rejects the key.
-            WorldError: The user cannot become root, or the private address cannot be determined.
-        """
+        """Log in to a host once and return it as a node. ``known`` is its inventory entry, if any."""
         route = self._ssh_routes[name]
         login = route.login
         pinned = (
@@ -232,7 +224,7 @@ class GenericProvider(Provider):
             key = known.host_key if known is not None and pinned else self._scan_host_key(name, login, via)
             node = Node(name, "", "", login.endpoint.host, login.endpoint, key, user=login.user, jump=jump, tunnel=True)
             with self._connect(node, self._identities(route, name, known)) as host:
-                info = self._ask(host, login)
+                info = self._read_host_info(host, login)
                 node = replace(node, identity=host.identity)
         private = self._private_address(name, login, info, known)
         return replace(node, id=info.id[:12], private_address=private)
@@ -304,7 +296,7 @@ class GenericProvider(Provider):
             )
             raise
 
-    def _ask(self, host: Host, login: Login) -> HostInfo:
+    def _read_host_info(self, host: Host, login: Login) -> HostInfo:
         info = host.ask(HOST_INFO)
         if not info.id:
             raise WorldError(
@@ -327,7 +319,11 @@ class GenericProvider(Provider):
         addresses = info.addresses
         if name in configured:
             return str(configured[name])  # the preflight check reports an address that the host lacks
-        candidates = [known.private_address if known is not None else "", *_resolve(login.endpoint.host), *info.source]
+        candidates = [
+            known.private_address if known is not None else "",
+            *_resolve(login.endpoint.host),
+            *info.default_route_source,
+        ]
         found = next((candidate for candidate in candidates if candidate in addresses), None)
         if found is None:
             raise WorldError(
@@ -386,7 +382,6 @@ class GenericProvider(Provider):
 
 
 def _resolve(host: str) -> list[str]:
-    """Resolve a hostname to its IPv4 addresses."""
     with contextlib.suppress(OSError):
         return list(dict.fromkeys(str(info[4][0]) for info in socket.getaddrinfo(host, None, socket.AF_INET)))
     return []

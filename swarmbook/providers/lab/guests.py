@@ -10,7 +10,7 @@ from swarmbook.docker.api import Engine
 from swarmbook.images import Recipe, ensure_image
 from swarmbook.images.releases import CLOUD_GUEST
 
-_SEED = "var/lib/cloud/seed/nocloud"
+_CLOUD_INIT_SEED_FOLDER = "var/lib/cloud/seed/nocloud"
 
 
 @dataclass(frozen=True)
@@ -18,13 +18,10 @@ class CloudGuest:
     """The settings that a cloud gives to a new instance.
 
     Args:
-        id: The instance ID.
-        fqdn: The fully qualified hostname.
         public_keys: The SSH keys that may log in.
         user: The login user. Root may log in only if this is ``root``.
         interfaces: Interface names, by address.
         routes: The arguments of ``ip route add`` for each route, including the default route.
-        user_data: The user data of the order.
     """
 
     id: str
@@ -49,9 +46,9 @@ class CloudGuest:
             "runcmd": [["cloud-guest", "first-boot"]],
         }
         return {
-            f"{_SEED}/meta-data": json.dumps(meta_data),
-            f"{_SEED}/vendor-data": f"#cloud-config\n{json.dumps(config)}\n",
-            f"{_SEED}/user-data": self.user_data,
+            f"{_CLOUD_INIT_SEED_FOLDER}/meta-data": json.dumps(meta_data),
+            f"{_CLOUD_INIT_SEED_FOLDER}/vendor-data": f"#cloud-config\n{json.dumps(config)}\n",
+            f"{_CLOUD_INIT_SEED_FOLDER}/user-data": self.user_data,
         }
 
 

@@ -18,7 +18,7 @@ from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.keys import generate_key, public_part
 from swarmbook.ssh.logins import Login, logins_of
 
-_SSH = 22
+_SSH_PORT = 22
 #: Identifies an SSH key that was generated for the lab hosts.
 _KEY_COMMENT = "swarmbook-lab-hosts"
 
@@ -72,7 +72,7 @@ def create_hosts(params: Params, root: Path) -> list[str]:
     def start_host(name: str) -> None:
         login = logins[name]
         if name in new:
-            machines.create(name, addresses[name], image, params.lab_disk_gb, public, {_SSH: login.endpoint.port})
+            machines.create(name, addresses[name], image, params.lab_disk_gb, public, {_SSH_PORT: login.endpoint.port})
         else:
             machines.start(name, public)
         _create_sudo_user(machines, name, login.user, params.wait_timeout)

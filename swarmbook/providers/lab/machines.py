@@ -25,7 +25,6 @@ _FOLDER_LABEL = "swarmbook.folder"
 _ADDRESS_LABEL = "swarmbook.address"
 #: Below the ephemeral port range, so that few of these ports are in use.
 _PORTS = range(20_000, 32_768)
-#: Timeout for finding free ports, in seconds.
 _PORT_TIMEOUT_S = 60
 _DISK = "/dev/disk/by-id/lab-second-disk"
 
@@ -181,7 +180,7 @@ class Machines:
             runs_systemd=True,
             privileges=machine_privileges(),
         )
-        files = tar_of(login.files()) if isinstance(login, CloudGuest) else _root_key(login)
+        files = tar_of(login.files()) if isinstance(login, CloudGuest) else _authorized_keys_archive(login)
         try:
             self._create_on_free_ports(spec, files, second_address)
         except WorldError as error:
@@ -226,7 +225,7 @@ class Machines:
 
     def start(self, name: str, authorized_key: str) -> None:
         """Start an existing machine. The key is installed first, in case its creation was interrupted."""
-        self._containers.put(self.container(name), "/", _root_key(authorized_key))
+        self._containers.put(self.container(name), "/", _authorized_keys_archive(authorized_key))
         self._containers.start(self.container(name))
 
     def power_off(self, name: str) -> None:
@@ -245,7 +244,7 @@ class Machines:
         """Tell whether a running machine has this key in root's ``authorized_keys``."""
         return self.run(name, ["grep", "-qxF", authorized_key.strip(), "/root/.ssh/authorized_keys"]).ok
 
-    def parts(self) -> list[str]:
+    def resources(self) -> list[str]:
         """List the resources that :meth:`destroy` would remove, including leftovers of an interrupted run."""
         machines = [machine.name for machine in self.all()]
         volumes = self._containers.volumes(self._selector)
@@ -256,7 +255,7 @@ class Machines:
             + [f"network {name}" for name in sorted(networks)]
         )
 
-    def parts_of(self, name: str) -> list[str]:
+    def resources_of(self, name: str) -> list[str]:
         """List the resources that :meth:`remove` would remove for one machine."""
         machines = [f"machine {machine.name}" for machine in self.all() if machine.name == name]
         return machines + [
@@ -382,5 +381,5 @@ def _random_ports(count: int) -> list[int]:
     return random.SystemRandom().sample(_PORTS, count)
 
 
-def _root_key(authorized_key: str) -> bytes:
+def _authorized_keys_archive(authorized_key: str) -> bytes:
     return tar_of({"root/.ssh/authorized_keys": authorized_key}, mode=0o600)

@@ -23,7 +23,7 @@ _FOLDER = "/srv"
 _HELPER_LABEL = "swarmbook.packs"
 
 
-def with_images(machines: Machines, machine: str, images: Sequence[str]) -> str:
+def preloaded_machine_image(machines: Machines, machine: str, images: Sequence[str]) -> str:
     """Return the tag of a machine image with other images preloaded. It is built once for each set of images.
 
     ``lab-machine pack`` archives Docker's image store, and ``lab-machine unpack`` restores it before a machine's engine

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from swarmbook.docker.containers import Privileges
 
-ALL = Privileges(all=True)
+PRIVILEGED = Privileges(all=True)
 
 # In bit order (capability.h), limited to the capabilities that Docker 20.10 and later know.
 _CAPABILITIES = [
@@ -79,4 +79,4 @@ def fallback_privileges() -> Privileges:
 
 def machine_privileges() -> Privileges:
     """Return privileged mode if it is available, or else the closest substitute."""
-    return fallback_privileges() if _lacks_capabilities() else ALL
+    return fallback_privileges() if _lacks_capabilities() else PRIVILEGED

@@ -23,14 +23,14 @@ from swarmbook.model.health import MachineState
 from swarmbook.model.node import Node
 from swarmbook.providers.base import Found, Offer, Provider
 from swarmbook.providers.lab.machines import Machines
-from swarmbook.providers.lab.preload import with_images
+from swarmbook.providers.lab.preload import preloaded_machine_image
 from swarmbook.providers.lab.requirements import require_lab_host
 from swarmbook.ssh.fleet import fan_out
 
 #: A lab machine publishes SSH, the Docker API, Consul's HTTPS API and MariaDB on 127.0.0.1. MariaDB is published on
 #: every machine, because ports are fixed at creation and any machine may run a member later.
-_MARIADB = 3306
-_SSH = 22
+_MARIADB_PORT = 3306
+_SSH_PORT = 22
 #: From this number of machines, preloading the images once is faster than sending them to each machine.
 _MIN_MACHINES_TO_PRELOAD = 6
 
@@ -52,11 +52,6 @@ class LabProvider(Provider):
         return self._machines_on(ensure_engine())
 
     def _machines_on(self, engine: Engine) -> Machines:
-        """Return the lab on an engine.
-
-        Raises:
-            WorldError: The machines were created on another engine, or this engine is a cluster node.
-        """
         info, recorded_id = engine.info(), self._engine_file.read_text().strip() if self._engine_file.exists() else ""
         where = own_environment().get("DOCKER_HOST") or "the local Docker socket"
         if recorded_id and info.id != recorded_id:
@@ -85,7 +80,6 @@ class LabProvider(Provider):
         return self._book.cluster.folder / "engine"
 
     def _machines_if_engine_runs(self) -> Machines | None:
-        """Return the lab, or None if no engine is running. Never starts an engine."""
         engine = running_engine()
         return None if engine is None else self._machines_on(engine)
 
@@ -176,7 +170,12 @@ class LabProvider(Provider):
                     key,
                     dict.fromkeys(
                         [
-                            *(_SSH, params.docker_api_port, params.consul_https_port, params.mariadb_port or _MARIADB),
+                            *(
+                                _SSH_PORT,
+                                params.docker_api_port,
+                                params.consul_https_port,
+                                params.mariadb_port or _MARIADB_PORT,
+                            ),
                             *filter(None, (params.endpoint_writer_port, params.endpoint_reader_port)),
                         ]
                     ),
@@ -215,7 +214,7 @@ class LabProvider(Provider):
             return image
         started = time.monotonic()
         try:
-            return with_images(self._machines, image, list(tags.values()))
+            return preloaded_machine_image(self._machines, image, list(tags.values()))
         except WorldError as error:  # for example, the engine's file system does not support overlays
             output = f"{error.seen or ''}\n{error.what}; notebook 03 will send the images instead"
             self._book.transcript.record("here", "lab-machine pack", 1, time.monotonic() - started, output)
@@ -226,7 +225,7 @@ class LabProvider(Provider):
         return list(fan_out(lambda name: self._machines.node(name, timeout_s), {name: name for name in names}).values())
 
     def doomed(self) -> list[str]:
-        return machines.parts() if (machines := self.existing()) is not None else []
+        return machines.resources() if (machines := self.existing()) is not None else []
 
     def existing(self) -> Machines | None:
         """Return the existing lab, or None if no machines can exist.
@@ -251,7 +250,7 @@ class LabProvider(Provider):
 
     def parts(self, names: Sequence[str]) -> list[tuple[str, str]]:
         machines = self.existing()
-        return [] if machines is None else [(name, part) for name in names for part in machines.parts_of(name)]
+        return [] if machines is None else [(name, part) for name in names for part in machines.resources_of(name)]
 
     def remove(self, names: Sequence[str]) -> None:
         if (machines := self.existing()) is not None:

@@ -1,4 +1,4 @@
-"""What a computer must provide to run a lab. It is checked before any image is built."""
+"""A lab's requirements, which are checked before any image is built."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ def lab_host_problem(engine: Info, system: str, missing: Collection[str]) -> tup
         missing: Modules that the engine's kernel lacks.
     """
     if system != "Linux" or engine.system == "windows":
-        return f"a lab requires Linux, and this is {system if system != 'Linux' else 'a Windows engine'}", _ALTERNATIVES
+        return (
+            f"a lab requires Linux, and this is {system if system != 'Linux' else 'a Windows engine'}",
+            _ALTERNATIVES,
+        )
     if "rootless" in engine.security:
         return (
             "the engine is rootless, so its containers cannot attach loop devices",
@@ -38,7 +41,10 @@ def lab_host_problem(engine: Info, system: str, missing: Collection[str]) -> tup
         )
     if missing:
         names = " ".join(missing)
-        return f"the kernel has no module {names}", f"install the module, then: modprobe -a {names}; or {_ALTERNATIVES}"
+        return (
+            f"the kernel has no module {names}",
+            f"install the module, then: modprobe -a {names}; or {_ALTERNATIVES}",
+        )
     return None
 
 

@@ -31,7 +31,7 @@ _INSTANCE_MASK = (
     "activeTransaction[id,transactionStatus[name,friendlyName]],tagReferences[tag[name]],userData[value],sshKeys[fingerprint]]"
 )
 _KEY_MASK = "mask[id,label,fingerprint,key,notes]"
-_PAUSES_S = (0.5, 1.0, 2.0, 4.0)
+_RETRY_DELAYS_S = (0.5, 1.0, 2.0, 4.0)
 LOOPBACK_HOSTS = "127.0.0.1", "localhost", "::1"
 
 
@@ -41,7 +41,6 @@ class SoftLayerApi:
     Args:
         endpoint: URL of the service. Defaults to the URL in ``~/.softlayer``, or else the public endpoint.
         rehearsal_key: API key for a simulator on a loopback address. A real account's key is never sent there.
-        timeout_s: Timeout for one call, in seconds.
 
     Raises:
         UsageError: The credentials are missing, or a remote endpoint does not use HTTPS.
@@ -219,7 +218,7 @@ class SoftLayerApi:
     # -- errors ------------------------------------------------------------------------------------------------
 
     def _read(self, what: str, call: Callable[[], T]) -> T:
-        for pause in (*_PAUSES_S, None):
+        for pause in (*_RETRY_DELAYS_S, None):
             try:
                 return call()
             except Exception as error:
@@ -267,7 +266,7 @@ class SoftLayerApi:
                 code=Code.RATE_LIMITED,
             )
         if _outcome_unknown(error):
-            tries = f"{len(_PAUSES_S) + 1} attempts"
+            tries = f"{len(_RETRY_DELAYS_S) + 1} attempts"
             return ProviderError(
                 f"{what}: SoftLayer does not respond",
                 where=self.endpoint,
@@ -293,7 +292,6 @@ def _is_call_error(error: Exception) -> bool:
 
 
 def _outcome_unknown(error: Exception) -> bool:
-    """Tell whether the outcome of the call is unknown."""
     from SoftLayer import exceptions
 
     server_errors = (
@@ -304,20 +302,20 @@ def _outcome_unknown(error: Exception) -> bool:
     )
     if isinstance(error, exceptions.TransportError):
         # A 4xx status means that the service rejected the call.
-        return not 400 <= _status(error) < 500
+        return not 400 <= _http_status(error) < 500
     if isinstance(error, (exceptions.SoftLayerError, ValueError)) and not isinstance(error, UnicodeError):
         return isinstance(error, server_errors)
     return True
 
 
-def _status(error: Exception) -> int:
+def _http_status(error: Exception) -> int:
     with contextlib.suppress(TypeError, ValueError):
         return int(getattr(error, "faultCode", 0))
     return 0
 
 
 def _is_rate_limited(error: Exception) -> bool:
-    return "RateLimit" in str(getattr(error, "faultCode", "")) or _status(error) == 429
+    return "RateLimit" in str(getattr(error, "faultCode", "")) or _http_status(error) == 429
 
 
 def _is_transient(error: Exception) -> bool:
@@ -325,6 +323,5 @@ def _is_transient(error: Exception) -> bool:
 
 
 def _error_text(error: Exception) -> str:
-    """Return the error message, truncated and with secrets masked."""
     code = getattr(error, "faultCode", type(error).__name__)
     return mask(f"{code}: {getattr(error, 'faultString', None) or error}")[:500]

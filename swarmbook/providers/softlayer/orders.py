@@ -177,7 +177,6 @@ class Orders:
 
 
 def _cli_command(spec: Spec, label: str, tags: Sequence[str], rehearsal: bool) -> str:
-    """Return the equivalent ``slcli`` command for an order."""
     disks = " ".join(f"--disk {size}" for size in spec.disks_gb)
     vlans = "".join(
         f" --vlan-{kind} {id}" for kind, id in (("public", spec.public_vlan), ("private", spec.private_vlan)) if id

@@ -86,7 +86,7 @@ class SoftLayerProvider:
     def _tag(self) -> str:
         return f"swarmbook-{self._book.cluster.name}"
 
-    def _mark(self, name: str) -> str:
+    def _ownership_mark(self, name: str) -> str:
         return f"{self._tag} {name} {self._key.fingerprint()}"
 
     def _tags(self) -> list[str]:
@@ -103,14 +103,13 @@ class SoftLayerProvider:
     def _has_our_key(self, instance: Instance) -> bool:
         """Tell whether an instance was ordered with this cluster's SSH key, or is in its inventory."""
         key = self._key.fingerprint()
-        ordered = bool(key) and (key in instance.keys or self._mark(instance.hostname) in instance.marks)
+        ordered = bool(key) and (key in instance.keys or self._ownership_mark(instance.hostname) in instance.marks)
         return ordered or self._node_id(instance) in [node.id for node in self._book.cluster.nodes]
 
     def _is_ours(self, instance: Instance) -> bool:
         return self._has_our_name(instance) and self._has_our_key(instance)
 
     def _instances_by_name(self) -> dict[str, Instance]:
-        """Return this cluster's instances by hostname, or raise WorldError if a name is duplicated."""
         found: dict[str, Instance] = {}
         for instance in self._instances():
             if not self._is_ours(instance):
@@ -149,7 +148,7 @@ class SoftLayerProvider:
             nic_mbps=params.sl_network_speed,
             public_vlan=params.sl_public_vlan,
             private_vlan=params.sl_private_vlan,
-            mark=self._mark(name),
+            mark=self._ownership_mark(name),
         )
 
     def prerequisites(self) -> list[Check]:

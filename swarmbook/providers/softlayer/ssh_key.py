@@ -23,14 +23,13 @@ class RegisteredKey:
         self.label = label
         self._notes = notes
 
-    def _public(self) -> str:
-        """Return the cluster's public key, or an empty string if it has not been generated yet."""
+    def _public_key(self) -> str:
         path = self._cluster.key_file.with_suffix(".pub")
         return path.read_text(encoding="utf-8").strip() if path.exists() else ""
 
     def fingerprint(self) -> str:
         """Return the fingerprint of the cluster's public key, or an empty string if there is no key yet."""
-        return fingerprint(public) if (public := self._public()) else ""
+        return fingerprint(public) if (public := self._public_key()) else ""
 
     def find(self) -> AccountKey | None:
         """Return the registered key, or None if it is not registered.
@@ -38,7 +37,7 @@ class RegisteredKey:
         Raises:
             ForeignData: A different key has the same label.
         """
-        public = self._public()
+        public = self._public_key()
         for key in self._api.keys(self.label):
             if public and key.fingerprint == fingerprint(public) and (not key.text or same_key(key.text, public)):
                 return key
@@ -62,7 +61,7 @@ class RegisteredKey:
         if found is not None:
             return found.id
         try:
-            return self._api.register_key(self._public(), self.label, self._notes)
+            return self._api.register_key(self._public_key(), self.label, self._notes)
         except OrderUncertain:
             found = self.find()  # the call may have succeeded with its response lost
             if found is None:
@@ -70,7 +69,7 @@ class RegisteredKey:
             return found.id
         except ProviderError as error:
             with contextlib.suppress(ProviderError):  # report the original error if this lookup fails too
-                our_fingerprint = fingerprint(self._public())
+                our_fingerprint = fingerprint(self._public_key())
                 for key in self._api.keys(""):
                     if key.fingerprint == our_fingerprint:
                         error.next = (

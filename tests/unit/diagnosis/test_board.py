@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from swarmbook.diagnosis import board, shared_poll
-from swarmbook.diagnosis.board import Board, cards, watch
-from swarmbook.diagnosis.shared_poll import Page, SharedPoll
+from swarmbook.diagnosis.board import Board, build_cards, watch
+from swarmbook.diagnosis.shared_poll import RenderedPage, SharedPoll
 from swarmbook.diagnosis.status import Row, row_of, status_table
 from swarmbook.model.health import Agent, Component, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.params import Params
@@ -32,7 +32,7 @@ BARE = Row("sw1", engine=EngineState.INACTIVE)
 
 
 def labels(row: Row | None, was_healthy: set[tuple[str, str]] | None = None) -> list[str]:
-    (card,) = cards(["sw1"], [row] if row else [], set() if was_healthy is None else was_healthy)
+    (card,) = build_cards(["sw1"], [row] if row else [], set() if was_healthy is None else was_healthy)
     return [str(part) for part in card.parts]
 
 
@@ -107,7 +107,7 @@ def test_galera_states_are_parsed(text: str, state: GaleraState) -> None:
     assert GaleraState.read(text) is state
 
 
-def test_a_part_that_was_healthy_before_is_shown_as_broken() -> None:
+def test_a_component_that_was_healthy_before_is_shown_as_broken() -> None:
     was_healthy: set[tuple[str, str]] = set()
     labels(HEALTHY, was_healthy)
     assert labels(Row("sw1", "HostUnreachable: timed out"), was_healthy) == ["✘ no answer", *["✘ unknown"] * 4]
@@ -160,9 +160,9 @@ def test_the_board_polls_survives_errors_and_stops(home: Path, tmp_path: Path) -
 def test_boards_of_one_cluster_share_one_poll(tmp_path: Path) -> None:
     """This also works across processes, because the boards share only a file."""
     polls: list[int] = []
-    page = Page("<p>", "well", "well", [["sw1", "engine"]], time.time(), 60.0)
+    page = RenderedPage("<p>", "well", "well", [["sw1", "engine"]], time.time(), 60.0)
 
-    def poll(before: Page | None) -> Page:
+    def poll(before: RenderedPage | None) -> RenderedPage:
         polls.append(1)
         assert before is None
         return page
@@ -177,7 +177,7 @@ def test_boards_of_one_cluster_share_one_poll(tmp_path: Path) -> None:
 
 def test_a_stalled_board_does_not_block_the_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     one, other = SharedPoll("lab", tmp_path), SharedPoll("lab", tmp_path)
-    page = Page("<p>", "well", "well", [], time.time(), 60.0)
+    page = RenderedPage("<p>", "well", "well", [], time.time(), 60.0)
     with one._try_lock():
         assert other.take(lambda before: page) is None
         monkeypatch.setattr(shared_poll, "_LOCK_TIMEOUT_S", 0.0)
@@ -187,7 +187,7 @@ def test_a_stalled_board_does_not_block_the_others(tmp_path: Path, monkeypatch: 
 def test_nothing_is_shared_in_a_world_writable_folder(tmp_path: Path) -> None:
     """Another user could inject HTML or hold the lock forever."""
     shared, polls = SharedPoll("lab", tmp_path), []
-    foreign = Page("<p>theirs", "theirs", "theirs", [], time.time(), 60.0)
+    foreign = RenderedPage("<p>theirs", "theirs", "theirs", [], time.time(), 60.0)
     assert shared.take(lambda before: foreign) == foreign
     tmp_path.chmod(0o777)
     page = replace(foreign, html="<p>ours")
@@ -196,17 +196,17 @@ def test_nothing_is_shared_in_a_world_writable_folder(tmp_path: Path) -> None:
     assert polls == [None]
 
 
-def test_a_page_expires_after_its_interval(tmp_path: Path) -> None:
+def test_a_shared_poll_result_expires_after_its_interval(tmp_path: Path) -> None:
     shared = SharedPoll("lab", tmp_path)
-    old = Page("<p>", "old", "old", [], time.time() - 10, 5.0)
+    old = RenderedPage("<p>", "old", "old", [], time.time() - 10, 5.0)
     assert shared.take(lambda before: old) == old
-    previous_pages: list[Page | None] = []
+    previous_pages: list[RenderedPage | None] = []
     new = replace(old, text="new", at=time.time() + 3600)
     assert shared.take(lambda before: (previous_pages.append(before), new)[1]) == new
     assert previous_pages == [old] and new.due_s() == 0.0, "setting the clock back must not stop the boards"
 
 
-def test_healthy_states_from_an_old_page_are_forgotten(home: Path, tmp_path: Path) -> None:
+def test_healthy_states_from_an_old_poll_are_forgotten(home: Path, tmp_path: Path) -> None:
     """The cluster may have been destroyed and rebuilt in the meantime."""
     status_board = Board(
         Params(nodes=["sw1"], swarm_managers=1),
@@ -215,7 +215,7 @@ def test_healthy_states_from_an_old_page_are_forgotten(home: Path, tmp_path: Pat
         ask=lambda: [BARE],
         shared=SharedPoll("lab", tmp_path),
     )
-    before = Page("", "", "", [["sw1", "engine"]], time.time(), 1.0)
+    before = RenderedPage("", "", "", [["sw1", "engine"]], time.time(), 1.0)
     assert "✘ inactive" in status_board._poll(before).text
     assert "· inactive" in status_board._poll(replace(before, at=time.time() - 3600)).text
 
@@ -224,7 +224,7 @@ def test_healthy_states_from_an_old_page_are_forgotten(home: Path, tmp_path: Pat
 def test_an_invalid_shared_file_is_ignored(content: str, tmp_path: Path) -> None:
     shared = SharedPoll("lab", tmp_path)
     shared._file.write_text(content)
-    page = Page("<p>", "well", "well", [], time.time(), 60.0)
+    page = RenderedPage("<p>", "well", "well", [], time.time(), 60.0)
     assert shared.take(lambda before: page) == page
     shared._file.with_suffix(".lock").unlink()
     (tmp_path / "elsewhere").write_text("")

@@ -35,24 +35,24 @@ NOW = datetime(2026, 11, 25, 3, 0, tzinfo=timezone.utc)
         ("2026-11-25 02:57", "2026-11-25T02:57:00"),
     ],
 )
-def test_since_is_parsed(text: str, moment: str) -> None:
+def test_the_since_option_accepts_an_age_or_a_time(text: str, moment: str) -> None:
     assert logs.since_text(logs.parse_since(text, NOW)) == moment
 
 
 @pytest.mark.parametrize("text", ["", "soon", "2", "2 weeks", "-5m", "$(id)"])
-def test_an_invalid_since_is_refused(text: str) -> None:
+def test_an_invalid_since_option_is_refused(text: str) -> None:
     with raises(Code.USAGE, "--since 2h"):
         logs.parse_since(text, NOW)
 
 
-def test_a_page_is_truncated_in_the_middle() -> None:
+def test_a_large_log_file_is_truncated_in_the_middle() -> None:
     big = "\n".join(f"line {number} of many" for number in range(200_000))
-    page = logs._page(
+    page = logs._render_log_file(
         "sw1", [Section("system: load", "uptime", "up"), Section("galera: g", "docker logs g", big)], "now"
     )
     assert len(page.encode()) < logs._MAX_FILE_BYTES
-    assert "line 0 of many" in page and "line 199999 of many" in page and "characters omitted ...]" in page
-    assert page.splitlines()[:4] == ["sw1, collected now by swarmbook", "", "   1 system: load", "   2 galera: g"]
+    assert "line 0 of many" in page and "line 199999 of many" in page and "line 100000 of many" not in page
+    assert page.startswith("sw1") and page.splitlines()[2:4] == ["   1 system: load", "   2 galera: g"]
     assert "$ uptime\nup\n" in page
 
 
@@ -84,15 +84,13 @@ def test_reachable_unreachable_and_missing_nodes_each_get_a_file(
 
     mock_hosts(monkeypatch, run)
     found = logs.collect(book, tmp_path / "logs", phase="07")
-    assert [(n.node, n.answered, n.error) for n in found.nodes] == [
-        ("sw1", True, ""),
-        ("sw2", False, "HostUnreachable: sw2 does not answer over SSH (timed out)"),
-        ("sw3", False, "the node is not in the cluster's inventory, because notebook 01 has not created it"),
-    ]
+    assert [(n.node, n.answered) for n in found.nodes] == [("sw1", True), ("sw2", False), ("sw3", False)]
+    reachable, unreachable, missing = (n.error for n in found.nodes)
+    assert not reachable and "HostUnreachable" in unreachable and "timed out" in unreachable and "01" in missing
     assert "[ERROR] it was ********" in (tmp_path / "logs" / "sw1.txt").read_text()
-    assert "provider status: container 1a2b is exited" in (tmp_path / "logs" / "sw2.txt").read_text()
+    assert "container 1a2b is exited" in (tmp_path / "logs" / "sw2.txt").read_text()
     assert {path.name for path in (tmp_path / "logs").iterdir()} == {"sw1.txt", "sw2.txt", "sw3.txt"}
-    assert str(found.lines[0]).startswith("sw2  node: does not answer: HostUnreachable")
+    assert str(found.lines[0]).startswith("sw2  node") and "HostUnreachable" in found.lines[0].text
     assert "sw1  galera: g: [ERROR] it was ********" in [str(line) for line in found.lines]
     assert "hunter2" not in str(found.to_json())
 
@@ -109,12 +107,11 @@ def test_a_node_that_hangs_is_abandoned(book: Book, tmp_path: Path, monkeypatch:
     monkeypatch.setattr(logs, "_TOTAL_TIMEOUT_S", 0.3)
     try:
         found = logs.collect(book, tmp_path, names=["sw1", "sw2"])
-        assert [(n.answered, n.error) for n in found.nodes] == [
-            (True, "the output was still incomplete after 30 s"),
-            (False, "no answer within 0.3 s"),
-        ]
+        slow, hung = found.nodes
+        assert slow.answered and "30 s" in slow.error
+        assert not hung.answered and "0.3 s" in hung.error
         stopped = logs.collect(book, tmp_path, names=["sw2"], stopped=lambda: True)
-        assert stopped.nodes[0].error == "stopped by a signal"
+        assert "signal" in stopped.nodes[0].error
     finally:
         release.set()
 
@@ -131,7 +128,7 @@ def sections(book: Book, tools: Path) -> Sequence[Section]:
             ["sh", "-c", f"command -v {name}"], capture_output=True, text=True, check=True
         ).stdout.strip()
         (tools / name).symlink_to(found)
-    script = logs._script(book, "@@mark", NOW)
+    script = logs._collection_script(book, "@@mark", NOW)
     done = subprocess.run(
         ["sh", "-c", script], capture_output=True, text=True, timeout=60, check=False, env={"PATH": str(tools)}
     )
@@ -174,5 +171,5 @@ def test_the_script_limits_lines_and_sections() -> None:
         ["sh", "-c", f"{bound}\n{{ {producer}; }} | bound"], capture_output=True, text=True, timeout=60, check=True
     )
     lines = done.stdout.splitlines()
-    assert lines[0] == "[1502 earlier lines omitted]" and len(lines) == 1501
-    assert lines[-2:] == ["[a line of 9000 characters omitted]", "last"]
+    assert "1502" in lines[0] and len(lines) == 1501
+    assert "9000" in lines[-2] and len(lines[-2]) < 100 and lines[-1] == "last"

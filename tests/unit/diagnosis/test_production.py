@@ -29,9 +29,9 @@ def facts_of(file: str = "generic", age: timedelta = timedelta(0), **changes: An
     healthy = {
         "servers": {"sw1": Server(True, 2048, 2048)},
         "backups": Contents([Snapshot("a", facts.now - age)], [Segment("b", facts.now - age)]),
-        "consul": (2, 0),
+        "consul_series": (2, 0),
         "receivers": ["email", "heartbeat"],
-        "exported": True,
+        "kit_is_current": True,
         "services": lambda stack: ["service"],
     }
     vars(facts).update(healthy | changes)
@@ -57,9 +57,9 @@ def test_the_shipped_files_have_the_production_profile(file: str) -> None:
         ({"verified": False}, ["verification"]),
         ({"galera_nodes": ["sw1", "sw2"], "swarm_managers": 1}, ["members", "managers"]),
         ({"firewall": "never"}, ["firewall"]),
-        ({"consul": (1, 8)}, ["consul"]),
+        ({"consul_series": (1, 8)}, ["consul"]),
         ({"services": lambda stack: []}, ["endpoint", "monitoring", "schedule", "alerts", "heartbeat"]),
-        ({"receivers": ["heartbeat"], "exported": False}, ["alerts", "kit"]),
+        ({"receivers": ["heartbeat"], "kit_is_current": False}, ["alerts", "kit"]),
         ({"with_endpoint": False}, ["endpoint"]),
         ({"servers": {"sw1": Server(False, 128, 2048, shared=True)}}, ["machines", "sizing", "binary-logs"]),
         ({"servers": {"sw1": Server(True, 128, 128)}}, []),
@@ -78,7 +78,7 @@ def test_a_requirement_that_cannot_be_checked_is_not_met() -> None:
         raise WorldError("no manager responds", next="swarmbook logs PARAMS")
 
     findings = assess(facts_of(services=fail))
-    assert "actual    could not check: no manager responds\n  fix       swarmbook logs PARAMS" in report(
-        "own", findings
-    )
+    finding = next(each for each in findings if each.name == "endpoint")
+    assert not finding.ok and "no manager responds" in finding.actual and finding.fix == "swarmbook logs PARAMS"
+    assert finding.actual in report("own", findings) and finding.fix in report("own", findings)
     assert report("own", findings, brief=True).endswith("unmet: endpoint, monitoring, schedule, alerts, heartbeat")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from swarmbook.diagnosis.symptoms import MAX_LINES, Section, pick
+from swarmbook.diagnosis.symptoms import MAX_LINES, Section, pick_relevant_lines
 
 ENGINE = """2026-11-25T02:59:40+00:00 l1 containerd[395]: time="2026-11-25T02:59:40.796234400Z" level=error msg="failed to load cni during init, please check CRI plugin status before setting up network for pods" error="cni config load failed"
 2026-11-25T02:59:42+00:00 l1 dockerd[402]: time="2026-11-25T02:59:42.541009140Z" level=error msg="error reading the kernel parameter net.ipv4.neigh.default.gc_thresh1" error="open /proc/sys/net: no such file or directory"
@@ -29,7 +29,7 @@ def as_sections(*sections: tuple[str, str]) -> list[Section]:
 
 
 def texts(collected: dict[str, list[Section]], *more: str) -> list[str]:
-    return [str(line) for line in pick(collected, *more)]
+    return [str(line) for line in pick_relevant_lines(collected, *more)]
 
 
 def test_errors_of_a_failed_bootstrap_are_selected() -> None:
@@ -107,13 +107,13 @@ def test_the_selection_is_limited_per_source_and_in_total() -> None:
         f"n{number}": as_sections(("galera: g, running 1", many), ("swarm: tasks", many.replace("trouble", "worry")))
         for number in range(9)
     }
-    found = pick(nodes, "07")
+    found = pick_relevant_lines(nodes, "07")
     assert len(found) == MAX_LINES
     assert [line.text for line in found[:4]] == [
         f"[ERROR] trouble {'abcdefghij'[n % 10]}{'klmnopqrst'[n // 10]}" for n in range(96, 100)
     ]
     assert len({line.node for line in found}) == 3
-    long = pick({"n": as_sections(("galera: g", "[ERROR] " + "x" * 5000))}, "07")
+    long = pick_relevant_lines({"n": as_sections(("galera: g", "[ERROR] " + "x" * 5000))}, "07")
     assert len(long[0].text) == 400
 
 

@@ -67,7 +67,9 @@ def provider(home: Path) -> LabProvider:
 def use_engine(monkeypatch: pytest.MonkeyPatch, engine: Any) -> None:
     for module in (lab, host_engine):
         monkeypatch.setattr(module, "local_engine", lambda: engine)
-    monkeypatch.setattr(lab, "Machines", lambda engine, name, folder: SimpleNamespace(parts=lambda: ["machine sw1"]))
+    monkeypatch.setattr(
+        lab, "Machines", lambda engine, name, folder: SimpleNamespace(resources=lambda: ["machine sw1"])
+    )
 
 
 def test_machines_are_not_assumed_gone_when_the_engine_is_unreachable(

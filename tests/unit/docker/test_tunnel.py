@@ -34,18 +34,18 @@ def path(monkeypatch: pytest.MonkeyPatch) -> Any:
 def test_a_stale_socket_is_removed_and_a_live_one_is_refused(path: Path) -> None:
     with socket.socket(socket.AF_UNIX) as left:
         left.bind(str(path))
-    tunnel._prepare(path)
+    tunnel._prepare_socket_path(path)
     assert not path.exists()
     with socket.socket(socket.AF_UNIX) as served:
         served.bind(str(path))
         served.listen()
         with raises(Code.UNEXPECTED, "export DOCKER_HOST=unix://"):
-            tunnel._prepare(path)
+            tunnel._prepare_socket_path(path)
     assert path.exists()
 
 
 def test_a_folder_that_others_may_write_to_is_refused(path: Path) -> None:
     path.parent.chmod(0o777)
     with raises(Code.UNEXPECTED, "0777", "XDG_RUNTIME_DIR"):
-        tunnel._prepare(path)
+        tunnel._prepare_socket_path(path)
     path.parent.chmod(0o700)

@@ -12,12 +12,12 @@ import pytest
 from click.testing import CliRunner
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import OutOfOrder, UsageError, WorldError
+from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.cli import main
 from swarmbook.docker.containers import ExecResult
 from swarmbook.exercises import challenge, challenge_lab
-from swarmbook.exercises.challenge_lab import Lab, problems
+from swarmbook.exercises.challenge_lab import Lab, describe_failures
 from swarmbook.exercises.incidents import (
     Attempt,
     choose,
@@ -95,7 +95,7 @@ def by_name(checks: list[Check]) -> dict[str, tuple[str, bool]]:
         ([], ["abc"], "0 of 3", False),
     ],
 )
-def test_a_solution_needs_the_service_and_every_commit_on_every_member(
+def test_a_challenge_is_solved_only_if_the_service_is_back_and_no_commit_is_lost(
     service: list[Check], found: list[str], lost: str, solved: bool
 ) -> None:
     attempt = started()
@@ -125,12 +125,12 @@ def test_the_command_repeats_the_symptom_and_prints_hints_as_json(book: Book, ho
     started("drained-node", 7).save(book.cluster.folder)
     (home / "p.yaml").write_text("cluster: lab\nnodes: [sw1, sw2, sw3]\n")
     command = ["challenge", str(home / "p.yaml")]
-    assert "only two members" in CliRunner().invoke(main, command).stdout
+    assert challenge.symptom(book) in CliRunner().invoke(main, command).stdout
     printed = json.loads(CliRunner().invoke(main, [*command, "--hint", "--json"]).stdout)
     assert printed["challenge"] == "seed 7" and printed["text"].startswith("Hint 1 of 3")
 
 
-def test_hints_and_the_debrief_are_free_after_the_solution(book: Book) -> None:
+def test_hints_and_the_debrief_are_not_counted_after_the_solution(book: Book) -> None:
     attempt = started()
     attempt.solved = 200.0
     attempt.save(book.cluster.folder)
@@ -153,7 +153,7 @@ def test_a_missing_unfinished_or_damaged_attempt_names_the_next_command(book: Bo
 
 def test_nodes_that_are_not_lab_machines_are_refused(book: Book, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(challenge_lab, "machines_of", lambda _: SimpleNamespace(all=lambda: []))
-    with pytest.raises(OutOfOrder, match="lab machines"):
+    with raises(Code.CLUSTER_NOT_THERE):
         challenge.start(book, "full-disk")
 
 
@@ -183,9 +183,9 @@ def test_the_probe_reports_state_disk_and_packet_loss(
 
 def test_a_node_passes_only_with_a_complete_answer() -> None:
     status = "wsrep_cluster_size\t3\nwsrep_cluster_status\tPrimary\nwsrep_local_state_comment\tSynced\n"
-    assert problems(node_checks("sw1", f"{status}free_mb 9000\ndropped\n", 3, 1500)) == ""
-    assert "not running" in problems(node_checks("sw1", "free_mb 9000\ndropped\n", 3, 1500))
-    assert "does not respond" in problems(node_checks("sw1", status, 3, 1500))
+    assert describe_failures(node_checks("sw1", f"{status}free_mb 9000\ndropped\n", 3, 1500)) == ""
+    assert "not running" in describe_failures(node_checks("sw1", "free_mb 9000\ndropped\n", 3, 1500))
+    assert "does not respond" in describe_failures(node_checks("sw1", status, 3, 1500))
 
 
 @pytest.mark.parametrize(
@@ -193,7 +193,7 @@ def test_a_node_passes_only_with_a_complete_answer() -> None:
     [
         (CLOUD, "--seed 1", "explain drill-needs-lab"),
         (CLOUD, "--reset --yes", "explain drill-needs-lab"),
-        ("nodes: [sw1]\nswarm_managers: 1", "", "three members"),
+        ("nodes: [sw1]\nswarm_managers: 1", "", "explain drill-needs-lab"),
         ("nodes: [sw1, sw2, sw3]", "--hint --check", "swarmbook challenge --help"),
         ("nodes: [sw1, sw2, sw3]", "--wait", "swarmbook challenge --help"),
         ("nodes: [sw1, sw2, sw3]", "--seed 0", "swarmbook run"),

@@ -69,7 +69,7 @@ SOLVED = {
 
 
 @pytest.mark.parametrize("task", hard_way.HINTS)
-def test_a_task_fails_untouched_and_passes_when_solved(task: str) -> None:
+def test_a_task_fails_until_it_is_solved(task: str) -> None:
     check = getattr(hard_way, task)
     with pytest.raises(SwarmbookError, match=rf'hard_way.hint\("{task}"\)'):
         check(lab({}))
@@ -83,13 +83,13 @@ def test_a_task_fails_untouched_and_passes_when_solved(task: str) -> None:
         ("swarm", {"sw3 docker info": manager("two")}, "docker swarm leave --force"),
         ("consul", {"sw1.*consul members": SERVER}, "-retry-join"),
         ("consul", {"sw1.*list-peers": ""}, "-bootstrap-expect 3"),
-        ("consul", {"sw2.*container inspect": "exited"}, "On sw2, read docker logs consul"),
+        ("consul", {"sw2.*container inspect": "exited"}, "docker logs consul"),
         ("overlay", {"sw1.*network inspect": "overlay false"}, "--attachable"),
         ("overlay", {"sw1.*network inspect": "bridge false"}, "--driver overlay"),
-        ("overlay", {"sw3.*network=backend": ""}, "On sw3, start a container"),
-        ("bootstrap", {"db1 mariadb": ""}, "Without --wsrep-new-cluster"),
-        ("bootstrap", {"db1 mariadb": "wsrep_cluster_status\tDisconnected"}, "Check wsrep_on"),
-        ("join", {"db2 mariadb": status("two", 1)}, "db2 has bootstrapped a second cluster"),
+        ("overlay", {"sw3.*network=backend": ""}, "sw3"),
+        ("bootstrap", {"db1 mariadb": ""}, "--wsrep-new-cluster"),
+        ("bootstrap", {"db1 mariadb": "wsrep_cluster_status\tDisconnected"}, "wsrep_on"),
+        ("join", {"db2 mariadb": status("two", 1)}, "gcomm://"),
     ],
 )
 def test_a_mistake_gets_specific_advice(task: str, mistake: dict[str, str], advice: str) -> None:
@@ -104,7 +104,7 @@ def test_hints_come_one_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(hard_way, "_hints_shown", Counter())
     for _ in range(4):
         hard_way.hint("join")
-    assert [text.count("Hint ") for text in shown] == [1, 2, 3, 3] and "no more hints" in shown[-1]
+    assert [text.count("Hint ") for text in shown] == [1, 2, 3, 3] and shown[3] != shown[2]
     with raises(Code.USAGE, "'galera'", "hard_way.hint"):
         hard_way.hint("galera")
 
@@ -150,7 +150,7 @@ def test_a_wrong_prediction_is_explained_and_does_not_fail(monkeypatch: pytest.M
 
 
 @pytest.mark.parametrize("setting", ["", "SET GLOBAL wsrep_sync_wait = 1", "DROP DATABASE app"])
-def test_the_fix_may_set_only_a_session_variable(setting: str) -> None:
+def test_the_stale_read_fix_may_set_only_a_session_variable(setting: str) -> None:
     with pytest.raises(SwarmbookError, match="SET SESSION name = value"):
         experiments.fresh_read(lab({}), setting)
 

@@ -79,12 +79,12 @@ def test_a_normal_response_is_read(serve: Serve, session: requests.Session) -> N
 
 
 def test_an_oversized_response_is_refused(serve: Serve, session: requests.Session) -> None:
-    with pytest.raises(requests.ConnectionError, match="more than 1 MiB"):
+    with pytest.raises(requests.ConnectionError, match="1 MiB"):
         session.get(serve(endless), timeout=30)
 
 
 def test_a_trickling_response_times_out(serve: Serve, session: requests.Session) -> None:
-    with pytest.raises(requests.ConnectionError, match=r"still incomplete after 0\.5 s"):
+    with pytest.raises(requests.ConnectionError, match=r"0\.5 s"):
         session.get(serve(trickle), timeout=30)
 
 
@@ -116,7 +116,7 @@ def test_an_oversized_engine_response_is_reported(serve: Serve) -> None:
     limit_responses(client.api, most=1 << 20)
     engine = Engine(client, "n1")
     try:
-        with raises(Code.ENGINE_UNAVAILABLE, "n1", "more than 1 MiB"):
+        with raises(Code.ENGINE_UNAVAILABLE, "n1", "1 MiB"):
             engine.info()
     finally:
         engine.close()

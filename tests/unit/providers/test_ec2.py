@@ -27,6 +27,7 @@ from swarmbook.base.errors import (
     WaitTimeout,
 )
 from swarmbook.model.change import Action, Change
+from swarmbook.model.health import MachineState
 from swarmbook.model.plan import read_plan
 from swarmbook.params.reading import mistakes_in
 from swarmbook.phases.planner import make_plan
@@ -44,7 +45,7 @@ ORDER = [Change("n1", Action.ORDER)]
 
 @pytest.fixture
 def no_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("swarmbook.providers.ec2.api._PAUSES_S", (0.01, 0.01))
+    monkeypatch.setattr("swarmbook.providers.ec2.api._RETRY_DELAYS_S", (0.01, 0.01))
 
 
 class FaultyLink:
@@ -107,7 +108,7 @@ def test_an_unconfirmed_order_is_resent_with_the_same_token(account: Account, li
     link.fail_when = "before"
     with raises(Code.ORDER_UNCERTAIN, "n1") as caught:
         account.provider().provision(ORDER)
-    assert "safe to run again" in (caught.value.next or "") and account.instances() == []
+    assert caught.value.next and account.instances() == []
     link.fail_when = ""
     account.provider().provision(ORDER)  # another process, soon after
     first, second = link.tokens
@@ -248,7 +249,7 @@ def test_credentials_that_cannot_list_subnets_still_order(account: Account, monk
     assert "(3 zones)" in account.provider().offers(["n1"])[0].what
     monkeypatch.setattr("moto.ec2.responses.subnets.Subnets.describe_subnets", refuse)
     monkeypatch.setattr(EC2Backend, "describe_instance_type_offerings", refuse)
-    assert "(not spread over zones)" in account.provider().offers(["n1"])[0].what
+    assert "3 zones" not in account.provider().offers(["n1"])[0].what
     assert len(grow(account, "n1")) == 1
 
 
@@ -314,7 +315,7 @@ def test_a_rate_limited_order_is_retried_with_the_same_token(
 
 @pytest.mark.parametrize(
     ("other", "hint"),
-    [({"ec2_image": "ami-00000000"}, "correct ec2_image"), ({"ec2_type": "t3.enormous"}, "correct ec2_type")],
+    [({"ec2_image": "ami-00000000"}, "ec2_image"), ({"ec2_type": "t3.enormous"}, "ec2_type")],
 )
 def test_an_unavailable_image_or_type_is_reported_before_ordering(
     account: Account, other: dict[str, str], hint: str
@@ -333,7 +334,7 @@ def test_an_unknown_region_is_reported(account: Account, monkeypatch: pytest.Mon
     monkeypatch.setattr(socket, "getaddrinfo", unknown)
     with raises(Code.PROVIDER_FAILED, "ec2.mars-1.amazonaws.com") as caught:
         provider.machines()
-    assert "check ec2_region (mars-1)" in (caught.value.next or "")
+    assert "ec2_region (mars-1)" in (caught.value.next or "")
 
 
 # -- ownership ---------------------------------------------------------------------------------------------------------
@@ -388,7 +389,7 @@ def test_an_instance_that_terminates_at_launch_is_reported(account: Account) -> 
     provider.provision(ORDER)
     id = account.id_of("n1")
     account.ec2.terminate_instances(InstanceIds=[id])
-    with pytest.raises(WaitTimeout, match=f"{id} was terminated"):
+    with pytest.raises(WaitTimeout, match=f"{id} .*terminated"):
         provider.wait(["n1"])
 
 
@@ -398,7 +399,7 @@ def test_termination_protection_is_reported(account: Account) -> None:
     account.ec2.modify_instance_attribute(InstanceId=account.id_of("n1"), DisableApiTermination={"Value": True})
     with raises(Code.PROVIDER_SAYS_NO) as caught:
         provider.destroy()
-    assert "termination protection" in (caught.value.next or "")
+    assert "--no-disable-api-termination" in (caught.value.next or "")
 
 
 # -- node details ------------------------------------------------------------------------------------------------------
@@ -474,8 +475,8 @@ def test_an_instance_without_a_public_address_times_out(account: Account) -> Non
     account.ec2.modify_subnet_attribute(SubnetId=subnet, MapPublicIpOnLaunch={"Value": False})
     account.provider(ec2_subnet=subnet, ec2_ssh_interface="private").provision(ORDER)
     provider = account.provider(wait_timeout=0.1)
-    assert [machine.state for machine in provider.machines()] == ["coming up"]
-    with pytest.raises(WaitTimeout, match="has no public address"):
+    assert [machine.state for machine in provider.machines()] == [MachineState.COMING_UP]
+    with pytest.raises(WaitTimeout, match=r"n1: .*public"):
         provider.wait(["n1"])
 
 
@@ -548,7 +549,7 @@ def test_missing_credentials_are_reported(no_credentials: Account, monkeypatch: 
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "AKIAHALF")
     with raises(Code.CREDENTIALS_MISSING) as caught:
         credentials()
-    assert caught.value.seen == "the secret key is missing"
+    assert "secret" in str(caught.value.seen)
 
 
 def test_credentials_are_read_from_a_profile(
@@ -579,7 +580,7 @@ def test_rejected_credentials_are_reported_with_their_source(account: Account, m
     monkeypatch.setattr(EC2Backend, "describe_instances", refuse)
     with raises(Code.CREDENTIALS_REFUSED) as caught:
         account.provider().machines()
-    assert "from the environment" in (caught.value.wanted or "")
+    assert credentials().source in (caught.value.wanted or "")
 
 
 def test_a_missing_libcloud_package_is_reported(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:

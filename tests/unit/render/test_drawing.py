@@ -11,11 +11,21 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.render.curves import Curve, curves
-from swarmbook.render.drawing import SIGNS, Card, Part, as_image, busy, states, timeline, topology, with_control_host
-from swarmbook.render.load import load
+from swarmbook.render.drawing import (
+    STATUS_SYMBOLS,
+    Card,
+    Part,
+    as_image,
+    busy,
+    draw_member_states,
+    timeline,
+    topology,
+    with_control_host,
+)
+from swarmbook.render.load import draw_load
 
 WORDS = st.text(st.characters(codec="utf-8", exclude_categories=["Cc", "Cs"]), max_size=30)
-PARTS = st.builds(Part, WORDS, WORDS, st.sampled_from(list(SIGNS)))
+PARTS = st.builds(Part, WORDS, WORDS, st.sampled_from(list(STATUS_SYMBOLS)))
 CARDS = st.lists(st.builds(Card, WORDS, st.lists(PARTS, max_size=6).map(tuple)), max_size=9)
 
 
@@ -62,12 +72,12 @@ def test_a_broken_component_has_a_symbol_and_a_label() -> None:
 )
 def test_any_state_chart_fits_and_names_its_members(samples: list[tuple[float, str, str]]) -> None:
     samples.sort()
-    svg = states(samples)
+    svg = draw_member_states(samples)
     assert inside(svg) and all(any(member in text for text in texts(svg)) for _, member, _ in samples)
 
 
 def test_the_state_chart_summarizes_when_each_state_began() -> None:
-    svg = states(
+    svg = draw_member_states(
         [
             (0, "sw1", "starting"),
             (1, "sw1", "starting"),
@@ -136,7 +146,7 @@ def test_any_load_chart_fits_and_is_summarized(
     writers: list[tuple[float, str]],
 ) -> None:
     columns = [(begin + n * wide, rate, *(took or (None, None))) for n, (rate, took) in enumerate(rows)]
-    drawn = load(columns, wide, [(at, at + long) for at, long in gaps], sorted(writers), "A load")
+    drawn = draw_load(columns, wide, [(at, at + long) for at, long in gaps], sorted(writers), "A load")
     assert inside(drawn) and "id=" not in drawn
     reported = ET.fromstring(drawn).attrib["aria-label"]
     assert all(name in reported for _, name in writers)
@@ -149,7 +159,9 @@ def _shown(at: float, long: float, columns: list[tuple[float, ...]], wide: float
 
 
 def test_the_load_chart_labels_gaps_and_writers() -> None:
-    drawn = load([(0.0, 190.0, 0.01, 0.05), (1.0, 0.0, None, None)], 1.0, [(1.0, 2.0)], [(0.0, "galera-sw1")], "A load")
+    drawn = draw_load(
+        [(0.0, 190.0, 0.01, 0.05), (1.0, 0.0, None, None)], 1.0, [(1.0, 2.0)], [(0.0, "galera-sw1")], "A load"
+    )
     assert (
         "no commit for 1.0 s" in texts(drawn) and "galera-sw1 is the writer" in texts(drawn) and "200" in texts(drawn)
     )
@@ -163,7 +175,7 @@ def _luminance(colour: str) -> float:
 
 def test_the_load_chart_has_enough_contrast_in_both_themes() -> None:
     """WCAG 2 requires 4.5:1 for text and 3:1 for graphics."""
-    light, dark = load([], 1.0, [], [], "A load").partition("@media")[::2]
+    light, dark = draw_load([], 1.0, [], [], "A load").partition("@media")[::2]
     for style in (light, dark):
         ground = re.search(r"\.page { fill: (#\w+)", style)[1]
         for name, least in (("ink { fill", 4.5), ("faint { fill", 4.5), ("work { fill", 3), ("mark { stroke", 3)):

@@ -32,7 +32,7 @@ def test_only_the_exact_word_confirms() -> None:
     assert not box.button.disabled
     box.button.click()
     box.button.click()
-    assert confirmations == [1] and box.word.disabled and "Run the cell again" in box.status.value
+    assert confirmations == [1] and box.word.disabled and box.status.value.startswith("✔")
 
 
 @pytest.fixture

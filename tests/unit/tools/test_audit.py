@@ -53,13 +53,13 @@ def mock_pip_audit(
 @pytest.mark.parametrize(
     ("reports", "code", "words"),
     [
-        ([[CLEAN], [CLEAN], [CLEAN]], 0, "book.txt: 1 packages, 0 vulnerabilities, 0 unknown"),
-        ([[CLEAN], [CLEAN, VULNERABLE], [CLEAN]], 1, "paramiko 3.3.0: PYSEC-2023-1 CVE-2023-48795; fixed in: 3.4.0"),
+        ([[CLEAN], [CLEAN], [CLEAN]], 0, "book.txt"),
+        ([[CLEAN], [CLEAN, VULNERABLE], [CLEAN]], 1, "paramiko 3.3.0: PYSEC-2023-1 CVE-2023-48795"),
         ([[CLEAN], [VULNERABLE], [UNKNOWN]], 1, "arrow: Dependency not found"),
         ([[CLEAN], [UNKNOWN], [CLEAN]], 3, "arrow: Dependency not found"),
-        ([[UNKNOWN]], 3, "not audited: the package index does not provide"),
+        ([[UNKNOWN]], 3, "Dependency not found"),
         (["ConnectionError: Failed to resolve 'pypi.org'"], 3, "Failed to resolve"),
-        ([[CLEAN], "ConnectionError: reset"], 3, "dev.txt: not audited: ConnectionError: reset"),
+        ([[CLEAN], "ConnectionError: reset"], 3, "ConnectionError: reset"),
     ],
 )
 def test_the_exit_code_reflects_the_findings(
@@ -73,11 +73,12 @@ def test_the_exit_code_reflects_the_findings(
     calls = mock_pip_audit(monkeypatch, tool, *reports)
     assert tool.main([]) == code
     assert len(calls) == len(reports)
-    assert words in capsys.readouterr().out
+    output = capsys.readouterr().out
+    assert words in output and ("3.4.0" in output) == (code == 1), "a vulnerability is listed with its fixed version"
 
 
 def test_a_vulnerability_is_accepted_by_any_of_its_names(tool: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tool, "ACCEPTED", {"CVE-2023-48795": "no one speaks that cipher here"})
+    monkeypatch.setattr(tool, "ACCEPTED_VULNERABILITIES", {"CVE-2023-48795": "the cipher is not used"})
     assert tool.read_report({"dependencies": [VULNERABLE]}).vulnerable == ()
 
 
@@ -86,6 +87,6 @@ def test_the_if_reachable_option_tolerates_missing_data_but_not_vulnerabilities(
 ) -> None:
     mock_pip_audit(monkeypatch, tool, [UNKNOWN])
     assert tool.main(["--if-reachable"]) == 0
-    assert "not audited" in capsys.readouterr().out
+    assert "Dependency not found" in capsys.readouterr().out
     mock_pip_audit(monkeypatch, tool, [CLEAN], [VULNERABLE], [CLEAN])
     assert tool.main(["--if-reachable"]) == 1

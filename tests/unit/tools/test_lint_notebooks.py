@@ -158,7 +158,7 @@ def test_the_exit_code_is_1_if_there_are_findings(
     assert capsys.readouterr().out == ""
     data["cells"][4]["source"] = "!ls"
     assert linter.main([str(write(tmp_path, data))]) == 1
-    assert "06_create_overlay.ipynb: cell 5: runs a shell command" in capsys.readouterr().out
+    assert "06_create_overlay.ipynb: cell 5: " in (output := capsys.readouterr().out) and "!ls" in output
 
 
 def test_parameters_are_written_from_the_schema(

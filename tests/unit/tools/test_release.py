@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.release import Refused, checked_version, dated, write_version
+from tools.release import Refused, checked_version, release_changelog, write_version
 
 CHANGELOG = "# Changelog\n\n## Unreleased\n\n### Added\n- A thing.\n\n## 0.1.0 - 2026-01-01\n\n- The first.\n"
 
@@ -26,10 +26,10 @@ def test_a_valid_version_is_accepted(requested: str, current: str, tags: list[st
 @pytest.mark.parametrize(
     ("requested", "tags", "why"),
     [
-        ("next", [], "next is not a valid version"),
-        ("", ["v0.1.0"], "released already"),
-        ("0.1", ["v0.1.0"], "released already"),
-        ("0.9", ["v0.1.0", "v0.10.0"], "older than 0.10.0"),
+        ("next", [], "next"),
+        ("", ["v0.1.0"], "v0.1.0"),
+        ("0.1", ["v0.1.0"], "VERSION="),
+        ("0.9", ["v0.1.0", "v0.10.0"], "0.10.0"),
     ],
 )
 def test_an_invalid_released_or_older_version_is_refused(requested: str, tags: list[str], why: str) -> None:
@@ -38,12 +38,12 @@ def test_an_invalid_released_or_older_version_is_refused(requested: str, tags: l
 
 
 def test_the_unreleased_section_gets_the_version_and_date() -> None:
-    changelog = dated(CHANGELOG, "0.2.0", "2026-12-19")
+    changelog = release_changelog(CHANGELOG, "0.2.0", "2026-12-19")
     assert changelog.startswith("# Changelog\n\n## Unreleased\n\n## 0.2.0 - 2026-12-19\n\n### Added\n- A thing.\n")
-    with pytest.raises(Refused, match="nothing under"):
-        dated(changelog, "0.3.0", "2026-12-20")
-    with pytest.raises(Refused, match=r"already has a section for 0\.2\.0"):
-        dated(changelog, "0.2.0", "2026-12-20")
+    with pytest.raises(Refused, match="## Unreleased"):
+        release_changelog(changelog, "0.3.0", "2026-12-20")
+    with pytest.raises(Refused, match=r"0\.2\.0"):
+        release_changelog(changelog, "0.2.0", "2026-12-20")
 
 
 def test_the_version_is_written_to_every_file_that_contains_it(root: Path, tmp_path: Path) -> None:

@@ -9,7 +9,12 @@ from swarmbook.agent.startup import Action, Decision
 from swarmbook.model import pitr
 from tools.simulator.clocks import restore_with_a_wrong_clock
 from tools.simulator.galera import Violation
-from tools.simulator.released import EndlessHandovers, UnwatchedAgents, last_alone_is_enough, last_view_is_enough
+from tools.simulator.released import (
+    ScheduleWithEndlessHandovers,
+    ScheduleWithoutAgentWatchdog,
+    bootstrap_if_last_member,
+    resume_with_last_view,
+)
 from tools.simulator.schedule import Schedule, current_rules
 
 
@@ -18,8 +23,8 @@ def test_no_schedule_breaks_a_safety_rule_and_every_cluster_recovers(size):
     schedules = [Schedule(seed, size) for seed in range(300)]
     for schedule in schedules:
         schedule.run()
-    assert sum(bool(each.outages) for each in schedules) > 100
-    assert sum(bool(each.galera.given_up) for each in schedules) > 3
+    assert sum(bool(each.unattended_resumes) for each in schedules) > 100
+    assert sum(bool(each.galera.abandoned_commits) for each in schedules) > 3
 
 
 def test_a_seed_always_gives_the_same_schedule():
@@ -41,28 +46,28 @@ def finds_violation(rules, message, *, unattended=False, kind=Schedule):
     return False
 
 
-def test_simulator_finds_the_commits_that_release_0_1_0_lost_in_a_staggered_outage():
-    assert finds_violation(last_view_is_enough, "rule 1", unattended=True)
+def test_the_simulator_finds_the_commits_that_release_0_1_0_lost_in_a_staggered_outage():
+    assert finds_violation(resume_with_last_view, "rule 1", unattended=True)
 
 
-def test_simulator_finds_the_second_writer_that_release_0_1_0_started_without_dns_answers():
-    assert finds_violation(last_alone_is_enough, "rule 3: two primary components")
+def test_the_simulator_finds_the_second_writer_that_release_0_1_0_started_without_dns_answers():
+    assert finds_violation(bootstrap_if_last_member, "rule 3: two primary components")
 
 
 def rules_with(**changes):
     return lambda *facts: replace(current_rules(*facts), **changes)
 
 
-def test_simulator_finds_divergence_if_an_override_keeps_the_uuid():
+def test_the_simulator_finds_divergence_if_an_override_keeps_the_uuid():
     assert finds_violation(rules_with(new_history=False), "rule 2")
 
 
-def test_simulator_finds_commits_that_are_overwritten_instead_of_set_aside():
+def test_the_simulator_finds_commits_that_are_overwritten_instead_of_set_aside():
     assert finds_violation(rules_with(set_aside=False), "overwrites the commits")
 
 
 @pytest.mark.parametrize("fault", ["outvoted", "unreadable"])
-def test_simulator_finds_the_data_that_release_0_2_0_overwrote(fault):
+def test_the_simulator_finds_the_data_that_release_0_2_0_overwrote(fault):
     def trusts_the_position(member, report, peers):
         data = replace(report.data, irreplaceable=False) if getattr(member, fault) else report.data
         return current_rules(member, replace(report, data=data), peers)
@@ -70,7 +75,7 @@ def test_simulator_finds_the_data_that_release_0_2_0_overwrote(fault):
     assert finds_violation(trusts_the_position, "overwrites the commits")
 
 
-def test_simulator_finds_a_cluster_that_never_recovers():
+def test_the_simulator_finds_a_cluster_that_never_recovers():
     def never_restarts(*facts):
         decision = current_rules(*facts)
         return Decision() if decision.action is Action.RESTART else decision
@@ -78,17 +83,19 @@ def test_simulator_finds_a_cluster_that_never_recovers():
     assert finds_violation(never_restarts, "no recovery")
 
 
-def test_simulator_finds_an_election_with_several_writable_members(monkeypatch):
+def test_the_simulator_finds_an_election_with_several_writable_members(monkeypatch):
     monkeypatch.setattr(election, "_as_reader", lambda *_: election.Decision(election.Action.OPEN))
     assert finds_violation(current_rules, "rule 3")
 
 
-@pytest.mark.parametrize(("kind", "fault"), [(UnwatchedAgents, "hang_agent"), (EndlessHandovers, "block_handover")])
-def test_simulator_finds_the_write_outages_of_release_0_2_0(kind, fault):
+@pytest.mark.parametrize(
+    ("kind", "fault"), [(ScheduleWithoutAgentWatchdog, "hang_agent"), (ScheduleWithEndlessHandovers, "block_handover")]
+)
+def test_the_simulator_finds_the_write_outages_of_release_0_2_0(kind, fault):
     assert finds_violation(current_rules, f"s after {fault}", kind=kind)
 
 
-def test_simulator_finds_a_read_lock_that_is_tolerated_for_too_long(monkeypatch):
+def test_the_simulator_finds_a_read_lock_that_is_tolerated_for_too_long(monkeypatch):
     monkeypatch.setattr(election, "MAX_READ_LOCK_S", 20)
     assert finds_violation(current_rules, "s after read_lock")
 
@@ -97,13 +104,13 @@ def test_a_restore_with_a_wrong_clock_is_right_or_refused():
     assert {restore_with_a_wrong_clock(seed, 3) for seed in range(300)} == {True, False}
 
 
-def test_simulator_finds_the_commits_that_release_0_2_0_omitted_with_a_fast_clock(monkeypatch):
+def test_the_simulator_finds_the_commits_that_release_0_2_0_omitted_with_a_fast_clock(monkeypatch):
     monkeypatch.setattr(pitr, "clocks_disagree", lambda *_: False)
     with pytest.raises(Violation, match="rule 4"):
         [restore_with_a_wrong_clock(seed, 3) for seed in range(300)]
 
 
 @pytest.mark.parametrize(("leaves", "message"), [(False, "s after stall"), (True, "lose their quorum")])
-def test_simulator_finds_a_stalled_member_that_never_or_always_leaves(monkeypatch, leaves, message):
+def test_the_simulator_finds_a_stalled_member_that_never_or_always_leaves(monkeypatch, leaves, message):
     monkeypatch.setattr(stalls, "must_leave", lambda *_: leaves)
     assert finds_violation(current_rules, message)

@@ -19,7 +19,7 @@ from swarmbook.workload import accounts
 from swarmbook.workload.accounts import (
     ACCOUNTS,
     INITIAL_BALANCE,
-    MARK,
+    TABLE_COMMENT,
     TABLES,
     TOTAL,
     Bank,
@@ -29,9 +29,9 @@ from swarmbook.workload.accounts import (
     read_bank,
 )
 from swarmbook.workload.application import Application
-from swarmbook.workload.figures import columns, figures, gaps, percentile, writers
-from swarmbook.workload.journal import Journal, JournalWriter, file_of, journals, read
-from swarmbook.workload.oracle import judge
+from swarmbook.workload.figures import figures, gaps, percentile, split_into_intervals, writers
+from swarmbook.workload.journal import Journal, JournalWriter, journal_path, parse_journal, read_journals
+from swarmbook.workload.oracle import compare_with_journals
 from swarmbook.workload.reader import Reader
 from swarmbook.workload.session import Client, Failed, Session
 from swarmbook.workload.tally import Commit, Counters, Read, Tally
@@ -139,12 +139,12 @@ def run_writers(folder: Path, database: FakeDatabase, count: int) -> tuple[list[
     folder.mkdir()
     accounts.prepare(database.open())
     for number in (1, 2):
-        journal = JournalWriter(file_of(folder, number), number)
+        journal = JournalWriter(journal_path(folder, number), number)
         writer = Writer(number, client(database), journal, Tally(), 0.0)
         for each in range(1, count + 1):
             writer.transfer(each)
         journal.close()
-    return journals(folder), read_bank(FakeDatabase.open(without_faults(database)))
+    return read_journals(folder), read_bank(FakeDatabase.open(without_faults(database)))
 
 
 def without_faults(database: FakeDatabase) -> FakeDatabase:
@@ -160,7 +160,7 @@ def test_no_acknowledged_transfer_is_lost_under_any_faults(
     statement_faults: list[str], commits: list[str], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     all_journals, bank = run_writers(tmp_path_factory.mktemp("w"), FakeDatabase(statement_faults, commits), 10)
-    verdict = judge(all_journals, bank)
+    verdict = compare_with_journals(all_journals, bank)
     assert verdict.passed, verdict
     assert verdict.total == TOTAL
     known = sum(len(journal.acknowledged | journal.undone | journal.unknown) for journal in all_journals)
@@ -172,13 +172,13 @@ def test_one_retry_recovers_from_a_single_commit_failure(tmp_path: Path) -> None
     for fault in ("lost-before", "lost-after", "1213", "1290", "1180"):
         all_journals, bank = run_writers(tmp_path, FakeDatabase(commits=[fault]), 3)
         assert all(journal.acknowledged == {1, 2, 3} and not journal.unknown for journal in all_journals), fault
-        assert judge(all_journals, bank).passed
+        assert compare_with_journals(all_journals, bank).passed
 
 
 def test_an_ambiguous_commit_is_recorded_as_unknown(tmp_path: Path) -> None:
     all_journals, bank = run_writers(tmp_path, FakeDatabase(commits=["1180", "1213"]), 3)
     assert all_journals[0].unknown == {1}, "the first attempt may have committed"
-    verdict = judge(all_journals, bank)
+    verdict = compare_with_journals(all_journals, bank)
     assert verdict.passed and (verdict.unknown_present, verdict.unknown_absent) == (0, 1)
     all_journals, _ = run_writers(tmp_path, FakeDatabase(commits=["1213", "1290"]), 3)
     assert all_journals[0].undone == {1} and not all_journals[0].unknown
@@ -204,39 +204,39 @@ def test_the_oracle_detects_a_lost_transfer(
 ) -> None:
     all_journals, bank = run_writers(tmp_path_factory.mktemp("w"), FakeDatabase(), 20)
     writer, number, transfer = bank.transfers[at]
-    verdict = judge(all_journals, without(bank, at, adjust_balances=adjust_balances))
+    verdict = compare_with_journals(all_journals, without(bank, at, adjust_balances=adjust_balances))
     assert not verdict.passed and verdict.lost == ((writer, number),)
-    assert bool(verdict.balances) == (not adjust_balances and transfer.amount > 0)
+    assert bool(verdict.wrong_balances) == (not adjust_balances and transfer.amount > 0)
 
 
 @settings(deadline=None)
 @given(at=st.integers(0, 39))
 def test_the_oracle_detects_a_duplicate_transfer(at: int, tmp_path_factory: pytest.TempPathFactory) -> None:
     all_journals, bank = run_writers(tmp_path_factory.mktemp("w"), FakeDatabase(), 20)
-    verdict = judge(all_journals, replace(bank, transfers=(*bank.transfers, bank.transfers[at])))
+    verdict = compare_with_journals(all_journals, replace(bank, transfers=(*bank.transfers, bank.transfers[at])))
     assert not verdict.passed and verdict.duplicated == (bank.transfers[at][:2],)
 
 
 @given(account=st.integers(0, ACCOUNTS - 1), delta=st.integers(-500, 500).filter(bool))
 def test_the_oracle_detects_a_changed_total(account: int, delta: int) -> None:
     balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
-    assert judge([], Bank(balances, ())).passed
-    verdict = judge([], Bank({**balances, account: INITIAL_BALANCE + delta}, ()))
-    assert not verdict.passed and verdict.total == TOTAL + delta and verdict.balances == (account,)
+    assert compare_with_journals([], Bank(balances, ())).passed
+    verdict = compare_with_journals([], Bank({**balances, account: INITIAL_BALANCE + delta}, ()))
+    assert not verdict.passed and verdict.total == TOTAL + delta and verdict.wrong_balances == (account,)
 
 
 def test_the_oracle_detects_a_lost_update_that_preserves_the_total(completed_run: tuple[list[Journal], Bank]) -> None:
     all_journals, bank = completed_run
-    verdict = judge(
+    verdict = compare_with_journals(
         all_journals, Bank({**bank.balances, 0: bank.balances[0] + 5, 1: bank.balances[1] - 5}, bank.transfers)
     )
-    assert not verdict.passed and verdict.total == TOTAL and verdict.balances == (0, 1)
+    assert not verdict.passed and verdict.total == TOTAL and verdict.wrong_balances == (0, 1)
 
 
 def test_the_oracle_detects_a_missing_account(completed_run: tuple[list[Journal], Bank]) -> None:
     all_journals, bank = completed_run
     remaining = {key: balance for key, balance in bank.balances.items() if key}
-    assert not judge(all_journals, Bank(remaining, bank.transfers)).passed
+    assert not compare_with_journals(all_journals, Bank(remaining, bank.transfers)).passed
 
 
 def test_the_oracle_detects_a_transfer_that_was_never_sent(completed_run: tuple[list[Journal], Bank]) -> None:
@@ -244,9 +244,13 @@ def test_the_oracle_detects_a_transfer_that_was_never_sent(completed_run: tuple[
     writer, number, sent = bank.transfers[3]
     for unexpected in ((1, 999, sent), (9, 1, sent), (writer, number, replace(sent, amount=sent.amount + 1))):
         others = [row for row in bank.transfers if row[:2] != unexpected[:2]]
-        assert judge(all_journals, replace(bank, transfers=(*others, unexpected))).unexpected == (unexpected[:2],)
+        assert compare_with_journals(all_journals, replace(bank, transfers=(*others, unexpected))).unexpected == (
+            unexpected[:2],
+        )
     undone = [replace(all_journals[0], acknowledged=frozenset(), undone=all_journals[0].acknowledged), all_journals[1]]
-    assert len(judge(undone, bank).unexpected) == 20, "a transfer that is known to have failed must be absent"
+    assert len(compare_with_journals(undone, bank).unexpected) == 20, (
+        "a transfer that is known to have failed must be absent"
+    )
 
 
 # -- the journal -------------------------------------------------------------------------------------------------------
@@ -265,7 +269,7 @@ def lines(folder: Path, database: FakeDatabase | None = None) -> bytes:
 def test_a_journal_is_read_back(tmp_path: Path) -> None:
     database = FakeDatabase()
     database.balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
-    result = read(lines(tmp_path, database), "x")
+    result = parse_journal(lines(tmp_path, database), "x")
     assert result.writer == 1 and result.acknowledged == {1, 2, 3, 4, 5} and result.ended and not result.unknown
     with pytest.raises(FileExistsError):
         JournalWriter(tmp_path / "writer-1.jsonl", 1)
@@ -276,10 +280,12 @@ def test_a_truncated_journal_is_read_up_to_its_last_complete_line(tmp_path: Path
     database.balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
     data = lines(tmp_path, database)
     for length in range(len(data)):
-        result = read(data[:length], "x")
+        result = parse_journal(data[:length], "x")
         assert not result.ended or length == len(data)
         assert result.acknowledged <= {1, 2, 3, 4, 5}
-        assert judge([result], database.bank).lost == (), "a sent transfer without an acknowledgement counts as unknown"
+        assert compare_with_journals([result], database.bank).lost == (), (
+            "a sent transfer without an acknowledgement counts as unknown"
+        )
 
 
 def test_a_modified_journal_is_rejected(tmp_path: Path) -> None:
@@ -293,9 +299,9 @@ def test_a_modified_journal_is_rejected(tmp_path: Path) -> None:
             [*journal_lines[:at], journal_lines[at].replace(b'"number":', b'"number":1'), *journal_lines[at + 1 :]],
         ):
             with raises(Code.UNEXPECTED, "x, line "):
-                read(b"".join(changed), "x")
+                parse_journal(b"".join(changed), "x")
     with pytest.raises(WorldError):
-        read(b"".join(journal_lines) + journal_lines[-1], "x")
+        parse_journal(b"".join(journal_lines) + journal_lines[-1], "x")
 
 
 # -- accounts, readers, figures ----------------------------------------------------------------------------------------
@@ -351,9 +357,9 @@ def test_the_application_starts_and_stops(tmp_path: Path) -> None:
         application.run_for(0.3, progress.append, 0.1)
     counters = application.snapshot()
     assert progress and len(counters.commits) >= len(progress[-1].commits) > 0 and counters.reads
-    all_journals = journals(tmp_path)
+    all_journals = read_journals(tmp_path)
     assert len(all_journals) == 3 and all(journal.ended for journal in all_journals)
-    assert judge(all_journals, database.bank).passed
+    assert compare_with_journals(all_journals, database.bank).passed
     assert sum(len(journal.acknowledged) for journal in all_journals) == len(counters.commits)
 
 
@@ -379,7 +385,7 @@ def test_figures_are_consistent_for_any_commits(commits: tuple[Commit, ...]) -> 
     assert result.median_s <= result.p95_s <= result.p99_s <= result.slowest_s
     assert 100.0 / (len(commits) + 1) <= result.gap_s + 1e-9
     assert sum(other - one for one, other in gaps(commits, 100.0, 0.0)) == pytest.approx(100.0)
-    width, cols = columns(commits, 0.0, 100.0 + 1e-6)
+    width, cols = split_into_intervals(commits, 0.0, 100.0 + 1e-6)
     assert sum(each.per_second * min(width, 100.0 + 1e-6 - each.begin) for each in cols) == pytest.approx(len(commits))
     assert len(cols) <= 161
 
@@ -412,7 +418,7 @@ def test_a_client_fails_over_to_the_next_connector_and_gives_up_when_stopping() 
 
 def test_a_table_that_the_workload_did_not_create_is_not_dropped() -> None:
     database = FakeDatabase()
-    database.tables = [(TABLES[0], MARK), (TABLES[1], "our orders")]
+    database.tables = [(TABLES[0], TABLE_COMMENT), (TABLES[1], "our orders")]
     dropped: list[str] = []
 
     class RecordingSession(FakeSession):
@@ -423,6 +429,6 @@ def test_a_table_that_the_workload_did_not_create_is_not_dropped() -> None:
     with pytest.raises(ForeignData, match=TABLES[1]):
         prepare(RecordingSession(database))
     assert not dropped
-    database.tables = [(TABLES[0], MARK), (TABLES[1], MARK)]
+    database.tables = [(TABLES[0], TABLE_COMMENT), (TABLES[1], TABLE_COMMENT)]
     prepare(RecordingSession(database))
     assert len(dropped) == 2

@@ -3,9 +3,9 @@
 ::
 
     cloud = Cloud(MemoryMachines(), faults=[Fault("lost-answer", "Virtual_Guest::createObject", times=1, seconds=2)])
-    with Rehearsal(cloud) as rehearsal:
-        rehearsal.xmlrpc        # http://127.0.0.1:PORT/xmlrpc/v3.1
-        rehearsal.rest          # http://127.0.0.1:PORT/rest/v3.1
+    with Simulator(cloud) as simulator:
+        simulator.xmlrpc        # http://127.0.0.1:PORT/xmlrpc/v3.1
+        simulator.rest          # http://127.0.0.1:PORT/rest/v3.1
 
 The responses are modelled on what the real client (SoftLayer 6.2.9) sends and reads, and on SLDN's pages about object
 masks and object filters. They were never compared with the real service. Prices, IDs, addresses and most error

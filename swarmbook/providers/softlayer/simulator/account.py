@@ -27,14 +27,13 @@ class Account:
     Args:
         keys: SSH keys by ID.
         guests: Instances by ID.
-        last: The most recently assigned ID.
         up_s: Minimum time until an instance is reported as running, in seconds.
     """
 
     keys: dict[int, dict[str, Any]] = field(default_factory=dict)
     guests: dict[int, Guest] = field(default_factory=dict)
     faults: FaultPlan = field(default_factory=FaultPlan)
-    last: int = 1_000_000
+    last_id: int = 1_000_000
     up_s: float = 0.0
 
     def to_json(self) -> dict[str, Any]:
@@ -44,8 +43,8 @@ class Account:
             "what": "REHEARSAL: an account that does not exist; nothing of it is rented",
             "keys": list(self.keys.values()),
             "guests": [dataclasses.asdict(guest) for guest in self.guests.values()],
-            "faults": [{**dataclasses.asdict(fault), "left": left} for fault, left in self.faults.left()],
-            "last": self.last,
+            "faults": [{**dataclasses.asdict(fault), "left": left} for fault, left in self.faults.pending()],
+            "last": self.last_id,
             "up_s": self.up_s,
         }
 
@@ -93,14 +92,14 @@ class AccountFile:
         except FileNotFoundError:
             # Start a new account with different IDs. A process that served the previous account still regards its IDs
             # as cancelled.
-            return Account(last=1_000_000 + int(time.time()) % 10_000_000 * 20, up_s=self._up_s)
+            return Account(last_id=1_000_000 + int(time.time()) % 10_000_000 * 20, up_s=self._up_s)
         except (ValueError, TypeError, KeyError) as error:
             raise ValueError(
                 f"REHEARSAL: {self.path} is not a valid account file: {error}. Delete the file to reset the simulated account."
             ) from None
 
     def _write(self, account: Account) -> None:
-        if account == Account(last=account.last, up_s=self._up_s):
+        if account == Account(last_id=account.last_id, up_s=self._up_s):
             self.path.unlink(missing_ok=True)
             return
         text = json.dumps(account.to_json(), indent=1)

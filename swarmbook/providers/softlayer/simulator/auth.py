@@ -24,20 +24,20 @@ def new_key() -> str:
     return "REHEARSAL" + secrets.token_hex(28)[:55]
 
 
-def settings(url: str, key: str) -> str:
+def slcli_config(url: str, key: str) -> str:
     """Return the contents of a configuration file for ``slcli -C``."""
     return f"# REHEARSAL: for slcli -C FILE\n[softlayer]\nusername = {USERNAME}\napi_key = {key}\nendpoint_url = {url}\ntimeout = 60\n"
 
 
-def _file(home: Path, url: str) -> Path:
+def _config_path(home: Path, url: str) -> Path:
     return home / "rehearsal" / f"slcli-{urlsplit(url).port}.conf"
 
 
 @contextlib.contextmanager
 def slcli_config_file(home: Path, url: str, key: str) -> Iterator[Path]:
     """Write an owner-only ``slcli`` configuration file below the project directory, yield it, then delete it."""
-    file = _file(home, url)
-    write_private(file, settings(url, key))
+    file = _config_path(home, url)
+    write_private(file, slcli_config(url, key))
     try:
         yield file
     finally:
@@ -48,6 +48,6 @@ def read_key(home: Path, url: str) -> str:
     """Return the key of the simulator that another process serves at a URL, or an empty string if there is none."""
     with contextlib.suppress(OSError, ValueError, KeyError, ConfigError):
         parser = ConfigParser(interpolation=None)
-        parser.read_string(_file(home, url).read_text(encoding="utf-8"))
+        parser.read_string(_config_path(home, url).read_text(encoding="utf-8"))
         return parser["softlayer"]["api_key"]
     return ""

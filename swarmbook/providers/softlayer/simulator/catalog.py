@@ -171,7 +171,7 @@ class Catalog:
             for v in self.vlans
         ]  # fmt: skip
 
-    def priced(self, spec: Mapping[str, Any]) -> list[dict[str, Any]]:
+    def prices_for(self, spec: Mapping[str, Any]) -> list[dict[str, Any]]:
         """Return the prices for a ``Virtual_Guest::createObject`` template, or raise ServiceError if it is invalid."""
         datacenter = str((spec.get("datacenter") or {}).get("name", ""))
         self.datacenter(datacenter)

@@ -17,7 +17,7 @@ from typing import Any
 from swarmbook.providers.softlayer.simulator.account import Account, AccountFile
 from swarmbook.providers.softlayer.simulator.auth import USERNAME, new_key
 from swarmbook.providers.softlayer.simulator.catalog import Catalog
-from swarmbook.providers.softlayer.simulator.faults import CALL_KINDS, Fault, FaultPlan, ServiceError, refusal
+from swarmbook.providers.softlayer.simulator.faults import CALL_KINDS, Fault, FaultPlan, ServiceError, error_for_fault
 from swarmbook.providers.softlayer.simulator.guests import Guest, guest_document
 from swarmbook.providers.softlayer.simulator.machines import Condition, Machines
 from swarmbook.providers.softlayer.simulator.query import apply_mask, parse_mask, select
@@ -34,9 +34,7 @@ class Call:
         name: Service and method without the prefix, such as ``Virtual_Guest::getObject``.
         id: ID of the target object.
         mask: The object mask, as text.
-        filter: The object filter.
         limit: Maximum number of results, or 0 for all.
-        offset: Number of results to skip.
     """
 
     name: str
@@ -51,7 +49,7 @@ class Call:
 
 
 @dataclass(frozen=True)
-class Answer:
+class CallResult:
     """The result of a call. For a list, ``total`` is the number of items before pagination."""
 
     value: Any
@@ -63,7 +61,6 @@ class Cloud:
 
     Args:
         machines: The backend that runs the instances.
-        faults: Faults to inject.
         file: Stores the account, including its faults, so that it outlives this process.
 
     Attributes:
@@ -92,52 +89,52 @@ class Cloud:
         self._handlers: dict[str, Callable[[Call], Any]] = {
             "Account::getObject": lambda call: {"id": 1, "companyName": "REHEARSAL (no account)"},
             "Account::getCurrentUser": lambda call: {"id": 1, "username": "REHEARSAL"},
-            "Account::getSshKeys": lambda call: self._list(call, "sshKeys", list(self.keys.values())),
-            "Account::getVirtualGuests": lambda call: self._list(call, "virtualGuests", self._documents()),
-            "Account::getHourlyVirtualGuests": lambda call: self._list(
+            "Account::getSshKeys": lambda call: self._list_response(call, "sshKeys", list(self.keys.values())),
+            "Account::getVirtualGuests": lambda call: self._list_response(call, "virtualGuests", self._documents()),
+            "Account::getHourlyVirtualGuests": lambda call: self._list_response(
                 call, "virtualGuests", [g for g in self._documents() if g["hourlyBillingFlag"]]
             ),
-            "Account::getMonthlyVirtualGuests": lambda call: self._list(
+            "Account::getMonthlyVirtualGuests": lambda call: self._list_response(
                 call, "virtualGuests", [g for g in self._documents() if not g["hourlyBillingFlag"]]
             ),
-            "Account::getNetworkVlans": lambda call: self._list(call, "networkVlans", self._networks()),
+            "Account::getNetworkVlans": lambda call: self._list_response(call, "networkVlans", self._networks()),
             "Security_Ssh_Key::createObject": self._add_key,
-            "Security_Ssh_Key::getObject": lambda call: self._masked(call, self._key(call)),
-            "Security_Ssh_Key::deleteObject": lambda call: bool(self.keys.pop(int(self._key(call)["id"]))),
+            "Security_Ssh_Key::getObject": lambda call: self._masked(call, self._key_for(call)),
+            "Security_Ssh_Key::deleteObject": lambda call: bool(self.keys.pop(int(self._key_for(call)["id"]))),
             "Virtual_Guest::getCreateObjectOptions": lambda call: self.catalog.options(),
             "Virtual_Guest::generateOrderTemplate": lambda call: self._template(call.args[0]),
             "Virtual_Guest::createObject": lambda call: self._order([call.args[0]])[0].receipt(),
             "Virtual_Guest::createObjects": lambda call: [guest.receipt() for guest in self._order(call.args[0])],
-            "Virtual_Guest::getObject": lambda call: self._masked(call, self._document(self._guest(call))),
+            "Virtual_Guest::getObject": lambda call: self._masked(call, self._document(self._guest_for(call))),
             "Virtual_Guest::getBlockDevices": lambda call: self._masked(
-                call, self._document(self._guest(call))["blockDevices"]
+                call, self._document(self._guest_for(call))["blockDevices"]
             ),
             "Virtual_Guest::getBandwidthAllotmentDetail": lambda call: {},
             "Virtual_Guest::getBillingCycleBandwidthUsage": lambda call: [],
             "Virtual_Guest::getReverseDomainRecords": lambda call: [],
-            "Virtual_Guest::setTags": lambda call: self._tag(self._guest(call), str(call.args[0])),
+            "Virtual_Guest::setTags": lambda call: self._set_tags(self._guest_for(call), str(call.args[0])),
             "Virtual_Guest::powerOn": self._power_on,
             "Virtual_Guest::deleteObject": self._cancel,
-            "Tag::setTags": lambda call: self._tag(self._guest_by_id(int(call.args[2])), str(call.args[0])),
-            "Tag::getAttachedTagsForCurrentUser": lambda call: self._list(call, "", self._tags()),
-            "Tag::getUnattachedTagsForCurrentUser": lambda call: self._list(call, "", []),
-            "Tag::getReferences": self._references,
+            "Tag::setTags": lambda call: self._set_tags(self._guest_by_id(int(call.args[2])), str(call.args[0])),
+            "Tag::getAttachedTagsForCurrentUser": lambda call: self._list_response(call, "", self._tags()),
+            "Tag::getUnattachedTagsForCurrentUser": lambda call: self._list_response(call, "", []),
+            "Tag::getReferences": self._tag_references,
             "Product_Order::verifyOrder": lambda call: {**self._with_current_prices(call.args[0]), "orderId": None},
             "Product_Order::placeOrder": self._place_order,
-            "Product_Package::getAllObjects": lambda call: self._list(call, "", self.catalog.packages()),
-            "Product_Package::getItems": lambda call: self._list(
+            "Product_Package::getAllObjects": lambda call: self._list_response(call, "", self.catalog.packages()),
+            "Product_Package::getItems": lambda call: self._list_response(
                 call, "items", [item.document() for item in self.catalog.items]
             ),
             "Product_Package::getActivePresets": lambda call: [],
             "Product_Package::getAccountRestrictedActivePresets": lambda call: [],
             "Product_Package::getRegions": lambda call: self.catalog.regions(),
-            "Location::getDatacenters": lambda call: self._list(
+            "Location::getDatacenters": lambda call: self._list_response(
                 call, "", [self.catalog.datacenter(name) for name in self.catalog.datacenters]
             ),
-            "Network_Pod::getAllObjects": lambda call: self._list(call, "", []),
+            "Network_Pod::getAllObjects": lambda call: self._list_response(call, "", []),
         }
 
-    def call(self, call: Call) -> Answer:
+    def call(self, call: Call) -> CallResult:
         """Execute a call.
 
         Raises:
@@ -152,7 +149,7 @@ class Cloud:
         if fault is not None and fault.kind == "slow":
             self.pause(fault.seconds)
         elif fault is not None and fault.kind != "lost-answer":
-            raise refusal(fault)
+            raise error_for_fault(fault)
         handler = self._handlers.get(call.name)
         if handler is None:
             raise ServiceError("SoftLayer_Exception", f"REHEARSAL: {call.name} is not simulated.", 404)
@@ -160,7 +157,7 @@ class Cloud:
             value = handler(call)
         if fault is not None and fault.kind == "lost-answer":
             self.pause(fault.seconds)
-        return value if isinstance(value, Answer) else Answer(value)
+        return value if isinstance(value, CallResult) else CallResult(value)
 
     def _authenticate(self, call: Call) -> None:
         """Reject a call with wrong credentials, before it is recorded or consumes a fault."""
@@ -195,7 +192,7 @@ class Cloud:
 
     # -- responses ---------------------------------------------------------------------------------------------
 
-    def _list(self, call: Call, key: str, items: list[dict[str, Any]]) -> Answer:
+    def _list_response(self, call: Call, key: str, items: list[dict[str, Any]]) -> CallResult:
         """Return a list response after filtering, sorting, paginating and masking.
 
         ``key`` is the top-level property of an Account filter, such as ``sshKeys``.
@@ -203,7 +200,7 @@ class Cloud:
         criteria = call.filter.get(key, {}) if key else call.filter
         matching = select(items, criteria)
         page = matching[call.offset : call.offset + call.limit if call.limit else None]
-        return Answer([self._masked(call, item) for item in page], len(matching))
+        return CallResult([self._masked(call, item) for item in page], len(matching))
 
     @staticmethod
     def _masked(call: Call, value: Any) -> Any:
@@ -234,14 +231,14 @@ class Cloud:
         self.keys[id] = key
         return dict(key)
 
-    def _key(self, call: Call) -> dict[str, Any]:
+    def _key_for(self, call: Call) -> dict[str, Any]:
         if call.id not in self.keys:
             raise _not_found("SoftLayer_Security_Ssh_Key", call.id)
         return self.keys[call.id]
 
     # -- instances ---------------------------------------------------------------------------------------------
 
-    def _guest(self, call: Call) -> Guest:
+    def _guest_for(self, call: Call) -> Guest:
         return self._guest_by_id(call.id)
 
     def _guest_by_id(self, id: int | None) -> Guest:
@@ -272,7 +269,7 @@ class Cloud:
         """Create or remove the guest's machine, in case another process died before finishing that."""
         if guest.ending:
             if guest.id not in self._removed:
-                self.machines.end(guest.id)
+                self.machines.start_removing(guest.id)
                 self._removed.add(guest.id)
         elif guest.id not in self._created:
             disks = [
@@ -284,11 +281,10 @@ class Cloud:
                 self.keys[key["id"]]["key"] for key in guest.spec.get("sshKeys") or [] if key["id"] in self.keys
             )
             user_data = "".join(str(data["value"]) for data in guest.spec.get("userData") or [])
-            self.machines.begin(guest.id, guest.fqdn, keys, disks[0] if disks else 0, user_data)
+            self.machines.start_creating(guest.id, guest.fqdn, keys, disks[0] if disks else 0, user_data)
             self._created.add(guest.id)
 
     def _forget_removed(self) -> None:
-        """Drop cancelled instances whose machines have been removed."""
         for guest in list(self.guests.values()):
             if guest.ending and self._condition(guest).gone:
                 del self.guests[guest.id]
@@ -310,7 +306,7 @@ class Cloud:
 
     def _order(self, specs: Iterable[Mapping[str, Any]]) -> list[Guest]:
         """Order instances atomically: if one specification is invalid, none is ordered."""
-        checked = [(spec, self.catalog.priced(spec)) for spec in specs]
+        checked = [(spec, self.catalog.prices_for(spec)) for spec in specs]
         for spec, _ in checked:
             for key in spec.get("sshKeys") or []:
                 if key["id"] not in self.keys:
@@ -325,7 +321,7 @@ class Cloud:
             guests.append(guest)
         return guests
 
-    def _tag(self, guest: Guest, tags: str) -> bool:
+    def _set_tags(self, guest: Guest, tags: str) -> bool:
         guest.tags = [tag.strip() for tag in tags.split(",") if tag.strip()]
         return True
 
@@ -336,21 +332,21 @@ class Cloud:
             for index, name in enumerate(names, 1)
         ]
 
-    def _references(self, call: Call) -> Answer:
+    def _tag_references(self, call: Call) -> CallResult:
         name = next((tag["name"] for tag in self._tags() if tag["id"] == call.id), None)
         found = [
             {"id": g.id, "resourceTableId": g.id, "tagType": {"keyName": "GUEST"}}
             for g in self.guests.values()
             if name in g.tags
         ]
-        return self._list(call, "", found)
+        return self._list_response(call, "", found)
 
     def _power_on(self, call: Call) -> bool:
-        self.machines.power_on(self._guest(call).id)
+        self.machines.power_on(self._guest_for(call).id)
         return True
 
     def _cancel(self, call: Call) -> bool:
-        guest = self._guest(call)
+        guest = self._guest_for(call)
         guest.ending = True
         self._sync_machine(guest)
         return True
@@ -358,7 +354,7 @@ class Cloud:
     # -- orders by template, as slcli places them --------------------------------------------------------------
 
     def _template(self, spec: Mapping[str, Any]) -> dict[str, Any]:
-        prices = self.catalog.priced(spec)
+        prices = self.catalog.prices_for(spec)
         return {
             "complexType": "SoftLayer_Container_Product_Order_Virtual_Guest", "packageId": 46,
             "location": str(self.catalog.datacenter(spec["datacenter"]["name"])["id"]),
@@ -367,7 +363,10 @@ class Cloud:
         }  # fmt: skip
 
     def _with_current_prices(self, order: Mapping[str, Any]) -> dict[str, Any]:
-        return {**order, "prices": [price for spec in order["virtualGuests"] for price in self.catalog.priced(spec)]}
+        return {
+            **order,
+            "prices": [price for spec in order["virtualGuests"] for price in self.catalog.prices_for(spec)],
+        }
 
     def _place_order(self, call: Call) -> dict[str, Any]:
         order = self._with_current_prices(call.args[0])
@@ -376,8 +375,8 @@ class Cloud:
         return {"orderId": self._next_id(), "orderDate": _now(), "orderDetails": details}
 
     def _next_id(self) -> int:
-        self.account.last += 1
-        return self.account.last
+        self.account.last_id += 1
+        return self.account.last_id
 
 
 def _now() -> str:

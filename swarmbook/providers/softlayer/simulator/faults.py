@@ -81,7 +81,7 @@ class Fault:
 
 #: Error code, message and HTTP status for each fault kind. The rate limit error is the real one (softlayer-python issue
 #: 884), and the client matches on "Invalid API token.". The others are invented.
-_REFUSALS: dict[str, tuple[str, str, int]] = {
+_ERROR_RESPONSES: dict[str, tuple[str, str, int]] = {
     "rate-limit": (
         "SoftLayer_Exception_WebService_RateLimitExceeded",
         "Rate limit of 50 requests for every 1 second(s) exceeded.",
@@ -111,13 +111,13 @@ class FaultPlan:
         with self._lock:
             self._remaining.append((fault, left or fault.times or None))
 
-    def left(self) -> list[tuple[Fault, int | None]]:
+    def pending(self) -> list[tuple[Fault, int | None]]:
         """List the pending faults with their remaining occurrences. None means unlimited."""
         with self._lock:
             return list(self._remaining)
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, FaultPlan) and self.left() == other.left()
+        return isinstance(other, FaultPlan) and self.pending() == other.pending()
 
     __hash__ = None  # type: ignore[assignment]
 
@@ -146,9 +146,9 @@ class FaultPlan:
         return None
 
 
-def refusal(fault: Fault) -> Exception:
+def error_for_fault(fault: Fault) -> Exception:
     """Return the exception that a fault raises."""
     if fault.kind == "http-500":
         return HttpFailure(500)
-    code, message, status = _REFUSALS[fault.kind]
+    code, message, status = _ERROR_RESPONSES[fault.kind]
     return ServiceError(code, fault.text or message, status)

@@ -23,7 +23,7 @@ _DISK = "/dev/xvdc"
 #: The networks that SoftLayer instances reach through their private interface.
 _PRIVATE_ROUTES = ("10.0.0.0/8", "161.26.0.0/16")
 #: Seconds to cache the engine's machine list. Listing instances would otherwise query it once per instance.
-_FRESH_S = 0.3
+_CACHE_TTL_S = 0.3
 
 
 class LabInstances:
@@ -47,29 +47,31 @@ class LabInstances:
 
     # -- the Machines interface ------------------------------------------------------------------------------------------
 
-    def begin(self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str) -> None:
+    def start_creating(
+        self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str
+    ) -> None:
         self._run_in_background(id, lambda: self._create(id, fqdn, public_keys, second_disk_gb, user_data))
 
     def power_on(self, id: int) -> None:
         self._run_in_background(id, lambda: self._machines().power_on(str(id)))
 
-    def end(self, id: int) -> None:
+    def start_removing(self, id: int) -> None:
         self._cancelled.add(id)
         self._run_in_background(id, lambda: self._remove(id))
 
     def condition(self, id: int) -> Condition:
         with self._lock:
             working = id in self._workers and self._workers[id].is_alive()
-            failed = self._errors.get(id)
+            error = self._errors.get(id)
         machine = self._machines_by_name().get(str(id))
         if id in self._cancelled:
             if machine is not None and not working:  # the previous removal failed
                 self._run_in_background(id, lambda: self._remove(id))
             return Condition(
-                transaction=f"Reclaim ({failed})" if failed else "Reclaim", gone=machine is None and not working
+                transaction=f"Reclaim ({error})" if error else "Reclaim", gone=machine is None and not working
             )
-        if failed is not None:
-            raise failed
+        if error is not None:
+            raise error
         if machine is None:
             return Condition(transaction="Assign Host")
         # An instance that was created by release 0.2.0 has one address for both purposes.
@@ -108,7 +110,7 @@ class LabInstances:
 
     def _machines_by_name(self) -> dict[str, Machine]:
         """Return the machines by name (the instance ID). The result is empty if no engine is running."""
-        if time.monotonic() - self._cached_at > _FRESH_S:
+        if time.monotonic() - self._cached_at > _CACHE_TTL_S:
             engine = local_engine()
             self._cache = (
                 {machine.name: machine for machine in self._machines(engine).all()} if engine is not None else {}

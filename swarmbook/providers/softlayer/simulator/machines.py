@@ -16,8 +16,6 @@ class Condition:
     Args:
         running: Whether it has booted and accepts logins.
         transaction: Name of the operation in progress, or empty if there is none.
-        gone: Whether it has been removed.
-        halted: Whether it is powered off.
     """
 
     running: bool = False
@@ -34,7 +32,9 @@ class Machines(Protocol):
     Calls come from several threads and must not block. Machines start in the background.
     """
 
-    def begin(self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str) -> None:
+    def start_creating(
+        self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str
+    ) -> None:
         """Start creating a machine that accepts these keys for root. A ``second_disk_gb`` of 0 means no second disk.
 
         Does nothing if any process has already started creating the machine.
@@ -46,7 +46,7 @@ class Machines(Protocol):
     def power_on(self, id: int) -> None:
         """Start powering on the machine."""
 
-    def end(self, id: int) -> None:
+    def start_removing(self, id: int) -> None:
         """Start removing the machine."""
 
 
@@ -66,12 +66,14 @@ class MemoryMachines:
         self._created_at: dict[int, float] = {}
         self._cancelled_at: dict[int, float] = {}
         self._halted: set[int] = set()
-        self.made: dict[int, tuple[str, tuple[str, ...], int]] = {}
+        self.created: dict[int, tuple[str, tuple[str, ...], int]] = {}
 
-    def begin(self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str) -> None:
+    def start_creating(
+        self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str
+    ) -> None:
         with self._lock:
             self._created_at[id] = self._clock()
-            self.made[id] = (fqdn.partition(".")[0], public_keys, second_disk_gb)
+            self.created[id] = (fqdn.partition(".")[0], public_keys, second_disk_gb)
 
     def power_on(self, id: int) -> None:
         with self._lock:
@@ -82,7 +84,7 @@ class MemoryMachines:
         with self._lock:
             self._halted.add(id)
 
-    def end(self, id: int) -> None:
+    def start_removing(self, id: int) -> None:
         with self._lock:
             self._cancelled_at.setdefault(id, self._clock())
 

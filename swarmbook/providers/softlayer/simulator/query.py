@@ -22,7 +22,7 @@ def parse_mask(text: str) -> Mask:
     bare = re.sub(r"\s+", "", text)
     tokens = [token for token in _TOKEN.findall(bare) if not token.startswith("(")]
     if "".join(tokens) != re.sub(r"\([^)]*\)", "", bare):
-        raise _malformed(text)
+        raise _malformed_mask_error(text)
     if tokens[:1] == ["mask"]:
         tokens = tokens[1:]
         if tokens[:1] == ["."]:
@@ -31,7 +31,7 @@ def parse_mask(text: str) -> Mask:
         tokens = ["[", *tokens, "]"]
     mask, rest = _parse_properties(tokens[1:], text)
     if rest:
-        raise _malformed(text)
+        raise _malformed_mask_error(text)
     return mask
 
 
@@ -45,17 +45,17 @@ def _parse_properties(tokens: list[str], text: str) -> tuple[Mask, list[str]]:
         if name == ",":
             continue
         if name in "[.":
-            raise _malformed(text)
+            raise _malformed_mask_error(text)
         subtree = mask.setdefault(name, {})
         while tokens[:1] == ["."] and len(tokens) > 1:
             subtree, tokens = subtree.setdefault(tokens[1], {}), tokens[2:]
         if tokens[:1] == ["["]:
             inner, tokens = _parse_properties(tokens[1:], text)
             subtree.update(inner)
-    raise _malformed(text)
+    raise _malformed_mask_error(text)
 
 
-def _malformed(text: str) -> ServiceError:
+def _malformed_mask_error(text: str) -> ServiceError:
     return ServiceError("SoftLayer_Exception_Public", f"Object mask is malformed: {text[:200]}")
 
 
@@ -82,11 +82,10 @@ def apply_mask(value: Any, mask: Mask | None) -> Any:
 
 def select(items: Sequence[Mapping[str, Any]], criteria: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     """Return the objects that match a filter, in the order that it specifies."""
-    return ordered([item for item in items if _matches(item, criteria)], criteria)
+    return _apply_order_by([item for item in items if _matches(item, criteria)], criteria)
 
 
-def ordered(items: list[Mapping[str, Any]], criteria: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Sort objects by the filter's ``orderBy`` property."""
+def _apply_order_by(items: list[Mapping[str, Any]], criteria: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     for key, criterion in criteria.items():
         if isinstance(criterion, Mapping) and criterion.get("operation") == "orderBy":
             direction = str(_option(criterion, "sort")[0]).upper()

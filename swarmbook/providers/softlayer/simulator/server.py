@@ -14,7 +14,7 @@ from types import TracebackType
 from typing import Any
 from urllib.parse import parse_qs, unquote, urlsplit
 
-from swarmbook.providers.softlayer.simulator.cloud import Answer, Call, Cloud
+from swarmbook.providers.softlayer.simulator.cloud import Call, CallResult, Cloud
 from swarmbook.providers.softlayer.simulator.faults import HttpFailure, ServiceError
 
 _PREFIX = "SoftLayer_"
@@ -154,7 +154,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _handle_rest(self, path: str, body: bytes) -> None:
         try:
-            answer: Answer = self.server.cloud.call(
+            answer: CallResult = self.server.cloud.call(
                 _from_rest(path, urlsplit(self.path).query, body, self.headers.get("Authorization") or "")
             )
             payload = json.dumps(_without_none(answer.value))

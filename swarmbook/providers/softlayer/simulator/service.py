@@ -17,11 +17,11 @@ from swarmbook.providers.softlayer.simulator.auth import read_key
 from swarmbook.providers.softlayer.simulator.instances import LabInstances
 
 #: Default boot time of an instance, in seconds. It is long enough to show the progress output.
-UP_S = 20.0
+DEFAULT_BOOT_S = 20.0
 
 
-def _file(home: Path) -> AccountFile:
-    return AccountFile(home / "rehearsal" / "account.json", UP_S)
+def _account_file(home: Path) -> AccountFile:
+    return AccountFile(home / "rehearsal" / "account.json", DEFAULT_BOOT_S)
 
 
 def lab_name(home: Path) -> str:
@@ -31,7 +31,7 @@ def lab_name(home: Path) -> str:
 
 def rehearse(home: Path, base_image: str, port: int = 0) -> Simulator:
     """Create the simulator, a context manager that listens on 127.0.0.1. Port 0 selects a free port."""
-    return Simulator(Cloud(LabInstances(lab_name(home), home, base_image), file=_file(home)), port)
+    return Simulator(Cloud(LabInstances(lab_name(home), home, base_image), file=_account_file(home)), port)
 
 
 def endpoint(setting: str, home: Path, base_image: str) -> tuple[str, str]:
@@ -59,13 +59,12 @@ def set_up(
 
     Args:
         up_s: Boot time of an instance, in seconds.
-        faults: Faults to add.
         behave: Whether to clear the existing faults first.
 
     Returns:
         The boot time, and a description of each pending fault.
     """
-    with _file(home).locked() as account:
+    with _account_file(home).locked() as account:
         if up_s is not None:
             account.up_s = up_s
         if behave:
@@ -74,6 +73,6 @@ def set_up(
             account.faults.add(fault)
         lines = [
             f"{fault.kind} on {fault.on}, {f'{left} more times' if left else 'always'}"
-            for fault, left in account.faults.left()
+            for fault, left in account.faults.pending()
         ]
         return account.up_s, lines

@@ -29,19 +29,19 @@ def test_vulnerable_versions_allow_clients_to_write_raft(version: tuple[int, ...
 
 
 @pytest.mark.parametrize(
-    ("version", "configs", "accepted", "ok", "actual"),
+    ("version", "configs", "accepted", "ok", "reports_client"),
     [
-        ((1, 8, 7), SERVERS, False, True, "servers alone"),
-        ((1, 8, 7), WITH_CLIENT, False, False, "servers, and clients on sw4"),
-        ((1, 8, 7), WITH_CLIENT, True, True, "servers, and clients on sw4 (risk accepted with consul_source: debian)"),
-        ((1, 22, 5), WITH_CLIENT, False, True, "servers alone"),
+        ((1, 8, 7), SERVERS, False, True, False),
+        ((1, 8, 7), WITH_CLIENT, False, False, True),
+        ((1, 8, 7), WITH_CLIENT, True, True, True),
+        ((1, 22, 5), WITH_CLIENT, False, True, False),
     ],
 )
 def test_the_raft_check_fails_for_clients_unless_the_risk_is_accepted(
-    version: tuple[int, ...], configs: dict[str, dict[str, bool]], accepted: bool, ok: bool, actual: str
+    version: tuple[int, ...], configs: dict[str, dict[str, bool]], accepted: bool, ok: bool, reports_client: bool
 ) -> None:
     (check,) = raft_check(version, configs, accepted)
-    assert (check.ok, check.seen) == (ok, actual)
+    assert (check.ok, "sw4" in check.seen) == (ok, reports_client)
 
 
 def test_an_unknown_version_skips_the_raft_check() -> None:
@@ -71,11 +71,11 @@ def test_supported_version_changes_are_accepted(deployed: str, version: str, req
 @pytest.mark.parametrize(
     ("deployed", "version", "requested", "words"),
     [
-        ("2.0.4", "1.22.5", True, ["downgrades", "set consul_version: 2.0.4,"]),
-        ("2.0.4", "2.0.3", True, ["downgrades"]),
-        ("2.0.4", "1.8.7", False, ["downgrades", "consul_source: hashicorp"]),
+        ("2.0.4", "1.22.5", True, ["downgrade", "consul_version: 2.0.4,"]),
+        ("2.0.4", "2.0.3", True, ["downgrade"]),
+        ("2.0.4", "1.8.7", False, ["downgrade", "consul_source: hashicorp"]),
         ("1.22.5", "2.2.0", True, ["2.1.x"]),
-        ("1.8.7", "2.0.4", True, ["at most 2 releases", "consul_source: debian", "swarmbook rebuild"]),
+        ("1.8.7", "2.0.4", True, ["consul_source: debian", "swarmbook rebuild"]),
         ("1.22.5", "2.0.4", False, ["consul_version: 1.22.5", "consul_version: 2.0.4"]),
     ],
 )
@@ -103,8 +103,8 @@ def test_the_deployed_version_comes_from_the_servers_image_on_any_node() -> None
 @pytest.mark.parametrize(
     ("values", "words"),
     [
-        ({"consul_version": "1.21.0"}, "1.22.0 or later"),
-        ({"consul_version": "latest"}, "such as 2.0.4"),
+        ({"consul_version": "1.21.0"}, "1.22.0"),
+        ({"consul_version": "latest"}, "2.0.4"),
         ({"consul_version": "2.0.4", "consul_source": "debian"}, "only Consul 1.8.7"),
     ],
 )

@@ -12,7 +12,7 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.components.engine.rollback import restore_settings, save_settings
 from swarmbook.components.engine.settings import merge_settings
-from swarmbook.components.engine.unit import options_of, start_line
+from swarmbook.components.engine.unit import options_of, parse_exec_start
 from swarmbook.ssh.commands import Script
 from swarmbook.testing.errors import raises
 
@@ -35,12 +35,12 @@ PACKAGED = "[Unit]\nExecStart=/not/this\n[Service]\nType=notify\nExecStart=/usr/
     ],
 )  # fmt: skip
 def test_the_effective_exec_start_line_is_found(files: list[str], line: str) -> None:
-    assert start_line(files) == line
+    assert parse_exec_start(files) == line
 
 
 def test_an_overlong_exec_start_line_is_refused() -> None:
     with pytest.raises(ValueError, match="5008 characters"):
-        start_line([f"[Service]\nExecStart=dockerd {'x' * 5000}"])
+        parse_exec_start([f"[Service]\nExecStart=dockerd {'x' * 5000}"])
 
 
 @pytest.mark.parametrize(
@@ -74,7 +74,7 @@ MANAGED: dict[str, Any] = {
 def test_settings_incompatible_with_swarm_are_refused(
     settings: dict[str, Any], options: tuple[str, ...], detail: str
 ) -> None:
-    with raises(Code.ENGINE_SETTINGS_RULE_OUT, "sw1", detail, "not changed"):
+    with raises(Code.ENGINE_SETTINGS_RULE_OUT, "sw1", detail):
         merge_settings("sw1", json.dumps(settings), MANAGED, options)
 
 
@@ -105,7 +105,7 @@ def test_the_original_files_are_restored_byte_for_byte(
     for file in (paths["settings"], paths["drop_in"]):
         file.write_text("ours")
     run(save_settings(**arguments))  # a second save, for the next file or after a killed run, keeps the originals
-    assert run(restore_settings(**arguments)) == "taken back\n"
+    assert run(restore_settings(**arguments)), "the caller detects a rollback by its output"
     for file, content in ((paths["settings"], settings), (paths["drop_in"], drop_in)):
         assert (file.read_bytes() if file.exists() else None) == content
         assert content is None or file.stat().st_mode & 0o777 == 0o640

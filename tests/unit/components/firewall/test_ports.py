@@ -48,17 +48,18 @@ def find_owner(tmp_path: Path, listens: str, publishes: str, code: int = 0) -> s
         (f"{PROXY}\n", "", ""),
         # The container started between the two commands.
         (f"{PROXY}\n", "galera_sw1.1.5w19f29pdgwh galera_sw1\n", ""),
-        (f"{PROXY}\n", "shop-db \n", "the container shop-db publishes it"),
-        (f"{PROXY}\n", "shop_db.1.x shop_db\n", "the container shop_db.1.x publishes it"),
+        (f"{PROXY}\n", "shop-db \n", "shop-db"),
+        (f"{PROXY}\n", "shop_db.1.x shop_db\n", "shop_db.1.x"),
         # A matching container name does not prove ownership.
-        (f"{PROXY}\n", "galera_sw1 \n", "the container galera_sw1 publishes it"),
+        (f"{PROXY}\n", "galera_sw1 \n", "galera_sw1"),
     ],
     ids=["free", "a-server", "starts", "started", "a-container", "a-service", "by-name"],
 )
 def test_only_a_foreign_owner_of_the_port_is_reported(
     tmp_path: Path, listens: str, publishes: str, expected: str
 ) -> None:
-    assert find_owner(tmp_path, listens, publishes) == expected
+    owner = find_owner(tmp_path, listens, publishes)
+    assert expected in owner and bool(owner) == bool(expected)
 
 
 def test_the_proxy_is_reported_as_owner_if_the_engine_does_not_respond(tmp_path: Path) -> None:

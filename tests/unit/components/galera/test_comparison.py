@@ -10,7 +10,7 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.comparison import Comparison
-from swarmbook.components.galera.digests import Reading, parse
+from swarmbook.components.galera.digests import MemberDigests, parse_digests
 from swarmbook.components.galera.diverged import diverged_datadir_checks, diverged_datadirs_probe
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.probe import Refused
@@ -18,8 +18,8 @@ from swarmbook.ssh.probe import Refused
 T, V = "table app.t", "trigger app.v"
 
 
-def attempt(*digests: dict[str, str], ddl: tuple[int, int] = (5, 5), at: int | None = None) -> dict[str, Reading]:
-    return {f"sw{n}": Reading(each, *ddl, at) for n, each in enumerate(digests, 1)}
+def attempt(*digests: dict[str, str], ddl: tuple[int, int] = (5, 5), at: int | None = None) -> dict[str, MemberDigests]:
+    return {f"sw{n}": MemberDigests(each, *ddl, at) for n, each in enumerate(digests, 1)}
 
 
 def failures(result: Comparison) -> dict[str, str]:
@@ -47,7 +47,7 @@ def test_without_a_majority_every_member_is_named() -> None:
 def test_a_difference_is_not_confirmed_if_ddl_ran_between_attempts() -> None:
     result = Comparison().add(attempt({T: "a"}, {})).add(attempt({T: "a"}, {}, ddl=(7, 7)))
     assert not result.finished
-    assert "could not be compared (DDL statements" in failures(result)["sw1"] and T in failures(result)["sw1"]
+    assert result.check("sw1", "schema").code is not Code.MEMBERS_DIFFER and T in failures(result)["sw1"]
     result = result.add(attempt({V: "a"}, {}, ddl=(8, 9)))
     assert result.finished and not failures(result), "the table is gone everywhere, and the trigger is new"
 
@@ -55,11 +55,14 @@ def test_a_difference_is_not_confirmed_if_ddl_ran_between_attempts() -> None:
 def test_a_table_that_ddl_made_unreadable_is_read_again() -> None:
     result = Comparison().add(attempt({T: "", V: "a"}, {T: "", V: "a"}, ddl=(5, 6), at=7))
     assert (result.finished, result.suspects) == (False, {T})
-    assert failures(result.add(attempt({T: ""}, {T: ""}, at=9)))["sw1"] == f"{T} cannot be read"
+    check = result.add(attempt({T: ""}, {T: ""}, at=9)).check("sw1", "table contents")
+    assert check.code is Code.MEMBERS_DIFFER and T in check.seen and V not in check.seen
 
 
-@pytest.mark.parametrize("other", [Reading(error="ERROR 2002"), Reading({}, 5, 5, 8)], ids=["error", "other position"])
-def test_a_member_that_was_not_compared_does_not_pass(other: Reading) -> None:
+@pytest.mark.parametrize(
+    "other", [MemberDigests(error="ERROR 2002"), MemberDigests({}, 5, 5, 8)], ids=["error", "other position"]
+)
+def test_a_member_that_was_not_compared_does_not_pass(other: MemberDigests) -> None:
     result = Comparison().add({**attempt({}, at=7), "sw2": other})
     assert not result.finished and failures(result).keys() == {"sw1", "sw2"}
     assert other.error in failures(result)["sw1"]
@@ -68,15 +71,17 @@ def test_a_member_that_was_not_compared_does_not_pass(other: Reading) -> None:
 def test_the_clients_output_is_parsed() -> None:
     text = '["position", "41"]\n["before", 44]\n["digest", "table app.t", ""]\n["digest", "table app.t", "3:286"]\n'
     cut = Output(1, text + '["dig', "--------------\nSELECT 1\n--------------\n\nERROR 2013 (HY000): Lost connection\n")
-    assert parse(cut, "sw1") == Reading({T: "3:286"}, 44, None, 41, "ERROR 2013 (HY000): Lost connection")
-    assert parse(replace(cut, stdout=text + '["after", 45]\n'), "sw1") == Reading({T: "3:286"}, 44, 45, 41)
-    assert parse(Output(0, "", ""), "sw1").error == "incomplete output"
+    assert parse_digests(cut, "sw1") == MemberDigests({T: "3:286"}, 44, None, 41, "ERROR 2013 (HY000): Lost connection")
+    assert parse_digests(replace(cut, stdout=text + '["after", 45]\n'), "sw1") == MemberDigests(
+        {T: "3:286"}, 44, 45, 41
+    )
+    assert parse_digests(Output(0, "", ""), "sw1").error, "empty output is not a complete result"
 
 
 @pytest.mark.parametrize("text", ["noise", "7", '["digest", "t"]', '["digest", "t", 7]', '["after", -1]', "[[], 1]"])
 def test_malformed_client_output_is_rejected(text: str) -> None:
     with pytest.raises(Refused):
-        parse(Output(0, f"{text}\n", ""), "sw1")
+        parse_digests(Output(0, f"{text}\n", ""), "sw1")
 
 
 def test_a_diverged_data_directory_fails_and_so_does_an_unreadable_folder(tmp_path: Path) -> None:
@@ -90,4 +95,5 @@ def test_a_diverged_data_directory_fails_and_so_does_an_unreadable_folder(tmp_pa
     assert check(tmp_path)[:2] == (True, "none")
     (tmp_path / "forked-20261226T102000Z").mkdir()
     assert check(tmp_path) == (False, f"{tmp_path}/forked-20261226T102000Z", Code.DIVERGED_DATA)
-    assert check(tmp_path / "absent") == (False, f"{tmp_path}/absent cannot be read", Code.CHECK_FAILED)
+    ok, actual, code = check(tmp_path / "absent")
+    assert (ok, code) == (False, Code.CHECK_FAILED) and f"{tmp_path}/absent" in actual

@@ -16,10 +16,10 @@ from swarmbook.book.forecast import PlannedBook, plan_step
 from swarmbook.components.galera.catalog import Account, Catalog, catalog_of
 from swarmbook.components.galera.declared import Declared, declared_by, declared_checks, plan_declared, sql_of
 from swarmbook.components.galera.users import ED25519, Login
+from swarmbook.model.change import Action
 from swarmbook.params import Params, load_params, mistakes_in
 from swarmbook.params.accounts import PRIVILEGES
 from swarmbook.phases.galera import accounts
-from swarmbook.render.changes import sentence
 from swarmbook.testing.errors import raises
 
 SELECT = frozenset({"SELECT"})
@@ -54,12 +54,12 @@ def listed(declared: Declared, catalog: Catalog) -> list[str]:
 
 
 def test_an_empty_server_gets_all_declared_databases_users_and_grants(declare: Declare) -> None:
-    assert [sentence(change) for change in plan_declared(declare(), Catalog(), {})] == [
-        "database app created",
-        "database my_shop created",
-        "ALL on app granted to app",
-        "account report marked as managed by swarmbook",
-        "SELECT on my_shop granted to report",
+    assert [(change.action, *change.things) for change in plan_declared(declare(), Catalog(), {})] == [
+        (Action.CREATE_DATABASE, "app"),
+        (Action.CREATE_DATABASE, "my_shop"),
+        (Action.GRANT, "app", "app", "ALL"),
+        (Action.MARK_LOGIN, "report"),
+        (Action.GRANT, "report", "my_shop", "SELECT"),
     ]
     assert failed(declare(), Catalog())["database my_shop"] == "missing"
 
@@ -203,21 +203,21 @@ def test_an_invalid_privilege_from_the_server_is_rejected() -> None:
 
 
 @pytest.mark.parametrize(
-    ("values", "message"),
+    ("values", "culprit"),
     [
-        ({"mariadb_databases": ["MySQL", "my_shop"]}, "reserves"),
-        ({"mariadb_users": ["report", "swarmbook_watch"]}, "reserves"),
-        ({"mariadb_users": ["report", "report=env:X"]}, "declared twice"),
-        ({"mariadb_users": ["report", "app"]}, "declared twice"),
-        ({"mariadb_grants": ["SUPER on app to app"]}, "not a privilege on a database"),
-        ({"mariadb_grants": ["SELECT on app to etl"]}, "the user etl is not declared"),
-        ({"mariadb_grants": ["SELECT on mysql to app"]}, "the database mysql is not declared"),
+        ({"mariadb_databases": ["MySQL", "my_shop"]}, "MySQL"),
+        ({"mariadb_users": ["report", "swarmbook_watch"]}, "swarmbook_watch"),
+        ({"mariadb_users": ["report", "report=env:X"]}, "report"),
+        ({"mariadb_users": ["report", "app"]}, "app"),
+        ({"mariadb_grants": ["SUPER on app to app"]}, "SUPER"),
+        ({"mariadb_grants": ["SELECT on app to etl"]}, "etl"),
+        ({"mariadb_grants": ["SELECT on mysql to app"]}, "mysql"),
         ({"mariadb_grants": ["SELECT", "INSERT on app to app"]}, "in quotes"),
     ],
 )
-def test_invalid_declarations_are_reported(values: dict[str, Any], message: str) -> None:
+def test_invalid_declarations_are_reported(values: dict[str, Any], culprit: str) -> None:
     (mistake,) = mistakes_in(PARAMS | values)
-    assert message in mistake.what
+    assert mistake.key in values and culprit in mistake.what
 
 
 def test_a_literal_password_is_refused_and_not_echoed(tmp_path: Path) -> None:

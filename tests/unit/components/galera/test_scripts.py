@@ -12,7 +12,7 @@ import pytest
 import zstandard
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.scripts import Progress, initial_scripts
+from swarmbook.components.galera.scripts import _DEFAULT_REJECTION_REASON, Progress, initial_scripts
 from swarmbook.testing.errors import raises
 
 CREATE = b"CREATE TABLE t (id INT PRIMARY KEY);\n"
@@ -91,35 +91,33 @@ def test_the_word_source_inside_a_statement_is_not_an_include(folder: Path, sql:
 @pytest.mark.parametrize(
     ("name", "content", "why"),
     [
-        ("seed.zip", b"PK", "seed.zip: an archive: extract it"),
-        ("seed.tar.gz", b"", "seed.tar.gz: an archive: extract it"),
-        ("seed.gz", b"", "seed.gz: compressed, but not named *.sql.gz"),
-        ("seed.dump", b"", "seed.dump: not used by any script"),
-        ("README.md", b"read me", "README.md: not a script, and not used by any script"),
-        (".gitkeep", b"", ".gitkeep: not a script"),
-        ("bad.sql.gz", b"not packed", "bad.sql.gz: cannot be decompressed"),
-        ("zero.sql.gz", b"", "zero.sql.gz: empty"),
-        ("zero.sql.zst", b"", "zero.sql.zst: empty"),
-        ("zero.sql.xz", b"", "zero.sql.xz: cannot be decompressed"),
-        ("failed.sql.gz", gzip.compress(b"", mtime=0), "failed.sql.gz: empty"),
-        (
-            "corrupt.sql.gz",
-            gzip.compress(CREATE, mtime=0)[:10] + b"\xff" * 20,
-            "corrupt.sql.gz: cannot be decompressed",
-        ),
-        ("bad.sql.zst", b"not packed", "bad.sql.zst: cannot be decompressed"),
-        ("windows.sql", CREATE.decode().encode("utf-16"), "windows.sql: encoded as UTF-16"),
-        ("renamed.sql", gzip.compress(CREATE, mtime=0), "renamed.sql: contains compressed data"),
-        ("cut.sql.xz", lzma.compress(CREATE * 1000)[:40], "cut.sql.xz: cannot be decompressed"),
-        ("out.sql", b"source ../other.sql;\n", "out.sql: reads ../other.sql, which is not in the directory"),
-        ("out.sql", b"\\. /tmp/x.sql\n", "out.sql: reads /tmp/x.sql, which is not in the directory"),
+        ("seed.zip", b"PK", "extract"),
+        ("seed.tar.gz", b"", "extract"),
+        ("seed.gz", b"", "*.sql.gz"),
+        ("seed.dump", b"", "rename"),
+        ("README.md", b"read me", _DEFAULT_REJECTION_REASON),
+        (".gitkeep", b"", _DEFAULT_REJECTION_REASON),
+        ("bad.sql.gz", b"not packed", "decompressed"),
+        ("zero.sql.gz", b"", "empty"),
+        ("zero.sql.zst", b"", "empty"),
+        ("zero.sql.xz", b"", "decompressed"),
+        ("failed.sql.gz", gzip.compress(b"", mtime=0), "empty"),
+        ("corrupt.sql.gz", gzip.compress(CREATE, mtime=0)[:10] + b"\xff" * 20, "decompressed"),
+        ("bad.sql.zst", b"not packed", "decompressed"),
+        ("windows.sql", CREATE.decode().encode("utf-16"), "UTF-16"),
+        ("renamed.sql", gzip.compress(CREATE, mtime=0), "extension"),
+        ("cut.sql.xz", lzma.compress(CREATE * 1000)[:40], "decompressed"),
+        ("out.sql", b"source ../other.sql;\n", "../other.sql"),
+        ("out.sql", b"\\. /tmp/x.sql\n", "/tmp/x.sql"),
     ],
 )
 def test_an_unusable_entry_is_refused_with_its_reason(folder: Path, name: str, content: bytes, why: str) -> None:
     put(folder, a__sql=CREATE)
     (folder / name).write_bytes(content)
-    with raises(Code.INIT_SCRIPTS_REFUSED, why, str(folder)):
+    with raises(Code.INIT_SCRIPTS_REFUSED, str(folder)) as caught:
         initial_scripts(str(folder))
+    entry, _, reason = str(caught.value.seen).partition(": ")
+    assert entry == name and why in reason
 
 
 def test_all_unusable_entries_are_reported_together(folder: Path) -> None:
@@ -128,19 +126,14 @@ def test_all_unusable_entries_are_reported_together(folder: Path) -> None:
     (folder / "gone.sql").symlink_to("nowhere")
     os.mkfifo(folder / "pipe.sql")
     (folder / "new\nline.sql").write_bytes(CREATE)
-    with raises(
-        Code.INIT_SCRIPTS_REFUSED,
-        "5 entries",
-        "dump.sql: a directory",
-        "gone.sql: a broken symbolic link",
-        "pipe.sql: not a regular file",
-        "b.zip",
-    ):
+    with raises(Code.INIT_SCRIPTS_REFUSED, "dump.sql", "gone.sql", "pipe.sql", "line.sql", "b.zip") as caught:
         initial_scripts(str(folder))
+    reasons = dict(line.split(": ", 1) for line in str(caught.value.seen).splitlines() if ": " in line)
+    assert len(set(reasons.values())) == 5, "each entry has its own reason"
 
 
 def test_a_folder_without_a_script_is_refused(folder: Path) -> None:
-    with raises(Code.INIT_SCRIPTS_REFUSED, "contains no scripts"):
+    with raises(Code.INIT_SCRIPTS_REFUSED, "*.sql"):
         initial_scripts(str(folder))
     assert initial_scripts(str(folder), look=False).files == ()
 

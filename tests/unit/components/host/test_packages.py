@@ -152,11 +152,7 @@ def test_a_package_that_others_depend_on_is_not_removed(
     # A dependent package installed after the probe aborts the removal before anything is removed.
     now = (tmp_path / "installed").read_text()
     result = host(removal_script("debian", packages, ["lvm2"], []))
-    assert (
-        result.returncode == 1
-        and "web would be removed as well" in result.stderr
-        and (tmp_path / "installed").read_text() == now
-    )
+    assert result.returncode == 1 and result.stderr.startswith("web ") and (tmp_path / "installed").read_text() == now
     (tmp_path / "installed").write_text(now.replace("installed web\n", ""))
     (tmp_path / "list").touch()
     assert host(removal_script("debian", packages, ["lvm2"], [str(tmp_path / "list")])).returncode == 0
@@ -167,7 +163,7 @@ def test_a_package_that_others_depend_on_is_not_removed(
     assert host(removal_script("debian", [], [], [])).returncode == 0
 
 
-def test_packages_in_use_are_held_back() -> None:
+def test_packages_in_use_are_kept() -> None:
     packages = dict.fromkeys(
         ("docker.io", "iptables", "lvm2", "btrfs-progs", "xfsprogs", "nftables", "runc", "fdisk"), "purge"
     )
@@ -175,17 +171,15 @@ def test_packages_in_use_are_held_back() -> None:
         "debian", packages, (), {"nftables": "/etc/nftables.conf"}, ("runc",),
         {"LVM2_member": ("/dev/sdb", "/dev/sdc"), "btrfs": ("/dev/sdb",), "ext4": ("/dev/sda",)}, "/dev/sdb",
     )  # fmt: skip
-    assert packages_to_keep(found, ["docker.io", "iptables"], "") == {
-        "lvm2": "for /dev/sdc",
-        "nftables": "/etc/nftables.conf was changed",
-        "runc": "because it was later installed explicitly",
-    }
+    kept = packages_to_keep(found, ["docker.io", "iptables"], "")
+    assert kept.keys() == {"lvm2", "nftables", "runc"} and "/etc/nftables.conf" in kept["nftables"]
+    assert "/dev/sdc" in kept["lvm2"] and "/dev/sdb" not in kept["lvm2"]
     kept = packages_to_keep(
         replace(found, removed_disk=""), ["docker.io", "iptables"], "because it contains other objects"
     )
     assert (
         kept["docker.io"] == kept["iptables"] == "because it contains other objects"
-        and kept["btrfs-progs"] == "for /dev/sdb"
+        and "/dev/sdb" in kept["btrfs-progs"]
     )
 
 

@@ -15,8 +15,8 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed
 from swarmbook.components.host import readiness
 from swarmbook.components.host.readiness import (
+    FIRST_BOOT_PROGRESS,
     PACKAGE_MANAGER_USERS,
-    STARTING,
     USERS_SCRIPT,
     run_package_command,
     wait_for_first_boot,
@@ -94,7 +94,7 @@ def test_other_failures_are_not_retried() -> None:
 
 def test_cloud_init_is_awaited_and_named_on_timeout() -> None:
     wait_for_first_boot(Host(["cloud-init is at work: a", "cloud-init is at work: b", ""]), 60)  # type: ignore[arg-type]
-    with raises(Code.STARTS_YET, "sw1", "cloud-init is at work: Unpacking", "wait_timeout"):
+    with raises(Code.STARTS_YET, "sw1", "cloud-init", "Unpacking", "wait_timeout"):
         wait_for_first_boot(Host(["cloud-init is at work: Unpacking"]), 0.01)  # type: ignore[arg-type]
 
 
@@ -102,8 +102,10 @@ def test_probe_output_is_parsed_and_validated() -> None:
     assert PACKAGE_MANAGER_USERS.answer("users\n 431 unattended-upgr\n 500 my dpkg\n", "sw1") == (
         "unattended-upgr (process 431), my dpkg (process 500)"
     )
-    assert PACKAGE_MANAGER_USERS.answer("users\n", "sw1") == STARTING.answer("starting\n", "sw1") == ""
-    assert STARTING.answer("starting\n cloud-init is at work:   50 %\n", "sw1") == "cloud-init is at work: 50 %"
+    assert PACKAGE_MANAGER_USERS.answer("users\n", "sw1") == FIRST_BOOT_PROGRESS.answer("starting\n", "sw1") == ""
+    assert (
+        FIRST_BOOT_PROGRESS.answer("starting\n cloud-init is at work:   50 %\n", "sw1") == "cloud-init is at work: 50 %"
+    )
     with pytest.raises(Refused):
         PACKAGE_MANAGER_USERS.answer("users\n $(reboot) dpkg\n", "sw1")
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.components.host.resolver import for_containers, nameservers
+from swarmbook.components.host.resolver import nameservers, reachable_from_containers
 
 
 def read(text: str, resolved: str = "") -> tuple[str, ...]:
@@ -59,10 +59,10 @@ def test_addresses_that_a_container_cannot_reach_are_dropped() -> None:
         "224.0.0.1",
         "255.255.255.255",
     )
-    assert for_containers([*unreachable, "10.9.8.7", "2001:db8::1"]) == ["10.9.8.7", "2001:db8::1"]
+    assert reachable_from_containers([*unreachable, "10.9.8.7", "2001:db8::1"]) == ["10.9.8.7", "2001:db8::1"]
 
 
 @given(st.text(max_size=80))
 def test_any_resolv_conf_parses_to_valid_addresses_or_none(text: str) -> None:
     for found in (read(text), read(f"nameserver {text}"), read(f"nameserver\t{text}")):
-        assert json.loads(json.dumps(for_containers(found))) == for_containers(found)
+        assert json.loads(json.dumps(reachable_from_containers(found))) == reachable_from_containers(found)

@@ -66,7 +66,7 @@ def test_toggling_autolock_changes_no_other_setting(book: Book, swarm: Swarm) ->
     assert not autolock.is_unlock_key_saved(book, "sw1")
     autolock.lock(book, "sw1", True)
     assert swarm.spec == {"Orchestration": before, "EncryptionConfig": {"AutoLockManagers": True}}
-    assert autolock.is_unlock_key_saved(book, "sw1") and book.cluster.secret(autolock.KEY).reveal() == OLD
+    assert autolock.is_unlock_key_saved(book, "sw1") and book.cluster.secret(autolock.UNLOCK_KEY_NAME).reveal() == OLD
     autolock.lock(book, "sw1", False)
     assert swarm.spec["EncryptionConfig"] == {"AutoLockManagers": False}
     assert list(book.cluster.secrets_folder.iterdir()) == []
@@ -84,7 +84,7 @@ def test_a_stale_key_is_detected_and_replaced(book: Book, swarm: Swarm) -> None:
 def test_a_manager_is_unlocked_by_the_current_or_previous_key(book: Book, swarm: Swarm) -> None:
     autolock.lock(book, "sw1", True)
     autolock.rotate_unlock_key(book, "sw1")
-    assert book.cluster.secret(autolock.KEY).reveal() == NEW
+    assert book.cluster.secret(autolock.UNLOCK_KEY_NAME).reveal() == NEW
     for key in (NEW, OLD):  # OLD: a manager that has not received the new key yet
         swarm.key, swarm.locked = key, True
         autolock.unlock_manager(book, "sw1")
@@ -94,9 +94,9 @@ def test_a_manager_is_unlocked_by_the_current_or_previous_key(book: Book, swarm:
 
 def test_a_missing_or_wrong_key_names_the_locked_manager(book: Book, swarm: Swarm) -> None:
     swarm.locked = True
-    with raises(Code.SWARM_LOCKED, "sw1", "docker swarm unlock-key", autolock.KEY):
+    with raises(Code.SWARM_LOCKED, "sw1", "docker swarm unlock-key", autolock.UNLOCK_KEY_NAME):
         autolock.unlock_manager(book, "sw1")
-    book.cluster.replace_secret(autolock.KEY, lambda: NEW)
+    book.cluster.replace_secret(autolock.UNLOCK_KEY_NAME, lambda: NEW)
     with raises(Code.SWARM_LOCKED, "sw1", "invalid key"):
         autolock.unlock_manager(book, "sw1")
 

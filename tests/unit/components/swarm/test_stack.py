@@ -184,7 +184,7 @@ def test_two_galera_clusters_share_nothing_but_the_network(open_book: Callable[.
     assert not hosts[0] & hosts[1]
 
 
-def test_the_stamp_depends_on_content_and_not_on_key_order() -> None:
+def test_the_spec_hash_depends_on_content_and_not_on_key_order() -> None:
     one = stack.with_spec_labels("lab", {"image": "a", "deploy": {"mode": "global", "replicas": 1}})
     same = stack.with_spec_labels("lab", {"deploy": {"replicas": 1, "mode": "global"}, "image": "a"})
     assert one["deploy"]["labels"] == same["deploy"]["labels"]

@@ -18,7 +18,7 @@ from swarmbook.model.change import Action, Change
 from swarmbook.params import Params
 from swarmbook.providers.lab import provider
 from swarmbook.providers.lab.machines import Machines
-from swarmbook.providers.lab.preload import with_images
+from swarmbook.providers.lab.preload import preloaded_machine_image
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
@@ -84,7 +84,7 @@ def machines(api: Api, folder: Path) -> Machines:
 
 def test_the_image_is_built_once_and_keeps_the_base_command(tmp_path: Path) -> None:
     api = Api()
-    image_tag = with_images(machines(api, tmp_path), "node", IMAGES)
+    image_tag = preloaded_machine_image(machines(api, tmp_path), "node", IMAGES)
     assert api.put == [b"/srv", b"one", b"two"] and api.specs[0]["command"] == ["lab-machine", "pack"]
     assert api.images[image_tag]["Config"]["Cmd"] == ["/sbin/init"]
     labels = api.images[image_tag]["Config"]["Labels"]
@@ -94,23 +94,23 @@ def test_the_image_is_built_once_and_keeps_the_base_command(tmp_path: Path) -> N
     )
     assert {"remove_container", "remove_volume"} <= {*api.calls}
     api.calls.clear()
-    assert with_images(machines(api, tmp_path), "node", IMAGES[::-1]) == image_tag and api.calls == []
-    assert with_images(machines(api, tmp_path), "node", IMAGES[:1]) != image_tag
+    assert preloaded_machine_image(machines(api, tmp_path), "node", IMAGES[::-1]) == image_tag and api.calls == []
+    assert preloaded_machine_image(machines(api, tmp_path), "node", IMAGES[:1]) != image_tag
 
 
 def test_leftovers_of_a_killed_run_are_removed(tmp_path: Path) -> None:
     api = Api()
-    image_tag = with_images(machines(api, tmp_path), "node", IMAGES)
+    image_tag = preloaded_machine_image(machines(api, tmp_path), "node", IMAGES)
     api.calls.clear()
     api.leftovers = ["helper", "swarmbook-lab-images"]
-    assert with_images(machines(api, tmp_path), "node", IMAGES) == image_tag
+    assert preloaded_machine_image(machines(api, tmp_path), "node", IMAGES) == image_tag
     assert api.calls == ["remove_container", "remove_volume"]
 
 
 def test_a_failed_preload_leaves_nothing_behind(tmp_path: Path) -> None:
     api = Api(exit=1)
     with raises(Code.UNEXPECTED) as caught:
-        with_images(machines(api, tmp_path), "node", IMAGES)
+        preloaded_machine_image(machines(api, tmp_path), "node", IMAGES)
     assert caught.value.seen == "overlay2: not supported" and [*api.images] == ["node"]
     assert {"remove_container", "remove_volume"} <= {*api.calls}
 
@@ -136,7 +136,7 @@ def test_the_lab_preloads_the_images_that_the_cluster_runs(
 
     monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: ("node" if recipe.name == "node" else f"{recipe.tag}-new", False))  # fmt: skip
     monkeypatch.setattr(provider, "has_verified_image", lambda _, tag: tag.endswith("-here"))
-    monkeypatch.setattr(provider, "with_images", packed)
+    monkeypatch.setattr(provider, "preloaded_machine_image", packed)
     monkeypatch.setattr(provider, "ensure_engine", lambda: SimpleNamespace(info=lambda: SimpleNamespace(id="x", labels=())))  # fmt: skip
     params, cluster = Params(), Cluster("lab", tmp_path)
     recipe = recipe_of(params, "galera")
@@ -156,6 +156,6 @@ def test_a_small_first_lab_skips_preloading(
     engine = SimpleNamespace(info=lambda: SimpleNamespace(id="x", labels=()))
     monkeypatch.setattr(provider, "ensure_engine", lambda: engine)
     monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: (recipe.name, built))
-    monkeypatch.setattr(provider, "with_images", lambda *_: "packed")
+    monkeypatch.setattr(provider, "preloaded_machine_image", lambda *_: "packed")
     with closing(Book("01", Params(), cluster=Cluster("lab", tmp_path))) as book:
         assert provider.LabProvider(book)._image([Change(f"sw{at}", Action.CREATE) for at in range(count)]) == image

@@ -106,7 +106,7 @@ def test_an_instance_is_created_provisioned_and_cancelled(client: Any, clock: Cl
     machines = SoftLayer.VSManager(client)
     key = SoftLayer.SshKeyManager(client).add_key(KEY, "mine")["id"]
     made = machines.create_instance(**SPEC, ssh_keys=[key], tags="one,two", userdata="mark")
-    assert cloud.machines.made[made["id"]] == ("sw1", (KEY,), 100)  # type: ignore[attr-defined]
+    assert cloud.machines.created[made["id"]] == ("sw1", (KEY,), 100)  # type: ignore[attr-defined]
     assert machines.wait_for_ready(made["id"], 0) is False
     early = machines.get_instance(made["id"])
     assert (

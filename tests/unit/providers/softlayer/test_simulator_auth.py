@@ -48,7 +48,7 @@ def test_wrong_credentials_and_the_former_fixed_key_are_rejected(rehearsal: Simu
         with pytest.raises(xmlrpc.client.Fault, match="Invalid API token"):
             register(rehearsal, username, key)
     assert not cloud.keys and not cloud.calls, "rejected calls are not recorded"
-    assert [left for _, left in cloud.faults.left()] == [1], "rejected calls do not consume faults"
+    assert [left for _, left in cloud.faults.pending()] == [1], "rejected calls do not consume faults"
 
 
 def test_every_simulator_generates_a_new_key() -> None:

@@ -64,7 +64,7 @@ def engine(monkeypatch: pytest.MonkeyPatch) -> Engine:
     monkeypatch.setattr(instances, "guest_image", lambda *_: "node")
     monkeypatch.setattr(instances, "require_lab_host", lambda _: None)
     monkeypatch.setattr(instances, "node_image", lambda _: None)
-    monkeypatch.setattr(instances, "_FRESH_S", 0.0)
+    monkeypatch.setattr(instances, "_CACHE_TTL_S", 0.0)
     return engine
 
 
@@ -81,10 +81,10 @@ def poll_until(lab: LabInstances, id: int, flag: str) -> list[Condition]:
 
 def test_a_failed_removal_is_reported_and_retried(engine: Engine, tmp_path: Path) -> None:
     lab = LabInstances("rehearsal", tmp_path, "debian")
-    lab.begin(1, "sw1", ("ssh-ed25519 A",), 10, "")
+    lab.start_creating(1, "sw1", ("ssh-ed25519 A",), 10, "")
     assert poll_until(lab, 1, "running")[-1].private_address == "10.64.0.10"
     engine.errors = [RuntimeError("the engine is busy")]
-    lab.end(1)
+    lab.start_removing(1)
     conditions = poll_until(lab, 1, "gone")
     assert any("the engine is busy" in condition.transaction for condition in conditions) and not engine.machines
 
@@ -92,24 +92,24 @@ def test_a_failed_removal_is_reported_and_retried(engine: Engine, tmp_path: Path
 def test_a_failed_creation_is_reported(engine: Engine, tmp_path: Path) -> None:
     engine.errors = [RuntimeError("no room")]
     lab = LabInstances("rehearsal", tmp_path, "debian")
-    lab.begin(1, "sw1", (), 10, "")
+    lab.start_creating(1, "sw1", (), 10, "")
     with pytest.raises(RuntimeError, match="no room"):
         poll_until(lab, 1, "running")
-    lab.end(1)
+    lab.start_removing(1)
     assert poll_until(lab, 1, "gone")
 
 
 def test_machines_created_concurrently_get_distinct_addresses(engine: Engine, tmp_path: Path) -> None:
     lab = LabInstances("rehearsal", tmp_path, "debian")
     for id in (1, 2, 3):
-        lab.begin(id, f"sw{id}", (), 10, "")
+        lab.start_creating(id, f"sw{id}", (), 10, "")
     addresses = {poll_until(lab, id, "running")[-1].private_address for id in (1, 2, 3)}
     assert len(addresses) == 3
 
 
 def test_a_machine_created_by_another_process_is_found(engine: Engine, tmp_path: Path) -> None:
-    LabInstances("rehearsal", tmp_path, "debian").begin(1, "sw1", (), 10, "")
+    LabInstances("rehearsal", tmp_path, "debian").start_creating(1, "sw1", (), 10, "")
     other = LabInstances("rehearsal", tmp_path, "debian")
     poll_until(other, 1, "running")
-    other.begin(1, "sw1", (), 10, "")
+    other.start_creating(1, "sw1", (), 10, "")
     assert poll_until(other, 1, "running") and len(engine.machines) == 1

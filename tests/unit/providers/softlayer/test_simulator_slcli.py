@@ -83,7 +83,7 @@ def test_the_walkthrough_commands_work(slcli: Callable[..., Any], cloud: Cloud) 
     guests, costs = slcli(*ORDER)
     assert guests[0]["FQDN"] == "sw1.example.com" and costs[-1]["Cost"] == "0.090"
     (guest,) = cloud.guests.values()
-    assert guest.tags == ["lab", "extra"] and cloud.machines.made[guest.id] == ("sw1", (KEY,), 100)  # type: ignore[attr-defined]
+    assert guest.tags == ["lab", "extra"] and cloud.machines.created[guest.id] == ("sw1", (KEY,), 100)  # type: ignore[attr-defined]
 
     (listed,) = slcli("vs", "list", "--tag", "lab", "--columns", "id,hostname,primary_ip,backend_ip,power_state,tags")
     assert (listed["hostname"], listed["primary_ip"], listed["backend_ip"], listed["power_state"]) == (
