@@ -75,7 +75,7 @@ class RenewCertificates(Step[Mapping[str, ExpiryDates], DesiredCertificates]):
 
     def want(self, book: Book, seen: Mapping[str, ExpiryDates]) -> DesiredCertificates:
         return DesiredCertificates({
-            host: {holder: files for holder in _expired_holders(expiries) if (files := _renewed_files(book, host, holder))}
+            host: {each: files for each in _expired_holders(expiries) if (files := _renewed_files(book, host, each))}
             for host, expiries in seen.items()
         })  # fmt: skip
 

@@ -142,7 +142,6 @@ def _selected_credentials(book: Book) -> Sequence[str]:
 
 
 def _reason_not_rotatable(book: Book, name: str) -> str:
-    """Return the reason why a credential cannot be rotated, or an empty string."""
     params = book.params
     if name == "password" and not params.mariadb_user:
         return "mariadb_user is not set"

@@ -56,7 +56,7 @@ class ConsulState:
         specs: The definition hash of each service in the stack.
         leader: The Raft leader; empty if there is none.
         token_accepted: Whether Consul accepts the management token. Assumed to be true while there is no leader.
-        gossip_key_fingerprints: The fingerprints of the gossip keys that the agents accept; empty if Consul does not report them.
+        gossip_key_fingerprints: The keys that the agents accept; empty if Consul does not report them.
         managers: The swarm managers, each of which runs a server.
         image_version: Empty if no node has the image.
         deployed_version: The version that the servers' service runs; empty if Consul is not deployed.

@@ -63,7 +63,7 @@ def _identify_backend(cursor: Any) -> _Backend:
 def _fresh_agent_statuses(book: Book) -> Mapping[str, AgentStatus]:
     """Query the agents, and retry while a Synced member is not reported as a reader.
 
-    An agent whose last check is over a second old does not report its member as a reader. This happens on busy machines.
+    On a busy machine, an agent's last check can be over a second old. It then does not report its member as a reader.
     """
     agents: dict[str, AgentStatus] = {}
 

@@ -205,7 +205,6 @@ def _require_nftables(host: str, firewall: FirewallState) -> None:
 
 
 def _describe_drift(rules: str, firewall: FirewallState) -> str:
-    """Describe how a firewall differs from the desired rules, or return an empty string."""
     if not firewall.loaded:
         return "not loaded"
     if firewall.rules != rules_hash(rules):

@@ -216,7 +216,6 @@ def _network_exists_probe(network: str) -> Probe[bool]:
 
 
 def _consul_token(book: Book) -> Token:
-    """Return the token with which members register in Consul."""
     cluster = book.params.mariadb_cluster_name
     names = [cluster, *(endpoint_name(book.params, role) for role in ROLES)]
     return Token.of(

@@ -34,7 +34,6 @@ class Target:
     Args:
         whole_disk: Whether the file system uses the whole disk, without a partition.
         layers: The missing layers, from the bottom up.
-        wipe: Whether the disk must be wiped first.
     """
 
     layout: Layout

@@ -91,8 +91,8 @@ class NodeFacts:
         forwarding_refused: Ports to which its SSH server refuses to forward, each with the reason.
         allowed_addresses: The node addresses that swarmbook's firewall admits; empty if the firewall is not installed.
         architecture: Its CPU architecture, by Docker's name.
-        engine_version: The version of its Docker Engine; empty if none is installed.
-        engine_package_version: The version of the system's Docker package in its package lists; empty if unknown or installed.
+        engine_version: Empty if no Docker Engine is installed.
+        engine_package_version: The Docker version in the system's package lists; empty if unknown or installed.
         owning_cluster: The cluster that it belongs to; empty if there is no record.
         host_firewall: The active firewall manager, ufw or firewalld; empty if there is none.
         networks: The networks that it uses, including its name servers.

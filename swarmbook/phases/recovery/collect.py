@@ -91,7 +91,6 @@ def collect_states(
 
 
 def _will_resume_unattended(members: Mapping[str, MemberState]) -> bool:
-    """Tell whether the members are going to form a primary component without help."""
     if any(each.supervised for each in members.values()):
         return bool(decide(members, {}).chosen) and not any(each.held for each in members.values())
     # Members of release 0.1.0 wait only for their last view. One that was receiving a state transfer counts, too.

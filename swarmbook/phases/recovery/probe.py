@@ -109,7 +109,6 @@ def parse_recovered_position(lines: Sequence[str], uuid: str) -> Position | None
 
 
 def _parse_gtid(lines: Sequence[str]) -> str:
-    """Return the GTID that follows a recovered position, or an empty string if there is none."""
     match = re.search(r",([0-9]{1,10}-[0-9]{1,10}-[0-9]{1,20})", " ".join(lines))
     return match[1] if match else ""
 

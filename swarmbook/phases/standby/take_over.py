@@ -160,7 +160,6 @@ take_over = TakeOver()
 
 
 def _is_fenced_for(upstream: ClusterState, owner: str) -> bool:
-    """Tell whether the source is already fenced for this standby."""
     row = upstream.row
     return row is not None and row.enabled and row.source == owner
 

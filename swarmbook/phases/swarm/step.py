@@ -100,7 +100,7 @@ class Form(Step[Swarm, Params]):
         # Swarm renews a certificate while at least a fifth of its validity remains. A node can therefore be switched
         # off for a fifth of the validity.
         has_default = any(each.certificate_days == _DEFAULT_CERTIFICATE_DAYS for each in seen.local.values())
-        if wanted.certificate_days > 365 and (has_default or not seen.id):
+        if wanted.certificate_days > 365 and (has_default or not seen.id) and not wanted.without:
             changes.append(Change("cluster", Action.SWARM_CERTIFICATE_DAYS, (str(wanted.certificate_days),)))
         # Keep autolock on if an operator enabled it manually and holds the key.
         if wanted.swarm_autolock and not (seen.autolock and seen.unlock_key_saved):
@@ -163,9 +163,9 @@ class Form(Step[Swarm, Params]):
                     sh("docker swarm update --dispatcher-heartbeat @{period}s >/dev/null", period=change.seconds)
                 )
             if todo.take(Action.SWARM_CERTIFICATE_DAYS):
-                script.append(
-                    sh("docker swarm update --cert-expiry @{hours}h >/dev/null", hours=24 * wanted.certificate_days)
-                )
+                # Only a rotation replaces the existing certificates, which last 90 days. It waits for every node.
+                rotate = "docker swarm ca --rotate --quiet --cert-expiry @{hours}h >/dev/null"
+                script.append(sh(rotate, hours=24 * wanted.certificate_days))
             if script[1:]:
                 book.fleet[leader].run(lines(*script))
             todo.take(Action.AWAIT_NODE)
@@ -249,7 +249,6 @@ def _init_script(address: str, pool: str) -> Script:
 
 
 def _ready_manager(params: Params, swarm: Swarm) -> str:
-    """Return a manager that is ready to take commands."""
     if not swarm.id:
         return params.managers()[0]
     ready = (
@@ -308,8 +307,6 @@ def _join(book: Book, name: str, address: str, remote: str, token: str) -> None:
 
 
 def _wait_until_ready(book: Book) -> Swarm:
-    """Wait until every node is ready, and return the swarm's state."""
-
     def all_ready() -> tuple[bool, Swarm | str]:
         swarm = observe(book, fresh=True)
         missing = [
