@@ -61,7 +61,7 @@ _extensions.register(
     phases="swarmbook.model.phases:PHASES",
     rotations="swarmbook.model.phases:ROTATIONS",
     services="swarmbook.components.services:ClusterServices",
-    adapt_examples="swarmbook.params.names:for_cluster",
+    adapt_examples="swarmbook.params.names:adapt_examples",
     check_parameters="swarmbook.params.checks:cross_checks",
     setting_entries="swarmbook.params.server_settings:as_entries",
     topology="swarmbook.components.topology:topology",

@@ -24,15 +24,15 @@ from swarmbook.base.secrets import register_references
 from swarmbook.base.translate import translate_errors
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
-from swarmbook.model.notebooks import INJECTED, OwnNotebook, reference
+from swarmbook.model.notebooks import RUN_VARIABLE, OwnNotebook, reference
 from swarmbook.model.phases import PHASES
 from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder, approvers_file, home
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
-from swarmbook.params.names import for_cluster
+from swarmbook.params.names import adapt_examples
 from swarmbook.params.own import notebook_values, own_notebook, stored_values
 from swarmbook.params.reading import runbook_params
-from swarmbook.params.standalone import is_standalone, record_name
+from swarmbook.params.standalone import is_standalone, runs_folder_name
 from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.state.active_params import active_params
 
@@ -44,7 +44,7 @@ __all__ = ["open_book", "warm"]
 #: A block of shell commands in a Markdown cell.
 _SHELL_BLOCK = re.compile(r"^```sh\n(.*?)^```", re.DOTALL | re.MULTILINE)
 #: The record of an interactive notebook. The list has at most one entry.
-_records: list[InteractiveRecord] = []
+_active_records: list[InteractiveRecord] = []
 
 
 def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[str, Any] | None = None) -> Book:
@@ -62,7 +62,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         namespace: In a notebook, ``globals()``.
 
     Raises:
-            ParameterError: The parameters are invalid. One message lists all mistakes.
+        ParameterError: The parameters are invalid. One message lists all mistakes.
         UsageError: The notebook was not found, or contains a mistake.
     """
     if namespace is None or isinstance(phase, Params):
@@ -74,7 +74,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         if params.hosts and is_standalone(params, ()):
             book.use_listed_hosts()
         return book
-    phase, injected = str(phase), namespace.get(INJECTED)
+    phase, injected = str(phase), namespace.get(RUN_VARIABLE)
     if isinstance(injected, Book):  # the notebook is being planned
         _add_import_path(injected.notebook)
         injected.turn_to(phase if phase in PHASES else injected.phase)
@@ -83,7 +83,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         if isinstance(earlier := namespace.get("book"), Book):  # the cell was run again, possibly with other parameters
             earlier.close()
         interactive, headless = _is_interactive(namespace), RunFolder.of_this_process() is not None
-        path = None if headless else _running_file(namespace)
+        path = None if headless else _running_notebook_path(namespace)
         own = _own_notebook(phase, path, injected if headless else None)
         file = _parameter_file(namespace) if interactive else None
         saved = load_params(file, notebook=own.path if own else None) if file else None
@@ -115,7 +115,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
     return book
 
 
-def _running_file(namespace: Mapping[str, Any]) -> Path | None:
+def _running_notebook_path(namespace: Mapping[str, Any]) -> Path | None:
     """Find the notebook file that this kernel executes, as named by Jupyter, an editor or papermill's arguments."""
     named = namespace.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME")
     names = [named, Path(named).name] if named else [namespace.get("PAPERMILL_INPUT_PATH")]
@@ -159,7 +159,7 @@ def _own_params(
     elif not interactive:  # papermill -f injects every value of the file
         stored = {name: namespace[name] for name in Params.model_fields if name in namespace and name not in values}
     if (stored | values).get("hosts"):  # listed hosts are not the nodes of the default cluster
-        stored.setdefault("cluster", record_name(own))
+        stored.setdefault("cluster", runs_folder_name(own))
     params = runbook_params(own, stored, values)
     namespace.update(values)
     register_references(stored | values, home())
@@ -209,14 +209,14 @@ def _show_parameters(notebook: Path, file: Path, params: Params, changed: Mappin
     if changed:
         line += f"; changed in this notebook: {', '.join(f'{name} = {value!r}' for name, value in changed.items())}"
     parts, plain = [tag("div", line)], [line]
-    if blocks := _commands(notebook, params, shown):
+    if blocks := _adapted_commands(notebook, params, shown):
         title = f"The commands on this page, for the cluster {params.cluster}"
         parts.append(tag("details", tag("summary", title), *(tag("pre", block) for block in blocks)))
         plain += [f"{title}:", *blocks]
     display({"text/html": tag("div", *parts, style="opacity: 0.75"), "text/plain": "\n".join(plain)}, raw=True)
 
 
-def _commands(notebook: Path, params: Params, file: str) -> list[str]:
+def _adapted_commands(notebook: Path, params: Params, file: str) -> list[str]:
     """Return the notebook's example commands, adapted to this cluster.
 
     Commands that need no change are omitted.
@@ -228,7 +228,9 @@ def _commands(notebook: Path, params: Params, file: str) -> list[str]:
     except (OSError, ValueError, LookupError):  # the commands are optional, so do not fail
         return []
     text = "\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")
-    originals, adapted = (_SHELL_BLOCK.findall(each) for each in (text, for_cluster(text, params.model_dump(), file)))
+    originals, adapted = (
+        _SHELL_BLOCK.findall(each) for each in (text, adapt_examples(text, params.model_dump(), file))
+    )
     return [new.rstrip() for old, new in zip(originals, adapted) if new != old]
 
 
@@ -239,8 +241,8 @@ def _start_record(path: Path, book: Book, params: Params, interactive: bool) -> 
     from swarmbook.model.results import Chapter
     from swarmbook.runner.interactive import InteractiveRecord
 
-    if _records:
-        _records.pop().close()
+    if _active_records:
+        _active_records.pop().close()
     if not path.is_file() or (shell := get_ipython()) is None:
         return
     if book.notebook:
@@ -248,8 +250,8 @@ def _start_record(path: Path, book: Book, params: Params, interactive: bool) -> 
     else:
         values = params.model_dump(exclude={"confirm"}, include=set(phase_params(book.phase)))
         chapter = Chapter(path, values, book.phase, PHASES[book.phase].name)
-    _records.append(InteractiveRecord(chapter, book.cluster, book.transcript, by_hand=interactive))
-    _records[-1].listen(shell)
+    _active_records.append(InteractiveRecord(chapter, book.cluster, book.transcript, interactive=interactive))
+    _active_records[-1].listen(shell)
 
 
 def warm(*numbers: str) -> None:

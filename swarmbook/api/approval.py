@@ -29,7 +29,6 @@ def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> 
     """List the changes in a plan that need approval, and ask for it.
 
     Args:
-        plan: The plan to approve.
         yes: Approve without a prompt.
         digest: The plan's digest, if the plan was approved beforehand.
         err: Print the list on standard error.

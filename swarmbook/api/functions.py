@@ -13,7 +13,7 @@ from swarmbook.api.results import PlanResult, Run
 from swarmbook.api.session import Session, planned, register_secrets
 from swarmbook.base.errors import UsageError
 from swarmbook.base.hints import use_file, use_provider
-from swarmbook.model.notebooks import Notebooks, references
+from swarmbook.model.notebooks import NotebookSelection, references
 from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import Plan
 from swarmbook.model.rundir import home
@@ -33,7 +33,9 @@ Parameters = Params | str | os.PathLike[str]
 Notebook = str | int | Path | None
 
 
-def load(params: Parameters | None, only: Notebooks = None, given: Sequence[str] = ()) -> tuple[Params, Notebooks]:
+def load_target(
+    params: Parameters | None, only: NotebookSelection = None, given: Sequence[str] = ()
+) -> tuple[Params, NotebookSelection]:
     """Return the parameters and the selected notebooks. ``given`` overrides the values in a file.
 
     Without a file, a runbook that declares its cluster uses ``params/CLUSTER.yaml`` if that exists, as in JupyterLab.
@@ -60,7 +62,12 @@ def load(params: Parameters | None, only: Notebooks = None, given: Sequence[str]
 
 
 def plan(
-    params: Parameters, *, only: Notebooks = None, first: Notebook = None, last: Notebook = None, command: str = "run"
+    params: Parameters,
+    *,
+    only: NotebookSelection = None,
+    first: Notebook = None,
+    last: Notebook = None,
+    command: str = "run",
 ) -> PlanResult:
     """Find out what a run would change, without changing anything.
 
@@ -74,9 +81,9 @@ def plan(
     Returns:
         The plan. ``frame`` lists its changes, ``digest`` identifies it, and ``save`` writes it to a file.
     """
-    params, only = load(params, only)
-    if command not in selection.COMMANDS:
-        raise UsageError(f"{command} cannot be planned", next=f"choose one of {', '.join(selection.COMMANDS)}")
+    params, only = load_target(params, only)
+    if command not in selection.COMMAND_NOTEBOOKS:
+        raise UsageError(f"{command} cannot be planned", next=f"choose one of {', '.join(selection.COMMAND_NOTEBOOKS)}")
     if command == "run" and any(option is not None for option in (first, last, only)):
         numbers = selection.selected(params, first, last, only)
     else:
@@ -87,7 +94,7 @@ def plan(
 def run(
     params: Parameters | None = None,
     *,
-    only: Notebooks = None,
+    only: NotebookSelection = None,
     first: Notebook = None,
     last: Notebook = None,
     without: Sequence[str] = (),
@@ -113,7 +120,7 @@ def run(
     Raises:
         SwarmbookError: The run could not start, for example because it was not approved.
     """
-    given, only = (None, only) if params is None and (plan or resume) else load(params, only)
+    given, only = (None, only) if params is None and (plan or resume) else load_target(params, only)
     has_selection = any(option is not None for option in (first, last, only))
     if (plan or resume) and (has_selection or without or (plan and resume)):
         raise UsageError(
@@ -139,7 +146,7 @@ def run(
     return Session(given, numbers, "run", **options).run()
 
 
-def verify(params: Parameters, *, only: Notebooks = None, deep: bool = False, **options: Any) -> Run:
+def verify(params: Parameters, *, only: NotebookSelection = None, deep: bool = False, **options: Any) -> Run:
     """Run the notebooks that check the cluster, and those in ``with_notebooks``. No step applies changes.
 
     Args:
@@ -148,7 +155,7 @@ def verify(params: Parameters, *, only: Notebooks = None, deep: bool = False, **
         deep: Also compare the contents of all tables between the members.
         options: As for :func:`run`.
     """
-    params, only = load(params, only)
+    params, only = load_target(params, only)
     params = params.model_copy(update={"verify_deep": True}) if deep else params
     return Session(params, selection.verification_notebooks(params, only), "verify", checks_only=True, **options).run()
 
@@ -158,7 +165,7 @@ def status(params: Parameters) -> pandas.DataFrame:
     from swarmbook.book.book import Book
     from swarmbook.diagnosis import status as diagnosis
 
-    params, _ = load(params)
+    params, _ = load_target(params)
     register_secrets(params)
     with Book("", params) as book:
         rows = diagnosis.status(book)
@@ -180,5 +187,5 @@ def history(
 
     from swarmbook.record.history import Entry, read_history
 
-    entries = read_history(home(), load(params)[0].cluster if params else "", since, until, allowed_signers)
+    entries = read_history(home(), load_target(params)[0].cluster if params else "", since, until, allowed_signers)
     return pandas.DataFrame(map(vars, entries), columns=[field.name for field in fields(Entry)])

@@ -10,13 +10,13 @@ from swarmbook import __version__
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import join_with_verb, shell_quoted
-from swarmbook.model.notebooks import Notebooks, reference, references
+from swarmbook.model.notebooks import NotebookSelection, reference, references
 from swarmbook.model.phases import PHASES, ROTATIONS, PhaseId, rotation_phases
 from swarmbook.model.plan import Plan, read_plan
 from swarmbook.model.registry import Kind, numbers_of
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, differing, params_from_record
-from swarmbook.params.overrides import OPTION
+from swarmbook.params.overrides import OVERRIDE_OPTION
 from swarmbook.params.own import own_notebook
 from swarmbook.params.standalone import describes_cluster
 from swarmbook.state.cluster import Cluster
@@ -27,9 +27,16 @@ if TYPE_CHECKING:
 
 BUILD = numbers_of(Kind.START, Kind.BUILD)  # 00 runs only when selected by number
 #: The built-in notebooks that can run alone. Each of the others has its own command.
-_STANDALONE = [*BUILD, PhaseId.WORKLOAD, PhaseId.SCHEDULED_BACKUPS, PhaseId.ENDPOINT, PhaseId.MONITORING, PhaseId.DRILL]
-#: The notebooks that each command runs. Those of `run` depend on its options.
-COMMANDS = {
+_RUNNABLE_ALONE = [
+    *BUILD,
+    PhaseId.WORKLOAD,
+    PhaseId.SCHEDULED_BACKUPS,
+    PhaseId.ENDPOINT,
+    PhaseId.MONITORING,
+    PhaseId.DRILL,
+]
+#: The notebooks that each command runs. For `run`, they depend on the options.
+COMMAND_NOTEBOOKS = {
     "run": [],
     "migrate": [PhaseId.MIGRATE],
     "alter": [PhaseId.ALTER],
@@ -47,24 +54,24 @@ COMMANDS = {
 
 
 def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
-    """Return the parameters and notebooks of one of :data:`COMMANDS`.
+    """Return the parameters and notebooks of one of :data:`COMMAND_NOTEBOOKS`.
 
     A command and its plan must both use this function. Otherwise their digests differ, and ``--approve`` fails.
     """
     if command == "run":
         return params, default_notebooks(params)
     if command in ("destroy", "cancel", "migrate", "alter"):
-        return params, COMMANDS[command]
+        return params, COMMAND_NOTEBOOKS[command]
     if command == "restore" and params.restore_only:
         return params, [PhaseId.RESTORE_COPY]
     if command == "rotate":
-        return _rotation(params)
+        return _for_rotation(params)
     if command == "rebuild":  # it continues from 03, so it keeps the packages that 02 installed
         params = params.model_copy(update={"undo_packages": "never"})
-    return params, with_services(COMMANDS[command], params)
+    return params, with_services(COMMAND_NOTEBOOKS[command], params)
 
 
-def _rotation(params: Params) -> tuple[Params, list[str]]:
+def _for_rotation(params: Params) -> tuple[Params, list[str]]:
     from swarmbook.components.galera.members import monitoring_stack
     from swarmbook.components.swarm.stack import saved_file
 
@@ -87,7 +94,7 @@ def adapt_to_skipped_nodes(numbers: list[str], params: Params) -> list[str]:
     if not params.without:
         return numbers
     rest = [number for number in numbers if number not in (PhaseId.PROVISION, PhaseId.SWARM)]
-    if all(number not in PHASES or PHASES[number].verifies for number in rest) and PhaseId.SWARM not in numbers:
+    if all(number not in PHASES or PHASES[number].only_verifies for number in rest) and PhaseId.SWARM not in numbers:
         return rest
     first = [number for number in rest if number in (PhaseId.POST_PROVISION, PhaseId.ROTATE)]
     return [*first, PhaseId.SWARM, *(number for number in rest if number not in first)]
@@ -117,7 +124,7 @@ def default_notebooks(params: Params) -> list[str]:
 
 
 def selected(
-    params: Params, first: str | int | Path | None, last: str | int | Path | None, only: Notebooks
+    params: Params, first: str | int | Path | None, last: str | int | Path | None, only: NotebookSelection
 ) -> list[str]:
     """List the notebooks that ``--from``, ``--to`` and ``--only`` select.
 
@@ -125,7 +132,7 @@ def selected(
         UsageError: They select none, or a notebook that has its own command.
     """
     if only is not None:
-        return _named_notebooks(only, _STANDALONE)
+        return _named_notebooks(only, _RUNNABLE_ALONE)
     start = reference(PhaseId.PROVISION if first is None else first)
     end = reference(PhaseId.VERIFY_GALERA if last is None else last)
     numbers = [number for number in BUILD if start <= number <= end]
@@ -136,9 +143,9 @@ def selected(
     return numbers if last is not None else [*with_services(numbers, params), *_user_notebooks(params)]
 
 
-def verification_notebooks(params: Params, only: Notebooks) -> list[str]:
+def verification_notebooks(params: Params, only: NotebookSelection) -> list[str]:
     """List the notebooks of a verification."""
-    numbers = [phase.number for phase in PHASES.values() if phase.verifies]
+    numbers = [phase.number for phase in PHASES.values() if phase.only_verifies]
     if only is not None:
         return _named_notebooks(only, numbers)
     own = _user_notebooks(params)
@@ -149,7 +156,7 @@ def _user_notebooks(params: Params) -> list[str]:
     return [str(number) for number in sorted(set(params.with_notebooks))]
 
 
-def _named_notebooks(notebooks: Notebooks, allowed: list[str]) -> list[str]:
+def _named_notebooks(notebooks: NotebookSelection, allowed: list[str]) -> list[str]:
     names = references(notebooks)
     if not names:
         raise UsageError("no notebook was given", next="give a notebook's number or path")
@@ -238,5 +245,5 @@ def _require_same_parameters(
             where=str(where),
             wanted="the same parameters",
             seen=differences,
-            next=f"pass the original values with {OPTION} NAME=VALUE, or start a new run: swarmbook run PARAMS",
+            next=f"pass the original values with {OVERRIDE_OPTION} NAME=VALUE, or start a new run: swarmbook run PARAMS",
         )

@@ -34,7 +34,7 @@ from swarmbook.model.registry import Kind, phase_of
 from swarmbook.model.rundir import RunFolder, approvers_file, home
 from swarmbook.params import Params
 from swarmbook.params.accounts import parse_user, password_name
-from swarmbook.params.own import notebook_values, own_notebook, reads, stored_values
+from swarmbook.params.own import notebook_values, own_notebook, stored_values, uses_parameter
 from swarmbook.params.standalone import host_names, is_standalone
 from swarmbook.render.changes import summary
 from swarmbook.state.billing import billing_notice, forget_orders
@@ -45,20 +45,19 @@ if TYPE_CHECKING:
     from swarmbook.record.resume import Parent
     from swarmbook.record.signing import Verdict
     from swarmbook.runner.console import Console
-    from swarmbook.runner.failure import OnFailure
+    from swarmbook.runner.failure import LogCollector
 
 
-#: Seconds between progress messages.
 _PROGRESS_INTERVAL_S = 15.0
 
-_REHEARSAL = "REHEARSAL: cloud machines are simulated on this computer; nothing is ordered or charged"
-#: Secrets that only one notebook reads. They are checked before the run, because that notebook comes last.
-_GIVEN_SECRETS = {
+_REHEARSAL_NOTE = "REHEARSAL: cloud machines are simulated on this computer; nothing is ordered or charged"
+#: These secrets are checked before the run, because the only notebook that reads them runs last.
+_SECRETS_CHECKED_EARLY = {
     PhaseId.SCHEDULED_BACKUPS: ("backup_node_login",),
     PhaseId.MONITORING: ("alert_smtp_password", "alert_webhook", "alert_heartbeat"),
 }
 #: Errors that the nodes' logs cannot explain further.
-_SELF_EXPLANATORY = (Code.LOCK_HELD, Code.PLAN_MISMATCH)
+_SELF_EXPLANATORY_CODES = (Code.LOCK_HELD, Code.PLAN_MISMATCH)
 
 
 @dataclass(frozen=True)
@@ -66,9 +65,8 @@ class Session:
     """The notebooks and options of one run.
 
     Args:
-        params: The parameters.
         numbers: The notebook numbers, in order.
-        what: The run's name, shown on the terminal and to anyone who finds the cluster locked.
+        command: The run's name, shown on the terminal and to anyone who finds the cluster locked.
         as_json: Print the result as JSON, and all other output on standard error.
         quiet: Print only one line, at the end.
         cell_timeout: The time limit for each cell, in seconds.
@@ -85,7 +83,7 @@ class Session:
 
     params: Params
     numbers: Sequence[str]
-    what: str
+    command: str
     as_json: bool = False
     quiet: bool = False
     cell_timeout: int | None = None
@@ -115,33 +113,33 @@ class Session:
 
     def run(self) -> Run:
         """Execute the notebooks, and show the result."""
-        from swarmbook.runner.hooks import call, hooks_of
+        from swarmbook.runner.hooks import call_hooks, hooks_of
 
         cluster = Cluster(self.params.cluster, home())
-        chapters = {number: self._chapter(number, cluster) for number in self.numbers}
+        chapters = {number: self._build_chapter(number, cluster) for number in self.numbers}
         if self._standalone:
             host_names(self.params)  # fails now if the list is ambiguous
         _preflight(self.params, cluster, list(self.numbers))
         self._require_second_approver(cluster)
         hooks = hooks_of(self.params, cluster.root)
-        signatures = self._signatures(cluster)
+        signatures = self._plan_signatures(cluster)
         plan, approvals = self.approved(cluster)
         changes = plan.changes if plan is not None else []
-        if plan is not None and not changes and all(phase_of(number).kind is Kind.TAKE_AWAY for number in self.numbers):
+        if plan is not None and not changes and all(phase_of(number).kind is Kind.TEARDOWN for number in self.numbers):
             say(f"Nothing to {'cancel' if '91' in self.numbers else 'destroy'}.")
             return Run(None)
         for step, change in changes:
             if change.word:
-                # A user's notebook that borrows a built-in phase's number is planned under that number.
+                # A user's notebook that passes a built-in phase's number to open_book is planned under that number.
                 number = step.phase if step.phase in chapters else self.numbers[-1]
                 parameters = {**chapters[number].parameters, "confirm": typed(change.word, [change])}
                 chapters[number] = replace(chapters[number], parameters=parameters)
         result = self._execute(cluster, list(chapters.values()), plan, approvals, signatures)
         if not self.on_change or _differs_from_last_run(result):
-            self._show(cluster, result)
+            self._show_result(cluster, result)
             if result.exit_code and not self._only_verifies and (cost := billing_notice(cluster)):
                 say(cost, err=True)
-            for line in call(hooks, result, self.params.cluster, self.what, self.params.wait_timeout):
+            for line in call_hooks(hooks, result, self.params.cluster, self.command, self.params.wait_timeout):
                 say(line, err=True)
         return Run(result.folder, result.exit_code)
 
@@ -184,14 +182,14 @@ class Session:
     def _describe_target(self) -> str:
         if not self._standalone:
             return f"cluster {self.params.cluster}, {many(len(self.params.nodes), 'node')}"
-        hosts = [] if all(each.plain for each in self._user_notebooks.values()) else host_names(self.params)
+        hosts = [] if all(each.is_plain for each in self._user_notebooks.values()) else host_names(self.params)
         return self.params.cluster + (f", {many(len(hosts), 'host')}" if hosts else "")
 
     @property
     def _only_verifies(self) -> bool:
-        return self.checks_only or all(phase_of(number).verifies for number in self.numbers)
+        return self.checks_only or all(phase_of(number).only_verifies for number in self.numbers)
 
-    def _chapter(self, number: str, cluster: Cluster) -> Chapter:
+    def _build_chapter(self, number: str, cluster: Cluster) -> Chapter:
         from swarmbook.model.results import Chapter
 
         own = list(self._user_notebooks.values())
@@ -205,7 +203,7 @@ class Session:
                 chapter = replace(chapter, number=f"{chapter.number}-{own.index(notebook) + 1}")
             given = notebook_values(notebook, values, cluster.name)
             register_references([each.default for each in notebook.parameters.values()], cluster.root)
-            for name in (name for name in given if not any(reads(each, name) for each in own)):
+            for name in (name for name in given if not any(uses_parameter(each, name) for each in own)):
                 say(f"warning: {notebook.path.name} does not use the parameter {name}", err=True)
             for name, declared in notebook.parameters.items():
                 if declared.secret and (reference := given.get(name, declared.default)) != "generate":
@@ -213,7 +211,7 @@ class Session:
         before = self.parent is not None and number in self.parent.completed
         return replace(chapter, before=before, file=current_file(), checks_only=self.checks_only)
 
-    def _signatures(self, cluster: Cluster) -> list[tuple[Path, Verdict]]:
+    def _plan_signatures(self, cluster: Cluster) -> list[tuple[Path, Verdict]]:
         from swarmbook.record.approvals import signatures_of
         from swarmbook.record.policy import signers_from_environment
         from swarmbook.record.signing import allowed_signers
@@ -224,7 +222,7 @@ class Session:
             self.plan_file, self.plan, allowed_signers(cluster.root, cluster.name, signers_from_environment())
         )
 
-    def _show(self, cluster: Cluster, result: RunResult) -> None:
+    def _show_result(self, cluster: Cluster, result: RunResult) -> None:
         if self.as_json:
             say(json.dumps(result.to_json(), indent=2))
         elif self.quiet:
@@ -260,9 +258,9 @@ class Session:
         like_papermill = (
             self._standalone
             and "cluster" not in self.params.model_fields_set
-            and all(n.plain for n in self._user_notebooks.values())
+            and all(n.is_plain for n in self._user_notebooks.values())
         )
-        with cluster.lock(self.what):
+        with cluster.lock(self.command):
             folder = new_folder(cluster.root / "runs" / self.params.cluster)
             env = {
                 **RunFolder(folder).environment(),
@@ -273,7 +271,7 @@ class Session:
             note = "" if self._standalone else _cluster_note(self.params)
             if note:
                 console.line(note)
-            console.line(f"{self.what}: {self._describe_target()}, run {os.path.relpath(folder)}{resumes}")
+            console.line(f"{self.command}: {self._describe_target()}, run {os.path.relpath(folder)}{resumes}")
             if plan is not None and not plan.partial:
                 console.line(f"applying the plan {plan.digest}: {summary(plan)}")
             result = run_notebooks(
@@ -288,7 +286,7 @@ class Session:
                 plan=plan,
                 approvals=approvals,
                 on_failure=None if self._standalone else _log_collector(self.params, folder, console),
-                go_on=self._only_verifies,
+                continue_on_failure=self._only_verifies,
             )
             if result.exit_code == 0:
                 cluster.record_generated()
@@ -333,22 +331,22 @@ def _differs_from_last_run(result: RunResult) -> bool:
 def _cluster_note(params: Params) -> str:
     from swarmbook.providers import uses_simulator
 
-    notes = [_REHEARSAL] if uses_simulator(params) else []
+    notes = [_REHEARSAL_NOTE] if uses_simulator(params) else []
     if excluded := ", ".join(params.without):
         notes.append(f"WITHOUT {excluded}: services, data and swarm membership there are left unchanged")
     return " ".join(notes)
 
 
-def _log_collector(params: Params, folder: Path, console: Console) -> OnFailure:
+def _log_collector(params: Params, folder: Path, console: Console) -> LogCollector:
     """Build the function that collects the nodes' logs into the run's folder after a notebook fails."""
     began = datetime.now(timezone.utc)
 
-    def ask(record: ChapterRecord, stopped: Callable[[], bool]) -> list[str]:
+    def collect_logs(record: ChapterRecord, stopped: Callable[[], bool]) -> list[str]:
         from swarmbook.book.book import Book
         from swarmbook.diagnosis.logs import collect
 
         book, code = Book("", params), (record.error or {}).get("code")
-        if not book.cluster.exists() or code in _SELF_EXPLANATORY or not phase_of(record.number).log_sources:
+        if not book.cluster.exists() or code in _SELF_EXPLANATORY_CODES or not phase_of(record.number).log_sources:
             return []
         console.note(f"collecting logs from {', '.join(book.params.nodes)} (at most 45 s)")
         found = collect(book, folder / "logs", phase=record.number, fresh=began, stopped=stopped)
@@ -356,7 +354,7 @@ def _log_collector(params: Params, folder: Path, console: Console) -> OnFailure:
         lines = [f"  {line}" for line in found.lines]
         return (["relevant log lines:", *lines] if lines else ["no relevant log lines were found"]) + [where]
 
-    return ask
+    return collect_logs
 
 
 def _files_using_secrets_of(cluster: Cluster) -> list[str]:
@@ -374,7 +372,7 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
         for user, reference in map(parse_user, params.mariadb_users):
             if reference != "generate":  # fails now if it is missing, and is masked from now on
                 cluster.secret(password_name(params, user), reference)
-    for number, names in _GIVEN_SECRETS.items():
+    for number, names in _SECRETS_CHECKED_EARLY.items():
         for name in names if number in numbers else ():
             if getattr(params, name).startswith(("env:", "file:")):
                 cluster.secret(name, getattr(params, name))
@@ -388,7 +386,7 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
 
         # The scripts are read only at bootstrap, so they need not exist afterwards.
         initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())
-    if phase_of(numbers[-1]).kind is not Kind.TAKE_AWAY:
+    if phase_of(numbers[-1]).kind is not Kind.TEARDOWN:
         cluster.refuse_missing_secrets()
     if PhaseId.CANCEL in numbers and (files := _files_using_secrets_of(cluster)):
         say(
@@ -396,8 +394,8 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
             "Copy them elsewhere and update those parameters first.",
             err=True,
         )
-    shrinks = any(phase_of(number).shrinks for number in numbers)
-    if cluster.exists() and phase_of(numbers[-1]).kind is not Kind.TAKE_AWAY and not shrinks:
+    shrinks = any(phase_of(number).removes_nodes for number in numbers)
+    if cluster.exists() and phase_of(numbers[-1]).kind is not Kind.TEARDOWN and not shrinks:
         cluster.refuse_removal([*params.nodes, *params.without])
 
 
@@ -432,7 +430,6 @@ def register_secrets(params: Params) -> None:
     """
     from swarmbook.base import secrets
     from swarmbook.model.names import exempt_names_from_masking
-    from swarmbook.state.cluster import Cluster
 
     generators = {
         "consul_gossip_key": secrets.gossip_key,

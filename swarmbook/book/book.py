@@ -54,7 +54,7 @@ class Book:
 
     def __init__(self, phase: str, params: Params, *, cluster: Cluster | None = None, file: Path | None = None) -> None:
         self.file = file
-        self._all = params
+        self._all_params = params
         self.turn_to(phase)
         self.cluster = cluster or Cluster(params.cluster)
         self.transcript = Transcript()
@@ -69,7 +69,7 @@ class Book:
         self.checks_only = False
         #: Whether a person is running the notebook, in JupyterLab or an editor.
         self.interactive = False
-        self._asking = self._looking = self._trusted = False
+        self._in_observe = self._in_look = self._command_trusted = False
         #: Whether the book works on the hosts in the parameters, and has no cluster.
         self.standalone = False
         self._opened_services: ClusterServices | None = None
@@ -84,17 +84,20 @@ class Book:
     def turn_to(self, phase: str) -> None:
         """Switch to another phase, keeping the connections open."""
         self.phase = phase
-        self.params: Params = self._all.view(phase)
+        self.params: Params = self._all_params.view(phase)
 
     def use_listed_hosts(self) -> None:
         """Work on the hosts in the parameter ``hosts``, which may be empty, instead of on a cluster's nodes."""
-        self.standalone, self._all = True, self._all.model_copy(update={"nodes": host_names(self._all)})
+        self.standalone, self._all_params = (
+            True,
+            self._all_params.model_copy(update={"nodes": host_names(self._all_params)}),
+        )
         self.turn_to(self.phase)
 
     @property
     def leaving(self) -> list[str]:
         """The inventory's nodes that the parameters no longer list. Nodes in ``without`` do not count."""
-        return self.cluster.leaving([*self._all.nodes, *self._all.without])
+        return self.cluster.leaving([*self._all_params.nodes, *self._all_params.without])
 
     def over(self, names: Iterable[str]) -> Book:
         """Return a book for the same cluster and phase on other nodes of the inventory.
@@ -102,20 +105,20 @@ class Book:
         The new book records to the same transcript.
 
         Args:
-                names: The nodes, managers first. All other nodes are excluded, and no worker is promoted to replace a
-                    manager.
+            names: The nodes, managers first. All other nodes are excluded, and no worker is promoted to replace a
+                manager.
         """
         nodes = list(names)
-        without = [*self._all.without, *self.cluster.leaving([*nodes, *self._all.without])]
-        managers = len(set(nodes) & set(self._all.managers()))
-        only = self._all.model_copy(update={"nodes": nodes, "without": without, "swarm_managers": managers})
+        without = [*self._all_params.without, *self.cluster.leaving([*nodes, *self._all_params.without])]
+        managers = len(set(nodes) & set(self._all_params.managers()))
+        only = self._all_params.model_copy(update={"nodes": nodes, "without": without, "swarm_managers": managers})
         other = Book(self.phase, only, cluster=self.cluster)
         other.transcript = self.transcript
         return other
 
     @property
-    def _shrinks(self) -> bool:
-        return phase_of(self.phase).shrinks
+    def _removes_nodes(self) -> bool:
+        return phase_of(self.phase).removes_nodes
 
     @property
     def nodes(self) -> list[Node]:
@@ -125,9 +128,9 @@ class Book:
         """
         if self.standalone:
             return [host.node for host in self.fleet]
-        if self._shrinks:
-            return [node for node in self.cluster.nodes if node.name in self._all.nodes]
-        return self.cluster.require_nodes(self._all.nodes, self.phase, self._all.without)
+        if self._removes_nodes:
+            return [node for node in self.cluster.nodes if node.name in self._all_params.nodes]
+        return self.cluster.require_nodes(self._all_params.nodes, self.phase, self._all_params.without)
 
     def ready(self, names: Iterable[str] | None = None) -> list[str]:
         """Return the given nodes, or all nodes by default. During planning, nodes that are not ready are omitted."""
@@ -142,8 +145,8 @@ class Book:
         """The SSH connections to all ready nodes."""
         if self._fleet is None:
             options: dict[str, Any] = {
-                "read_only": lambda: self._read_only and not self._trusted,
-                "timeout_s": max(DEFAULT_TIMEOUT_S, self._all.wait_timeout),
+                "read_only": lambda: self._read_only and not self._command_trusted,
+                "timeout_s": max(DEFAULT_TIMEOUT_S, self._all_params.wait_timeout),
             }
             fleet = Fleet(self.cluster, [] if self.standalone else self.nodes, self.transcript, **options)
             if self.standalone:
@@ -152,7 +155,7 @@ class Book:
         return self._fleet
 
     def _listed_hosts(self, options: Mapping[str, Any]) -> dict[str, Host]:
-        p = self._all
+        p = self._all_params
         if not p.nodes:
             raise OutOfOrder(
                 "there are no hosts to run commands on",
@@ -174,7 +177,7 @@ class Book:
     def _services(self) -> ClusterServices:
         with self._services_lock:  # steps use one thread per node
             if self._opened_services is None:
-                self._opened_services = extension("services")(self, self._all.wait_timeout)
+                self._opened_services = extension("services")(self, self._all_params.wait_timeout)
             return self._opened_services
 
     def authority(self, purpose: Purpose) -> CertificateAuthority:
@@ -213,7 +216,7 @@ class Book:
     def grants(self, word: str, things: list[str]) -> bool:
         """Tell whether the user has typed the confirmation word for exactly these items.
 
-        If it was not, show the prompt in an interactive notebook. Each confirmation can be used once.
+        If not, show the prompt in an interactive notebook. Each confirmation can be used once.
 
         Args:
             word: The confirmation, such as ORDER, DESTROY or CANCEL.
@@ -239,7 +242,7 @@ class Book:
 
     @property
     def _read_only(self) -> bool:
-        return self._asking or (self.checks_only and not self._looking)
+        return self._in_observe or (self.checks_only and not self._in_look)
 
     @contextlib.contextmanager
     def _with_flag(self, flag: str) -> Iterator[None]:
@@ -252,11 +255,11 @@ class Book:
 
     def asking(self) -> contextlib.AbstractContextManager[None]:
         """Allow only probes on the hosts while a step observes."""
-        return self._with_flag("_asking")
+        return self._with_flag("_in_observe")
 
     def looking(self) -> contextlib.AbstractContextManager[None]:
         """Allow commands while a step that only checks is running."""
-        return self._with_flag("_looking")
+        return self._with_flag("_in_look")
 
     def run(
         self,
@@ -282,7 +285,7 @@ class Book:
         """
         import pandas
 
-        if self._read_only and not self._asking:
+        if self._read_only and not self._in_observe:
             raise ChangeRefused("a plan or a verification runs commands only in a step; move this call into a step")
         names = self.ready([hosts] if isinstance(hosts, str) else hosts)
         if unknown := [name for name in names if name not in self.params.nodes]:
@@ -294,7 +297,7 @@ class Book:
             )
         data = input.reveal() if isinstance(input, Secret) else input
         flow = Flow(sent=None if data is None else [data.encode() if isinstance(data, str) else data])
-        with self._with_flag("_trusted"):  # like a probe, a command in observe is trusted to be read-only
+        with self._with_flag("_command_trusted"):  # like a probe, a command in observe is trusted to be read-only
             outputs = self.fleet.each(
                 lambda host: host.run(cast("Script", command), check=check, flow=flow, root=root), names
             )

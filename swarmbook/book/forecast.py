@@ -32,7 +32,6 @@ class Forecast:
         unknown: The reason why later steps cannot be planned; empty if they can.
         managers: Nodes that will be swarm managers.
         restored: The node to which a snapshot will be restored, and that snapshot; None if there is no restore.
-        steps: The steps planned so far.
     """
 
     absent: set[str] = field(default_factory=set)
@@ -66,12 +65,12 @@ class PlannedBook(Book):
     @property
     def nodes(self) -> list[Node]:
         """The nodes in the parameters: inventory entries, and placeholders for nodes that do not exist yet."""
-        if self._shrinks or self.standalone:
+        if self._removes_nodes or self.standalone:
             return super().nodes
         existing = {node.name: node for node in self.cluster.nodes}
-        self.cluster.refuse_removal([*self._all.nodes, *self._all.without])
+        self.cluster.refuse_removal([*self._all_params.nodes, *self._all_params.without])
         if any(name not in existing for name in self.ready()):
-            self.cluster.require_nodes(self._all.nodes, self.phase, self._all.without)
+            self.cluster.require_nodes(self._all_params.nodes, self.phase, self._all_params.without)
         return [
             existing.get(name) or _placeholder_node(name, position)
             for position, name in enumerate(self.params.nodes, 1)

@@ -25,9 +25,8 @@ _MARGIN_S = 30
 def _folder_id(cluster: Cluster) -> str:
     """Return an ID that distinguishes the cluster's folder from any copy of it, on any computer."""
     stat = cluster.folder.stat()
-    return hashlib.sha256(f"{uuid.getnode()} {socket.gethostname()} {stat.st_dev}:{stat.st_ino}".encode()).hexdigest()[
-        :16
-    ]
+    identity = f"{uuid.getnode()} {socket.gethostname()} {stat.st_dev}:{stat.st_ino}"
+    return hashlib.sha256(identity.encode()).hexdigest()[:16]
 
 
 @contextlib.contextmanager

@@ -14,7 +14,7 @@ from typing import Any
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.secrets import mask, register_references
 from swarmbook.book.forecast import PlannedBook
-from swarmbook.model.notebooks import INJECTED, Cell, OwnNotebook
+from swarmbook.model.notebooks import RUN_VARIABLE, Cell, OwnNotebook
 from swarmbook.model.plan import PlannedStep, Review
 from swarmbook.params import Params
 from swarmbook.params.own import notebook_values, stored_values
@@ -28,11 +28,10 @@ def review_of(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: Cluster
     """Collect a notebook's code and the values that it will receive. Secrets are masked."""
     cluster.register_secrets()
     register_references([stored, [each.default for each in notebook.parameters.values()]], cluster.root)
-    values = {name: declared.written for name, declared in notebook.parameters.items()}
+    values = {name: declared.default_source for name, declared in notebook.parameters.items()}
     given = notebook_values(notebook, stored, cluster.name)
-    values |= {
-        name: pprint.pformat(value, width=sys.maxsize) for name, value in given.items()
-    }  # sorts keys, as a plan does
+    # pformat sorts keys, as a plan does.
+    values |= {name: pprint.pformat(value, width=sys.maxsize) for name, value in given.items()}
     parts = [(f"cell {c.number}{''.join(f' [{tag}]' for tag in c.tags)}", c.source) for c in notebook.cells]
     parts += [(str(m.relative_to(notebook.path.parent)), m.read_text("utf-8", "replace")) for m in notebook.modules]
     # Code is indented, so that it cannot imitate a heading.
@@ -50,8 +49,8 @@ def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -
         SwarmbookError: The run would stop at this error.
     """
     name, steps = notebook.reference, earlier.ahead.steps
-    if earlier.ahead.unknown or earlier.ahead.absent or notebook.plain:
-        reason = "the whole notebook will run" if notebook.plain else "the cluster is not ready"
+    if earlier.ahead.unknown or earlier.ahead.absent or notebook.is_plain:
+        reason = "the whole notebook will run" if notebook.is_plain else "the cluster is not ready"
         steps.append(PlannedStep(name, notebook.path.name, unknown=reason))
         return
     stored = stored_values(params, [notebook])
@@ -62,14 +61,14 @@ def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -
     if is_standalone(params, [name]):
         book.use_listed_hosts()
     book.notebook, book.checks_only, book.ahead = notebook, True, earlier.ahead
-    namespace: dict[str, Any] = {"__name__": "__main__", "display": lambda *_, **__: None, INJECTED: book}
+    namespace: dict[str, Any] = {"__name__": "__main__", "display": lambda *_, **__: None, RUN_VARIABLE: book}
     pending = any(step.changes for step in steps)
     path, modules = list(sys.path), set(sys.modules)
     os.environ.setdefault("MPLBACKEND", "Agg")
     try:
         with contextlib.redirect_stdout(io.StringIO()):
             for cell in notebook.cells:
-                if reason := _execute(notebook, cell, namespace, book, pending):
+                if reason := _plan_cell(notebook, cell, namespace, book, pending):
                     book.incomplete = True
                     steps.append(PlannedStep(name, f"cell {cell.number}", unknown=reason))
                 if "parameters" in cell.tags:
@@ -82,8 +81,8 @@ def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -
                 del sys.modules[module]
 
 
-def _execute(notebook: OwnNotebook, cell: Cell, namespace: dict[str, Any], book: PlannedBook, pending: bool) -> str:
-    """Execute a cell, and return why it cannot be planned, if it cannot."""
+def _plan_cell(notebook: OwnNotebook, cell: Cell, namespace: dict[str, Any], book: PlannedBook, pending: bool) -> str:
+    """Execute a cell. Return the reason why it cannot be planned, or an empty string."""
     if "skip-execution" in cell.tags:
         return ""
     if "no-plan" in cell.tags or cell.tree is None:

@@ -76,7 +76,7 @@ class StepResult:
         return StepOutput(
             self.summary(),
             Counts(self.hosts, len(self.changes), len(checks), len(self.failed)),
-            tuple(_recorded(change) for change in self.changes),
+            tuple(_to_recorded_change(change) for change in self.changes),
             tuple(checks),
             tuple(plain.columns) if plain is not None else (),
             tuple(tuple(row) for row in plain.rows) if plain is not None else (),
@@ -106,5 +106,5 @@ class Displayed(StepResult):
         pass
 
 
-def _recorded(change: Change) -> RecordedChange:
+def _to_recorded_change(change: Change) -> RecordedChange:
     return RecordedChange(change.host, change.action.value, sentence(change), change.word.value if change.word else "")

@@ -58,7 +58,7 @@ class Step(ABC, Generic[Seen, Wanted]):
             name = "overlay network"
             ...
 
-            create = Create()      # in the cell: overlay.create(book)
+        create = Create()  # in the cell: overlay.create(book)
     """
 
     #: The step's name within its phase. It identifies the step in plans, records and messages.
@@ -175,13 +175,13 @@ class Step(ABC, Generic[Seen, Wanted]):
                 done += changes
                 checks = _checks_of(self, wanted, seen)
             book.keep_files(self.files(book, wanted))
-            if book.transcript.recorded and all(check.ok for check in checks):
+            if book.transcript.has_ledger and all(check.ok for check in checks):
                 with book.asking():
                     book.transcript.deployed(self.materials(book, wanted, seen))
         return execution.result(done, CheckTable(checks), self.hosts(book))
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
-        return _uncalled(self.name)
+        return _uncalled_step_output(self.name)
 
     def _lock_nodes(self, book: Book, what: str) -> contextlib.AbstractContextManager[None]:
         """Lock the nodes, unless this phase creates or removes the machines that would hold the locks."""
@@ -199,7 +199,7 @@ class Step(ABC, Generic[Seen, Wanted]):
                 refuse(held, book.phase, self.name, held.mismatch(book.phase, self.name, changes))
             if changes:
                 confirm(book, changes)
-                book.transcript.planned(self.name, [(change, sentence(change)) for change in changes])
+                book.transcript.record_plan(self.name, [(change, sentence(change)) for change in changes])
                 with (
                     book.cluster.lock(what := f"{book.phase}: {plan_title(self.name)}"),
                     self._lock_nodes(book, what),
@@ -247,14 +247,14 @@ class Look:
             found: Any = self.work(book)
         if hasattr(found, "itertuples"):  # a DataFrame
             found = Table([str(column) for column in found.columns], found.itertuples(index=False))
-        table = found if isinstance(found, Table) else CheckTable(_list_of(Check, found, self.work.__name__))
+        table = found if isinstance(found, Table) else CheckTable(_require_list_of(Check, found, self.work.__name__))
         return execution.result((), table, self.hosts(book), looked=True, traces=self.traces, said=self.sentence)
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
-        return _uncalled(self.work.__name__)
+        return _uncalled_step_output(self.work.__name__)
 
 
-def _uncalled(name: str) -> dict[str, Any]:
+def _uncalled_step_output(name: str) -> dict[str, Any]:
     return {"text/plain": f"warning: {uncalled_warning(name)}", UNCALLED_MIME: {"name": name}}
 
 
@@ -282,15 +282,14 @@ def look(
 
 def changes_of(step: Step[Seen, Wanted], wanted: Wanted, seen: Seen) -> list[Change]:
     """Plan a step, and check the type of the result."""
-    return _list_of(Change, step.plan(wanted, seen), f"plan of the step {step.name}")
+    return _require_list_of(Change, step.plan(wanted, seen), f"plan of the step {step.name}")
 
 
 def _checks_of(step: Step[Seen, Wanted], wanted: Wanted, seen: Seen) -> list[Check]:
-    return _list_of(Check, step.verify(wanted, seen), f"verify of the step {step.name}")
+    return _require_list_of(Check, step.verify(wanted, seen), f"verify of the step {step.name}")
 
 
-def _list_of(kind: type[T], found: object, source: str) -> list[T]:
-    """Check the type of what a step's method has returned."""
+def _require_list_of(kind: type[T], found: object, source: str) -> list[T]:
     items: list[Any] = list(found) if isinstance(found, Iterable) else [found]
     if not all(isinstance(item, kind) for item in items):
         raise UsageError(
@@ -340,7 +339,7 @@ class _Execution:
             from swarmbook.base.terminal import say  # a notebook that succeeds need not import click
 
             say(notice, err=True)
-        elif not failed and phase_of(book.phase).database_available and phase_of(book.phase).verifies:
+        elif not failed and phase_of(book.phase).database_available and phase_of(book.phase).only_verifies:
             forget_orders(book.cluster)
 
     def result(
@@ -355,7 +354,7 @@ class _Execution:
     ) -> StepResult:
         book = self._book
         if isinstance(shown, CheckTable):
-            book.transcript.checked(shown.checks)
+            book.transcript.record_checks(shown.checks)
         commands = book.transcript.since(self._position)
         # A read-only step gets no timeline, so that the output of two runs can be compared.
         work = [] if looked else book.transcript.work_since(self._position, self._started)
@@ -367,7 +366,7 @@ class _Execution:
             display(result)
             assert isinstance(shown, CheckTable)
             phase = phase_of(book.phase)
-            if phase.kind is Kind.OWN:
+            if phase.kind is Kind.USER:
                 shown.raise_for_failures(
                     f"fix the cause, then: swarmbook run PARAMS --only {shell_quoted(book.phase)}" if book.phase else ""
                 )
@@ -375,7 +374,7 @@ class _Execution:
             # Repeating a notebook that only checks would give the same result.
             shown.raise_for_failures(
                 f"swarmbook run PARAMS, which fixes what it can; {notebook} only checks"
-                if phase.verifies
+                if phase.only_verifies
                 else f"review the step's commands and output in {notebook}; then: swarmbook run PARAMS --from {book.phase}"
             )
         if book.notebook is not None:  # the record counts what is displayed, and a user's cell may discard the result

@@ -1,7 +1,7 @@
 """The command line.
 
 Exit codes: 0 success, 1 a check failed, 2 the command or a parameter is wrong, 3 the environment is not as expected,
-    130 interrupted.
+130 interrupted.
 """
 
 from __future__ import annotations
@@ -50,8 +50,7 @@ _MODULES = {
     "init": ("completion", "init"),
 }
 
-#: The sections of --help.
-_TASKS = {
+_HELP_SECTIONS = {
     "Start": "init new params hosts completion",
     "Plan, approve and run": "plan approve run verify batch schedule",
     "Review past runs": "history audit diff report",
@@ -74,7 +73,7 @@ _SYNONYMS = {
 _NOTEBOOK_COMMANDS = ("rebuild", "replace", "restore", "run", "scale", "verify")
 
 
-class _Commands(MutableMapping[str, click.Command]):
+class _LazyCommands(MutableMapping[str, click.Command]):
     """The commands by name. A command's module is imported on first access."""
 
     def __init__(self) -> None:
@@ -102,7 +101,7 @@ class _Commands(MutableMapping[str, click.Command]):
         return len(self._modules)
 
 
-class _Group(click.Group):
+class _MainGroup(click.Group):
     """Converts every error into one message and an exit code. A traceback is shown only with --debug."""
 
     def resolve_command(
@@ -118,8 +117,8 @@ class _Group(click.Group):
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """List the commands by task."""
         width = max(map(len, self.commands))
-        other = sorted(self.commands.keys() - " ".join(_TASKS.values()).split())
-        for task, names in (_TASKS | ({"Other": " ".join(other)} if other else {})).items():
+        other = sorted(self.commands.keys() - " ".join(_HELP_SECTIONS.values()).split())
+        for task, names in (_HELP_SECTIONS | ({"Other": " ".join(other)} if other else {})).items():
             with formatter.section(task):
                 formatter.write_dl(
                     [(name.ljust(width), self.commands[name].get_short_help_str(200)) for name in names.split()]
@@ -149,7 +148,7 @@ class _Group(click.Group):
             use_provider("")
 
 
-@click.group(cls=_Group, commands=_Commands(), context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=_MainGroup, commands=_LazyCommands(), context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(__version__, prog_name="swarmbook")
 @click.option("--debug", is_flag=True, help="Show the Python traceback when an error occurs.")
 def main(debug: bool) -> None:

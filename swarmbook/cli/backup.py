@@ -14,14 +14,14 @@ from swarmbook.api.session import Session, register_secrets
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
 from swarmbook.base.hints import current_file
 from swarmbook.base.text import shell_quoted
-from swarmbook.cli.common import example, finish, require_machines, say, screen, with_json, with_parameters
-from swarmbook.cli.run import approvals, record_options
+from swarmbook.cli.common import example, exit_with, json_option, require_machines, say, terminal_width, with_parameters
+from swarmbook.cli.run import approval_options, record_options
 from swarmbook.model.checks import CheckTable
 from swarmbook.model.phases import PhaseId
 from swarmbook.model.pitr import format_time, parse_target
 from swarmbook.params import Params, params_from_record
 
-#: Less than a minute, because cron starts the next run then, even if this one has not finished.
+#: Less than a minute, because cron starts a new run every minute, even if the previous run has not finished.
 _ARCHIVE_TIMEOUT_S = 50
 
 
@@ -37,7 +37,7 @@ _ARCHIVE_TIMEOUT_S = 50
     "expired backups.",
 )
 @record_options
-@with_json
+@json_option
 def backup(params: Params, verify: bool, maintain: bool, **options: Any) -> None:
     """Back up the database to a restic repository.
 
@@ -48,12 +48,12 @@ def backup(params: Params, verify: bool, maintain: bool, **options: Any) -> None
     require_machines(params, "backup")
     flags = {"backup_verify": verify, "backup_maintain": maintain}
     params = params.model_copy(update={name: True for name, given in flags.items() if given})
-    finish(Session(params, [PhaseId.BACKUP], "backup", **options).run())
+    exit_with(Session(params, [PhaseId.BACKUP], "backup", **options).run())
 
 
 @click.command(epilog=example("swarmbook archive params/lab.yaml"))
 @with_parameters
-@with_json
+@json_option
 def archive(params: Params, as_json: bool) -> None:
     """Copy new binary logs to the backup repository.
 
@@ -67,7 +67,7 @@ def archive(params: Params, as_json: bool) -> None:
     from swarmbook.book.book import Book
     from swarmbook.phases.backup import archived
     from swarmbook.runner.hooks import hooks_of
-    from swarmbook.runner.repeated import report
+    from swarmbook.runner.repeated import report_if_changed
 
     require_machines(params, "archive")
     register_secrets(params)
@@ -75,7 +75,9 @@ def archive(params: Params, as_json: bool) -> None:
     hooks, database = hooks_of(params, book.cluster.root), params.mariadb_cluster_name
 
     def notify(problem: str, message: str) -> None:
-        for line in report(hooks, book.cluster.folder, database, "archive", problem, message, params.wait_timeout):
+        for line in report_if_changed(
+            hooks, book.cluster.folder, database, "archive", problem, message, params.wait_timeout
+        ):
             say(line, err=True)
 
     try:
@@ -98,7 +100,7 @@ def archive(params: Params, as_json: bool) -> None:
         "; ".join("{0}: {2}".format(*row.displayed()) for row in failed) or "working again",
     )
     table = CheckTable(rows)
-    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(terminal_width()))
     sys.exit(1 if failed else 0)
 
 
@@ -115,7 +117,7 @@ def archive(params: Params, as_json: bool) -> None:
     metavar="CLUSTER",
     help="Search the binary logs of the cluster with this name. By default, the cluster in PARAMS is searched.",
 )
-@with_json
+@json_option
 def find_statement(params: Params, text: str, since: str | None, limit: int, owner: str | None, as_json: bool) -> None:
     """Find a statement in the archived binary logs.
 
@@ -176,7 +178,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
 )
 @click.option(
     "--to",
-    "moment",
+    "target",
     metavar="MOMENT",
     help=(
         "Point in time to restore to: an ISO 8601 time, in UTC unless it has an offset, or the GTID of the last "
@@ -195,13 +197,13 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
 @click.option(
     "--into", metavar="DATABASE", help="Name of the database that --only restores into.  [default: DATABASE_restored]"
 )
-@approvals
+@approval_options
 @record_options
-@with_json
+@json_option
 def restore(
     params: Params,
     snapshot: str | None,
-    moment: str | None,
+    target: str | None,
     owner: str | None,
     part: str | None,
     into: str | None,
@@ -222,7 +224,7 @@ def restore(
     require_machines(params, "restore")
     given = {
         "restore_snapshot": snapshot,
-        "restore_to": moment,
+        "restore_to": target,
         "restore_cluster": owner,
         "restore_only": part,
         "restore_into": into,
@@ -231,4 +233,4 @@ def restore(
     params = params_from_record(values, "the command line")
     if (into or part is not None) and not params.restore_only:
         raise UsageError("--only must name a database or table", next="swarmbook restore PARAMS --only DATABASE.TABLE")
-    finish(Session(*for_command("restore", params), "restore", **options).run())
+    exit_with(Session(*for_command("restore", params), "restore", **options).run())

@@ -21,12 +21,12 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, Interrupted, ParameterError, SwarmbookError, UsageError
 from swarmbook.base.hints import with_file
 from swarmbook.base.text import many, truncate
-from swarmbook.cli.common import example, given_option, say, screen, with_json
+from swarmbook.cli.common import example, json_option, overrides_option, say, terminal_width
 from swarmbook.cli.run import only_option, reason_option
 from swarmbook.model import states
 from swarmbook.model.plan import DIGEST, Plan
 from swarmbook.params import Params, load_params
-from swarmbook.params.overrides import OPTION
+from swarmbook.params.overrides import OVERRIDE_OPTION
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ _STDERR_TAIL_LINES = 12
 
 @click.command(epilog=example("swarmbook batch params/*.yaml --jobs 3"))
 @click.argument("files", type=click.Path(dir_okay=False), metavar="PARAMS...", nargs=-1, required=True)
-@given_option
+@overrides_option
 @click.option(
     "--what",
     type=click.Choice(["run", "plan", "verify"]),
@@ -62,7 +62,7 @@ _STDERR_TAIL_LINES = 12
     help="Approve the plan with this checksum (digest) without prompting. Repeat the option for each cluster, or pass "
     "the single checksum for all clusters that this command prints before it asks for confirmation.",
 )
-@with_json
+@json_option
 def batch(
     files: tuple[str, ...],
     given: tuple[str, ...],
@@ -91,11 +91,11 @@ def batch(
                 try:
                     plans.update(_plan_needing_approval(params, only))
                 except SwarmbookError as error:  # one unreachable cluster must not stop the others
-                    refused[name] = Outcome(name, error.exit_code, 0.1, err=f"{type(error).__name__}: {error}")
+                    refused[name] = Outcome(name, error.exit_code, 0.1, stderr=f"{type(error).__name__}: {error}")
             for name, refusal in _collect_approvals(plans, each=each, yes=yes, digests=digests, err=as_json).items():
-                refused[name] = Outcome(name, refusal.exit_code, 0.1, err=f"{type(refusal).__name__}: {refusal}")
+                refused[name] = Outcome(name, refusal.exit_code, 0.1, stderr=f"{type(refusal).__name__}: {refusal}")
             plan_options = {name: _save_approved(plan, Path(folder)) for name, plan in plans.items()}
-        options = [word for override in given for word in (OPTION, override)]
+        options = [word for override in given for word in (OVERRIDE_OPTION, override)]
         options += ["--reason", reason] if reason and what != "plan" else []
         started = [
             Job(
@@ -108,7 +108,7 @@ def batch(
         finished = {
             outcome.cluster: outcome for outcome in run_jobs(started, jobs, lambda line: say(line, err=as_json))
         }
-    _show(
+    _print_results_and_exit(
         [{**finished, **refused}[name] for name in clusters],
         {name: path for name, (path, _) in clusters.items()},
         as_json,
@@ -166,7 +166,7 @@ def _collect_approvals(
     """
     if not plans:
         return {}
-    combined = _combine(plans)
+    combined = _combine_plans(plans)
     if digests:
         if unknown := [d for d in digests if not any(p.approved_by(d) for p in (combined, *plans.values()))]:
             raise UsageError(
@@ -179,7 +179,7 @@ def _collect_approvals(
         if any(combined.approved_by(digest) for digest in digests):
             return {}
         plans = {name: plan for name, plan in plans.items() if not any(plan.approved_by(d) for d in digests)}
-        return {name: _not_confirmed(name, plan) for name, plan in plans.items()}
+        return {name: _unconfirmed_error(name, plan) for name, plan in plans.items()}
     if not each:
         say(f"digest {combined.digest}", err=err)
         approve(combined, yes=yes, digest=None, err=err)
@@ -194,7 +194,7 @@ def _collect_approvals(
     return refused
 
 
-def _not_confirmed(name: str, plan: Plan) -> ConfirmationMissing:
+def _unconfirmed_error(name: str, plan: Plan) -> ConfirmationMissing:
     return ConfirmationMissing(
         "not confirmed; nothing was changed",
         where=f"cluster {name}",
@@ -203,7 +203,7 @@ def _not_confirmed(name: str, plan: Plan) -> ConfirmationMissing:
     )
 
 
-def _combine(plans: Mapping[str, Plan]) -> Plan:
+def _combine_plans(plans: Mapping[str, Plan]) -> Plan:
     """Combine the plans into one, whose digest covers all of their digests."""
     steps = [
         replace(step, changes=tuple(replace(change, host=f"{name} {change.host}") for change in step.changes))
@@ -223,11 +223,11 @@ def _save_approved(plan: Plan, folder: Path) -> tuple[str, ...]:
     return "--plan", str(file), "--approve", part.digest
 
 
-def _show(outcomes: Sequence[Outcome], files: Mapping[str, str], as_json: bool) -> None:
+def _print_results_and_exit(outcomes: Sequence[Outcome], files: Mapping[str, str], as_json: bool) -> None:
     """Print all results, and exit with the highest exit code."""
     from swarmbook.model.checks import Table
 
-    results = {outcome.cluster: _result(outcome) for outcome in outcomes}
+    results = {outcome.cluster: _parse_result(outcome) for outcome in outcomes}
     if as_json:
         entries = [
             {
@@ -246,13 +246,13 @@ def _show(outcomes: Sequence[Outcome], files: Mapping[str, str], as_json: bool) 
             [
                 o.cluster,
                 o.status if o.exit_code == 0 else o.status.upper(),
-                _changes(results[o.cluster]),
+                _change_count(results[o.cluster]),
                 f"{o.seconds:.0f}",
-                _location(o, results[o.cluster]),
+                _record_or_digest(o, results[o.cluster]),
             ]
             for o in outcomes
         ]
-        say("\n" + Table(["cluster", "result", "changes", "seconds", "record or plan"], rows).to_text(screen()))
+        say("\n" + Table(["cluster", "result", "changes", "seconds", "record or plan"], rows).to_text(terminal_width()))
         for outcome in outcomes:
             if outcome.status not in (states.COMPLETED, states.NOT_RUN):
                 reason = with_file(_failure_reason(outcome, results[outcome.cluster]), files[outcome.cluster])
@@ -261,16 +261,16 @@ def _show(outcomes: Sequence[Outcome], files: Mapping[str, str], as_json: bool) 
     sys.exit(Interrupted.exit_code if Interrupted.exit_code in codes else max(codes))
 
 
-def _result(outcome: Outcome) -> dict[str, Any]:
+def _parse_result(outcome: Outcome) -> dict[str, Any]:
     """Parse a command's JSON output, which is a run's result or a plan; empty if there is none."""
     try:
-        data = json.loads(outcome.out)
+        data = json.loads(outcome.stdout)
     except ValueError:
         return {}
     return data if isinstance(data, dict) else {}
 
 
-def _changes(result: Mapping[str, Any]) -> str:
+def _change_count(result: Mapping[str, Any]) -> str:
     count, unknown = result.get("changes", ""), result.get("unknown_effects")
     if "steps" in result:  # a plan
         count = sum(len(step["changes"]) for step in result["steps"])
@@ -278,10 +278,10 @@ def _changes(result: Mapping[str, Any]) -> str:
     return f"{count} + unknown".removeprefix("0 + ") if unknown else str(count)
 
 
-def _location(outcome: Outcome, result: Mapping[str, Any]) -> str:
+def _record_or_digest(outcome: Outcome, result: Mapping[str, Any]) -> str:
     if "folder" in result:
         return os.path.relpath(str(result["folder"]))
-    return f"{DIGEST}{hashlib.sha256(outcome.out.encode()).hexdigest()}" if "steps" in result else ""
+    return f"{DIGEST}{hashlib.sha256(outcome.stdout.encode()).hexdigest()}" if "steps" in result else ""
 
 
 def _failure_reason(outcome: Outcome, result: Mapping[str, Any]) -> str:
@@ -295,4 +295,4 @@ def _failure_reason(outcome: Outcome, result: Mapping[str, Any]) -> str:
 
 
 def _stderr_tail(outcome: Outcome) -> str:
-    return "\n".join(outcome.err.strip().splitlines()[-_STDERR_TAIL_LINES:])
+    return "\n".join(outcome.stderr.strip().splitlines()[-_STDERR_TAIL_LINES:])

@@ -16,7 +16,7 @@ from swarmbook.base.hints import use_file, use_provider
 from swarmbook.base.terminal import say
 from swarmbook.cli.completion import node_names
 from swarmbook.params import Params, load_params
-from swarmbook.params.overrides import OPTION
+from swarmbook.params.overrides import OVERRIDE_OPTION
 from swarmbook.params.without import without_nodes
 
 if TYPE_CHECKING:
@@ -24,14 +24,14 @@ if TYPE_CHECKING:
 
 __all__ = [
     "example",
-    "finish",
-    "given_option",
+    "exit_with",
+    "json_option",
     "open_book",
+    "overrides_option",
     "read_params",
     "require_machines",
     "say",
-    "screen",
-    "with_json",
+    "terminal_width",
     "with_named_cluster",
     "with_parameters",
     "with_skip_nodes_option",
@@ -44,7 +44,7 @@ def example(text: str) -> str:
     return f"\b\nExample:\n  {text}"
 
 
-def finish(run: Run) -> NoReturn:
+def exit_with(run: Run) -> NoReturn:
     """End the program with a run's exit code."""
     sys.exit(run.exit_code)
 
@@ -61,7 +61,7 @@ def read_params(file: str, *, names_cluster: bool = False, given: Sequence[str] 
     return params
 
 
-def screen() -> int:
+def terminal_width() -> int:
     """Return the terminal's width in characters; 0 if the output is not a terminal."""
     return shutil.get_terminal_size().columns if sys.stdout.isatty() else 0
 
@@ -85,8 +85,8 @@ def _with_parameters(command: Callable[..., Any], *, names_cluster: bool) -> Cal
     return wrapped
 
 
-given_option = click.option(
-    OPTION,
+overrides_option = click.option(
+    OVERRIDE_OPTION,
     "--parameter",
     "given",
     multiple=True,
@@ -128,7 +128,7 @@ def with_skip_nodes_option(command: Callable[..., Any]) -> Callable[..., Any]:
     return wrapped
 
 
-with_json = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
+json_option = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 
 
 def open_book(params: Params) -> Any:

@@ -12,7 +12,7 @@ import click
 
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.base.text import shell_quoted
-from swarmbook.cli.common import example, say, with_json
+from swarmbook.cli.common import example, json_option, say
 from swarmbook.cli.completion import node_names
 from swarmbook.cli.status import cluster_option, find_node, select_cluster
 from swarmbook.docker.local import NODE_ENGINE, OWN_ENGINE, VARIABLES, own_environment
@@ -24,7 +24,7 @@ from swarmbook.state.cluster import Cluster
 @click.argument("node", shell_complete=node_names)
 @cluster_option
 @click.option("--unset", is_flag=True, help="Print the commands that unset the variables.")
-@with_json
+@json_option
 def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
     """Print shell commands that point docker at a node.
 
@@ -82,7 +82,7 @@ def _api_port(cluster: Cluster, node: Node) -> int:
 
 def _is_reachable(node: Node, port: int) -> bool:
     try:
-        # The engine's certificate contains this address, but not the one at which a lab publishes the port.
+        # Use the private address. The engine's certificate does not contain the address of a lab's published port.
         socket.create_connection((node.private_address, port), timeout=1).close()
     except OSError:
         return False

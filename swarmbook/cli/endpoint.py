@@ -6,14 +6,14 @@ import json
 
 import click
 
-from swarmbook.cli.common import example, open_book, require_machines, say, with_json, with_parameters
+from swarmbook.cli.common import example, json_option, open_book, require_machines, say, with_parameters
 from swarmbook.cli.completion import node_names
 from swarmbook.params import Params
 
 
 @click.command(epilog=example("swarmbook endpoint params/lab.yaml --json"))
 @with_parameters
-@with_json
+@json_option
 def endpoint(params: Params, as_json: bool) -> None:
     """Show the connection details for applications.
 
@@ -24,11 +24,8 @@ def endpoint(params: Params, as_json: bool) -> None:
     from swarmbook.diagnosis.endpoint import endpoint_lines
 
     require_machines(params, "endpoint")
-    book = open_book(params)
-    try:
+    with open_book(params) as book:
         writer, addresses = endpoint_addresses(book)
-    finally:
-        book.close()
     if as_json:
         data = {role: address.to_json() for role, address in addresses.items()}
         data["writer"]["member"] = writer or None
@@ -40,7 +37,7 @@ def endpoint(params: Params, as_json: bool) -> None:
 @click.command("switch-writer", epilog=example("swarmbook switch-writer params/lab.yaml sw2"))
 @with_parameters
 @click.argument("node", shell_complete=node_names)
-@with_json
+@json_option
 def switch_writer(params: Params, node: str, as_json: bool) -> None:
     """Make the member on NODE the writer.
 
@@ -50,12 +47,8 @@ def switch_writer(params: Params, node: str, as_json: bool) -> None:
     from swarmbook.components.endpoint.switch import switch_writer as switch
 
     require_machines(params, "switch-writer")
-    book = open_book(params)
-    try:
-        with book.cluster.lock("switch-writer"):
-            result = switch(book, node)
-    finally:
-        book.close()
+    with open_book(params) as book, book.cluster.lock("switch-writer"):
+        result = switch(book, node)
     if as_json:
         say(json.dumps({"before": result.before, "after": result.after, "seconds": round(result.seconds, 3)}))
     elif result.before == result.after:

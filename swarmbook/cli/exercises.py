@@ -10,14 +10,23 @@ from pathlib import Path
 import click
 
 from swarmbook.base.errors import UsageError
-from swarmbook.cli.common import example, finish, open_book, require_machines, say, screen, with_json, with_parameters
+from swarmbook.cli.common import (
+    example,
+    exit_with,
+    json_option,
+    open_book,
+    require_machines,
+    say,
+    terminal_width,
+    with_parameters,
+)
 from swarmbook.cli.run import signing_key_option
 from swarmbook.exercises.incidents import Attempt, incidents
 from swarmbook.model.rundir import home
 from swarmbook.params import Params
 
-_RESULT = "notebooks/exercises/challenge_result.ipynb"
-_NEXT = """
+_RESULT_NOTEBOOK = "notebooks/exercises/challenge_result.ipynb"
+_NEXT_STEPS = """
 Diagnose and repair the lab in notebooks/exercises/challenge.ipynb, or in a terminal.
   swarmbook challenge PARAMS --hint
   swarmbook challenge PARAMS --check"""
@@ -49,7 +58,7 @@ Diagnose and repair the lab in notebooks/exercises/challenge.ipynb, or in a term
 @click.option("--reset", is_flag=True, help="End the challenge and repair the lab, by rebuilding it if necessary.")
 @click.option("--yes", is_flag=True, help="With --reset: do not ask before the lab's data is discarded.")
 @signing_key_option
-@with_json
+@json_option
 def challenge(
     params: Params,
     name: str | None,
@@ -87,7 +96,7 @@ def challenge(
             say(current.symptom(book) + "\n", err=as_json)
             if wait:
                 current.wait_for_service(book)
-            finish(run(params, only=home() / _RESULT, signing_key=signing_key, as_json=as_json))
+            exit_with(run(params, only=home() / _RESULT_NOTEBOOK, signing_key=signing_key, as_json=as_json))
         elif actions["reset"]:
             with contextlib.redirect_stdout(sys.stderr if as_json else sys.stdout):
                 if code := current.reset(params, say, yes=yes):
@@ -98,10 +107,10 @@ def challenge(
         elif actions["debrief"]:
             text = current.debrief(book)
         elif not chosen and (attempt := Attempt.load(book.cluster.folder)) and not attempt.solved:
-            text = f"{current.symptom(book)}\n{_NEXT}"
+            text = f"{current.symptom(book)}\n{_NEXT_STEPS}"
         else:
             say("Preparing the challenge. This can take a minute or two.", err=True)
-            text = f"{current.start(book, name, seed)}\n{_NEXT}"
+            text = f"{current.start(book, name, seed)}\n{_NEXT_STEPS}"
         attempt = Attempt.load(book.cluster.folder)
     say(json.dumps({"challenge": attempt and attempt.label, "text": text}, indent=2) if as_json else text)
 
@@ -113,7 +122,7 @@ def challenge(
     metavar="FILE",
     help="File that lists the learners' keys. Records signed with other keys are rejected.",
 )
-@with_json
+@json_option
 def grades(folder: Path, allowed_signers: str | None, as_json: bool) -> None:
     """Show which learner solved which exercise.
 
@@ -126,7 +135,7 @@ def grades(folder: Path, allowed_signers: str | None, as_json: bool) -> None:
     from swarmbook.exercises.grades import grades as summarize
 
     table, rejected = summarize(folder, allowed_signers)
-    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(terminal_width()))
     for line in rejected:
         say(line, err=True)
     sys.exit(1 if rejected else 0)

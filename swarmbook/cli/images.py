@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from swarmbook.cli.common import example, open_book, say, screen, with_json, with_parameters
+from swarmbook.cli.common import example, json_option, open_book, say, terminal_width, with_parameters
 from swarmbook.model.checks import Table
 from swarmbook.params import Params
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     help="Rebuild all images with the latest packages. The next run deploys them, one member at a time.",
 )
 @click.option("--sizes", is_flag=True, help="List the packages and files in the cluster's images, largest first.")
-@with_json
+@json_option
 def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
     """List or rebuild the locally built Docker images.
 
@@ -58,7 +58,13 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
             _images_table(running_engine(), in_use, params.cluster),
             "No images have been built on this computer.",
         )
-    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()) if table.rows else empty_message)
+    say(
+        json.dumps(table.to_json(), indent=2)
+        if as_json
+        else table.to_text(terminal_width())
+        if table.rows
+        else empty_message
+    )
     book.close()
 
 
@@ -96,7 +102,7 @@ def _sizes_table(engine: Engine | None, in_use: set[str]) -> Table:
 
 
 @click.command(epilog=example("swarmbook prune"))
-@with_json
+@json_option
 def prune(as_json: bool) -> None:
     """Remove the Docker images that swarmbook built locally.
 

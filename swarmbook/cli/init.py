@@ -14,11 +14,11 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.gitignore import ignore_keys
 from swarmbook.base.text import many, shell_quoted
-from swarmbook.cli.common import example, say, with_json
+from swarmbook.cli.common import example, json_option, say
 from swarmbook.model.rundir import home
 
 #: The environment variable through which the shell requests completions.
-_VARIABLE = "_SWARMBOOK_COMPLETE"
+_COMPLETION_VARIABLE = "_SWARMBOOK_COMPLETE"
 
 
 @click.command("init", epilog=example("swarmbook init mybook && cd mybook && swarmbook run params/lab.yaml"))
@@ -41,7 +41,7 @@ _VARIABLE = "_SWARMBOOK_COMPLETE"
     help="Convert a swarm.conf or swarm.local file from the 2016 docker-swarm-mariadb walkthrough into a parameter file in DIR/params.",
 )
 @click.option("--runbooks", is_flag=True, help="Create a small project for your own notebooks, without a cluster.")
-@with_json
+@json_option
 def init(folder: Path | None, runbooks: bool, diff: bool, upgrade: bool, conf: Path | None, as_json: bool) -> None:
     """Create a project directory with notebooks and parameters.
 
@@ -59,7 +59,7 @@ def init(folder: Path | None, runbooks: bool, diff: bool, upgrade: bool, conf: P
             next="use one option at a time; to preview an upgrade, run: swarmbook init --diff",
         )
     if diff:
-        sys.exit(_compare(folder or home(), as_json))
+        sys.exit(_print_differences(folder or home(), as_json))
     if upgrade:
         _upgrade(folder or home(), as_json)
         return
@@ -92,7 +92,7 @@ def init(folder: Path | None, runbooks: bool, diff: bool, upgrade: bool, conf: P
         )
 
 
-def _compare(folder: Path, as_json: bool) -> int:
+def _print_differences(folder: Path, as_json: bool) -> int:
     """Print how a project differs from the installed version, and return the exit code."""
     from swarmbook.cli.shipped import differences
 
@@ -134,16 +134,11 @@ def _upgrade(folder: Path, as_json: bool) -> None:
 
 
 def _convert_walkthrough(folder: Path, conf: Path) -> tuple[Path, str]:
-    """Convert the walkthrough's settings, and return the new parameter file's path and text.
-
-    Raises:
-        ParameterError: A setting is not a valid parameter value.
-        UsageError: The parameter file already exists.
-    """
+    """Convert the walkthrough's settings, and return the new parameter file's path and text."""
     from swarmbook.base.inputs import BadInput, read_input
     from swarmbook.params import load_params
     from swarmbook.params.kinds import suggest_node_name
-    from swarmbook.params.walkthrough import parameters_of, render_params
+    from swarmbook.params.walkthrough import convert_settings, render_params
 
     name = suggest_node_name(conf.stem) or "swarm"
     file = Path("params", f"{name}.yaml")
@@ -154,7 +149,7 @@ def _convert_walkthrough(folder: Path, conf: Path) -> tuple[Path, str]:
             next="move the existing file, or rename the file that you pass to --from",
         )
     try:
-        text = render_params(parameters_of(read_input(conf), name), conf.name)
+        text = render_params(convert_settings(read_input(conf), name), conf.name)
     except BadInput as error:
         raise UsageError(
             "the settings file cannot be converted",
@@ -178,4 +173,4 @@ def completion(shell: str) -> None:
     """
     completer = get_completion_class(shell)
     assert completer is not None
-    say(completer(click.Group(), {}, "swarmbook", _VARIABLE).source())
+    say(completer(click.Group(), {}, "swarmbook", _COMPLETION_VARIABLE).source())

@@ -11,7 +11,7 @@ import yaml
 
 from swarmbook.base.errors import ForeignData, UsageError
 from swarmbook.base.files import write_atomic
-from swarmbook.cli.common import example, require_machines, say, with_json, with_parameters
+from swarmbook.cli.common import example, json_option, require_machines, say, with_parameters
 from swarmbook.inventory import FORMATS, read_hosts
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, mistakes_in
@@ -45,7 +45,7 @@ from swarmbook.state.cluster import Cluster
     metavar="PARAMS",
     help="Write a new parameter file. The cluster is named after the file.",
 )
-@with_json
+@json_option
 def hosts(source: Path, format: str | None, only: str, out: Path | None, as_json: bool) -> None:
     """Import hosts from an existing inventory.
 
@@ -60,15 +60,15 @@ def hosts(source: Path, format: str | None, only: str, out: Path | None, as_json
                 next="choose a different file with --out",
             )
         values = {"cluster": suggest_node_name(out.stem), **values}
-        write_atomic(out, f"# Hosts from: {source}\n{_text(values)}")
+        write_atomic(out, f"# Hosts from: {source}\n{_params_yaml(values)}")
         say(f"wrote {out}", err=as_json)
     if as_json or out is None:
-        say(json.dumps(values, indent=2) if as_json else _text(values), nl=as_json)
+        say(json.dumps(values, indent=2) if as_json else _params_yaml(values), nl=as_json)
     for mistake in mistakes_in(values):
         say(f"still to do: {mistake.key}: {mistake.what}\n    fix: {mistake.fix}", err=True)
 
 
-def _text(values: dict[str, Any]) -> str:
+def _params_yaml(values: dict[str, Any]) -> str:
     return yaml.safe_dump(values, sort_keys=False, default_flow_style=None, width=120, allow_unicode=True)
 
 
@@ -82,10 +82,10 @@ def export(params: Params, what: str) -> None:
     that swarmbook can use them as nodes. Neither contains secrets: the inventory refers to local files, and the user
     data contains only the public SSH key.
     """
-    say(_inventory(params) if what == "ansible" else _user_data(params), nl=False)
+    say(_ansible_inventory(params) if what == "ansible" else _user_data(params), nl=False)
 
 
-def _inventory(params: Params) -> str:
+def _ansible_inventory(params: Params) -> str:
     """Return an inventory with which Ansible uses the same keys, host keys and jump hosts as swarmbook."""
     require_machines(params, "export")
     cluster = Cluster(params.cluster)
@@ -120,7 +120,7 @@ def _user_data(params: Params) -> str:
             next="run ssh-keygen -t ed25519 -f KEY, and set ssh_key_file to that file",
         )
     key = find_public_key(file) or public_part(file)
-    users = sorted({_user(entry.partition("=")[2], params) for entry in params.hosts} or {"root"})
+    users = sorted({_login_user(entry.partition("=")[2], params) for entry in params.hosts} or {"root"})
     data: dict[str, Any] = {"ssh_pwauth": False}
     if "root" in users:
         data |= {"disable_root": False, "ssh_authorized_keys": [key]}
@@ -135,7 +135,7 @@ def _user_data(params: Params) -> str:
     return f"#cloud-config\n{_to_yaml(data)}"
 
 
-def _user(login: str, params: Params) -> str:
+def _login_user(login: str, params: Params) -> str:
     user, at, _ = login.partition("@")
     if not at and params.ssh_config:
         setting = look_up(home() / Path(params.ssh_config).expanduser(), login).first("user")

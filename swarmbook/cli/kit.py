@@ -12,20 +12,20 @@ from typing import Any
 import click
 import yaml
 
-from swarmbook.api.selection import COMMANDS, with_services
+from swarmbook.api.selection import COMMAND_NOTEBOOKS, with_services
 from swarmbook.api.session import Session
 from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import (
     example,
-    finish,
-    given_option,
+    exit_with,
+    json_option,
     open_book,
+    overrides_option,
     read_params,
     require_machines,
     say,
-    with_json,
     with_parameters,
 )
 from swarmbook.cli.run import record_options
@@ -39,10 +39,15 @@ from swarmbook.params.overrides import parse_overrides
 from swarmbook.state import kit as kits
 from swarmbook.state.cluster import Cluster
 
-_FILE = click.Path(dir_okay=False, path_type=Path)
-_kit = click.argument("file", type=_FILE, metavar="KIT")
-_identity = click.option(
-    "--identity", "-i", type=_FILE, required=True, metavar="KEY", help="SSH or age private key that decrypts the kit."
+_FILE_PATH = click.Path(dir_okay=False, path_type=Path)
+_kit_argument = click.argument("file", type=_FILE_PATH, metavar="KIT")
+_identity_option = click.option(
+    "--identity",
+    "-i",
+    type=_FILE_PATH,
+    required=True,
+    metavar="KEY",
+    help="SSH or age private key that decrypts the kit.",
 )
 
 
@@ -53,7 +58,7 @@ _identity = click.option(
     help="SSH or age public key, or a file with one key per line. Repeatable.",
 )  # fmt: skip
 @click.option("--out", type=click.Path(dir_okay=False, path_type=Path), required=True, help="File to write.")
-@with_json
+@json_option
 def export_kit(params: Params, recipients: tuple[str, ...], out: Path, as_json: bool) -> None:
     """Export a cluster's credentials and settings, encrypted.
 
@@ -69,9 +74,9 @@ def export_kit(params: Params, recipients: tuple[str, ...], out: Path, as_json: 
 
 
 @click.command("import-kit", epilog=example("swarmbook import-kit lab.kit --identity ~/.ssh/id_ed25519"))
-@_kit
-@_identity
-@with_json
+@_kit_argument
+@_identity_option
+@json_option
 def import_kit(file: Path, identity: Path, as_json: bool) -> None:
     """Import a recovery kit to operate its cluster.
 
@@ -84,13 +89,13 @@ def import_kit(file: Path, identity: Path, as_json: bool) -> None:
 
 
 @click.command("restore-kit", epilog=example("swarmbook restore-kit lab.kit --identity ~/.ssh/id_ed25519 --as lab2"))
-@_kit
-@_identity
+@_kit_argument
+@_identity_option
 @click.option("--as", "name", required=True, metavar="CLUSTER", help="Name of the new cluster.")
-@given_option
+@overrides_option
 @click.option("--yes", is_flag=True, help="Do not ask before ordering machines or restoring.")
 @record_options
-@with_json
+@json_option
 def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], **options: Any) -> None:
     """Build a new cluster from a recovery kit and backups.
 
@@ -128,11 +133,11 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
     latest = next((each.latest for each in coverage_of(backups[-1:], contents.pieces, owner) if each.pieces), "")
     before_database = [number for number in numbers_of(Kind.BUILD) if number < PhaseId.GALERA]
     if (built := Session(params, before_database, "restore-kit", **options).run()).exit_code:
-        finish(built)
+        exit_with(built)
     values = {"restore_cluster": original, "restore_to": params.restore_to or latest, "recovery_began": began}
     params = params_from_record({**params.model_dump(), **values}, "the recovery kit")
-    restore = [*with_services(COMMANDS["restore"], params), PhaseId.RECOVERY_REPORT]
-    finish(Session(params, restore, "restore-kit", **options).run())
+    restore = [*with_services(COMMAND_NOTEBOOKS["restore"], params), PhaseId.RECOVERY_REPORT]
+    exit_with(Session(params, restore, "restore-kit", **options).run())
 
 
 def _unpack(kit: kits.Kit, given: Sequence[str]) -> str:
@@ -148,7 +153,7 @@ def _unpack(kit: kits.Kit, given: Sequence[str]) -> str:
     overrides, mistakes = parse_overrides(given)
     if mistakes:
         raise UsageError(mistakes[0].what, where=mistakes[0].key, next=mistakes[0].fix)
-    values = {**kit.values(cluster), **overrides}
+    values = {**kit.resolved_parameters(cluster), **overrides}
     params_from_record(values, "the recovery kit")
     text = yaml.safe_dump(values, sort_keys=False)
     # A project from `swarmbook init` has sample files, which may have the cluster's name.

@@ -9,17 +9,17 @@ import click
 
 from swarmbook.api.selection import for_command
 from swarmbook.api.session import Session
-from swarmbook.cli.common import example, finish, read_params, require_machines, with_json, with_parameters
+from swarmbook.cli.common import example, exit_with, json_option, read_params, require_machines, with_parameters
 from swarmbook.cli.completion import node_names
-from swarmbook.cli.run import approvals, record_options
+from swarmbook.cli.run import approval_options, record_options
 from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params
 
 _FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
 
 
-def _approval_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    return with_parameters(approvals(record_options(with_json(command))))
+def _approved_run_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    return with_parameters(approval_options(record_options(json_option(command))))
 
 
 @click.command(epilog=example("swarmbook drill params/lab.yaml --fault power"))
@@ -37,7 +37,7 @@ def _approval_options(command: Callable[..., Any]) -> Callable[..., Any]:
     help="Random seed for the fault's start time, target and duration.  [default: the drill_seed parameter]",
 )
 @record_options
-@with_json
+@json_option
 def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -> None:
     """Inject a fault into a lab cluster and check for data loss.
 
@@ -54,11 +54,11 @@ def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -
     require_machines(params, "drill")
     given = {"drill_fault": fault, "drill_seed": seed}
     overrides = {key: value for key, value in given.items() if value is not None}
-    finish(Session(params.model_copy(update=overrides), [PhaseId.DRILL], "drill", **options).run())
+    exit_with(Session(params.model_copy(update=overrides), [PhaseId.DRILL], "drill", **options).run())
 
 
 @click.command(epilog=example("swarmbook recover params/lab.yaml"))
-@_approval_options
+@_approved_run_options
 @click.option(
     "--member",
     metavar="NODE",
@@ -77,11 +77,13 @@ def recover(params: Params, member: str, **options: Any) -> None:
     number of lost transactions.
     """
     require_machines(params, "recover")
-    finish(Session(params.model_copy(update={"recover_member": member}), [PhaseId.RECOVER], "recover", **options).run())
+    exit_with(
+        Session(params.model_copy(update={"recover_member": member}), [PhaseId.RECOVER], "recover", **options).run()
+    )
 
 
 @click.command(epilog=example("swarmbook replace params/lab.yaml sw3"))
-@_approval_options
+@_approved_run_options
 @click.argument("nodes", nargs=-1, required=True, metavar="NODE...", shell_complete=node_names)
 def replace(params: Params, nodes: tuple[str, ...], **options: Any) -> None:
     """Replace the machines of one or more nodes.
@@ -94,14 +96,14 @@ def replace(params: Params, nodes: tuple[str, ...], **options: Any) -> None:
     """
     require_machines(params, "replace")
     given = params.model_copy(update={"replace": list(nodes)})
-    finish(Session(*for_command("replace", given), "replace", **options).run())
+    exit_with(Session(*for_command("replace", given), "replace", **options).run())
 
 
 @click.command(epilog=example("swarmbook roll params/lab.yaml system"))
 @click.argument("params", type=click.Path(dir_okay=False), metavar="PARAMS")
 @click.argument("what", type=click.Choice(["members", "engines", "system"]))
 @record_options
-@with_json
+@json_option
 def roll(params: str, what: Any, **options: Any) -> None:
     """Restart or update the nodes one at a time.
 
@@ -114,11 +116,11 @@ def roll(params: str, what: Any, **options: Any) -> None:
     """
     given = read_params(params).model_copy(update={"roll": what})
     require_machines(given, "roll")
-    finish(Session(given, [PhaseId.ROLLING], "roll", **options).run())
+    exit_with(Session(given, [PhaseId.ROLLING], "roll", **options).run())
 
 
 @click.command(epilog=example("swarmbook scale params/lab.yaml"))
-@_approval_options
+@_approved_run_options
 def scale(params: Params, **options: Any) -> None:
     """Add or remove nodes to match the parameter file.
 
@@ -127,4 +129,4 @@ def scale(params: Params, **options: Any) -> None:
     confirmation, but your own hosts are kept. New nodes are added afterwards (notebooks 01 to 08).
     """
     require_machines(params, "scale")
-    finish(Session(*for_command("scale", params), "scale", **options).run())
+    exit_with(Session(*for_command("scale", params), "scale", **options).run())

@@ -11,13 +11,13 @@ import click
 
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.base.text import many
-from swarmbook.cli.common import example, open_book, require_machines, say, screen, with_json, with_parameters
+from swarmbook.cli.common import example, json_option, open_book, require_machines, say, terminal_width, with_parameters
 from swarmbook.params import Params
 
 
 @click.command(epilog=example("swarmbook metrics params/lab.yaml > /var/lib/prometheus/node-exporter/swarmbook.prom"))
 @with_parameters
-@with_json
+@json_option
 def metrics(params: Params, as_json: bool) -> None:
     """Print cluster metrics in the Prometheus text format.
 
@@ -28,11 +28,8 @@ def metrics(params: Params, as_json: bool) -> None:
     from swarmbook.diagnosis.metrics import exposition, metrics_of
 
     require_machines(params, "metrics")
-    book = open_book(params)
-    try:
+    with open_book(params) as book:
         samples = metrics_of(book)
-    finally:
-        book.close()
     if as_json:
         say(json.dumps([metric.to_json() for metric in samples], indent=2))
     else:
@@ -46,7 +43,7 @@ def metrics(params: Params, as_json: bool) -> None:
     "--silence", type=click.IntRange(0, 7 * 24 * 60), metavar="MINUTES",
     help="Send no notifications for this many minutes; 0 ends the silence.",
 )  # fmt: skip
-@with_json
+@json_option
 def alerts(params: Params, test: bool, as_json: bool, silence: int | None = None) -> None:
     """List the alerts that are firing.
 
@@ -65,18 +62,15 @@ def alerts(params: Params, test: bool, as_json: bool, silence: int | None = None
         raise click.UsageError("--test and --silence cannot be combined")
     require_machines(params, "alerts")
     if silence is not None:
-        _silence(params, silence, as_json)
+        _set_silence(params, silence, as_json)
         return
-    book = open_book(params)
-    try:
+    with open_book(params) as book:
         if test:
             table = CheckTable(send_test_alert(book))
-            say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+            say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(terminal_width()))
             sys.exit(0 if all(check.ok for check in table.checks) else 1)
         with connect(book) as client:
             firing = [alert for alert in client.alerts() if alert.state == "firing"]
-    finally:
-        book.close()
     if as_json:
         say(json.dumps([asdict(alert) for alert in firing], indent=2))
     else:
@@ -84,7 +78,7 @@ def alerts(params: Params, test: bool, as_json: bool, silence: int | None = None
     sys.exit(1 if firing else 0)
 
 
-def _silence(params: Params, minutes: int, as_json: bool) -> None:
+def _set_silence(params: Params, minutes: int, as_json: bool) -> None:
     from swarmbook.components.monitoring.silences import silence
 
     with open_book(params) as book:
@@ -110,8 +104,7 @@ def prometheus(params: Params) -> None:
     from swarmbook.components.monitoring.api import PORT, locate_prometheus
 
     require_machines(params, "prometheus")
-    book = open_book(params)
-    try:
+    with open_book(params) as book:
         node, address = locate_prometheus(book)
         with book.fleet[node].forward(address, PORT) as port:
             say(f"forwarding Prometheus on {node}: http://127.0.0.1:{port}/alerts")
@@ -121,8 +114,6 @@ def prometheus(params: Params) -> None:
                     time.sleep(3600)
             except KeyboardInterrupt:
                 say("stopped", err=True)
-    finally:
-        book.close()
 
 
 @click.command(epilog=example("swarmbook dashboard > swarmbook.json"))

@@ -11,17 +11,17 @@ import click
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import shell_quoted
-from swarmbook.cli.common import example, say, with_json
+from swarmbook.cli.common import example, json_option, say
 from swarmbook.cli.shipped import has_only_runbooks
-from swarmbook.model.notebooks import OWN_NUMBER, numbered, reference
+from swarmbook.model.notebooks import USER_NOTEBOOK_NUMBER, numbered_notebooks, reference
 from swarmbook.model.rundir import home
 
-_PARAMETERS = """cluster: str = "{}"
+_PARAMETERS_CELL = """cluster: str = "{}"
 max_load: float = 100.0  # highest acceptable load average"""
-_OPEN = """from swarmbook import Check, look, open_book
+_OPEN_BOOK_CELL = """from swarmbook import Check, look, open_book
 
 book = open_book("{}", globals())"""
-_STEP = """@look()
+_STEP_CELL = """@look()
 def load(book):
     result = book.run("cut -d ' ' -f 1 /proc/loadavg")
     return [
@@ -35,7 +35,7 @@ load(book)"""
 
 @click.command(epilog=example("swarmbook new check_load"))
 @click.argument("name")
-@with_json
+@json_option
 def new(name: str, as_json: bool) -> None:
     """Create a notebook of your own from a template.
 
@@ -50,10 +50,10 @@ def new(name: str, as_json: bool) -> None:
         metadata={"kernelspec": {"name": "python3", "display_name": "Python 3", "language": "python"}},
         cells=[
             v4.new_markdown_cell(f"# {path.stem.replace('_', ' ')}\n\nDescribe what this notebook does."),
-            v4.new_code_cell(_PARAMETERS.format(cluster), metadata={"tags": ["parameters"]}),
-            v4.new_code_cell(_OPEN.format(reference(path))),
+            v4.new_code_cell(_PARAMETERS_CELL.format(cluster), metadata={"tags": ["parameters"]}),
+            v4.new_code_cell(_OPEN_BOOK_CELL.format(reference(path))),
             v4.new_markdown_cell("## Check the load\n\nEach heading of this level names a step in the run record."),
-            v4.new_code_cell(_STEP),
+            v4.new_code_cell(_STEP_CELL),
         ],
     )
     if path.exists():
@@ -69,11 +69,11 @@ def _numbered_path(name: str) -> Path:
     folder = home() / "notebooks"
     if not folder.is_dir():
         raise UsageError("this is not a project directory", where=str(home()), next="swarmbook init mybook")
-    used = {path.name[:2] for path in numbered()}
+    used = {path.name[:2] for path in numbered_notebooks()}
     free = [str(number) for number in range(40, 90) if str(number) not in used]
     parts = re.fullmatch(r"(?:(\d+)_)?([\w-]+)", name)
     number = parts and (parts[1] or next(iter(free), ""))
-    if parts is None or number not in free or not OWN_NUMBER.fullmatch(number):
+    if parts is None or number not in free or not USER_NOTEBOOK_NUMBER.fullmatch(number):
         raise UsageError(
             f"{name} cannot be used as a notebook's name",
             wanted="letters, digits, _ and -, optionally after a free number from 40 to 89",

@@ -13,7 +13,7 @@ import click
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
-from swarmbook.cli.common import example, say, screen, with_json
+from swarmbook.cli.common import example, json_option, say, terminal_width
 from swarmbook.model.rundir import home
 
 if TYPE_CHECKING:
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from swarmbook.record.audit_all import HistoryAudit
 
 
-#: The key under which a command's context stores the store address that it fetched.
-_FETCHED = "swarmbook.fetched"
+#: The key in click's context for the address from which a remote run was downloaded.
+_FETCHED_ADDRESS_KEY = "swarmbook.fetched"
 
 
 class _RunLocation(click.Path):
@@ -32,7 +32,7 @@ class _RunLocation(click.Path):
         from swarmbook.record.store import fetched, is_address
 
         if ctx is not None and isinstance(value, str) and is_address(value):
-            ctx.meta[_FETCHED] = value
+            ctx.meta[_FETCHED_ADDRESS_KEY] = value
             return ctx.with_resource(fetched(value))
         return super().convert(value, param, ctx)
 
@@ -55,7 +55,7 @@ _RUN_LOCATION = _RunLocation(path_type=Path)
     help="Write the report to this file instead of the run's directory. Required for a finished run, because any "
     "change to that directory makes `swarmbook audit` fail.",
 )
-@with_json
+@json_option
 def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> None:
     """Regenerate the HTML report of a run.
 
@@ -68,7 +68,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
     from swarmbook.record.report import write_report
     from swarmbook.record.runs import STAMP
 
-    address = click.get_current_context().meta.get(_FETCHED)
+    address = click.get_current_context().meta.get(_FETCHED_ADDRESS_KEY)
     if address and out is None:
         raise UsageError(
             "a report on a remote run requires an output file", where=address, next="repeat the command with --out FILE"
@@ -120,7 +120,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
     help="Fail unless an allowed signer other than the operator approved the run's plan. Runs of `swarmbook verify` "
     "are exempt, unless they ran cells with unknown effects.",
 )
-@with_json
+@json_option
 def audit(
     folder: Path,
     allowed_signers: str | None,
@@ -166,7 +166,7 @@ def audit(
 @click.command(epilog=example("swarmbook diff runs/lab/2026-11-23T15-32-20Z runs/lab/2026-11-24T15-30-02Z"))
 @click.argument("before", type=_RUN_LOCATION, metavar="A")
 @click.argument("after", type=_RUN_LOCATION, metavar="B")
-@with_json
+@json_option
 def diff(before: Path, after: Path, as_json: bool) -> None:
     """Compare the checks and parameters of two runs.
 
@@ -193,7 +193,7 @@ def diff(before: Path, after: Path, as_json: bool) -> None:
     metavar="FILE",
     help="Also write the complete table to a .csv or .html file.",
 )
-@with_json
+@json_option
 def history(since: str, until: str, allowed_signers: str | None, out: Path | None, as_json: bool) -> None:
     """Show what changed, who approved it and why.
 
@@ -212,7 +212,7 @@ def history(since: str, until: str, allowed_signers: str | None, out: Path | Non
         say(json.dumps([vars(entry) for entry in entries], indent=2, default=str))
     else:
         say(
-            history_table(entries, brief=True).to_text(screen())
+            history_table(entries, brief=True).to_text(terminal_width())
             if entries
             else f"no runs in {home() / 'runs'} {period}".strip()
         )

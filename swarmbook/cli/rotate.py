@@ -11,15 +11,15 @@ from swarmbook.api.session import Session
 from swarmbook.base.errors import UsageError
 from swarmbook.cli.common import (
     example,
-    finish,
+    exit_with,
+    json_option,
     open_book,
     require_machines,
     say,
-    with_json,
     with_parameters,
     with_skip_nodes_option,
 )
-from swarmbook.cli.run import approvals, record_options
+from swarmbook.cli.run import approval_options, record_options
 from swarmbook.model.phases import ROTATIONS
 from swarmbook.params import Params
 
@@ -35,9 +35,9 @@ from swarmbook.params import Params
     metavar="NAME",
     help="User whose password is rotated, instead of mariadb_user. Repeatable.",
 )
-@approvals
+@approval_options
 @record_options
-@with_json
+@json_option
 def rotate(params: Params, what: tuple[str, ...], users: tuple[str, ...], **options: Any) -> None:
     """Rotate secrets and certificate authorities (CAs).
 
@@ -70,7 +70,7 @@ def rotate(params: Params, what: tuple[str, ...], users: tuple[str, ...], **opti
         "rotate", params.model_copy(update={"rotate": list(what), "rotate_users": list(users)})
     )
     try:
-        finish(Session(given, numbers, "rotate", **options).run())
+        exit_with(Session(given, numbers, "rotate", **options).run())
     finally:
         for line in two_stages(open_book(given)):
             say(f"{line}; then: swarmbook rotate PARAMS {line.partition(':')[0]}", err=True)

@@ -16,38 +16,40 @@ import click
 from swarmbook.api import functions as api
 from swarmbook.api.selection import (
     BUILD,
-    COMMANDS,
+    COMMAND_NOTEBOOKS,
     for_command,
 )
 from swarmbook.api.session import Session
 from swarmbook.base.errors import ConfirmationMissing, SwarmbookError, UsageError
 from swarmbook.cli.common import (
     example,
-    finish,
-    given_option,
+    exit_with,
+    json_option,
     open_book,
+    overrides_option,
     require_machines,
     say,
-    screen,
-    with_json,
+    terminal_width,
     with_named_cluster,
     with_skip_nodes_option,
     without_option,
 )
-from swarmbook.model.notebooks import Notebooks
+from swarmbook.model.notebooks import NotebookSelection
 from swarmbook.model.plan import read_plan
 from swarmbook.model.rundir import home
 from swarmbook.params import Params
-from swarmbook.params.overrides import OPTION
+from swarmbook.params.overrides import OVERRIDE_OPTION
 from swarmbook.render.changes import plan_text
 from swarmbook.state.cluster import Cluster
 
-_phase = click.Choice(BUILD)
-_first = click.option("--from", "first", type=_phase, help="First notebook to run.  [default: 01]")
-_last = click.option(
+_BUILD_NOTEBOOK_CHOICE = click.Choice(BUILD)
+_from_option = click.option(
+    "--from", "first", type=_BUILD_NOTEBOOK_CHOICE, help="First notebook to run.  [default: 01]"
+)
+_to_option = click.option(
     "--to",
     "last",
-    type=_phase,
+    type=_BUILD_NOTEBOOK_CHOICE,
     help="Last notebook to run.  [default: 08, followed by any notebooks that parameters such as with_endpoint enable]",
 )
 only_option = click.option(
@@ -76,7 +78,7 @@ def _with_target(command: Callable[..., Any]) -> Callable[..., Any]:
     @click.argument("params", type=click.Path(dir_okay=False), metavar="PARAMS|NOTEBOOK")
     @wraps(command)
     def wrapped(params: str, given: tuple[str, ...], only: tuple[str, ...] | None, **options: Any) -> Any:
-        loaded, notebooks = api.load(params, only, given)
+        loaded, notebooks = api.load_target(params, only, given)
         return command(params=loaded, only=notebooks, **options)
 
     return wrapped
@@ -87,7 +89,7 @@ def record_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return reason_option(signing_key_option(command))
 
 
-def approvals(command: Callable[..., Any]) -> Callable[..., Any]:
+def approval_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add the options that replace the confirmation prompt."""
     approve = click.option(
         "--approve",
@@ -99,9 +101,9 @@ def approvals(command: Callable[..., Any]) -> Callable[..., Any]:
 
 @click.command(epilog=example("swarmbook run params/lab.yaml --from 07"))
 @click.argument("path", type=click.Path(dir_okay=False), metavar="[PARAMS|NOTEBOOK]", required=False)
-@given_option
-@_first
-@_last
+@overrides_option
+@_from_option
+@_to_option
 @only_option
 @without_option
 @click.option(
@@ -117,7 +119,7 @@ def approvals(command: Callable[..., Any]) -> Callable[..., Any]:
     metavar="RUN",
     help="Resume the run in this directory. Completed steps are verified, and repaired if necessary.",
 )
-@approvals
+@approval_options
 @click.option("--cell-timeout", type=click.IntRange(1), metavar="SECONDS", help="Time limit for each notebook cell.")
 @click.option(
     "--runs",
@@ -125,7 +127,7 @@ def approvals(command: Callable[..., Any]) -> Callable[..., Any]:
     help="Also copy the run record to a directory or to an s3:// or sftp:// URL. Same as -p runs_store=ADDRESS.",
 )
 @record_options
-@with_json
+@json_option
 def run(
     path: str | None,
     given: tuple[str, ...],
@@ -146,18 +148,18 @@ def run(
         given = (*given, f"runs_store={runs}")
     if given and not path and not options["only"]:
         raise UsageError(
-            f"{OPTION} overrides a value in a parameter file, but no file was given",
-            where=f"{OPTION} {given[0].partition('=')[0]}",
+            f"{OVERRIDE_OPTION} overrides a value in a parameter file, but no file was given",
+            where=f"{OVERRIDE_OPTION} {given[0].partition('=')[0]}",
             wanted="a parameter file",
             next="swarmbook run params/lab.yaml -p NAME=VALUE",
         )
     params = None
     if not plan_file and not options["resume"]:
-        params, options["only"] = api.load(path, options["only"], given)
+        params, options["only"] = api.load_target(path, options["only"], given)
     elif path:
-        params, _ = api.load(path, _stored_notebooks(plan_file, options["resume"]), given)
+        params, _ = api.load_target(path, _stored_notebooks(plan_file, options["resume"]), given)
     named = [assignment.partition("=")[0] for assignment in given]
-    finish(api.run(params, plan=plan_file, overridden=named, **options))
+    exit_with(api.run(params, plan=plan_file, overridden=named, **options))
 
 
 def _stored_notebooks(plan_file: Path | None, resume: Path) -> list[str]:
@@ -170,20 +172,20 @@ def _stored_notebooks(plan_file: Path | None, resume: Path) -> list[str]:
 @click.command(
     epilog=example("swarmbook plan params/lab.yaml --out plan.json && swarmbook run params/lab.yaml --plan plan.json")
 )
-@given_option
+@overrides_option
 @_with_target
 @with_skip_nodes_option
-@_first
-@_last
+@_from_option
+@_to_option
 @only_option
 @click.option(
     "--for",
     "command",
-    type=click.Choice(list(COMMANDS)),
+    type=click.Choice(list(COMMAND_NOTEBOOKS)),
     default="run",
     show_default=True,
     metavar="COMMAND",
-    help=f"The command to plan: {', '.join(COMMANDS)}.",
+    help=f"The command to plan: {', '.join(COMMAND_NOTEBOOKS)}.",
 )
 @click.option(
     "--out",
@@ -193,12 +195,12 @@ def _stored_notebooks(plan_file: Path | None, resume: Path) -> list[str]:
 )
 @click.option("--check", is_flag=True, help="Exit with code 1 if any changes are needed.")
 @signing_key_option
-@with_json
+@json_option
 def plan(
     params: Params,
     first: str | None,
     last: str | None,
-    only: Notebooks,
+    only: NotebookSelection,
     command: str,
     out: Path | None,
     check: bool,
@@ -215,14 +217,14 @@ def plan(
     made = api.plan(params, only=only, first=first, last=last, command=command)
     if out is not None:
         made.save(out)
-        _sign(out, Cluster(params.cluster), signing_key)
+        _sign_plan_file(out, Cluster(params.cluster), signing_key)
     if made.reviews and not as_json:
         say(inputs_text(made) + "\n")
-    say(made.canonical().decode() if as_json else plan_text(made, screen()), nl=not as_json)
+    say(made.canonical().decode() if as_json else plan_text(made, terminal_width()), nl=not as_json)
     sys.exit(1 if check and (made.changes or any(step.unknown for step in made.steps)) else 0)
 
 
-def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
+def _sign_plan_file(file: Path, cluster: Cluster, key: str | None) -> None:
     """Sign the plan file if a signing key is available."""
     from swarmbook.record.signing import Signing, Unsigned
     from swarmbook.record.trust import SIGNATURE, sign_plan
@@ -245,7 +247,7 @@ def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
 )
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--source", is_flag=True, help="Show all code, instead of the changes since the last approved run.")
-@with_json
+@json_option
 def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_json: bool) -> None:
     """Review a plan, and sign it with your own key.
 
@@ -263,7 +265,7 @@ def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_jso
     with contextlib.suppress(Unsigned):  # sign_approval reports an unusable key
         key = signing.fingerprint() if signing.personal else ""
     code = source_texts(made, home(), key, whole=source)
-    say("\n\n".join([*code, inputs_text(made), plan_text(made, screen())]), err=as_json)
+    say("\n\n".join([*code, inputs_text(made), plan_text(made, terminal_width())]), err=as_json)
     if not yes and not (sys.stdin.isatty() and click.confirm("Approve this plan?", err=as_json)):
         raise ConfirmationMissing("the plan was not approved", next="repeat the command in a terminal, or add --yes")
     signature = sign_approval(file, made, signing)
@@ -271,7 +273,7 @@ def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_jso
 
 
 @click.command(epilog=example("swarmbook verify params/lab.yaml --quiet"))
-@given_option
+@overrides_option
 @_with_target
 @with_skip_nodes_option
 @click.option("--deep", is_flag=True, help="Also compare the contents of all tables between the members.")
@@ -285,7 +287,7 @@ def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_jso
 )
 @only_option
 @record_options
-@with_json
+@json_option
 def verify(params: Params, production: bool, quiet: bool, on_change: bool, as_json: bool, **options: Any) -> None:
     """Check the cluster, or run the checks in your own notebook.
 
@@ -306,7 +308,7 @@ def verify(params: Params, production: bool, quiet: bool, on_change: bool, as_js
         sys.exit(_verify_production(params, quiet, as_json, options))
     quiet = quiet or (on_change and not as_json)
     try:
-        finish(api.verify(params, as_json=as_json, quiet=quiet, on_change=on_change, **options))
+        exit_with(api.verify(params, as_json=as_json, quiet=quiet, on_change=on_change, **options))
     except SwarmbookError as error:
         if not quiet:
             raise
@@ -332,21 +334,21 @@ def _verify_production(params: Params, quiet: bool, as_json: bool, options: dict
 
 
 def _removal_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    return with_named_cluster(approvals(record_options(with_json(command))))
+    return with_named_cluster(approval_options(record_options(json_option(command))))
 
 
 @click.command(epilog=example("swarmbook destroy params/lab.yaml"))
 @with_named_cluster
 @with_skip_nodes_option
-@approvals
+@approval_options
 @record_options
-@with_json
+@json_option
 def destroy(params: Params, **options: Any) -> None:
     """Delete the cluster and its data, but keep the machines."""
     if not Cluster(params.cluster).exists():
         say("Nothing to destroy.")
         return
-    finish(Session(*for_command("destroy", params), "destroy", **options).run())
+    exit_with(Session(*for_command("destroy", params), "destroy", **options).run())
 
 
 @click.command(epilog=example("swarmbook cancel params/lab.yaml"))
@@ -359,7 +361,7 @@ def cancel(params: Params, **options: Any) -> None:
     Your own hosts are never deleted. Remove the cluster from those hosts with `swarmbook destroy` before you run this
     command.
     """
-    finish(Session(*for_command("cancel", params), "cancel", **options).run())
+    exit_with(Session(*for_command("cancel", params), "cancel", **options).run())
 
 
 @click.command(epilog=example("swarmbook rebuild params/lab.yaml --yes"))
@@ -370,4 +372,4 @@ def rebuild(params: Params, **options: Any) -> None:
     Reuses the same machines. Runs notebook 90, then 03 to 08, after you confirm by typing DESTROY.
     """
     require_machines(params, "rebuild")
-    finish(Session(*for_command("rebuild", params), "rebuild", **options).run())
+    exit_with(Session(*for_command("rebuild", params), "rebuild", **options).run())

@@ -17,13 +17,12 @@ from swarmbook.render.schedule import COMMANDS, EVERY, Schedule, cron_line, unit
 from swarmbook.state.ssh_config import ENVIRONMENT
 
 #: Prefixes of the environment variables that hold restic's credentials, by the type of repository.
-_CREDENTIALS = {
+_CREDENTIAL_PREFIXES = {
     "rest": ("RESTIC_REST_",), "s3": ("AWS_",), "b2": ("B2_",), "azure": ("AZURE_",), "gs": ("GOOGLE_",),
     "swift": ("OS_", "ST_"),
     "rclone": ("RCLONE_",),
 }  # fmt: skip
-#: cron's default PATH.
-_PATH = ("/usr/bin", "/bin")
+_CRON_PATH = ("/usr/bin", "/bin")
 
 
 @click.command(epilog=example("swarmbook schedule params/lab.yaml --every 15m --out ~/.config/systemd/user"))
@@ -75,7 +74,7 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
             next="save the value in a file with mode 0600 and use file:PATH; for ssh_agent, use the socket path",
         )
     uses_restic = what != "verify"
-    prefixes = _CREDENTIALS.get(params.backup_repository.partition(":")[0], ())
+    prefixes = _CREDENTIAL_PREFIXES.get(params.backup_repository.partition(":")[0], ())
     if uses_restic and not env_file and (names := sorted(name for name in os.environ if name.startswith(prefixes))):
         raise UsageError(
             "scheduled jobs cannot use the backup repository's credentials from your environment",
@@ -92,7 +91,7 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
         every or COMMANDS[what][1],
         what,
         env_file.absolute() if env_file else None,
-        ":".join([restic, *_PATH]) if uses_restic and restic not in _PATH else "",
+        ":".join([restic, *_CRON_PATH]) if uses_restic and restic not in _CRON_PATH else "",
     )
     if cron:
         say(cron_line(job))

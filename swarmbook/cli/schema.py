@@ -10,13 +10,13 @@ import click
 
 from swarmbook.api.selection import for_command
 from swarmbook.api.session import Session
-from swarmbook.cli.common import example, finish, given_option, require_machines, with_json, with_parameters
-from swarmbook.cli.run import approvals, record_options
+from swarmbook.cli.common import example, exit_with, json_option, overrides_option, require_machines, with_parameters
+from swarmbook.cli.run import approval_options, record_options
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, params_from_record
 
 
-def _run(command: str, params: Params, options: Mapping[str, Any]) -> None:
+def _run_notebook(command: str, params: Params, options: Mapping[str, Any]) -> None:
     """Run a command's notebook. An option with the name of a parameter overrides that parameter."""
     given = {name: value for name, value in options.items() if name in Params.model_fields and value not in (None, ())}
     for name, value in given.items():
@@ -28,11 +28,11 @@ def _run(command: str, params: Params, options: Mapping[str, Any]) -> None:
     if command == "alter" or params.migrate_dump or params.migrate_stage != "assess":
         require_machines(params, command)
     others = {name: value for name, value in options.items() if name not in Params.model_fields}
-    finish(Session(*for_command(command, params), command, **others).run())
+    exit_with(Session(*for_command(command, params), command, **others).run())
 
 
 @click.command(epilog=example("swarmbook migrate params/lab.yaml --from migrator@db.example.com --password env:OLD"))
-@given_option
+@overrides_option
 @with_parameters
 @click.option(
     "--dump", "migrate_dump", type=click.Path(dir_okay=False), help="Import this dump, which may be compressed."
@@ -60,9 +60,9 @@ def _run(command: str, params: Params, options: Mapping[str, Any]) -> None:
     type=click.Choice(get_args(Params.model_fields["migrate_stage"].annotation)),
     help="What to do with the source.  [default: assess]",
 )
-@approvals
+@approval_options
 @record_options
-@with_json
+@json_option
 def migrate(params: Params, **options: Any) -> None:
     """Import a dump, or move a database from another server.
 
@@ -70,11 +70,11 @@ def migrate(params: Params, **options: Any) -> None:
     or MySQL server that receives no writes. `replicate` copies a live MariaDB server and follows it, until `cutover`
     moves the writes to the cluster or `abandon` ends the migration. The command runs notebook 14.
     """
-    _run("migrate", params, options)
+    _run_notebook("migrate", params, options)
 
 
 @click.command(epilog=example("swarmbook alter params/lab.yaml 'ALTER TABLE orders MODIFY id BIGINT'"))
-@given_option
+@overrides_option
 @with_parameters
 @click.argument("alter_sql", metavar="[SQL]", required=False)
 @click.option("--file", "alter_file", type=click.Path(dir_okay=False), help="Read the statements from this file.")
@@ -87,13 +87,13 @@ def migrate(params: Params, **options: Any) -> None:
     help="The longest acceptable write pause.  [default: 1]",
 )
 @click.option("--try", "alter_trial", flag_value="run", default=None, help="Only time the change on the latest backup.")
-@approvals
+@approval_options
 @record_options
-@with_json
+@json_option
 def alter(params: Params, **options: Any) -> None:
     """Change the schema without a long write pause.
 
     Instant and short statements run directly, and long ones through pt-online-schema-change. A statement that is
     neither short nor safe to copy is refused unless --max-pause allows it. The command runs notebook 15.
     """
-    _run("alter", params, options)
+    _run_notebook("alter", params, options)

@@ -1,4 +1,4 @@
-"""The files that this version ships, and how a user's project is created from them, compared and upgraded."""
+"""Create a user's project from the shipped files, compare it with them, and upgrade it."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
 
 #: The file in a project that records its swarmbook version and each file's original hash.
-MARK = ".swarmbook.json"
+VERSION_FILE = ".swarmbook.json"
 #: Holds a copy of each file that an upgrade replaced or removed.
-_BACKUPS = ".swarmbook-backup"
-_FILES = (
+_BACKUP_FOLDER = ".swarmbook-backup"
+_SHIPPED_PATTERNS = (
     "examples/*.ipynb",
     "examples/*.py",
     "examples/*.yaml",
@@ -36,7 +36,7 @@ _FILES = (
     "docs/ci/*",
     "docs/decisions/*.md",
 )
-_SHARE = "share/swarmbook/"
+_SHARE_FOLDER = "share/swarmbook/"
 #: The files of a project without a cluster, each with the shipped file that it copies.
 _RUNBOOK_FILES = {
     "notebooks/certificate_expiry.ipynb": "examples/certificate_expiry.ipynb",
@@ -46,7 +46,7 @@ _RUNBOOK_FILES = {
 }
 
 
-def shipped() -> dict[str, Path]:
+def shipped_files() -> dict[str, Path]:
     """Return the shipped files, by their path in a project.
 
     They come from the checkout if the package runs from one, and otherwise from the installed wheel.
@@ -56,11 +56,11 @@ def shipped() -> dict[str, Path]:
     """
     checkout = Path(__file__).resolve().parents[2]
     if (checkout / "pyproject.toml").exists() and (checkout / "notebooks").is_dir():
-        paths = (path for pattern in _FILES for path in sorted(checkout.glob(pattern)))
+        paths = (path for pattern in _SHIPPED_PATTERNS for path in sorted(checkout.glob(pattern)))
         return {path.relative_to(checkout).as_posix(): path for path in paths if path.is_file()}
     installed = {}
     for file in importlib.metadata.files("swarmbook") or []:
-        _, share, rest = file.as_posix().partition(_SHARE)
+        _, share, rest = file.as_posix().partition(_SHARE_FOLDER)
         # pip compiles the Python examples when it installs them.
         if share and "__pycache__" not in file.parts and Path(str(file.locate())).exists():
             installed[rest] = Path(str(file.locate())).resolve()
@@ -68,7 +68,7 @@ def shipped() -> dict[str, Path]:
         raise WorldError(
             "this installation does not include the notebooks",
             where=str(Path(__file__).parents[1]),
-            wanted=f"files under {_SHARE} in the Python environment",
+            wanted=f"files under {_SHARE_FOLDER} in the Python environment",
             seen="none",
             next="in the directory with the wheel: pip install --force-reinstall --no-deps swarmbook-*.whl",
         )
@@ -77,25 +77,25 @@ def shipped() -> dict[str, Path]:
 
 def has_only_runbooks(folder: Path) -> bool:
     """Tell whether ``init --runbooks`` created a project."""
-    return (folder / MARK).exists() and "params/servers.yaml" in _read_project_version(folder)[1]
+    return (folder / VERSION_FILE).exists() and "params/servers.yaml" in _read_project_version(folder)[1]
 
 
 def _files_for(folder: Path, runbooks: bool = False) -> dict[str, Path]:
-    files = shipped()
-    if has_only_runbooks(folder) or (runbooks and not (folder / MARK).exists()):
+    files = shipped_files()
+    if has_only_runbooks(folder) or (runbooks and not (folder / VERSION_FILE).exists()):
         return {path: files[source] for path, source in _RUNBOOK_FILES.items()}
     return files
 
 
-def _hash(path: str, data: bytes) -> str:
+def _source_hash(path: str, data: bytes) -> str:
     """Hash a file's text. For a notebook, ignore the outputs, so that running it does not count as a change."""
-    return hashlib.sha256("\n".join(_text(path, data)).encode()).hexdigest()
+    return hashlib.sha256("\n".join(_source_lines(path, data)).encode()).hexdigest()
 
 
 def _read_project_version(folder: Path) -> tuple[str, dict[str, str]]:
     """Read a project's recorded version, and each file's original hash."""
     try:
-        data = json.loads((folder / MARK).read_text(encoding="utf-8"))
+        data = json.loads((folder / VERSION_FILE).read_text(encoding="utf-8"))
         files = {str(path): str(value) for path, value in data["files"].items()}
         if outside := [path for path in files if Path(path).is_absolute() or ".." in Path(path).parts]:
             raise ValueError(f"{outside[0]} is outside the project")
@@ -103,7 +103,7 @@ def _read_project_version(folder: Path) -> tuple[str, dict[str, str]]:
     except FileNotFoundError:
         raise OutOfOrder(
             "this is not a swarmbook project directory",
-            where=str(folder / MARK),
+            where=str(folder / VERSION_FILE),
             wanted="a directory created by swarmbook init",
             next="swarmbook init DIR",
             code=Code.NO_COPY_OF_THE_BOOK,
@@ -111,14 +111,14 @@ def _read_project_version(folder: Path) -> tuple[str, dict[str, str]]:
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise WorldError(
             "the project's version file cannot be read",
-            where=str(folder / MARK),
+            where=str(folder / VERSION_FILE),
             seen=str(error),
             next=f"delete the file, then run: swarmbook init {shell_quoted(folder)}",
         ) from None
 
 
 def _save_project_version(folder: Path, version: str, files: Mapping[str, str]) -> None:
-    write_atomic(folder / MARK, json.dumps({"version": version, "files": files}, indent=2) + "\n")
+    write_atomic(folder / VERSION_FILE, json.dumps({"version": version, "files": files}, indent=2) + "\n")
 
 
 def copy_to(folder: Path, *, runbooks: bool = False) -> list[str]:
@@ -132,10 +132,12 @@ def copy_to(folder: Path, *, runbooks: bool = False) -> list[str]:
     """
     files = _files_for(folder, runbooks)
     existing = [path for path in files if (folder / path).exists()]
-    version, original = _read_project_version(folder) if (folder / MARK).exists() else (__version__, {})
-    current = {path: _hash(path, source.read_bytes()) for path, source in files.items()}
+    version, original = _read_project_version(folder) if (folder / VERSION_FILE).exists() else (__version__, {})
+    current = {path: _source_hash(path, source.read_bytes()) for path, source in files.items()}
     foreign = [
-        path for path in existing if path not in original and _hash(path, (folder / path).read_bytes()) != current[path]
+        path
+        for path in existing
+        if path not in original and _source_hash(path, (folder / path).read_bytes()) != current[path]
     ]
     if foreign:
         raise ForeignData(
@@ -165,32 +167,31 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
         The paths that were written, the paths that were removed, and the backup directory if one was needed.
 
     Raises:
-        OutOfOrder: The folder is not a project.
         UsageError: The project is from a later version.
     """
     version, original = _read_project_version(folder)
-    if _numbers(version) > _numbers(__version__):
+    if _parse_version(version) > _parse_version(__version__):
         raise UsageError(
             "the project is from a later version of swarmbook; nothing was changed",
-            where=str(folder / MARK),
+            where=str(folder / VERSION_FILE),
             wanted=f"{__version__} or earlier",
             seen=version,
             next=f"install swarmbook {version} or later",
         )
     files = _files_for(folder)
-    current = {path: _hash(path, source.read_bytes()) for path, source in files.items()}
+    current = {path: _source_hash(path, source.read_bytes()) for path, source in files.items()}
     marks = {**current, **original}
     written, removed, backup = [], [], None
     for path in sorted(marks):
         file = folder / path
-        mine = _hash(path, file.read_bytes()) if file.is_file() else None
+        mine = _source_hash(path, file.read_bytes()) if file.is_file() else None
         if mine != current.get(path):
             if mine != original.get(path) or file.is_symlink() or file.is_dir():
                 continue  # the user has edited, created or deleted it
             if mine is not None:
                 if backup is None:
-                    (folder / _BACKUPS).mkdir(exist_ok=True)
-                    backup = Path(tempfile.mkdtemp(prefix=f"{version}-", dir=folder / _BACKUPS))
+                    (folder / _BACKUP_FOLDER).mkdir(exist_ok=True)
+                    backup = Path(tempfile.mkdtemp(prefix=f"{version}-", dir=folder / _BACKUP_FOLDER))
                 (backup / path).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy2(file, backup / path)
             if path in files:
@@ -203,12 +204,12 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
             marks[path] = current[path]
         else:
             del marks[path]
-    # The recorded version is that of the oldest file, so that "changed since" stays true.
+    # The recorded version is that of the oldest file, because the message "changed since VERSION" quotes it.
     _save_project_version(folder, __version__ if marks == current else version, marks)
     return written, removed, backup
 
 
-def _numbers(version: str) -> list[int]:
+def _parse_version(version: str) -> list[int]:
     return [int(number) for number in re.findall(r"\d+", version)[:3]]
 
 
@@ -217,35 +218,30 @@ class Difference:
     """A project's file that differs from the shipped version.
 
     Args:
-        path: The path relative to the project.
-        what: A description of who changed it.
+        description: Says whether the user or swarmbook changed it.
         lines: A unified diff from the project's file to the shipped one; for a notebook, of its cells' source.
     """
 
     path: str
-    what: str
+    description: str
     lines: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        return "\n".join([f"{self.path}: {self.what}", *self.lines, ""])
+        return "\n".join([f"{self.path}: {self.description}", *self.lines, ""])
 
     def to_json(self) -> dict[str, object]:
-        return {"path": self.path, "what": self.what, "diff": list(self.lines)}
+        return {"path": self.path, "what": self.description, "diff": list(self.lines)}
 
 
 def differences(folder: Path) -> list[Difference]:
-    """Compare a project with the files that this version ships.
-
-    Raises:
-        OutOfOrder: The folder is not a project.
-    """
+    """Compare a project with the files that this version ships."""
     version, original = _read_project_version(folder)
     files = _files_for(folder)
     changed = []
     for path in sorted({*files, *original}):
         mine = (folder / path).read_bytes() if (folder / path).is_file() else None
         theirs = files[path].read_bytes() if path in files else None
-        if (mine and _hash(path, mine)) == (theirs and _hash(path, theirs)):
+        if (mine and _source_hash(path, mine)) == (theirs and _source_hash(path, theirs)):
             continue
         what = _describe_change(path, version, mine, theirs, original)
         changed.append(Difference(path, what, tuple(_diff(path, mine, theirs))))
@@ -260,7 +256,7 @@ def _describe_change(
         return "removed in this version"
     if mine is None:
         return "new in this version" if origin is None else "removed by you"
-    mine_changed, theirs_changed = _hash(path, mine) != origin, _hash(path, theirs) != origin
+    mine_changed, theirs_changed = _source_hash(path, mine) != origin, _source_hash(path, theirs) != origin
     if mine_changed and theirs_changed:
         return f"changed by you, and by swarmbook since {version}"
     return "changed by you" if mine_changed else f"changed by swarmbook since {version}"
@@ -270,11 +266,11 @@ def _diff(path: str, mine: bytes | None, theirs: bytes | None) -> Iterable[str]:
     if mine is None or theirs is None:
         return
     yield from difflib.unified_diff(
-        _text(path, mine), _text(path, theirs), f"yours/{path}", f"shipped/{path}", n=2, lineterm=""
+        _source_lines(path, mine), _source_lines(path, theirs), f"yours/{path}", f"shipped/{path}", n=2, lineterm=""
     )
 
 
-def _text(path: str, data: bytes) -> list[str]:
+def _source_lines(path: str, data: bytes) -> list[str]:
     """Return a file's lines. For a notebook, return only its cells' source, without outputs and execution counts."""
     text = data.decode("utf-8", errors="replace")
     if not path.endswith(".ipynb"):

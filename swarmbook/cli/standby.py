@@ -7,8 +7,8 @@ from typing import Any
 import click
 
 from swarmbook.api.session import Session
-from swarmbook.cli.common import example, finish, require_machines, with_json, with_parameters
-from swarmbook.cli.run import approvals, record_options
+from swarmbook.cli.common import example, exit_with, json_option, require_machines, with_parameters
+from swarmbook.cli.run import approval_options, record_options
 from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params
 
@@ -24,9 +24,9 @@ from swarmbook.params import Params
         "Use `lost` if the source is down.  [default: the takeover parameter]"
     ),
 )
-@approvals
+@approval_options
 @record_options
-@with_json
+@json_option
 def standby(params: Params, takeover: Any, **options: Any) -> None:
     """Replicate from another cluster, or take over from it.
 
@@ -40,7 +40,7 @@ def standby(params: Params, takeover: Any, **options: Any) -> None:
     """
     require_machines(params, "standby")
     params = params.model_copy(update={"takeover": takeover or params.takeover})
-    finish(
+    exit_with(
         Session(
             params,
             [PhaseId.STANDBY] if params.takeover != "no" else [PhaseId.GALERA, PhaseId.STANDBY],

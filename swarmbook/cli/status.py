@@ -17,7 +17,7 @@ import click
 from swarmbook.api.session import register_secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError, WorldError
-from swarmbook.cli.common import example, open_book, require_machines, say, screen, with_json, with_parameters
+from swarmbook.cli.common import example, json_option, open_book, require_machines, say, terminal_width, with_parameters
 from swarmbook.cli.completion import cluster_names, failure_names, node_names
 from swarmbook.model.node import Node
 from swarmbook.model.phases import PHASES
@@ -28,7 +28,7 @@ from swarmbook.state.cluster import Cluster
 
 @click.command(epilog=example("swarmbook status params/lab.yaml --json"))
 @with_parameters
-@with_json
+@json_option
 def status(params: Params, as_json: bool) -> None:
     """Show the state of every node and how to connect.
 
@@ -45,7 +45,7 @@ def status(params: Params, as_json: bool) -> None:
     say(
         json.dumps(table.to_json(), indent=2)
         if as_json
-        else f"{table.to_text(screen())}\n\nCertificates expire in: {certificates.summary(book.cluster)}\n\n"
+        else f"{table.to_text(terminal_width())}\n\nCertificates expire in: {certificates.summary(book.cluster)}\n\n"
         + (outage(rows) or f"How to connect:\n{connection_instructions(book)}")
     )
     book.close()
@@ -69,7 +69,7 @@ def status(params: Params, as_json: bool) -> None:
         " [default: the last 400 lines of each log]"
     ),
 )
-@with_json
+@json_option
 def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | None, as_json: bool) -> None:
     """Collect logs and diagnostics from the nodes.
 
@@ -172,7 +172,7 @@ def find_node(cluster: Cluster, name: str) -> Node:
 @click.argument("node", required=False, shell_complete=node_names)
 @click.argument("port", type=click.IntRange(1, 65535), required=False)
 @cluster_option
-@with_json
+@json_option
 def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -> None:
     """List the nodes and their addresses.
 
@@ -206,11 +206,11 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
         ["node", "id", "private", "ssh", *(f"port {port}" for port in ports)],
         [[n.name, n.id, n.private_address, describe_ssh(n), *(n.reach(p) for p in ports)] for n in nodes],
     )
-    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(terminal_width()))
 
 
-class _Remote(click.Command):
-    """A command that ends in a remote command, whose ``-h`` and ``--help`` belong to the remote program."""
+class _RemoteCommand(click.Command):
+    """A command whose last arguments, including ``-h`` and ``--help``, are passed to a remote program."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         own: list[str] = []
@@ -231,7 +231,7 @@ class _Remote(click.Command):
 
 
 @click.command(
-    cls=_Remote, context_settings={"ignore_unknown_options": True}, epilog=example("swarmbook ssh sw1 docker ps")
+    cls=_RemoteCommand, context_settings={"ignore_unknown_options": True}, epilog=example("swarmbook ssh sw1 docker ps")
 )
 @click.argument("node", shell_complete=node_names)
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
@@ -270,7 +270,7 @@ def _exec(command: list[str]) -> None:
 
 @click.command("params", epilog=example("swarmbook params backup"))
 @click.argument("word", default="")
-@with_json
+@json_option
 def show_params(word: str, as_json: bool) -> None:
     """List or search the parameters and their defaults.
 
@@ -309,7 +309,7 @@ def show_params(word: str, as_json: bool) -> None:
 
 @click.command(epilog=example("swarmbook explain disk-not-empty"))
 @click.argument("name", required=False, shell_complete=failure_names)
-@with_json
+@json_option
 def explain(name: str | None, as_json: bool) -> None:
     """Explain an error and how to fix it.
 
@@ -322,7 +322,7 @@ def explain(name: str | None, as_json: bool) -> None:
     name = next((failure.name for failure in known() if name in failure.codes), name) if name not in failures else name
     if name is None:
         table = Table(["name", "what"], [[failure.name, failure.title] for failure in failures.values()])
-        say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+        say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(terminal_width()))
         return
     if name not in failures:
         close = difflib.get_close_matches(name, failures, n=1)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from swarmbook.api.session import register_secrets
-from swarmbook.cli.common import example, open_book, require_machines, say, screen, with_json, with_parameters
+from swarmbook.cli.common import example, json_option, open_book, require_machines, say, terminal_width, with_parameters
 from swarmbook.params import Params
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ _WINDOW_S, _PRINT_INTERVAL_S = 3.0, 10.0
     help="Duration of the workload. Press Ctrl-C to stop early.  [default: the use_seconds parameter]",
 )
 @click.option("--keep", is_flag=True, help="Keep the workload's tables in the database.")
-@with_json
+@json_option
 def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
     """Run a test workload and check that no commits were lost.
 
@@ -49,22 +49,19 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
 
     require_machines(params, "use")
     register_secrets(params)
-    book = open_book(params)
-    try:
-        with workload_lock(book.cluster.name):
-            with _progress() as report_progress:
-                ran = run_workload(book, seconds or params.use_seconds, report_progress, stoppable=True)
-            checks = verify_journals(book, ran.folder)
-            if not (checks.failed or keep or params.use_keep):
-                drop_tables(book)
-    finally:
-        book.close()
+    with open_book(params) as book, workload_lock(book.cluster.name):
+        with _progress() as report_progress:
+            ran = run_workload(book, seconds or params.use_seconds, report_progress, stoppable=True)
+        checks = verify_journals(book, ran.folder)
+        if not (checks.failed or keep or params.use_keep):
+            drop_tables(book)
     journals = os.path.relpath(ran.folder)
     if as_json:
         result = {"holds": not checks.failed, **ran.figures.to_json(), "checks": checks.to_json(), "journals": journals}
         say(json.dumps(result, indent=2))
     else:
-        say(f"{figures_table(ran.figures).to_text(screen())}\n\n{checks.to_text(screen())}\n\nJournals: {journals}")
+        width = terminal_width()
+        say(f"{figures_table(ran.figures).to_text(width)}\n\n{checks.to_text(width)}\n\nJournals: {journals}")
     if checks.failed and as_json:
         sys.exit(1)
     checks.raise_for_failures("swarmbook status PARAMS; swarmbook logs PARAMS")

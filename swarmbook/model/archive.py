@@ -1,4 +1,4 @@
-"""The archive of binary logs: its segments, as their tags describe them, and the commit index. No I/O.
+"""Parse the segments and the commit index of the binary log archive. No I/O.
 
 A GTID is ``DOMAIN-SERVER-NUMBER``, and a transaction has the same number on every member. A DDL statement that fails or
 changes nothing uses a number without logging anything. A segment therefore covers a whole range of numbers, because it
@@ -20,13 +20,14 @@ from swarmbook.model.snapshots import Snapshot, tagged
 MARK = "swarmbook-binlog"
 #: The first and last value of a range.
 Span = tuple[int, int]
-#: For each transaction number, the seconds at which it was the cluster's last commit. See ``agent/commit_index.py``.
+#: For each transaction number, the first and last Unix second during which it was the cluster's latest commit. See
+#: ``agent/commit_index.py``.
 Index = Mapping[int, Span]
-#: Seconds by which the members' samples may contradict each other. With equal clocks, the limit is one second.
+#: The tolerated disagreement between the members' commit times. Even equal clocks can disagree by one second.
 _MAX_SKEW_S = 2
 _SPAN = re.compile(r"([0-9]{1,19})-([0-9]{1,19})")
-_SOURCE = re.compile(r"[0-9]{1,10}-[0-9]{1,10}")
-_ENTRY = re.compile(rb"^([0-9]{1,10}) ([0-9]{1,10}) ([0-9]{1,19}) *$", re.MULTILINE)
+_DOMAIN_AND_SERVER = re.compile(r"[0-9]{1,10}-[0-9]{1,10}")
+_INDEX_LINE = re.compile(rb"^([0-9]{1,10}) ([0-9]{1,10}) ([0-9]{1,19}) *$", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -36,15 +37,14 @@ class Segment:
     Args:
         id: The restic snapshot ID.
         time: When restic began to store it.
-        cluster: The cluster's name.
         database: The parameter ``mariadb_cluster_name``.
         member: The member that supplied the logs.
         history: The Galera cluster UUID. A restore or a forced recovery starts a new history.
         source: Domain and server of its GTIDs, as ``DOMAIN-SERVER``.
         span: The transaction numbers that it covers; None if it holds no logs.
-        until: Everything committed before this time has a number up to ``position``.
+        until: The time up to which the segment is complete.
         size: Bytes of the logs.
-        position: See ``until``.
+        position: No transaction that was committed before ``until`` has a higher number.
         since: Its index runs from this time to ``until``; None if it has no index.
         followed: The last GTIDs that the cluster had received as a standby at ``until``.
         merged: It repeats several earlier segments, so that they can be removed.
@@ -116,7 +116,7 @@ def read_segments(rows: Any) -> list[Segment]:
 
 def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segment:
     source = tags.get("source", "")
-    if source and not _SOURCE.fullmatch(source):
+    if source and not _DOMAIN_AND_SERVER.fullmatch(source):
         raise ValueError(f"invalid domain and server: {source[:80]!r}")
     # Version 0.1.0 split the range around sequence numbers without log events: 1-5+9-9 means 1 to 9.
     spans = [_parse_span(each) for each in tags.get("numbers", "").split("+") if each]
@@ -149,23 +149,22 @@ def _parse_span(text: str) -> Span:
     return int(found[1]), int(found[2])
 
 
-def missing_spans(pieces: Iterable[Segment], after: int, through: int) -> list[Span]:
+def missing_spans(segments: Iterable[Segment], after: int, through: int) -> list[Span]:
     """List the ranges of numbers from ``after + 1`` to ``through`` that no segment covers."""
     found, at = [], after
-    for first, last in [*sorted(segment.span for segment in pieces if segment.span), (through + 1, through + 1)]:
+    for first, last in [*sorted(segment.span for segment in segments if segment.span), (through + 1, through + 1)]:
         if at < min(first - 1, through):
             found.append((at + 1, min(first - 1, through)))
         at = max(at, last)
     return found
 
 
-def superseded(pieces: Sequence[Segment]) -> list[Segment]:
+def superseded(segments: Sequence[Segment]) -> list[Segment]:
     """List the segments whose logs and index are repeated in a merged segment.
 
-    Args:
-        pieces: The segments of one owner, oldest first.
+    ``segments`` must have one owner, and be sorted oldest first.
     """
-    merged = [segment for segment in pieces if segment.merged]
+    merged = [segment for segment in segments if segment.merged]
     times = [segment.time for segment in merged]
 
     def repeats(whole: Segment, part: Segment) -> bool:
@@ -174,7 +173,7 @@ def superseded(pieces: Sequence[Segment]) -> list[Segment]:
         logs = part.span is None or not missing_spans([whole], part.span[0] - 1, part.span[1])
         return logs and whole.since <= part.since and part.until <= whole.until
 
-    following = ((segment, bisect.bisect(times, segment.time)) for segment in pieces)
+    following = ((segment, bisect.bisect(times, segment.time)) for segment in segments)
     return [segment for segment, at in following if at < len(merged) and repeats(merged[at], segment)]
 
 
@@ -190,7 +189,7 @@ def read_index(text: bytes, seconds: Span = (0, 1 << 33)) -> Index:
         seconds: The seconds to keep.
     """
     found: dict[int, Span] = {}
-    for entry in _ENTRY.finditer(text):
+    for entry in _INDEX_LINE.finditer(text):
         first, last, number = map(int, entry.groups())
         known = found.get(number, (first, last))
         found[number] = min(first, known[0]), max(last, known[1])

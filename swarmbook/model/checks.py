@@ -108,7 +108,6 @@ def _all_equal(group: Sequence[Check]) -> bool:
 
 
 def _merge_values(group: Sequence[Check]) -> Check:
-    """Merge passed checks with different values into one check that lists the values."""
     wanted = group[0].wanted if len({check.wanted for check in group}) == 1 else "varies by host"
     ordered = sorted(group, key=lambda check: natural_sort_key(check.host))
     values = (c.seen if c.seen == c.host else f"{c.host}: {title_of('value', c.seen)}" for c in ordered)

@@ -14,7 +14,7 @@ from swarmbook.base.errors import WorldError
 
 __all__ = ["Kind", "Material", "parse_deployed_software"]
 
-_WORD = re.compile(r"[0-9A-Za-z][0-9A-Za-z._:+~^/@-]{0,127}")
+_NAME_OR_VERSION = re.compile(r"[0-9A-Za-z][0-9A-Za-z._:+~^/@-]{0,127}")
 _DIGEST = re.compile(r"sha256:([0-9a-f]{64})")
 
 
@@ -35,8 +35,6 @@ class Material:
     """One image, package or server on one host.
 
     Args:
-        host: The node.
-        kind: The kind of material.
         name: Its name. For an image, the tag is not included.
         version: An image's tag, or the version that the package manager or the server reports.
         digest: An image's ID, as a hexadecimal SHA-256 without the prefix.
@@ -79,13 +77,9 @@ class Material:
 def parse_deployed_software(
     host: str, kind: Kind, name: str, version: str, *, id: str = "", origin: str = ""
 ) -> Material:
-    """Validate the values that a host reported, and build a :class:`Material`. ``id`` has the form ``sha256:...``.
-
-    Raises:
-        WorldError: The name, version or ID is invalid.
-    """
+    """Validate the values that a host reported, and build a :class:`Material`. ``id`` has the form ``sha256:...``."""
     digest = _DIGEST.fullmatch(id)
-    if not all(_WORD.fullmatch(word) for word in (name, version, origin or "x")) or bool(id) != bool(digest):
+    if not all(_NAME_OR_VERSION.fullmatch(word) for word in (name, version, origin or "x")) or bool(id) != bool(digest):
         raise WorldError(
             f"{host} returned an invalid response, which was discarded",
             where=host,

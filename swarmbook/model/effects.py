@@ -1,6 +1,6 @@
-"""Find the code in a runbook that works outside its steps, and the steps that it never calls.
+"""Find a runbook's code that may have effects outside its steps, and the steps that the runbook never calls.
 
-This analysis catches oversights. It is not a sandbox: a step or a look is trusted to do what it declares.
+This analysis catches oversights. It is not a sandbox: each step is trusted to do what it declares.
 """
 
 from __future__ import annotations
@@ -10,25 +10,27 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 
 #: Calls that change nothing, or that only declare a step.
-_HARMLESS = frozenset((
+_HARMLESS_CALLS = frozenset((
     "open_book", "globals", "look", "sh", "Check", "book.secret", "print", "display", "dataclass", "Path", "re.compile",
     "len", "range", "sorted", "min", "max", "sum", "str", "int", "float", "bool", "list", "dict", "set", "tuple",
 ))  # fmt: skip
 _READ_ONLY_SQL = re.compile(r"\s*(SELECT|SHOW)\b(?!.*\bINTO\b)", re.IGNORECASE | re.DOTALL)
 
 
-def _name(node: ast.AST) -> str:
+def _dotted_name(node: ast.AST) -> str:
     return ast.unparse(node).removeprefix("swarmbook.")
 
 
 def _defines_step(node: ast.AST) -> bool:
     if isinstance(node, ast.ClassDef):
-        return any(_name(base).partition("[")[0] == "Step" for base in node.bases)
-    return isinstance(node, ast.FunctionDef) and any(_name(each).startswith("look(") for each in node.decorator_list)
+        return any(_dotted_name(base).partition("[")[0] == "Step" for base in node.bases)
+    return isinstance(node, ast.FunctionDef) and any(
+        _dotted_name(each).startswith("look(") for each in node.decorator_list
+    )
 
 
-def definitions(trees: Iterable[ast.Module]) -> dict[str, bool]:
-    """Tell for each top-level function and step class, by name, whether it is a step."""
+def classify_definitions(trees: Iterable[ast.Module]) -> dict[str, bool]:
+    """Map the name of each top-level function and step class to whether it is a step."""
     statements = (node for tree in trees for node in tree.body)
     return {
         node.name: _defines_step(node)
@@ -37,30 +39,30 @@ def definitions(trees: Iterable[ast.Module]) -> dict[str, bool]:
     }
 
 
-def is_declared(node: ast.AST, defined: Mapping[str, bool]) -> bool:
-    """Tell whether code only defines names and calls steps. ``defined`` comes from :func:`definitions`.
+def has_known_effects(node: ast.AST, defined: Mapping[str, bool]) -> bool:
+    """Tell whether code only defines names and calls steps. ``defined`` comes from :func:`classify_definitions`.
 
     Example:
-        >>> [is_declared(ast.parse(code), {}) for code in ("Publish(3)(book)", "book.run('reboot')")]
+        >>> [has_known_effects(ast.parse(code), {}) for code in ("Publish(3)(book)", "book.run('reboot')")]
         [True, False]
     """
     children: Iterable[ast.AST] = ast.iter_child_nodes(node)
     match node:
         case ast.FunctionDef() | ast.AsyncFunctionDef():  # the body runs only when the function is called
             children = [*node.decorator_list, node.args]
-        case ast.Call(ast.Call() as inner, [ast.Lambda()]) if _name(inner.func) == "look":
+        case ast.Call(ast.Call() as inner, [ast.Lambda()]) if _dotted_name(inner.func) == "look":
             children = [inner]
         case ast.Call(step, [ast.Name("book")], []):
             constructor = step.func if isinstance(step, ast.Call) else step
-            if not defined.get(_name(constructor).rpartition(".")[2], True):
+            if not defined.get(_dotted_name(constructor).rpartition(".")[2], True):
                 return False
             children = [step] if isinstance(constructor, ast.Call) else ast.iter_child_nodes(step)
-        case ast.Call(function, [ast.Constant(str(query)), *_]) if _name(function) == "book.sql":
+        case ast.Call(function, [ast.Constant(str(query)), *_]) if _dotted_name(function) == "book.sql":
             if not _READ_ONLY_SQL.match(query):
                 return False
-        case ast.Call(function) if not defined.get(_name(function), _name(function) in _HARMLESS):
+        case ast.Call(function) if not defined.get(_dotted_name(function), _dotted_name(function) in _HARMLESS_CALLS):
             return False
-    return all(is_declared(child, defined) for child in children)
+    return all(has_known_effects(child, defined) for child in children)
 
 
 def uncalled_steps(cells: Mapping[int, ast.Module | str]) -> dict[int, list[str]]:

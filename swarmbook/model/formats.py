@@ -1,4 +1,4 @@
-"""Format versions: older formats are read, and newer ones are refused."""
+"""Check the format version of a file. Older formats are read, and newer ones are refused."""
 
 from __future__ import annotations
 

@@ -27,8 +27,8 @@ def replicated_gtids(gtids: str, source: str) -> str:
         '9-9-4'
 
     Args:
-            gtids: A comma-separated GTID list.
-            source: The domain and server ID of the cluster's own transactions.
+        gtids: A comma-separated GTID list.
+        source: The domain and server ID of the cluster's own transactions.
     """
     domain, _, server = source.partition("-")
     found = sorted(_GTID.finditer(gtids), key=lambda each: int(each[2]))

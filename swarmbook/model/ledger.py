@@ -33,14 +33,14 @@ FILE = "ledger.jsonl"
 RUN_FORMAT = Format("the run", 2)
 FORMAT = RUN_FORMAT.newest
 #: The first line's placeholder for the hash of the previous line.
-START = "0" * 64
+INITIAL_HASH = "0" * 64
 EVENTS = frozenset(
     ("run", "plan", "approval", "chapter", "step", "command", "check", "material", "failure", "interruption", "end")
 )
 TORN = "torn line"
 
 _FREQUENT_EVENTS = frozenset(("command", "check", "step", "material"))
-_SYNC_S = 1.0
+_SYNC_INTERVAL_S = 1.0
 _MAX_TEXT_LENGTH = 4000  # longer strings keep only their beginning and end
 
 
@@ -53,7 +53,7 @@ def _hash(raw: bytes) -> str:
     return hashlib.sha256(raw).hexdigest()
 
 
-def _clean(value: Any) -> Any:
+def _mask_and_truncate(value: Any) -> Any:
     """Mask and truncate strings. Masking comes first, because a truncated secret would not be recognized."""
     if isinstance(value, str):
         text = mask(value)
@@ -61,10 +61,10 @@ def _clean(value: Any) -> Any:
             text = f"{text[: _MAX_TEXT_LENGTH * 3 // 4]}\n... {len(text) - _MAX_TEXT_LENGTH} characters left out ...\n{text[-_MAX_TEXT_LENGTH // 4 :]}"
         return text
     if isinstance(value, Mapping):
-        return {str(key): _clean(item) for key, item in value.items()}
+        return {str(key): _mask_and_truncate(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [_clean(item) for item in value]
-    return value if value is None or isinstance(value, (bool, int, float)) else _clean(str(value))
+        return [_mask_and_truncate(item) for item in value]
+    return value if value is None or isinstance(value, (bool, int, float)) else _mask_and_truncate(str(value))
 
 
 class Ledger:
@@ -73,7 +73,7 @@ class Ledger:
     def __init__(self, folder: Path) -> None:
         self.path = folder / FILE
         self._lock = threading.Lock()
-        self._cached_end = (-1, 0, START)  # the file's size, and the next sequence number and hash at that size
+        self._cached_end = (-1, 0, INITIAL_HASH)  # file size, next sequence number, last line's hash
         self._synced = 0.0
 
     @classmethod
@@ -92,12 +92,8 @@ class Ledger:
         self.extend([(event, fields)])
 
     def extend(self, events: Iterable[tuple[str, Mapping[str, Any]]]) -> None:
-        """Add several events, without any other writer's events in between.
-
-        Raises:
-            WorldError: The ledger could not be written.
-        """
-        cleaned = [(event, _clean(fields)) for event, fields in events]
+        """Add several events, without any other writer's events in between."""
+        cleaned = [(event, _mask_and_truncate(fields)) for event, fields in events]
         if not cleaned:
             return
         try:
@@ -117,7 +113,7 @@ class Ledger:
             fcntl.flock(file, fcntl.LOCK_EX)
             size = os.fstat(file).st_size
             number, previous_hash, torn = (
-                (*self._cached_end[1:], False) if size == self._cached_end[0] else _end_of(file, size)
+                (*self._cached_end[1:], False) if size == self._cached_end[0] else _read_chain_end(file, size)
             )
             if torn:
                 events = [
@@ -130,20 +126,22 @@ class Ledger:
                 line = canonical({**fields, "seq": number, "time": now, "event": event, "prev": previous_hash})
                 data += line + b"\n"
                 number, previous_hash = number + 1, _hash(line)
-            self._cached_end = (-1, 0, START)
+            self._cached_end = (-1, 0, INITIAL_HASH)
             view = memoryview(bytes(data))
             while view:
                 view = view[os.write(file, view) :]
             self._cached_end = (size + len(data), number, previous_hash)
             fcntl.flock(file, fcntl.LOCK_UN)
-            if time.monotonic() - self._synced > _SYNC_S or not all(event in _FREQUENT_EVENTS for event, _ in events):
+            if time.monotonic() - self._synced > _SYNC_INTERVAL_S or not all(
+                event in _FREQUENT_EVENTS for event, _ in events
+            ):
                 os.fdatasync(file)
                 self._synced = time.monotonic()
         finally:
             os.close(file)
 
 
-def _end_of(file: int, size: int) -> tuple[int, str, bool]:
+def _read_chain_end(file: int, size: int) -> tuple[int, str, bool]:
     """Read the file's end, and return the next sequence number, the previous hash, and whether the end is torn."""
     block = 1 << 13
     while True:
@@ -162,7 +160,7 @@ def _end_of(file: int, size: int) -> tuple[int, str, bool]:
                 )
             last -= 1
         if offset == 0:
-            return (0, _hash(data.removesuffix(b"\n")), True) if data else (0, START, False)
+            return (0, _hash(data.removesuffix(b"\n")), True) if data else (0, INITIAL_HASH, False)
         block *= 8
 
 
@@ -186,8 +184,6 @@ class Chain:
     """A ledger whose hash chain has been verified.
 
     Args:
-        events: The events, in order.
-        lines: The number of lines in the file.
         head: The hash of the last line.
         torn: The numbers of the unfinished lines.
     """
@@ -229,7 +225,7 @@ def read_chain(data: bytes) -> Chain:
         'run'
 
     Raises:
-            BrokenChain: The error names the first inconsistent line.
+        BrokenChain: The error names the first inconsistent line.
     """
     lines = data.split(b"\n")
     unfinished = lines.pop()
@@ -237,10 +233,10 @@ def read_chain(data: bytes) -> Chain:
         lines.append(unfinished)
     events: list[dict[str, Any]] = []
     torn: list[int] = []
-    previous_hash, index = START, 0
+    previous_hash, index = INITIAL_HASH, 0
     reported = b'"what":"torn line"' in data
     while index < len(lines):
-        skipped = _torn_lines(lines, index, len(events)) if reported else 0
+        skipped = _count_torn_lines(lines, index, len(events)) if reported else 0
         if not skipped:
             try:
                 events.append(_parse_event(lines[index], index + 1, len(events), previous_hash))
@@ -315,7 +311,7 @@ def _matches_manifest(folder: Path, chain: Chain) -> bool:
         return False
 
 
-def _torn_lines(lines: list[bytes], index: int, number: int) -> int:
+def _count_torn_lines(lines: list[bytes], index: int, number: int) -> int:
     """Count the lines from ``index`` on that a later event reports as torn."""
     for later in reversed(range(index + 1, min(index + 9, len(lines)))):  # the reporting event may itself be torn
         if b'"what":"torn line"' in lines[later]:
@@ -324,17 +320,8 @@ def _torn_lines(lines: list[bytes], index: int, number: int) -> int:
                 event = json.loads(lines[later])
             except ValueError:
                 continue
-            if isinstance(event, dict) and (
-                event.get("event"),
-                event.get("what"),
-                event.get("seq"),
-                event.get("prev"),
-            ) == (
-                "failure",
-                TORN,
-                number,
-                _hash(raw),
-            ):
+            expected = {"event": "failure", "what": TORN, "seq": number, "prev": _hash(raw)}
+            if isinstance(event, dict) and all(event.get(key) == value for key, value in expected.items()):
                 return later - index
     return 0
 

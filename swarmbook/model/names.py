@@ -15,7 +15,7 @@ from swarmbook.model.change import Action
 from swarmbook.model.ledger import EVENTS
 from swarmbook.model.registry import PHASES
 
-_FILES = (
+_RECORD_FILES = (
     "ledger.jsonl",
     "manifest.json",
     "summary.json",
@@ -32,7 +32,7 @@ def exempt_names_from_masking(more: Iterable[str] = ()) -> None:
 
 
 def _built_in_names() -> Iterator[str]:
-    yield from _FILES
+    yield from _RECORD_FILES
     yield from EVENTS
     yield from extension("rotations")
     yield from (code.value for code in Code)

@@ -26,20 +26,20 @@ from swarmbook.model.registry import PHASES
 from swarmbook.model.rundir import home
 
 #: The number or path of a notebook, or several of them.
-Notebooks = str | int | Path | Sequence[str | int | Path] | None
-OWN_NUMBER = re.compile(r"[4-8]\d")
+NotebookSelection = str | int | Path | Sequence[str | int | Path] | None
+USER_NOTEBOOK_NUMBER = re.compile(r"[4-8]\d")
 #: The variable through which a run or a plan tells ``open_book`` about a user's notebook.
-INJECTED = "swarmbook_run"
-_TYPES: Mapping[str, Any] = {
+RUN_VARIABLE = "swarmbook_run"
+_PARAMETER_TYPES: Mapping[str, Any] = {
     "str": str, "int": int, "float": float, "bool": bool, "list[str]": list[str], "list[int]": list[int], "Secret": str,
 }  # fmt: skip
 #: Saved outputs make notebooks large. The limit also applies to plans, which contain the code of notebooks.
 MAX_BYTES = 256 << 20
-_CHANGE_DIRECTORY = "change to the project directory, or: export SWARMBOOK_HOME=DIRECTORY"
-_GUIDE = "see docs/own-notebooks.md, or start from a template: swarmbook new NAME"
+_CHANGE_DIRECTORY_HINT = "change to the project directory, or: export SWARMBOOK_HOME=DIRECTORY"
+_GUIDE_HINT = "see docs/own-notebooks.md, or start from a template: swarmbook new NAME"
 
 
-def numbered() -> list[Path]:
+def numbered_notebooks() -> list[Path]:
     """List the user's notebooks that are numbered 40 to 89."""
     return sorted((home() / "notebooks").glob("[4-8][0-9]_*.ipynb"))
 
@@ -57,7 +57,7 @@ def reference(notebook: str | int | Path) -> str:
     return str(path.relative_to(home().resolve()) if path.is_relative_to(home().resolve()) else path)
 
 
-def references(notebooks: Notebooks) -> list[str]:
+def references(notebooks: NotebookSelection) -> list[str]:
     """Convert one notebook or several to references, in order and without repetitions."""
     several = [notebooks] if isinstance(notebooks, (str, int, Path)) else notebooks or ()
     return list(dict.fromkeys(map(reference, several)))
@@ -71,7 +71,7 @@ def notebook_path(name: str, root: Path | None = None) -> Path:
     """
     root = root or home()
     if name.isdigit() and name not in PHASES:
-        found = sorted((root / "notebooks").glob(f"{name}_*.ipynb")) if OWN_NUMBER.fullmatch(name) else []
+        found = sorted((root / "notebooks").glob(f"{name}_*.ipynb")) if USER_NOTEBOOK_NUMBER.fullmatch(name) else []
         if len(found) == 1:
             return found[0]
         raise UsageError(
@@ -83,7 +83,7 @@ def notebook_path(name: str, root: Path | None = None) -> Path:
             if found
             else "to create a notebook: swarmbook new NAME"
             if (root / "notebooks").is_dir()
-            else _CHANGE_DIRECTORY,
+            else _CHANGE_DIRECTORY_HINT,
             code=Code.NOTEBOOK_INVALID,
         )
     path = root / "notebooks" / PHASES[name].file if name in PHASES else root / name
@@ -91,7 +91,7 @@ def notebook_path(name: str, root: Path | None = None) -> Path:
         raise UsageError(
             "a notebook was not found",
             where=str(path),
-            next=_CHANGE_DIRECTORY if name in PHASES else _suggest_notebook(path.stem, root),
+            next=_CHANGE_DIRECTORY_HINT if name in PHASES else _suggest_notebook(path.stem, root),
             code=Code.BOOK_NOT_HERE if name in PHASES else Code.NOTEBOOK_INVALID,
         )
     return path
@@ -110,8 +110,6 @@ class Cell:
 
     Args:
         number: Its position among all cells, from 1.
-        source: Its code.
-        tags: Its tags.
         tree: The parsed code; None if it uses IPython syntax, such as ``%time`` or ``!ls``.
     """
 
@@ -122,20 +120,19 @@ class Cell:
 
 
 @dataclass(frozen=True)
-class Declared:
+class DeclaredParameter:
     """A parameter in a notebook's parameters cell.
 
     Args:
-        type: The type of its values.
         type_name: The type as it is written.
         default: The value in the cell; None if a plain notebook computes it.
-        written: The default as it is written.
+        default_source: The default as it is written.
     """
 
     type: Any
     type_name: str
     default: Any
-    written: str
+    default_source: str
 
     @property
     def secret(self) -> bool:
@@ -155,13 +152,13 @@ class OwnNotebook:
 
     def __init__(self, name: str) -> None:
         self.reference, self.path = name, notebook_path(name)
-        sources, kernel = self._read()
-        self.plain = not any("open_book(" in source for _, source, _ in sources)
+        sources, kernel = self._read_code_cells()
+        self.is_plain = not any("open_book(" in source for _, source, _ in sources)
         self.kernel, self.language = str(kernel.get("name", "")), str(kernel.get("language", "python"))
-        self.cells = [self._cell(*each) for each in sources]
+        self.cells = [self._parse_cell(*each) for each in sources]
         #: The Python files beside the notebook that it imports, directly or through each other.
         self.modules: list[Path] = []
-        opened = self.plain
+        opened = self.is_plain
         for cell in self.cells:
             for statement in self._statements(cell):
                 if (imported := self._follow_imports(statement)) and not opened:
@@ -173,10 +170,10 @@ class OwnNotebook:
                     )
                 opened = opened or "open_book(" in ast.unparse(statement)
             opened = opened or "open_book(" in cell.source
-        self.plain = not self.mentions(r"open_book\(")  # a module may open the book for the notebook
-        self.parameters = dict(self._plain_parameters() if self.plain else self._parameters())
+        self.is_plain = not self.mentions(r"open_book\(")  # a module may open the book for the notebook
+        self.parameters = dict(self._plain_parameters() if self.is_plain else self._runbook_parameters())
 
-    def mistake(self, what: str, cell: Cell | None = None, line: int | None = 0, next: str = _GUIDE) -> UsageError:
+    def mistake(self, what: str, cell: Cell | None = None, line: int | None = 0, next: str = _GUIDE_HINT) -> UsageError:
         """Build the error for a mistake in this notebook."""
         place = (os.path.relpath(self.path), cell and f"cell {cell.number}", line and f"line {line}")
         return UsageError(what, where=", ".join(map(str, filter(None, place))), next=next, code=Code.NOTEBOOK_INVALID)
@@ -200,13 +197,15 @@ class OwnNotebook:
     def unknown_cells(self) -> list[int]:
         """The numbers of the cells whose effects no step reports."""
         modules = [ast.parse(path.read_bytes()) for path in self.modules]
-        defined = effects.definitions([*modules, *(cell.tree for cell in self.cells if cell.tree)])
-        active_modules = not all(effects.is_declared(module, defined) for module in modules)
+        defined = effects.classify_definitions([*modules, *(cell.tree for cell in self.cells if cell.tree)])
+        active_modules = not all(effects.has_known_effects(module, defined) for module in modules)
 
         def is_known(cell: Cell) -> bool:
-            if cell.tree is None or "no-plan" in cell.tags or (self.plain and "parameters" not in cell.tags):
+            if cell.tree is None or "no-plan" in cell.tags or (self.is_plain and "parameters" not in cell.tags):
                 return False
-            return effects.is_declared(cell.tree, defined) and not (active_modules and self._follow_imports(cell.tree))
+            return effects.has_known_effects(cell.tree, defined) and not (
+                active_modules and self._follow_imports(cell.tree)
+            )
 
         executed = (cell for cell in self.cells if cell.source.strip() and "skip-execution" not in cell.tags)
         return [cell.number for cell in executed if not is_known(cell)]
@@ -217,7 +216,7 @@ class OwnNotebook:
             {cell.number: cell.tree or cell.source for cell in self.cells if "skip-execution" not in cell.tags}
         )
 
-    def _read(self) -> tuple[list[tuple[int, str, tuple[str, ...]]], dict[str, Any]]:
+    def _read_code_cells(self) -> tuple[list[tuple[int, str, tuple[str, ...]]], dict[str, Any]]:
         """Return the number, source and tags of each code cell, and the kernel specification."""
         if self.path.stat().st_size > MAX_BYTES:
             what = f"the file is larger than {MAX_BYTES >> 20} MiB"
@@ -232,12 +231,12 @@ class OwnNotebook:
         except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
             raise self.mistake(f"the file cannot be read as a notebook: {error!s:.200}") from None
 
-    def _cell(self, number: int, source: str, tags: tuple[str, ...]) -> Cell:
+    def _parse_cell(self, number: int, source: str, tags: tuple[str, ...]) -> Cell:
         unparsed = Cell(number, source, tags, None)
         try:
             return Cell(number, source, tags, _parse(source))
         except SyntaxError as error:
-            if self.plain:  # its kernel may accept the cell, as IPython accepts `pip list`
+            if self.is_plain:  # its kernel may accept the cell, as IPython accepts `pip list`
                 return unparsed
             raise self.mistake(f"syntax error: {error.msg}", unparsed, error.lineno, "correct the cell") from None
 
@@ -248,7 +247,7 @@ class OwnNotebook:
         except SyntaxError:
             return []
 
-    def _plain_parameters(self) -> Iterator[tuple[str, Declared]]:
+    def _plain_parameters(self) -> Iterator[tuple[str, DeclaredParameter]]:
         """Yield the names that the parameters cell assigns. As under papermill, the cell may contain any code."""
         for statement in (each for cell in self.cells if "parameters" in cell.tags for each in self._statements(cell)):
             match statement:
@@ -256,16 +255,16 @@ class OwnNotebook:
                     default = None
                     with contextlib.suppress(ValueError, TypeError):
                         default = ast.literal_eval(value)
-                    yield name, Declared(Any, "Any", default, ast.unparse(value))
+                    yield name, DeclaredParameter(Any, "Any", default, ast.unparse(value))
 
-    def _parameters(self) -> Iterator[tuple[str, Declared]]:
+    def _runbook_parameters(self) -> Iterator[tuple[str, DeclaredParameter]]:
         for cell in (cell for cell in self.cells if "parameters" in cell.tags):
             if cell.tree is None:
                 raise self.mistake("the parameters cell must be plain Python", cell)
             for statement in cell.tree.body:
                 if not isinstance(statement, (ast.Import, ast.ImportFrom)):
                     try:
-                        yield _declaration(statement)
+                        yield _parse_declaration(statement)
                     except ValueError as error:
                         raise self.mistake(str(error), cell, statement.lineno) from None
 
@@ -304,12 +303,8 @@ def _parse_ipython(source: str) -> ast.Module:
     return ast.parse(TransformerManager().transform_cell(source))
 
 
-def _declaration(statement: ast.stmt) -> tuple[str, Declared]:
-    """Read ``name: type = default``. Without a type, the default's type applies.
-
-    Raises:
-        ValueError: The statement is something else.
-    """
+def _parse_declaration(statement: ast.stmt) -> tuple[str, DeclaredParameter]:
+    """Read ``name: type = default``. Without a type, the default's type applies."""
     match statement:
         case ast.AnnAssign(ast.Name(name), annotation, ast.expr() as value):
             written = ast.unparse(annotation).strip("'").removeprefix("swarmbook.").removeprefix("typing.")
@@ -323,9 +318,11 @@ def _declaration(statement: ast.stmt) -> tuple[str, Declared]:
         raise ValueError(f"the default of {name} must be a constant") from None
     written = written or ("list[str]" if isinstance(default, list) else type(default).__name__)
     if written.startswith("Literal["):
-        return name, Declared(
+        return name, DeclaredParameter(
             Literal[tuple(ast.literal_eval(written.removeprefix("Literal")))], written, default, repr(default)
         )
-    if written not in _TYPES:
-        raise ValueError(f"{name} has the type {written}; the supported types are {', '.join(_TYPES)} and Literal[...]")
-    return name, Declared(_TYPES[written], written, default, repr(default))
+    if written not in _PARAMETER_TYPES:
+        raise ValueError(
+            f"{name} has the type {written}; the supported types are {', '.join(_PARAMETER_TYPES)} and Literal[...]"
+        )
+    return name, DeclaredParameter(_PARAMETER_TYPES[written], written, default, repr(default))

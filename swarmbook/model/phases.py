@@ -49,7 +49,7 @@ class PhaseId:
 _MACHINE_LOGS = ("node", "disk", "kernel", "system")
 _CONSUL_LOGS = ("node", "consul", "swarm", "engine", "disk", "kernel")
 _GALERA_LOGS = ("node", "galera", "swarm", "disk", "kernel", "engine")
-_ON_SWARM = (
+_SWARM_PHASES = (
     PhaseId.SWARM, PhaseId.CONSUL, PhaseId.VERIFY_SWARM, PhaseId.OVERLAY, PhaseId.GALERA, PhaseId.VERIFY_GALERA,
     PhaseId.SCHEDULED_BACKUPS, PhaseId.ENDPOINT, PhaseId.MONITORING,
 )  # fmt: skip
@@ -75,10 +75,10 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             StepEntry("post_provision.lay_out", "Format and mount the second disk", id="Lay out the second disk"),
         ), _MACHINE_LOGS, wipes_disks=True),
         Phase(PhaseId.SWARM, "build_swarm", Kind.BUILD, (
-            StepEntry("firewalls.build", "Configure the firewall", id="Put up the walls", in_plan=("wall", "firewall")),
+            StepEntry("firewalls.build", "Configure the firewall", id="Put up the walls", plan_id_and_title=("wall", "firewall")),
             StepEntry(
                 "renewal.renew", "Renew expired certificates", id="Renew what has ended",
-                in_plan=("certificates that have ended", "expired certificates"),
+                plan_id_and_title=("certificates that have ended", "expired certificates"),
             ),
             StepEntry("engine.configure", "Install and configure the engine"),
             StepEntry("swarm.build", "Form the swarm and send the images"),
@@ -92,7 +92,7 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             StepEntry("dns.from_containers", "Test DNS from a container", id="Ask Consul from inside a container"),
             StepEntry("firewalls.from_outside", "Check the firewall", id="Look from outside"),
             StepEntry("certificates.left", "Check the certificates", id="Look at the certificates"),
-        ), _CONSUL_LOGS, verifies=True),
+        ), _CONSUL_LOGS, only_verifies=True),
         Phase(PhaseId.OVERLAY, "create_overlay", Kind.BUILD, (
             StepEntry("overlay.create", "Create the network"),
             StepEntry("overlay.anchor", "Attach every node to the network", id="Keep every node in it"),
@@ -111,7 +111,7 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
                 id="Look at the members' certificates",
             ),
             StepEntry("history.course", "Show the timeline", id="Who worked when"),
-        ), _GALERA_LOGS, database_available=True, verifies=True),
+        ), _GALERA_LOGS, database_available=True, only_verifies=True),
         Phase(PhaseId.WORKLOAD, "use_it", Kind.CARE, (
             StepEntry("workload.reach", "Connect as the application", id="Log in as the application does"),
             StepEntry("workload.work", "Run the workload", id="Let it work, and break something"),
@@ -130,33 +130,33 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             StepEntry("migrate.assess", "Assess the source"),
             StepEntry("migrate.import_dump", "Import a dump"),
             StepEntry("migrate.move", "Copy, replicate or cut over"),
-        ), prints_results=True, replaces_data=True, promotes=True),
+        ), prints_results=True, replaces_data=True, promotes_standby=True),
         Phase(PhaseId.ALTER, "alter", Kind.CARE, (
             StepEntry("alter.try_on_backup", "Try the change on a backup"),
             StepEntry("alter.change", "Change the schema"),
         ), prints_results=True, replaces_data=True),
         Phase(PhaseId.ENDPOINT, "endpoint", Kind.CARE, (
-            StepEntry("endpoint.elect", "Elect a writer", in_plan=("election", "writer election")),
+            StepEntry("endpoint.elect", "Elect a writer", plan_id_and_title=("election", "writer election")),
             StepEntry("endpoint.deploy", "Deploy HAProxy", id="Put HAProxy in front"),
             StepEntry("endpoint.prove", "Test the endpoint", id="Ask as an application asks"),
         ), _GALERA_LOGS, database_available=True),
         Phase(PhaseId.SCALE, "scale", Kind.CARE, (
-            StepEntry("scale.shrink", "Remove the surplus nodes", id="Let them go", in_plan=("shrink", "node removal")),
-        ), _GALERA_LOGS, deletes_machines=True, shrinks=True, runs_first=True),
+            StepEntry("scale.shrink", "Remove the surplus nodes", id="Let them go", plan_id_and_title=("shrink", "node removal")),
+        ), _GALERA_LOGS, deletes_machines=True, removes_nodes=True, runs_first=True),
         Phase(PhaseId.ROLLING, "rolling_change", Kind.CARE, (
             StepEntry("rolling.roll", "Process one node at a time", id="Each in turn"),
         ), _GALERA_LOGS),
         Phase(PhaseId.REPLACE_NODE, "replace_node", Kind.CARE, (
-            StepEntry("replacement.discard", "Discard the old machine", in_plan=("discard", "machine removal")),
+            StepEntry("replacement.discard", "Discard the old machine", plan_id_and_title=("discard", "machine removal")),
         ), _MACHINE_LOGS, deletes_machines=True, runs_first=True),
         Phase(PhaseId.MONITORING, "watch", Kind.CARE, (
             StepEntry(
                 "monitoring.admit", "Create the monitoring credentials", id="Let the watchers in",
-                in_plan=("admission", "monitoring credentials"),
+                plan_id_and_title=("admission", "monitoring credentials"),
             ),
             StepEntry(
                 "monitoring.deploy", "Deploy Prometheus and the exporters", id="Put Prometheus on the swarm",
-                in_plan=("watch", "monitoring"),
+                plan_id_and_title=("watch", "monitoring"),
             ),
             StepEntry("monitoring.prove", "Check the targets and alert rules", id="Is everyone asked?"),
             StepEntry("monitoring.pictures", "Plot recent metrics", id="The last minutes"),
@@ -180,9 +180,9 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
                 "standby.lag", "Show the replication status",
                 id="Why a second cluster, and why not one large one",
             ),
-            StepEntry("standby.follow", "Start replication", id="Follow", in_plan=("follow", "replication")),
-            StepEntry("standby.take_over", "Promote the standby", id="Take over", in_plan=("take over", "promotion")),
-        ), _GALERA_LOGS, promotes=True),
+            StepEntry("standby.follow", "Start replication", id="Follow", plan_id_and_title=("follow", "replication")),
+            StepEntry("standby.take_over", "Promote the standby", id="Take over", plan_id_and_title=("take over", "promotion")),
+        ), _GALERA_LOGS, promotes_standby=True),
         Phase(PhaseId.ROTATE, "rotate", Kind.CARE, (
             StepEntry("rotation.begin", "Generate new secrets", id="Make new ones"),
         ), ("swarm", "engine", "node"), runs_first=True),
@@ -190,14 +190,14 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             StepEntry("drill.parts", "Review the fault", id="Who would be hit"),
             StepEntry("drill.drill", "Inject the fault", id="Do it"),
         ), _GALERA_LOGS, prints_results=True),
-        Phase(PhaseId.DESTROY, "destroy_swarm", Kind.TAKE_AWAY, (
+        Phase(PhaseId.DESTROY, "destroy_swarm", Kind.TEARDOWN, (
             StepEntry("destroy.doomed", "See what would be removed"),
             StepEntry("destroy.destroy", "Remove the cluster"),
-        ), ("node", "swarm", "engine", "disk", "kernel"), undoes=_ON_SWARM, runs_first=True),
-        Phase(PhaseId.CANCEL, "cancel_instances", Kind.TAKE_AWAY, (
+        ), ("node", "swarm", "engine", "disk", "kernel"), undoes=_SWARM_PHASES, runs_first=True),
+        Phase(PhaseId.CANCEL, "cancel_instances", Kind.TEARDOWN, (
             StepEntry("provision.doomed", "See what would be removed"),
             StepEntry("provision.cancel", "Delete the machines", id="Cancel"),
-        ), ("node", "disk", "kernel"), undoes=(PhaseId.PROVISION, PhaseId.POST_PROVISION, *_ON_SWARM)),
+        ), ("node", "disk", "kernel"), undoes=(PhaseId.PROVISION, PhaseId.POST_PROVISION, *_SWARM_PHASES)),
     )
 })  # fmt: skip
 

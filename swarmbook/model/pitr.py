@@ -1,4 +1,4 @@
-"""Plans a point-in-time restore: which backup and which segments reach the target, or why none do. No I/O."""
+"""Choose the backup and segments for a point-in-time restore, or explain why it is impossible. No I/O."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _TIME = (
 )
 _GTID = "(?:GTID )?([0-9]{1,10}-[0-9]{1,10})-([0-9]{1,19})(?:@([0-9a-f]{8}))?"
 #: Every accepted spelling of a target. If a time and a GTID are both given, as swarmbook prints them, the GTID applies.
-PATTERN = f"(?:{_TIME}|(?:{_TIME}, )?{_GTID})"
+TARGET_PATTERN = f"(?:{_TIME}|(?:{_TIME}, )?{_GTID})"
 
 
 @dataclass(frozen=True)
@@ -93,13 +93,7 @@ def parse_target(text: str) -> RecoveryTarget:
 
 @dataclass(frozen=True)
 class Part:
-    """The transactions to replay from one segment.
-
-    Args:
-        piece: The segment.
-        after: The number before the first transaction.
-        through: The number of the last transaction.
-    """
+    """The transactions to replay from one segment: the numbers from ``after + 1`` to ``through``."""
 
     piece: Segment
     after: int
@@ -113,7 +107,7 @@ class RestorePlan:
     Args:
         base: The backup.
         source: Domain and server of the GTIDs.
-            parts: The transactions to replay, in order.
+        parts: The transactions to replay, in order.
         before: Set only if the archive has no index for the target time. The replay then stops at the first
             transaction that *started* at this time or later, which is approximate.
     """
@@ -193,8 +187,10 @@ class Coverage:
 
     @property
     def earliest(self) -> str:
-        """The backup itself, as a target."""
-        return self._target(datetime.fromtimestamp(math.ceil(self.base.ended.timestamp()), timezone.utc), self.number)
+        """The earliest target that can be restored, which is the backup itself."""
+        return self._format_target(
+            datetime.fromtimestamp(math.ceil(self.base.ended.timestamp()), timezone.utc), self.number
+        )
 
     @property
     def latest(self) -> str:
@@ -202,9 +198,9 @@ class Coverage:
         own = [segment for segment in self.pieces if not self.lacks_replicated_gtids(segment.followed)]
         ends = [(segment.until, segment.position) for segment in own if segment.until and segment.position <= self.last]
         until, number = max([(self.base.ended, self.number), *ends], key=lambda each: (each[1], each[0]))
-        return self._target(until, self.last if len(own) == len(self.pieces) else number)
+        return self._format_target(until, self.last if len(own) == len(self.pieces) else number)
 
-    def _target(self, when: datetime, number: int) -> str:
+    def _format_target(self, when: datetime, number: int) -> str:
         return f"{format_time(when)}, GTID {self.source}-{number}@{self.base.history[:8]}"
 
     def lacks_replicated_gtids(self, followed: str) -> bool:
@@ -212,7 +208,7 @@ class Coverage:
         return bool(followed and ahead_of(followed, self.base.known))
 
     def to(self, number: int) -> RestorePlan | Refusal:
-        """Choose the fewest segments that lead to a number."""
+        """Plan a restore to a transaction number with the fewest segments."""
         if number > self.last:
             return self.refused()
         waiting = sorted(
@@ -229,18 +225,18 @@ class Coverage:
         return RestorePlan(self.base, self.source, tuple(parts))
 
     def refused(self) -> Refusal:
-        """Refuse a target beyond :attr:`last`."""
+        """Return the refusal for a target beyond :attr:`last`."""
         if self.gap:
             return Refusal(Obstacle.GAP, self.latest, describe_gtid_range(self.source, self.gap))
         return Refusal(Obstacle.AFTER_THE_END, self.latest)
 
 
-def coverage_of(snapshots: Sequence[Snapshot], pieces: Sequence[Segment], owner: str) -> list[Coverage]:
+def coverage_of(snapshots: Sequence[Snapshot], segments: Sequence[Segment], owner: str) -> list[Coverage]:
     """Return the coverage of each complete backup that has a GTID, oldest first.
 
-    ``snapshots`` and ``pieces`` must be sorted oldest first. For ``owner``, see :attr:`Snapshot.owner`.
+    ``snapshots`` and ``segments`` must be sorted oldest first. For ``owner``, see :attr:`Snapshot.owner`.
     """
-    found, owned = [], [segment for segment in pieces if segment.owner == owner]
+    found, owned = [], [segment for segment in segments if segment.owner == owner]
     for base in snapshots:
         own = [segment for segment in owned if segment.history == base.history]
         source = base.source or (own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2])
@@ -254,30 +250,25 @@ def coverage_of(snapshots: Sequence[Snapshot], pieces: Sequence[Segment], owner:
 
 
 def plan_restore(
-    moment: RecoveryTarget,
+    target: RecoveryTarget,
     snapshots: Sequence[Snapshot],
-    pieces: Sequence[Segment],
+    segments: Sequence[Segment],
     owner: str,
     index_of: Callable[[Segment], bytes],
 ) -> RestorePlan | Refusal:
     """Find the last backup before a target, and the segments to replay on it.
 
-    Args:
-        moment: The target.
-        snapshots: The repository's backups, oldest first.
-        pieces: The repository's segments, oldest first.
-        owner: See :attr:`Snapshot.owner`.
-        index_of: Reads the index of a segment.
+    The other arguments are as in :func:`coverage_of`. ``index_of`` reads the commit index of a segment.
     """
-    coverages = coverage_of(snapshots, pieces, owner)
-    if moment.at is None:
-        return _to_number(moment, coverages)
-    at, owned = moment.at, [segment for segment in pieces if segment.owner == owner]
+    coverages = coverage_of(snapshots, segments, owner)
+    if target.at is None:
+        return _plan_to_gtid(target, coverages)
+    at, owned = target.at, [segment for segment in segments if segment.owner == owner]
     covering = [
         segment for segment in owned if segment.since and segment.until and segment.since <= at <= segment.until
     ]
     if covering:
-        return _to_indexed_time(at, coverages, covering, index_of)
+        return _plan_to_indexed_time(at, coverages, covering, index_of)
     before = [base for base in snapshots if base.complete and base.owner == owner and base.ended <= at]
     coverage = next((each for each in coverages if before and each.base is before[-1]), None)
     if coverage is None:
@@ -294,7 +285,7 @@ def plan_restore(
     return replace(plan, before=at) if isinstance(plan, RestorePlan) else plan
 
 
-def _to_indexed_time(
+def _plan_to_indexed_time(
     at: datetime, coverages: Sequence[Coverage], covering: Sequence[Segment], index_of: Callable[[Segment], bytes]
 ) -> RestorePlan | Refusal:
     second, history = int(at.timestamp()), covering[-1].history
@@ -310,7 +301,8 @@ def _to_indexed_time(
         )
     own = [coverage for coverage in coverages if coverage.base.history == history]
     usable = [coverage for coverage in own if coverage.number <= number and coverage.base.ended <= at]
-    # A backup that ended later is usable if it has no later commit. On a standby, its number cannot prove that.
+    # A backup that ended after the target time is usable if it contains no later commit. A standby's sequence number
+    # cannot prove that, because it does not count replicated transactions.
     usable = usable or [coverage for coverage in own if coverage.number <= number and not coverage.base.followed][:1]
     if not usable:
         return Refusal(Obstacle.NO_BACKUP, own[0].earliest if own else "")
@@ -319,35 +311,31 @@ def _to_indexed_time(
     return usable[-1].to(number)
 
 
-def _to_number(moment: RecoveryTarget, coverages: Sequence[Coverage]) -> RestorePlan | Refusal:
-    own = [each for each in coverages if each.source == moment.source and each.base.history.startswith(moment.history)]
+def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> RestorePlan | Refusal:
+    own = [each for each in coverages if each.source == target.source and each.base.history.startswith(target.history)]
     if not own:
         return Refusal(Obstacle.UNKNOWN, coverages[-1].latest if coverages else "")
-    usable = [coverage for coverage in own if coverage.number <= moment.number]
+    usable = [coverage for coverage in own if coverage.number <= target.number]
     if not usable:
         return Refusal(Obstacle.NO_BACKUP, own[0].earliest)
-    plan = usable[-1].to(moment.number)
-    others = [each for each in usable if each.base.history != usable[-1].base.history and moment.number <= each.last]
+    plan = usable[-1].to(target.number)
+    others = [each for each in usable if each.base.history != usable[-1].base.history and target.number <= each.last]
     if isinstance(plan, Refusal) and others:
-        return Refusal(Obstacle.AMBIGUOUS, str(replace(moment, history=others[-1].base.history[:8])))
+        return Refusal(Obstacle.AMBIGUOUS, str(replace(target, history=others[-1].base.history[:8])))
     return plan
 
 
 def expired(
-    snapshots: Sequence[Snapshot], pieces: Sequence[Segment], owner: str, policy: str, start: datetime
+    snapshots: Sequence[Snapshot], segments: Sequence[Segment], owner: str, policy: str, start: datetime
 ) -> tuple[list[Snapshot], list[Segment]]:
     """List the backups and segments that retention removes. Every target since ``start`` remains restorable.
 
-    Args:
-        snapshots: The repository's backups, oldest first.
-        pieces: The repository's segments, oldest first.
-        owner: See :attr:`Snapshot.owner`.
-        policy: The parameter ``backup_keep``.
-        start: The start of the period that ``archive_days`` covers.
+    ``policy`` is the parameter ``backup_keep``, and ``start`` begins the period that ``archive_days`` covers. The other
+    arguments are as in :func:`coverage_of`.
     """
     own = [item for item in snapshots if item.complete and item.owner == owner]
     coverages = [
-        each for each in coverage_of(own, pieces, owner) if any(segment.time >= start for segment in each.pieces)
+        each for each in coverage_of(own, segments, owner) if any(segment.time >= start for segment in each.pieces)
     ]
     needed: list[Coverage] = []
     for coverage in coverages:
@@ -365,28 +353,22 @@ def expired(
     kept = {*retained_snapshots(policy, own), *(coverage.base for coverage in needed)}
     oldest = min([start, *(coverage.base.time for coverage in needed)])
     return [item for item in own if item not in kept], [
-        item for item in pieces if item.owner == owner and item.time < oldest
+        item for item in segments if item.owner == owner and item.time < oldest
     ]
 
 
 def expired_by_age(
-    snapshots: Sequence[Snapshot], pieces: Sequence[Segment], backups_from: datetime, logs_from: datetime
+    snapshots: Sequence[Snapshot], segments: Sequence[Segment], backups_from: datetime, logs_from: datetime
 ) -> tuple[list[Snapshot], list[Segment]]:
-    """List the backups and segments that are too old, for a repository that the nodes write to.
+    """List one cluster's backups from before ``backups_from``, and its segments from before ``logs_from``.
 
-    Counting backups would let forged snapshots displace real ones. The latest complete backup and the segments after it
-    are kept at any age.
-
-    Args:
-        snapshots: The cluster's backups, oldest first.
-        pieces: The cluster's segments.
-        backups_from: Backups from before this time expire.
-        logs_from: Segments from before this time expire.
+    This is the retention for a repository that the nodes write to, where counting backups would let forged snapshots
+    displace real ones. The latest complete backup and the segments after it are kept at any age.
     """
     latest = max((item.time for item in snapshots if item.complete), default=None)
     if latest is None:
         return [], []
     return (
         [item for item in snapshots if item.time < min(backups_from, latest)],
-        [item for item in pieces if item.time < min(logs_from, latest)],
+        [item for item in segments if item.time < min(logs_from, latest)],
     )

@@ -37,9 +37,7 @@ class Cost:
     """The specification and price of one machine.
 
     Args:
-        name: Its name.
         what: Its specification.
-        hourly: The price per hour.
         new: Whether it has yet to be ordered.
         monthly: The price per month, if it is billed monthly.
         priced: Whether its price is known.
@@ -60,7 +58,6 @@ class PlannedStep:
     Args:
         phase: The number of its notebook.
         step: Its name within the phase.
-        changes: The changes, in order.
         assumed: Nodes that an earlier step must create or prepare. They are assumed to start empty.
         unknown: The reason why the step cannot be planned yet; empty if it can.
     """
@@ -73,7 +70,7 @@ class PlannedStep:
 
     @property
     def loose(self) -> set[str]:
-        """The hosts whose changes are based on assumptions. If there are any, so are the cluster-wide changes."""
+        """The assumed hosts. If there are any, ``cluster`` is included, because its changes depend on theirs."""
         return {*self.assumed, "cluster"} if self.assumed else set()
 
     def differs(self, changes: Iterable[Change]) -> Mismatch:
@@ -111,7 +108,6 @@ class Approval:
     """A record of who confirmed a costly or destructive change.
 
     Args:
-        word: The confirmation word.
         by: The approver, as user@host.
         how: ``typed``, ``--yes`` or ``--approve DIGEST``.
         what: The approved changes, one line each.
@@ -143,7 +139,6 @@ class Plan:
     """The changes that a run would make.
 
     Args:
-        cluster: The cluster's name.
         parameters: All resolved parameters. Secrets are stored as references.
         notebooks: The hash of each notebook's source, by number.
         steps: The planned steps. Read-only steps are omitted.
@@ -266,7 +261,7 @@ def change_from_json(data: Mapping[str, Any]) -> Change:
     """Read a change from a plan's file or a run's ledger.
 
     Raises:
-            KeyError, TypeError, ValueError: The data is invalid, or its action is unknown to this version.
+        KeyError, TypeError, ValueError: The data is invalid, or its action is unknown to this version.
     """
     word = Word(data["word"]) if data.get("word") else None
     return Change(str(data["host"]), Action(data["action"]), tuple(data["things"]), word)
@@ -276,7 +271,7 @@ def read_plan(path: Path) -> Plan:
     """Read a plan from its file.
 
     Raises:
-            UsageError: The file is not a plan, was edited, or has another format version.
+        UsageError: The file is not a plan, was edited, or has another format version.
     """
     try:
         if path.stat().st_size > MAX_BYTES:

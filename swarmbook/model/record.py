@@ -55,11 +55,11 @@ class Failure:
     """An error that ended a notebook.
 
     Args:
-            number: The notebook's number; empty if it is not recorded.
-            what: The error's class name.
-            detail: Its message.
-            code: Its code, if it is a swarmbook error.
-            lines: The relevant lines of the collected logs.
+        number: The notebook's number; empty if it is not recorded.
+        what: The error's class name.
+        detail: Its message.
+        code: Its code, if it is a swarmbook error.
+        lines: The relevant lines of the collected logs.
     """
 
     number: str
@@ -78,9 +78,9 @@ class Link:
     """The run that a run resumes.
 
     Args:
-            run: Its ID.
-            status: Its final status.
-            head: The hash of its ledger's last line when it was resumed.
+        run: Its ID.
+        status: Its final status.
+        head: The hash of its ledger's last line when it was resumed.
     """
 
     run: str
@@ -94,29 +94,29 @@ class Record:
 
     Args:
         folder: Its folder.
-            run: Its ID; empty if there is no ledger.
-            cluster: Its cluster; empty if the run had none.
-            status: Its final status; ``running`` if no end is recorded.
-            exit_code: Its exit code; None if no end is recorded.
-            began: Its start as Unix time; 0 if unknown.
-            seconds: Its duration.
-            chapters: Its notebooks with their steps, including notebooks that did not run.
-            commands: All commands, in start order. Each step also lists its own commands.
-            parameters: The resolved parameters. Secrets are stored as references.
-            plan: The plan that limited the run.
-            approvals: The approvals.
-            failures: The errors that ended its notebooks.
-            parent: The run that it resumes.
-            note: A prominent warning, for example that the run was a rehearsal.
-            facts: The user, computer and command that started it.
-            versions: The versions of swarmbook, Python and the packages.
-            notebooks: The hash of each notebook's source.
-            host_keys: The last recorded host key of each node.
-            addresses: The private address of each node. Older runs do not record them.
-            materials: The deployed software, as last recorded.
-            head: The hash of the ledger's last line.
-            broken: A description of the break in the hash chain; empty if the chain is intact.
-            reason: The operator's ticket number or comment.
+        run: Its ID; empty if there is no ledger.
+        cluster: Its cluster; empty if the run had none.
+        status: Its final status; ``running`` if no end is recorded.
+        exit_code: Its exit code; None if no end is recorded.
+        began: Its start as Unix time; 0 if unknown.
+        seconds: Its duration.
+        chapters: Its notebooks with their steps, including notebooks that did not run.
+        commands: All commands, in start order. Each step also lists its own commands.
+        parameters: The resolved parameters. Secrets are stored as references.
+        plan: The plan that limited the run.
+        approvals: The approvals.
+        failures: The errors that ended its notebooks.
+        parent: The run that it resumes.
+        note: A prominent warning, for example that the run was a rehearsal.
+        facts: The user, computer and command that started it.
+        versions: The versions of swarmbook, Python and the packages.
+        notebooks: The hash of each notebook's source.
+        host_keys: The last recorded host key of each node.
+        addresses: The private address of each node. Older runs do not record them.
+        materials: The deployed software, as last recorded.
+        head: The hash of the ledger's last line.
+        broken: A description of the break in the hash chain; empty if the chain is intact.
+        reason: The operator's ticket number or comment.
         paths: The path of each notebook that has no number, by its name.
         checks_only: The steps of the user's notebooks were not allowed to apply changes.
     """

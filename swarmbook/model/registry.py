@@ -17,8 +17,8 @@ class Kind(Enum):
     START = "start"  # shows what would be built, and changes nothing
     BUILD = "build"  # `swarmbook run` runs these, in order
     CARE = "care"  # maintains an existing cluster, and runs only on request
-    TAKE_AWAY = "take-away"  # destroys, after a confirmation
-    OWN = "own"  # a user's notebook
+    TEARDOWN = "take-away"  # destroys, after a confirmation
+    USER = "own"  # a user's notebook
 
 
 @dataclass(frozen=True)
@@ -30,13 +30,13 @@ class StepEntry:
         title: The step's heading in the notebook, which reports and progress lines also display.
         id: The step's ID in JSON output and run records, if it differs from the title. Never change a released ID,
             because ``swarmbook diff`` uses it to match runs.
-        in_plan: The step's ID in plans (``Step.name``) and the title to display there, if the two differ.
+        plan_id_and_title: The step's ID in plans (``Step.name``) and the title to display there, if the two differ.
     """
 
     function: str
     title: str
     id: str = ""
-    in_plan: tuple[str, str] | None = None
+    plan_id_and_title: tuple[str, str] | None = None
 
     @property
     def module(self) -> str:
@@ -51,21 +51,19 @@ class Phase:
     Args:
         number: Two digits, which determine the order.
         name: The notebook's file is ``NUMBER_NAME.ipynb``.
-        kind: Its purpose.
-        steps: The steps, in order.
         log_sources: The log sections to search after a failure, most likely first (see ``diagnosis/logs.sh``).
         orders_machines: It creates machines, which may cost money.
         wipes_disks: It may wipe disks that the parameters name.
         component: The component that it adds to the report's diagram.
         database_available: The database is available afterwards, so a run that ends here prints how to connect.
-        verifies: It only checks the cluster. ``swarmbook verify`` runs these phases.
-        prints_results: Its findings are its purpose, so a run that ends here prints them.
+        only_verifies: It changes nothing. ``swarmbook verify`` runs these phases.
+        prints_results: A run that ends here prints its checks, because they are its main result.
         undoes: The numbers of the phases whose work it removes.
         deletes_machines: It may remove machines, after a confirmation.
         replaces_data: It may replace a database's data, after a confirmation.
         discards_commits: It may discard transactions, after a confirmation that includes their number.
-        promotes: It may promote a standby to accept writes, after a confirmation.
-        shrinks: It removes nodes that the parameters no longer list.
+        promotes_standby: It may promote a standby to accept writes, after a confirmation.
+        removes_nodes: It removes nodes that the parameters no longer list.
         runs_first: In a run, it precedes the phases that have lower numbers.
     """
 
@@ -78,14 +76,14 @@ class Phase:
     wipes_disks: bool = False
     component: str = ""
     database_available: bool = False
-    verifies: bool = False
+    only_verifies: bool = False
     prints_results: bool = False
     undoes: tuple[str, ...] = ()
     deletes_machines: bool = False
     replaces_data: bool = False
     discards_commits: bool = False
-    promotes: bool = False
-    shrinks: bool = False
+    promotes_standby: bool = False
+    removes_nodes: bool = False
     runs_first: bool = False
 
     @property
@@ -95,7 +93,11 @@ class Phase:
         Plans and records of such a phase must be authenticated.
         """
         return (
-            bool(self.undoes) or self.deletes_machines or self.discards_commits or self.replaces_data or self.promotes
+            bool(self.undoes)
+            or self.deletes_machines
+            or self.discards_commits
+            or self.replaces_data
+            or self.promotes_standby
         )
 
     @property
@@ -135,7 +137,7 @@ def numbers_of(*kinds: Kind) -> list[str]:
 
 def phase_of(reference: str) -> Phase:
     """Return a built-in phase by its number, or a phase without special properties for any other reference."""
-    return PHASES.get(reference) or Phase(reference, "", Kind.OWN, ())
+    return PHASES.get(reference) or Phase(reference, "", Kind.USER, ())
 
 
 def step_id(title: str) -> str:
@@ -150,4 +152,4 @@ def step_title(id: str) -> str:
 
 def plan_title(id: str) -> str:
     """Return the title of the step that has this ID in a plan."""
-    return dict(step.in_plan for step in _steps() if step.in_plan).get(id, id)
+    return dict(step.plan_id_and_title for step in _steps() if step.plan_id_and_title).get(id, id)

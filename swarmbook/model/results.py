@@ -46,12 +46,15 @@ class Counts:
 
 @dataclass(frozen=True)
 class Chapter:
-    """One notebook to execute: its file, its parameters, its number ``04`` and name ``deploy_consul``.
+    """One notebook to execute, with its parameters.
 
-    ``before``: the run that is being resumed had completed this notebook. It is executed again to verify that.
-    ``file``: the parameter file's path, for the commands that the notebook shows.
-    ``own``: set for a user's notebook. If it has no number, ``number`` is its file's stem and ``name`` is empty.
-    ``checks_only``: the steps of a user's notebook must not apply changes.
+    Args:
+        number: Such as ``04``. For a user's notebook without a number, the stem of its file name.
+        name: Such as ``deploy_consul``; empty for a user's notebook without a number.
+        before: The run that is being resumed had completed this notebook. It is executed again to verify that.
+        file: The parameter file's path, for the commands that the notebook shows.
+        own: The parsed notebook, if it is a user's.
+        checks_only: The steps of a user's notebook must not apply changes.
     """
 
     path: Path
@@ -68,9 +71,8 @@ class Chapter:
         """Return the chapter for a user's notebook."""
         stem = notebook.path.stem
         number, _, name = stem.partition("_") if notebook.reference.isdigit() else (stem, "", "")
-        if not name and (
-            stem.isdigit() or stem.startswith(".")
-        ):  # it would be mistaken for a phase or a temporary file
+        # Such a name would be mistaken for a phase or a temporary file.
+        if not name and (stem.isdigit() or stem.startswith(".")):
             number = f"notebook-{stem}"
         return cls(notebook.path, parameters, number, name, own=notebook)
 
@@ -90,9 +92,7 @@ class RecordedChange:
     swarmbook must remain readable.
 
     Args:
-        host: The affected host.
         action: The action, as the recording version named it.
-        detail: A description of the change.
         word: The confirmation word; empty if none was needed.
     """
 
@@ -131,18 +131,11 @@ class StepRecord:
         chapter: The name of its notebook.
         title: The step's ID, derived from the heading.
         status: The cell's execution status.
-        hosts: The number of hosts that it worked on.
-        changes: The number of changes.
-        checks: The number of checks.
-        failed: The number of failed checks.
-        seconds: Its duration.
         began: Its start as Unix time; 0 if not recorded.
-        summary: A one-line summary.
-        planned: The changes that it set out to make.
+        planned: Its planned changes.
         checked: Its checks.
-        commands: The commands that it ran.
         unknown_effects: It ran code outside a ``Step``, so it may have changed more than ``changes`` counts.
-        warning: Why it may not have done its work, although it completed.
+        warning: Set if it completed but may have done nothing, such as a check without rows.
     """
 
     number: str
@@ -212,9 +205,10 @@ def unknown_effects_flag(steps: Iterable[StepRecord]) -> dict[str, bool]:
 class ChapterRecord:
     """The result of one notebook.
 
-    ``proof``: for a notebook that the resumed run had completed, ``verified`` if nothing changed, or ``drifted`` if it
-    needed repairs. ``error``: the name, message and code of the error that ended it. ``lines``: the relevant lines of
-    the collected logs.
+    Args:
+        error: The name, message and code of the error that ended it.
+        proof: Set if the resumed run had completed it: ``verified`` if nothing changed, or ``drifted`` after repairs.
+        lines: The relevant lines of the collected logs.
     """
 
     number: str

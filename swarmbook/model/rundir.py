@@ -1,4 +1,4 @@
-"""The folder of the run that this process belongs to."""
+"""Locate the project folder and the current run's folder."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 
 from swarmbook.base.files import write_atomic
 
-_VARIABLE = "SWARMBOOK_RUN_DIR"
+_RUN_DIR_VARIABLE = "SWARMBOOK_RUN_DIR"
 
 
 @dataclass(frozen=True)
@@ -20,12 +20,12 @@ class RunFolder:
     @classmethod
     def of_this_process(cls) -> RunFolder | None:
         """Return the folder of the run that started this process; None in an interactive notebook."""
-        path = os.environ.get(_VARIABLE)
+        path = os.environ.get(_RUN_DIR_VARIABLE)
         return cls(Path(path)) if path else None
 
     def environment(self) -> dict[str, str]:
         """Return the environment variables that tell a kernel about this folder."""
-        return {_VARIABLE: str(self.path)}
+        return {_RUN_DIR_VARIABLE: str(self.path)}
 
     @property
     def activity_file(self) -> Path:

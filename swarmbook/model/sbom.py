@@ -32,7 +32,7 @@ class Component:
         """Read a component from its package URL.
 
         Raises:
-                ValueError: The text is not a package URL, or has no version.
+            ValueError: The text is not a package URL, or has no version.
         """
         if not (found := _PURL.fullmatch(purl)):
             raise ValueError(f"not a package URL with a version: {purl[:200]}")
@@ -50,10 +50,8 @@ class Subject:
 
     Args:
         kind: Its CycloneDX type: ``container`` or ``application``.
-        name: Its name.
         version: Its version, or an image's tag.
         sha256: The hash of its content, if known.
-        properties: Additional metadata.
     """
 
     kind: str

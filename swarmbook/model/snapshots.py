@@ -1,4 +1,4 @@
-"""Backups in a restic repository, as their tags describe them, and the retention policy. No I/O.
+"""Parse the tags of the backups in a restic repository, and apply the retention policy. No I/O.
 
 A backup is two restic snapshots with the same random token. The first holds the data. The second, the completion
 marker, records the position, which is known only at the end. No snapshot is rewritten, so the repository may be
@@ -17,14 +17,21 @@ from swarmbook.base.sanitize import plain
 
 #: The tag of every backup and completion marker.
 MARK = "swarmbook-backup"
-#: The tag of backups from version 0.1.0, which has no markers and would delete newer backups as incomplete if it saw
-#: them.
+#: The tag of backups from version 0.1.0. Later backups use another tag, because that version knows no completion
+#: markers and would delete those backups as incomplete.
 OLD_MARK = "swarmbook"
 _ID = re.compile(r"[0-9a-f]{64}")
 _TIME = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d{1,6})\d*)?(?:Z|([+-])(\d\d):(\d\d))", re.ASCII)
 _POLICY_RULE = re.compile(r"([1-9][0-9]{0,3}) (last|hourly|daily|weekly|monthly|yearly)")
-#: For each rule of a policy, the format that names a backup's period.
-_PERIODS = {"last": "%F %T.%f", "hourly": "%F %H", "daily": "%F", "weekly": "%G %V", "monthly": "%Y %m", "yearly": "%Y"}
+#: For each rule of a policy, the strftime format that groups backups by period.
+_PERIOD_FORMATS = {
+    "last": "%F %T.%f",
+    "hourly": "%F %H",
+    "daily": "%F",
+    "weekly": "%G %V",
+    "monthly": "%Y %m",
+    "yearly": "%Y",
+}
 _MAX_TAG_LENGTH = 1000
 
 
@@ -33,17 +40,14 @@ class Snapshot:
     """One backup.
 
     Args:
-            id: The restic snapshot ID.
-            time: Its start time.
-            cluster: The cluster's name.
-            database: The parameter ``mariadb_cluster_name``.
-            member: The member that it was taken from.
-            position: ``UUID:SEQNO``; empty until the backup is complete.
-            gtid: The server's GTID position, if it has GTIDs.
-            server: The server's version.
-            size: The size of the stream, in bytes.
-            seconds: Its duration.
-            complete: Whether mariadb-backup reported success and the whole stream was stored.
+        id: The restic snapshot ID.
+        database: The parameter ``mariadb_cluster_name``.
+        member: The member that it was taken from.
+        position: ``UUID:SEQNO``; empty until the backup is complete.
+        gtid: The server's GTID position, if it has GTIDs.
+        server: The server's version.
+        size: The size of the stream, in bytes.
+        complete: Whether mariadb-backup reported success and the whole stream was stored.
         token: Links the data to its completion marker; empty in backups from version 0.1.0.
         marker: The restic ID of the completion marker.
         source: Domain and server of the cluster's own GTIDs.
@@ -128,7 +132,7 @@ def read_snapshots(rows: Any) -> list[Snapshot]:
     Raises:
         ValueError: The data is not a list of snapshots.
     """
-    found = [_snapshot(*row) for mark in (OLD_MARK, MARK) for row in tagged(rows, mark)]
+    found = [_parse_snapshot(*row) for mark in (OLD_MARK, MARK) for row in tagged(rows, mark)]
     markers = {backup.token: backup for backup in found if backup.token and backup.complete}
     backups = [backup for backup in found if not (backup.token and backup.complete)]
     for at, backup in enumerate(backups):
@@ -157,7 +161,7 @@ def tagged(rows: Any, mark: str) -> Iterator[tuple[str, datetime, Mapping[str, s
         yield name, _parse_time(str(row["time"])), {key: plain(value) for key, value in tags.items()}
 
 
-def _snapshot(name: str, time: datetime, values: Mapping[str, str]) -> Snapshot:
+def _parse_snapshot(name: str, time: datetime, values: Mapping[str, str]) -> Snapshot:
     return Snapshot(
         name,
         time,
@@ -213,6 +217,6 @@ def retained_snapshots(policy: str, snapshots: Sequence[Snapshot]) -> list[Snaps
     """
     kept: set[Snapshot] = set()
     for count, period in _POLICY_RULE.findall(policy):
-        last = {backup.time.astimezone().strftime(_PERIODS[period]): backup for backup in snapshots}
+        last = {backup.time.astimezone().strftime(_PERIOD_FORMATS[period]): backup for backup in snapshots}
         kept.update(list(last.values())[-int(count) :])
     return [backup for backup in snapshots if backup in kept or not kept]

@@ -21,7 +21,7 @@ STEP_MIME = "application/vnd.swarmbook.step+json"
 #: The output of a cell that ends with a step but does not call it. The value has the key ``name``.
 UNCALLED_MIME = "application/vnd.swarmbook.uncalled+json"
 FORMAT = Format("the step", 2)
-_MAX_COMMAND_LENGTH = 600  # maximum length of one command
+_MAX_COMMAND_LENGTH = 600
 
 
 @dataclass(frozen=True)
@@ -29,13 +29,8 @@ class StepOutput:
     """The structured output of one step.
 
     Args:
-        summary: A one-line summary.
-        counts: The numbers of hosts, changes, checks and failed checks.
-        changes: Its changes.
-        checks: Its checks.
         columns: The columns of its table, if the table is not a list of checks.
         rows: The rows of that table.
-        commands: The commands that it ran.
         seconds: Its duration; 0 for a read-only step.
         looked: Whether the step is read-only.
         stopped: Whether an error stopped it.
@@ -67,7 +62,7 @@ class StepOutput:
         if self.looked:
             return {**data, "looked": True}
         data["seconds"] = round(self.seconds, 3)
-        data["commands"] = _grouped(self.commands)
+        data["commands"] = _group_commands(self.commands)
         return {**data, "stopped": True} if self.stopped else data
 
     @classmethod
@@ -87,7 +82,7 @@ class StepOutput:
             tuple(read_check(check) for check in checks),
             tuple(str(column) for column in table.get("columns") or ()),
             tuple(tuple(str(cell) for cell in row) for row in table.get("rows") or ()),
-            tuple(_ungrouped(data.get("commands") or ())),
+            tuple(_ungroup_commands(data.get("commands") or ())),
             float(data.get("seconds") or 0),
             bool(data.get("looked")),
             bool(data.get("stopped")),
@@ -132,7 +127,7 @@ def output_warning(outputs: Iterable[Mapping[str, Any]]) -> str:
     return ""
 
 
-def _grouped(commands: Iterable[Command]) -> list[dict[str, Any]]:
+def _group_commands(commands: Iterable[Command]) -> list[dict[str, Any]]:
     groups: dict[tuple[str, int, str], list[Command]] = {}
     for command in commands:
         # Mask before truncating, because a truncated secret would not be recognized.
@@ -150,7 +145,7 @@ def _grouped(commands: Iterable[Command]) -> list[dict[str, Any]]:
     ]
 
 
-def _ungrouped(groups: Sequence[Mapping[str, Any]]) -> list[Command]:
+def _ungroup_commands(groups: Sequence[Mapping[str, Any]]) -> list[Command]:
     found = [
         Command(
             str(host), str(group["text"]), int(group["exit"]), float(seconds), str(group.get("tail", "")), float(began)

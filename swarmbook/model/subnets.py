@@ -1,4 +1,4 @@
-"""Find conflicts between the cluster's subnets and the networks that the nodes use. Pure."""
+"""Find conflicts between the cluster's subnets and the networks that the nodes use. No I/O."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from ipaddress import IPv4Network
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 
-#: Where to look for a free subnet. Docker takes its bridges from the rest of 172.16.0.0/12 and from 192.168.0.0/16.
-_CANDIDATES = ("10.200.0.0/13", "172.16.0.0/16", "198.18.0.0/15", "100.64.0.0/10")
-_PARAMETERS = ("overlay_subnet", "swarm_address_pool")
+#: The ranges to search for a free subnet. Docker's bridges use the rest of 172.16.0.0/12, and 192.168.0.0/16.
+_CANDIDATE_RANGES = ("10.200.0.0/13", "172.16.0.0/16", "198.18.0.0/15", "100.64.0.0/10")
+_SUBNET_PARAMETERS = ("overlay_subnet", "swarm_address_pool")
 
 
 @dataclass(frozen=True)
@@ -43,18 +43,15 @@ class Networks:
 
 
 def subnet_advice(parameter: str, subnets: Mapping[str, str], networks: Iterable[Networks]) -> str:
-    """Suggest a free subnet of the same size for a parameter.
+    """Suggest a free subnet of the same size for ``overlay_subnet`` or ``swarm_address_pool``.
 
-    Args:
-        parameter: ``overlay_subnet`` or ``swarm_address_pool``.
-        subnets: The values of both parameters.
-        networks: The networks of all nodes.
+    ``subnets`` has the current values of both parameters.
     """
     used = [*networks, Networks(tuple(subnets.values()))]
     # Choose the free overlay subnet first, so that the suggested address pool does not overlap it.
-    for name in _PARAMETERS[: _PARAMETERS.index(parameter) + 1]:
+    for name in _SUBNET_PARAMETERS[: _SUBNET_PARAMETERS.index(parameter) + 1]:
         size = IPv4Network(subnets[name]).prefixlen
-        ranges = (each for each in map(IPv4Network, _CANDIDATES) if each.prefixlen <= size)
+        ranges = (each for each in map(IPv4Network, _CANDIDATE_RANGES) if each.prefixlen <= size)
         candidates = (str(subnet) for each in ranges for subnet in each.subnets(new_prefix=size))
         free = next((subnet for subnet in candidates if not any(each.conflict(subnet) for each in used)), "")
         used.append(Networks((free,) if free else ()))

@@ -22,9 +22,6 @@ class Command:
 
     Args:
         host: A node's name, or ``here``.
-        text: The command line.
-        exit: Its exit code.
-        seconds: Its duration.
         tail: The end of its output, if it failed.
         began: Its start as Unix time; 0 if unknown. It is ignored when commands are compared.
     """
@@ -68,19 +65,19 @@ class Transcript:
             row = {name: value for name, value in vars(command).items() if name != "began"}
             self._ledger.append("command", **row)
 
-    def checked(self, checks: Iterable[Check]) -> None:
+    def record_checks(self, checks: Iterable[Check]) -> None:
         """Write a step's checks to the ledger. The transcript itself does not keep them."""
         if self._ledger is not None:
             self._ledger.extend(("check", check.to_json()) for check in checks)
 
-    def planned(self, step: str, changes: Iterable[tuple[Change, str]]) -> None:
+    def record_plan(self, step: str, changes: Iterable[tuple[Change, str]]) -> None:
         """Write a step's planned changes to the ledger, each with a description for readers without swarmbook."""
         if self._ledger is not None:
             rows = [{**change_to_json(change), "detail": description} for change, description in changes]
             self._ledger.append("plan", step=step, changes=rows)
 
     @property
-    def recorded(self) -> bool:
+    def has_ledger(self) -> bool:
         """Whether entries are also written to a ledger."""
         return self._ledger is not None
 

@@ -43,7 +43,7 @@ _RESERVED_SCHEMAS = (
 
 
 #: The ports that are fixed on every node.
-_PORTS = {
+_FIXED_PORTS = {
     22: "SSH", 53: "Consul's DNS", 2377: "the swarm's managers", 4789: "the overlay (VXLAN)", 7946: "the swarm's gossip", 8300: "Consul's servers",
     8301: "Consul's gossip", 8302: "Consul's gossip between datacenters",
 }  # fmt: skip
@@ -67,14 +67,14 @@ def _may_hold_data(path: str) -> bool:
     return ".." not in plain.parts and str(plain) not in _SHARED_FOLDERS and not above & set(_SYSTEM_FOLDERS)
 
 
-def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
-    """Check values against each other. The names in ``bad`` hold placeholder defaults, so their checks are skipped."""
+def cross_checks(p: Params, invalid: set[str]) -> Iterator[Mistake]:
+    """Check values against each other. The names in ``invalid`` have placeholder values, and are not checked."""
     for key in ("nodes", "galera_nodes", "wipe_disks"):
         names: list[str] = getattr(p, key)
         for duplicate in sorted({n for n in names if names.count(n) > 1}):
             yield Mistake(0, key, f"{duplicate} is listed twice", "list each node once")
     for key in ("galera_nodes", "wipe_disks"):
-        for node in [n for n in getattr(p, key) if n not in p.nodes and "nodes" not in bad]:
+        for node in [n for n in getattr(p, key) if n not in p.nodes and "nodes" not in invalid]:
             yield Mistake(0, key, f"{node} is not in nodes ({', '.join(p.nodes)})", "use a name from nodes")
     if p.consul_version and p.consul_source == "debian":
         yield Mistake(
@@ -84,16 +84,16 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             "remove consul_version, or set consul_source: hashicorp",
         )
     if p.provider == "generic":
-        yield from _check_hosts(p, bad)
-    if p.provider == "softlayer" and not p.sl_domain and "provider" not in bad:
+        yield from _check_hosts(p, invalid)
+    if p.provider == "softlayer" and not p.sl_domain and "provider" not in invalid:
         yield Mistake(
             0,
             "sl_domain",
             "the softlayer provider requires a domain for its instances",
             "use a domain such as example.com; it does not need to be registered",
         )
-    if p.provider == "ec2" and "provider" not in bad:
-        yield from _check_ec2(p, bad)
+    if p.provider == "ec2" and "provider" not in invalid:
+        yield from _check_ec2(p, invalid)
     if p.sl_os.startswith("CENTOS"):
         yield Mistake(
             0,
@@ -108,7 +108,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             "the public and the private VLAN are the same",
             "`slcli vlan list` shows the ids of both",
         )
-    if (p.storage_layout == "lvm-thin") != (p.storage_driver == "devicemapper") and not bad & {
+    if (p.storage_layout == "lvm-thin") != (p.storage_driver == "devicemapper") and not invalid & {
         "storage_layout",
         "storage_driver",
     }:
@@ -119,7 +119,9 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             "use storage_driver: overlay2 with a layout other than lvm-thin; devicemapper was removed in Docker 25",
         )
     elif (
-        p.storage_driver == "btrfs" and p.storage_layout == "lvm-xfs" and not bad & {"storage_layout", "storage_driver"}
+        p.storage_driver == "btrfs"
+        and p.storage_layout == "lvm-xfs"
+        and not invalid & {"storage_layout", "storage_driver"}
     ):
         yield Mistake(
             0,
@@ -137,7 +139,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             f"{p.swarm_managers} managers: Raft requires a majority, and an even number tolerates no more failures than the odd number below it",
             f"use {lower}" + (f" or {lower + 2}" if lower < 7 else ""),
         )
-    elif p.swarm_managers > len(set(p.nodes)) and "nodes" not in bad:
+    elif p.swarm_managers > len(set(p.nodes)) and "nodes" not in invalid:
         fitting = max(n for n in (1, 3, 5, 7) if n <= max(len(set(p.nodes)), 1))
         yield Mistake(
             0,
@@ -145,7 +147,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             f"{many(p.swarm_managers, 'manager')}, but {many(len(set(p.nodes)), 'node')}",
             f"use {fitting}, or add nodes",
         )
-    if p.certificate_renew_days >= p.certificate_days and "certificate_days" not in bad:
+    if p.certificate_renew_days >= p.certificate_days and "certificate_days" not in invalid:
         yield Mistake(
             0,
             "certificate_renew_days",
@@ -181,7 +183,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         )
     if (
         len(subnets) == 2
-        and "swarm_address_pool" not in bad
+        and "swarm_address_pool" not in invalid
         and subnets["overlay_subnet"].overlaps(subnets["swarm_address_pool"])
     ):
         yield Mistake(
@@ -204,9 +206,9 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             f"{p.overlay_mtu}: Docker rounds the MTU of an encrypted overlay down to a multiple of 4",
             f"use {p.overlay_mtu - p.overlay_mtu % 4}",
         )
-    yield from _check_ports(p, bad)
-    yield from _check_settings(p, bad)
-    if "overlay_subnet" in subnets and "overlay_subnet" not in bad and not bad & {"nodes", "galera_nodes"}:
+    yield from _check_ports(p, invalid)
+    yield from _check_settings(p, invalid)
+    if "overlay_subnet" in subnets and "overlay_subnet" not in invalid and not invalid & {"nodes", "galera_nodes"}:
         yield from _check_subnet_size(p, subnets["overlay_subnet"])
     for key in ("dns_primary", "dns_secondary"):
         value = getattr(p, key)
@@ -230,11 +232,11 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             "'consul' is reserved for the Consul stack",
             "choose another name, such as galera",
         )
-    yield from _check_restore_target(p, bad)
-    yield from _check_standby(p, bad)
-    yield from _check_unattended(p, bad)
-    yield from _check_names(p, bad)
-    yield from _check_declared(p, bad)
+    yield from _check_restore_target(p, invalid)
+    yield from _check_standby(p, invalid)
+    yield from _check_backups_and_alerts(p, invalid)
+    yield from _check_service_names(p, invalid)
+    yield from _check_users_and_grants(p, invalid)
     for key in ("mariadb_user", "mariadb_admin"):
         if getattr(p, key) in _RESERVED_USERS:
             yield Mistake(
@@ -257,13 +259,13 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             f"{p.mariadb_database} is a database name that MariaDB or swarmbook reserves",
             "choose another name, such as app",
         )
-    if bool(p.mariadb_user) != bool(p.mariadb_database) and "mariadb_database" not in bad:
+    if bool(p.mariadb_user) != bool(p.mariadb_database) and "mariadb_database" not in invalid:
         yield Mistake(
             0, "mariadb_user", "mariadb_user and mariadb_database must be set together", "set both, or leave both empty"
         )
 
 
-def _check_declared(p: Params, bad: set[str]) -> Iterator[Mistake]:
+def _check_users_and_grants(p: Params, invalid: set[str]) -> Iterator[Mistake]:
     """Refuse reserved names, and grants that name an unknown privilege, user or database."""
     for name in p.mariadb_databases:
         if name.lower() in _RESERVED_SCHEMAS:
@@ -274,23 +276,27 @@ def _check_declared(p: Params, bad: set[str]) -> Iterator[Mistake]:
         if name in _RESERVED_USERS or re.fullmatch(r"swarmbook_.*|standby_\d+", name):
             what = f"{name} is an account name that MariaDB or swarmbook reserves"
             yield Mistake(0, "mariadb_users", what, "choose another name")
-        elif users.count(name) > 1 or name == p.mariadb_admin or (name == p.mariadb_user and "mariadb_user" not in bad):
+        elif (
+            users.count(name) > 1
+            or name == p.mariadb_admin
+            or (name == p.mariadb_user and "mariadb_user" not in invalid)
+        ):
             fix = "list each user once in mariadb_user, mariadb_admin and mariadb_users"
             yield Mistake(0, "mariadb_users", f"{name} is declared twice", fix)
     for user, database, privileges in map(parse_grant, p.mariadb_grants):
         for name in sorted(privileges - PRIVILEGES - {ALL}):
             fix = f"use ALL, or some of {', '.join(sorted(PRIVILEGES))}"
             yield Mistake(0, "mariadb_grants", f"{name!r} is not a privilege on a database", fix)
-        if user not in (p.mariadb_user, *users) and not bad & {"mariadb_user", "mariadb_users"}:
+        if user not in (p.mariadb_user, *users) and not invalid & {"mariadb_user", "mariadb_users"}:
             fix = "add the user to mariadb_users, or remove the grant"
             yield Mistake(0, "mariadb_grants", f"the user {user} is not declared", fix)
-        if database not in databases_of(p) and not bad & {"mariadb_database", "mariadb_databases"}:
+        if database not in databases_of(p) and not invalid & {"mariadb_database", "mariadb_databases"}:
             fix = "add the database to mariadb_databases, or remove the grant"
             yield Mistake(0, "mariadb_grants", f"the database {database} is not declared", fix)
 
 
-def _check_ec2(p: Params, bad: set[str]) -> Iterator[Mistake]:
-    if not p.ec2_image and "ec2_image" not in bad:
+def _check_ec2(p: Params, invalid: set[str]) -> Iterator[Mistake]:
+    if not p.ec2_image and "ec2_image" not in invalid:
         yield Mistake(
             0,
             "ec2_image",
@@ -299,7 +305,7 @@ def _check_ec2(p: Params, bad: set[str]) -> Iterator[Mistake]:
         )
     if p.ec2_subnet and p.ec2_subnets:
         yield Mistake(0, "ec2_subnets", "ec2_subnet is set as well", "move its value into ec2_subnets")
-    if p.ec2_security_groups and not (p.ec2_subnet or p.ec2_subnets or bad & {"ec2_subnet", "ec2_subnets"}):
+    if p.ec2_security_groups and not (p.ec2_subnet or p.ec2_subnets or invalid & {"ec2_subnet", "ec2_subnets"}):
         yield Mistake(
             0,
             "ec2_security_groups",
@@ -308,15 +314,14 @@ def _check_ec2(p: Params, bad: set[str]) -> Iterator[Mistake]:
         )
 
 
-def _check_restore_target(p: Params, bad: set[str]) -> Iterator[Mistake]:
-    """Refuse an invalid ``restore_to``, and one that is combined with ``restore_snapshot``."""
-    if not p.restore_to or "restore_to" in bad:
+def _check_restore_target(p: Params, invalid: set[str]) -> Iterator[Mistake]:
+    if not p.restore_to or "restore_to" in invalid:
         return
     try:
         parse_target(p.restore_to)
     except ValueError as error:
         yield Mistake(0, "restore_to", f"{p.restore_to}: {error}", "a time such as 2026-11-28 14:03:07, or a GTID")
-    if p.restore_snapshot != "latest" and "restore_snapshot" not in bad:
+    if p.restore_snapshot != "latest" and "restore_snapshot" not in invalid:
         yield Mistake(
             0,
             "restore_to",
@@ -325,18 +330,18 @@ def _check_restore_target(p: Params, bad: set[str]) -> Iterator[Mistake]:
         )
 
 
-def _check_standby(p: Params, bad: set[str]) -> Iterator[Mistake]:
+def _check_standby(p: Params, invalid: set[str]) -> Iterator[Mistake]:
     """Refuse a standby without binary logs, which track its GTIDs, or without the endpoint, which elects its writer."""
-    if not p.standby_of or "standby_of" in bad:
+    if not p.standby_of or "standby_of" in invalid:
         return
-    if not p.mariadb_binlog_days and "mariadb_binlog_days" not in bad:
+    if not p.mariadb_binlog_days and "mariadb_binlog_days" not in invalid:
         yield Mistake(
             0,
             "mariadb_binlog_days",
             "a standby requires binary logs, because it resumes replication from their GTIDs",
             "set it to 1 or more",
         )
-    if not p.with_endpoint and "with_endpoint" not in bad:
+    if not p.with_endpoint and "with_endpoint" not in invalid:
         yield Mistake(
             0,
             "with_endpoint",
@@ -345,9 +350,8 @@ def _check_standby(p: Params, bad: set[str]) -> Iterator[Mistake]:
         )
 
 
-def _check_unattended(p: Params, bad: set[str]) -> Iterator[Mistake]:
-    """Refuse incomplete settings for scheduled backups and alerts."""
-    if p.with_backups and not any(key.startswith("backup_") for key in bad):
+def _check_backups_and_alerts(p: Params, invalid: set[str]) -> Iterator[Mistake]:
+    if p.with_backups and not any(key.startswith("backup_") for key in invalid):
         if not (p.backup_node_repository or p.backup_repository).startswith(("rest:", "s3:")):
             what = "scheduled backups require an append-only REST server or a versioned S3 bucket"
             yield Mistake(0, "with_backups", what, "set backup_repository to a rest: or s3: address")
@@ -357,7 +361,7 @@ def _check_unattended(p: Params, bad: set[str]) -> Iterator[Mistake]:
         if p.mariadb_binlog_days and p.backup_days <= p.archive_days + 2 * p.backup_hours // 24:
             what = "point-in-time restore requires a backup from before the start of archive_days"
             yield Mistake(0, "backup_days", what, f"use {p.archive_days + 2 * p.backup_hours // 24 + 1} or more")
-    if not any(key.startswith("alert_") for key in bad):
+    if not any(key.startswith("alert_") for key in invalid):
         if p.alert_email and not p.alert_smtp:
             yield Mistake(0, "alert_email", "email requires a mail server", "set alert_smtp: HOST:PORT")
         if ("@" in p.alert_smtp) != bool(p.alert_smtp_password):
@@ -365,17 +369,19 @@ def _check_unattended(p: Params, bad: set[str]) -> Iterator[Mistake]:
             yield Mistake(0, "alert_smtp", what, "set alert_smtp: USER@HOST:PORT and alert_smtp_password: file:PATH")
 
 
-def _check_names(p: Params, bad: set[str]) -> Iterator[Mistake]:
+def _check_service_names(p: Params, invalid: set[str]) -> Iterator[Mistake]:
     """Refuse names that collide with the endpoint or monitoring services. A member is named CLUSTER-NODE."""
     roles = ("writer", "reader")
-    for node in [name for name in dict.fromkeys(p.members()) if name in roles and not bad & {"nodes", "galera_nodes"}]:
+    for node in [
+        name for name in dict.fromkeys(p.members()) if name in roles and not invalid & {"nodes", "galera_nodes"}
+    ]:
         yield Mistake(
             0, "galera_nodes" if p.galera_nodes else "nodes", f"the member on {node} would have the same name as the endpoint, {p.mariadb_cluster_name}-{node}", "rename the node"
         )  # fmt: skip
     # The monitoring stack has services with these names, and members are identified by the suffix of their service
     # name.
     monitoring_services = ("prometheus", "node-exporter", "mysqld-exporter")
-    for node in [name for name in dict.fromkeys(p.nodes) if name in monitoring_services and "nodes" not in bad]:
+    for node in [name for name in dict.fromkeys(p.nodes) if name in monitoring_services and "nodes" not in invalid]:
         yield Mistake(0, "nodes", f"{node} is reserved for a monitoring service", "rename the node")
     if p.mariadb_cluster_name.endswith(tuple(f"-{each}" for each in (*roles, "endpoint", "watch"))):
         yield Mistake(
@@ -383,21 +389,21 @@ def _check_names(p: Params, bad: set[str]) -> Iterator[Mistake]:
         )  # fmt: skip
 
 
-def _check_settings(p: Params, bad: set[str]) -> Iterator[Mistake]:
+def _check_settings(p: Params, invalid: set[str]) -> Iterator[Mistake]:
     """Refuse settings that would break the cluster. Phase 07 checks those in a file before it changes anything."""
-    if "mariadb_settings" in bad:
+    if "mariadb_settings" in invalid:
         return
     names = [entry for entry in p.mariadb_settings if not entry.startswith("file:")]
     for refused in refusals(names):
         yield Mistake(0, "mariadb_settings", refused, "remove it")
 
 
-def _check_ports(p: Params, bad: set[str]) -> Iterator[Mistake]:
+def _check_ports(p: Params, invalid: set[str]) -> Iterator[Mistake]:
     """Refuse two parameters, or a parameter and a fixed service, that use the same port."""
-    taken = dict(_PORTS)
+    taken = dict(_FIXED_PORTS)
     for key in ("docker_api_port", "consul_https_port", "mariadb_port", "endpoint_writer_port", "endpoint_reader_port"):
         port: int = getattr(p, key)
-        if not port or key in bad:
+        if not port or key in invalid:
             continue
         if port in taken:
             yield Mistake(0, key, f"{port} is already used by {taken[port]} on every node", "choose an unused port")
@@ -421,7 +427,7 @@ def _check_subnet_size(p: Params, subnet: ipaddress.IPv4Network) -> Iterator[Mis
         )
 
 
-def _check_hosts(p: Params, bad: set[str]) -> Iterator[Mistake]:
+def _check_hosts(p: Params, invalid: set[str]) -> Iterator[Mistake]:
     for key in ("hosts", "private_addresses"):
         entries: list[str] = getattr(p, key)
         names = [entry.partition("=")[0] for entry in entries]
@@ -435,11 +441,11 @@ def _check_hosts(p: Params, bad: set[str]) -> Iterator[Mistake]:
                 f"{' and '.join(n for n, end in zip(names, addresses) if end == duplicate)} are both {duplicate}",
                 "use a separate host for each node",
             )
-        if "nodes" not in bad:
+        if "nodes" not in invalid:
             for node in [n for n in names if n not in (*p.nodes, *p.without)]:
                 yield Mistake(0, key, f"{node} is not in nodes ({', '.join(p.nodes)})", "use a name from nodes")
             missing = [n for n in p.nodes if n not in names]
-            if key == "hosts" and missing and "hosts" not in bad:
+            if key == "hosts" and missing and "hosts" not in invalid:
                 yield Mistake(
                     0,
                     key,
@@ -458,7 +464,7 @@ def _check_hosts(p: Params, bad: set[str]) -> Iterator[Mistake]:
     for key, login in [*(("hosts", entry) for entry in p.hosts), ("ssh_jump", p.ssh_jump)]:
         if (port := re.search(r":([0-9]+)\Z", login)) and not 0 < int(port[1]) < 65536:
             yield Mistake(0, key, f"{login}: the port is out of range", "use a port from 1 to 65535")
-    if not (p.ssh_key_file or p.ssh_config or p.ssh_agent) and "ssh_key_file" not in bad:
+    if not (p.ssh_key_file or p.ssh_config or p.ssh_agent) and "ssh_key_file" not in invalid:
         yield Mistake(
             0,
             "ssh_key_file",

@@ -12,10 +12,10 @@ import yaml
 from swarmbook.base.inputs import BadInput, compose_yaml
 
 #: Removed parameters, each with advice for the user. They are ignored in a run record.
-RETIRED = {
+RETIRED_PARAMETERS = {
     "mariadb_root_password": "remove the line: root can log in only through the member's local socket (swarmbook ssh NODE docker exec ...); for remote administration, set mariadb_admin. If this is an unchanged sample file, run: swarmbook init --upgrade",
 }
-_FORM = "write one 'name: value' per line"
+_SYNTAX_HINT = "write one 'name: value' per line"
 
 
 @dataclass(frozen=True, order=True)
@@ -41,14 +41,15 @@ def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]
         # Remove the text that the error quotes. It may be a literal secret, which YAML reads as an alias if it begins
         # with `*`.
         problem = re.sub(r" '..+'", "", getattr(error, "problem", None) or "syntax error")
-        return {}, {}, [Mistake((mark.line + 1) if mark else 1, "(file)", f"not YAML: {problem}", _FORM)]
+        return {}, {}, [Mistake((mark.line + 1) if mark else 1, "(file)", f"not YAML: {problem}", _SYNTAX_HINT)]
     if root is None or root.tag.endswith(":null"):
         return {}, {}, []
     if not isinstance(root, yaml.MappingNode):
         return (
             {},
             {},
-            _invisible_character(text, root.start_mark.line + 1) or [Mistake(1, "(file)", "not a mapping", _FORM)],
+            _invisible_character(text, root.start_mark.line + 1)
+            or [Mistake(1, "(file)", "not a mapping", _SYNTAX_HINT)],
         )
     values: dict[str, Any] = {}
     lines: dict[str, int] = {}
@@ -63,7 +64,7 @@ def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]
             continue
         lines[key] = line
         try:
-            values[key] = value_of(value_node)
+            values[key] = yaml_value(value_node)
         except BadInput as error:
             mistakes.append(Mistake(error.problem.line, key, error.problem.what, error.problem.fix))
     return values, lines, mistakes
@@ -78,7 +79,7 @@ def _invisible_character(text: str, last: int) -> list[Mistake]:
     return []
 
 
-class _Loader(yaml.SafeLoader):
+class _DecimalOnlyLoader(yaml.SafeLoader):
     """Refuses the numbers that YAML 1.1 does not read as decimal, such as 0600 (384) and +10:00 (600)."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
@@ -94,7 +95,7 @@ class _Loader(yaml.SafeLoader):
         return super().construct_object(node, deep)
 
 
-def value_of(node: yaml.Node | None) -> Any:
+def yaml_value(node: yaml.Node | None) -> Any:
     """Convert a YAML node to a value.
 
     Raises:
@@ -103,7 +104,7 @@ def value_of(node: yaml.Node | None) -> Any:
     if node is None:
         return None
     try:
-        value = _Loader("").construct_object(node, deep=True)
+        value = _DecimalOnlyLoader("").construct_object(node, deep=True)
         # Plans and records store JSON. This also fails for an integer with thousands of digits.
         value = json.loads(json.dumps(value))
     except BadInput:

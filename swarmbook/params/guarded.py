@@ -7,7 +7,7 @@ from collections.abc import Collection
 from pydantic import BaseModel
 
 #: The parameter that each method of ``Params`` reads.
-_READS = {
+_PARAMETER_BY_METHOD = {
     "managers": "swarm_managers",
     "members": "galera_nodes",
     "subnets": "overlay_subnet",
@@ -30,7 +30,7 @@ class Guarded:
         self.phase = phase
 
     def __getattr__(self, name: str) -> object:
-        read = _READS.get(name, name)
+        read = _PARAMETER_BY_METHOD.get(name, name)
         if read in type(self._params).model_fields and read not in self._allowed:
             raise AttributeError(
                 f"phase {self.phase} reads the parameter {read!r}, which its notebook does not declare"

@@ -14,13 +14,13 @@ from typing import Annotated, Any, Literal
 from pydantic import BeforeValidator, Field, StringConstraints
 
 from swarmbook.base.secrets import REFERENCE
-from swarmbook.model.pitr import PATTERN as MOMENT
+from swarmbook.model.pitr import TARGET_PATTERN
 
 #: The description of each pattern, for error messages.
 DESCRIPTIONS: dict[str, str] = {}
 
 
-def kind(pattern: str, description: str, max_length: int = 255) -> Any:
+def string_constraints(pattern: str, description: str, max_length: int = 255) -> Any:
     """Return the constraints for a kind of string.
 
     Args:
@@ -42,34 +42,41 @@ def suggest_node_name(text: str) -> str:
     return (label if len(label) > 1 else f"{label}1")[:32].rstrip("-")
 
 
-_LABEL = "[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?"
+_DNS_LABEL = "[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?"
 _LOGIN = r"([A-Za-z_][A-Za-z0-9_.-]*@)?(\[[0-9a-fA-F:]+\]|[A-Za-z0-9][A-Za-z0-9._-]*)(:[0-9]{1,5})?"
 _HOST_NAME = "[A-Za-z0-9][A-Za-z0-9._-]*"
 _HOST = rf"({_HOST_NAME}|\[[0-9a-fA-F:]+\])"
-_SERVER = f"{_HOST}(:[0-9]{{1,5}})?"
+_HOST_AND_PORT = f"{_HOST}(:[0-9]{{1,5}})?"
 _SFTP_USER = "[A-Za-z0-9_][A-Za-z0-9_.-]*@"
-#: Excludes @, which would let an address with a password pass for a path.
-_URL_PATH = "[A-Za-z0-9._~%+=,/-]"
+#: Excludes @, so that the password in an address cannot be accepted as part of a path.
+_URL_PATH_CHARACTER = "[A-Za-z0-9._~%+=,/-]"
 _LOGIN_SYNTAX = "[USER@]ADDRESS[:PORT]"
 
 Name = Annotated[
-    str, kind("^[a-z][a-z0-9-]{0,30}[a-z0-9]$", "a name of 2 to 32 lowercase letters, digits and hyphens", 32)
-]
-NameOrNone = Annotated[
     str,
-    kind("^([a-z][a-z0-9-]{0,30}[a-z0-9])?$", "a name of 2 to 32 lowercase letters, digits and hyphens, or empty", 32),
+    string_constraints("^[a-z][a-z0-9-]{0,30}[a-z0-9]$", "a name of 2 to 32 lowercase letters, digits and hyphens", 32),
+]
+OptionalName = Annotated[
+    str,
+    string_constraints(
+        "^([a-z][a-z0-9-]{0,30}[a-z0-9])?$", "a name of 2 to 32 lowercase letters, digits and hyphens, or empty", 32
+    ),
 ]
 Port = Annotated[int, Field(ge=1, le=65535)]
-Size = Annotated[str, kind("^[1-9][0-9]*[kKmMgG]$", "a size such as 10m or 2G", 20)]
-Address = Annotated[str, kind("^([0-9a-fA-F:.]+)?$", "an address such as 9.9.9.9, or empty", 45)]
-Network = Annotated[str, kind(r"^[0-9]{1,3}(\.[0-9]{1,3}){3}/[0-9]{1,2}$", "an IPv4 network such as 10.200.0.0/24", 18)]
-HostEntry = Annotated[str, kind(rf"^[a-z][a-z0-9-]*={_LOGIN}$", f"NAME={_LOGIN_SYNTAX}", 400)]
-HostLogin = Annotated[str, kind(rf"^({_LOGIN})?$", f"{_LOGIN_SYNTAX}, or empty", 400)]
-AddressEntry = Annotated[str, kind("^[a-z][a-z0-9-]*=[0-9.]+$", "NAME=ADDRESS, such as sw1=10.0.0.11", 50)]
+Size = Annotated[str, string_constraints("^[1-9][0-9]*[kKmMgG]$", "a size such as 10m or 2G", 20)]
+Address = Annotated[str, string_constraints("^([0-9a-fA-F:.]+)?$", "an address such as 9.9.9.9, or empty", 45)]
+Network = Annotated[
+    str, string_constraints(r"^[0-9]{1,3}(\.[0-9]{1,3}){3}/[0-9]{1,2}$", "an IPv4 network such as 10.200.0.0/24", 18)
+]
+HostEntry = Annotated[str, string_constraints(rf"^[a-z][a-z0-9-]*={_LOGIN}$", f"NAME={_LOGIN_SYNTAX}", 400)]
+HostLogin = Annotated[str, string_constraints(rf"^({_LOGIN})?$", f"{_LOGIN_SYNTAX}, or empty", 400)]
+AddressEntry = Annotated[
+    str, string_constraints("^[a-z][a-z0-9-]*=[0-9.]+$", "NAME=ADDRESS, such as sw1=10.0.0.11", 50)
+]
 #: A path on this computer. It may contain letters of any language, but no shell metacharacters.
 LocalPath = Annotated[
     str,
-    kind(
+    string_constraints(
         r"^([\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)?$",
         "a path of letters, digits, spaces and _ . / ~ @ % + , : = -",
         4096,
@@ -78,9 +85,9 @@ LocalPath = Annotated[
 #: A restic repository address, without credentials. restic reads those from its environment.
 Repository = Annotated[
     str,
-    kind(
-        rf"^(sftp:({_SFTP_USER})?{_HOST_NAME}:{_URL_PATH}+|sftp://({_SFTP_USER})?{_SERVER}/{_URL_PATH}+"
-        rf"|rest:https?://{_SERVER}(/{_URL_PATH}*)?|s3:(https?://)?{_SERVER}/{_URL_PATH}+"
+    string_constraints(
+        rf"^(sftp:({_SFTP_USER})?{_HOST_NAME}:{_URL_PATH_CHARACTER}+|sftp://({_SFTP_USER})?{_HOST_AND_PORT}/{_URL_PATH_CHARACTER}+"
+        rf"|rest:https?://{_HOST_AND_PORT}(/{_URL_PATH_CHARACTER}*)?|s3:(https?://)?{_HOST_AND_PORT}/{_URL_PATH_CHARACTER}+"
         r"|[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,= -]*)?$",
         "a local directory, sftp:[USER@]HOST:PATH, rest:URL or s3:URL/BUCKET without credentials, or empty",
         1024,
@@ -89,7 +96,7 @@ Repository = Annotated[
 #: An fsspec URL, without credentials. Each store reads those from its usual configuration.
 StoreAddress = Annotated[
     str,
-    kind(
+    string_constraints(
         r"^([a-z][a-z0-9+]*://([A-Za-z0-9_][A-Za-z0-9._-]*@)?[A-Za-z0-9.-]*(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?)?$",
         "an address without credentials, such as s3://BUCKET/runs or sftp://USER@HOST/runs, or empty",
         1024,
@@ -97,55 +104,62 @@ StoreAddress = Annotated[
 ]
 RetentionPolicy = Annotated[
     str,
-    kind(
+    string_constraints(
         "^([1-9][0-9]{0,3} (last|hourly|daily|weekly|monthly|yearly)(, ?[1-9][0-9]{0,3} (last|hourly|daily|weekly|monthly|yearly)){0,5})?$",
         "a retention policy such as 7 daily, 4 weekly, or empty",
         120,
     ),
 ]
-SnapshotId = Annotated[str, kind("^(latest|[0-9a-f]{8,64})$", "latest, or the id of a snapshot", 64)]
-#: The target of a point-in-time restore.
+SnapshotId = Annotated[str, string_constraints("^(latest|[0-9a-f]{8,64})$", "latest, or the id of a snapshot", 64)]
 RestoreTarget = Annotated[
     str,
-    kind(
-        f"^{MOMENT}?$",
+    string_constraints(
+        f"^{TARGET_PATTERN}?$",
         "a time such as 2026-11-28 14:03:07 (UTC) or 2026-11-28T15:03:07+01:00, a GTID such as 41234-41234-812, or empty",
         100,
     ),
 ]
 ConsulVersion = Annotated[
     str,
-    kind(r"^((1\.22|2\.[1-9]?[0-9])\.[1-9]?[0-9])?$", "a Consul version such as 2.0.4 (1.22.0 or later), or empty", 8),
+    string_constraints(
+        r"^((1\.22|2\.[1-9]?[0-9])\.[1-9]?[0-9])?$", "a Consul version such as 2.0.4 (1.22.0 or later), or empty", 8
+    ),
 ]
-SecretReference = Annotated[str, kind(REFERENCE, "a reference: generate, env:NAME or file:PATH", 4096)]
+SecretReference = Annotated[str, string_constraints(REFERENCE, "a reference: generate, env:NAME or file:PATH", 4096)]
 #: An absolute path on a node, without `..` or characters that are special to mount, sed or a shell.
 HostFolder = Annotated[
     str,
-    kind(r"^((/[A-Za-z0-9_-][A-Za-z0-9_.-]*)+/?)?$", "an absolute path such as /srv/mariadb, or empty", 1024),
+    string_constraints(
+        r"^((/[A-Za-z0-9_-][A-Za-z0-9_.-]*)+/?)?$", "an absolute path such as /srv/mariadb, or empty", 1024
+    ),
 ]
 DiskDevice = Annotated[
     str,
-    kind(r"^(auto|/dev(/[A-Za-z0-9_][A-Za-z0-9_.:@+=%-]*)+)$", "auto, or a device such as /dev/sdb", 255),
+    string_constraints(r"^(auto|/dev(/[A-Za-z0-9_][A-Za-z0-9_.:@+=%-]*)+)$", "auto, or a device such as /dev/sdb", 255),
 ]
 Image = Annotated[
     str,
-    kind(r"^[A-Za-z0-9][A-Za-z0-9._-]*(:[0-9]+)?(/[A-Za-z0-9][A-Za-z0-9._-]*)*(:[A-Za-z0-9_][A-Za-z0-9._-]*)?(@sha256:[0-9a-f]{64})?$",
+    string_constraints(r"^[A-Za-z0-9][A-Za-z0-9._-]*(:[0-9]+)?(/[A-Za-z0-9][A-Za-z0-9._-]*)*(:[A-Za-z0-9_][A-Za-z0-9._-]*)?(@sha256:[0-9a-f]{64})?$",
          "the name of an image, such as debian:trixie-slim", 400),
 ]  # fmt: skip
 #: apt would treat a trailing hyphen as a removal, and a leading one as an option.
-Package = Annotated[str, kind("^[A-Za-z0-9]([A-Za-z0-9+._-]*[A-Za-z0-9+])?$", "the name of a package", 128)]
-Domain = Annotated[str, kind(rf"^({_LABEL}(\.{_LABEL})*)?$", "a domain such as service.consul, or empty", 253)]
+Package = Annotated[
+    str, string_constraints("^[A-Za-z0-9]([A-Za-z0-9+._-]*[A-Za-z0-9+])?$", "the name of a package", 128)
+]
+Domain = Annotated[
+    str, string_constraints(rf"^({_DNS_LABEL}(\.{_DNS_LABEL})*)?$", "a domain such as service.consul, or empty", 253)
+]
 CloudDomain = Annotated[
     str,
-    kind(
+    string_constraints(
         r"^([a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)+)?$",
         "a domain such as example.com, or empty",
         253,
     ),
 ]
-Endpoint = Annotated[
+SoftLayerEndpoint = Annotated[
     str,
-    kind(
+    string_constraints(
         r"^(rehearsal|https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?)?$",
         "a URL such as https://api.softlayer.com/xmlrpc/v3.1/, rehearsal, or empty",
         1024,
@@ -154,7 +168,7 @@ Endpoint = Annotated[
 #: A local program or a webhook that receives the outcome of a run.
 HookTarget = Annotated[
     str,
-    kind(
+    string_constraints(
         r"^(https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~%+=@:/-]*)?|env:[A-Za-z_][A-Za-z0-9_]*|(file:)?[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,= -]*)?$",
         "a program's path, a URL, env:NAME or file:PATH of a URL, or empty",
         4096,
@@ -163,90 +177,119 @@ HookTarget = Annotated[
 #: A URL without credentials. URLs with other requirements have their own patterns.
 ServiceUrl = Annotated[
     str,
-    kind(
+    string_constraints(
         r"^(https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?)?$",
         "a URL such as https://ec2.eu-central-1.amazonaws.com, or empty",
         1024,
     ),
 ]
-_GIVEN = r"env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*"
-GivenSecret = Annotated[str, kind(f"^({_GIVEN})?$", "a reference: env:NAME or file:PATH, or empty", 4096)]
+_ENV_OR_FILE = r"env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*"
+SuppliedSecret = Annotated[
+    str, string_constraints(f"^({_ENV_OR_FILE})?$", "a reference: env:NAME or file:PATH, or empty", 4096)
+]
 UrlOrSecret = Annotated[
     str,
-    kind(
-        rf"^(https?://{_SERVER}(/({_URL_PATH}|[@:])*)?|{_GIVEN})?$",
+    string_constraints(
+        rf"^(https?://{_HOST_AND_PORT}(/({_URL_PATH_CHARACTER}|[@:])*)?|{_ENV_OR_FILE})?$",
         "a URL without credentials or a query, env:NAME or file:PATH of any URL, or empty",
         4096,
     ),
 ]
-Email = Annotated[str, kind("^[A-Za-z0-9_][A-Za-z0-9._%+=-]*@[A-Za-z0-9][A-Za-z0-9.-]*$", "an email address")]
+Email = Annotated[
+    str, string_constraints("^[A-Za-z0-9_][A-Za-z0-9._%+=-]*@[A-Za-z0-9][A-Za-z0-9.-]*$", "an email address")
+]
 SmtpServer = Annotated[
     str,
-    kind(
+    string_constraints(
         f"^(([A-Za-z0-9_][A-Za-z0-9._%+=/@-]*@)?{_HOST}:[0-9]{{1,5}})?$",
         "[USER@]HOST:PORT, such as smtp.example.com:587, or empty",
     ),
 ]
 DatabaseOrTable = Annotated[
     str,
-    kind(
+    string_constraints(
         r"^([A-Za-z0-9_][A-Za-z0-9_-]{0,63}(\.[A-Za-z0-9_][A-Za-z0-9_-]{0,63})?)?$",
         "DATABASE, DATABASE.TABLE, or empty",
         129,
     ),
 ]
 MachineImage = Annotated[
-    str, kind("^(ami-[0-9a-f]{8,17}|debian-[0-9]{2})?$", "debian-13, or an image ID such as ami-0123456789abcdef0", 21)
+    str,
+    string_constraints(
+        "^(ami-[0-9a-f]{8,17}|debian-[0-9]{2})?$", "debian-13, or an image ID such as ami-0123456789abcdef0", 21
+    ),
 ]
-Subnet = Annotated[
-    str, kind("^(subnet-[0-9a-f]{8,17})?$", "the id of a subnet such as subnet-0123456789abcdef0, or empty", 24)
+OptionalSubnetId = Annotated[
+    str,
+    string_constraints(
+        "^(subnet-[0-9a-f]{8,17})?$", "the id of a subnet such as subnet-0123456789abcdef0, or empty", 24
+    ),
 ]
-SubnetId = Annotated[str, kind("^subnet-[0-9a-f]{8,17}$", "the id of a subnet such as subnet-0123456789abcdef0", 24)]
+SubnetId = Annotated[
+    str, string_constraints("^subnet-[0-9a-f]{8,17}$", "the id of a subnet such as subnet-0123456789abcdef0", 24)
+]
 SecurityGroup = Annotated[
-    str, kind("^sg-[0-9a-f]{8,17}$", "the id of a security group such as sg-0123456789abcdef0", 20)
+    str, string_constraints("^sg-[0-9a-f]{8,17}$", "the id of a security group such as sg-0123456789abcdef0", 20)
 ]
-MachineType = Annotated[str, kind(r"^[a-z][a-z0-9-]*\.[a-z0-9-]+$", "an instance type such as t3.medium", 40)]
-SystemUser = Annotated[str, kind("^[a-z_][a-z0-9_-]*$", "a system user name such as admin", 32)]
-SystemCode = Annotated[str, kind("^[A-Za-z0-9_]+$", "a reference code such as UBUNTU_22_64", 64)]
-Label = Annotated[
-    str, kind("^([A-Za-z0-9_.@][A-Za-z0-9_.@-]*)?$", "a label of letters, digits and _ . @ -, or empty", 128)
+MachineType = Annotated[
+    str, string_constraints(r"^[a-z][a-z0-9-]*\.[a-z0-9-]+$", "an instance type such as t3.medium", 40)
 ]
-Database = Annotated[
-    str, kind("^([A-Za-z][A-Za-z0-9_]{0,63})?$", "a database name of letters, digits and underscores, or empty", 64)
+SystemUser = Annotated[str, string_constraints("^[a-z_][a-z0-9_-]*$", "a system user name such as admin", 32)]
+OsReferenceCode = Annotated[str, string_constraints("^[A-Za-z0-9_]+$", "a reference code such as UBUNTU_22_64", 64)]
+SshKeyLabel = Annotated[
+    str,
+    string_constraints("^([A-Za-z0-9_.@][A-Za-z0-9_.@-]*)?$", "a label of letters, digits and _ . @ -, or empty", 128),
+]
+OptionalDatabaseName = Annotated[
+    str,
+    string_constraints(
+        "^([A-Za-z][A-Za-z0-9_]{0,63})?$", "a database name of letters, digits and underscores, or empty", 64
+    ),
 ]
 #: A table name as the server lists it. MariaDB allows more characters, but they are rare.
 Table = Annotated[
-    str, kind(r"^[A-Za-z0-9_][A-Za-z0-9_-]{0,63}\.[A-Za-z0-9_][A-Za-z0-9_-]{0,63}$", "a table as DATABASE.TABLE", 129)
+    str,
+    string_constraints(
+        r"^[A-Za-z0-9_][A-Za-z0-9_-]{0,63}\.[A-Za-z0-9_][A-Za-z0-9_-]{0,63}$", "a table as DATABASE.TABLE", 129
+    ),
 ]
 Setting = Annotated[
     str,
-    kind(
+    string_constraints(
         r"^([A-Za-z][A-Za-z0-9_-]{0,63}=[A-Za-z0-9_./:,%+@= -]{0,1000}|wsrep[-_]provider[-_]options=[A-Za-z0-9_.;= ]{0,1000}|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)$",
         "a setting such as max_connections=500, or file:my.cnf",
         4096,
     ),
 ]
-User = Annotated[
-    str, kind("^([a-z][a-z0-9_]{0,31})?$", "a user name of lowercase letters, digits and underscores, or empty", 32)
+OptionalUserName = Annotated[
+    str,
+    string_constraints(
+        "^([a-z][a-z0-9_]{0,31})?$", "a user name of lowercase letters, digits and underscores, or empty", 32
+    ),
 ]
 DatabaseName = Annotated[
-    str, kind("^[A-Za-z][A-Za-z0-9_]{0,63}$", "a database name of letters, digits and underscores", 64)
+    str, string_constraints("^[A-Za-z][A-Za-z0-9_]{0,63}$", "a database name of letters, digits and underscores", 64)
 ]
 _USER = "[a-z][a-z0-9_]{0,31}"
-UserName = Annotated[str, kind(f"^{_USER}$", "a user name of lowercase letters, digits and underscores", 32)]
+UserName = Annotated[
+    str, string_constraints(f"^{_USER}$", "a user name of lowercase letters, digits and underscores", 32)
+]
 DeclaredUser = Annotated[
-    str, kind(f"^{_USER}(={REFERENCE[1:-1]})?$", "a lowercase user name, NAME=env:VARIABLE or NAME=file:PATH", 4096)
+    str,
+    string_constraints(
+        f"^{_USER}(={REFERENCE[1:-1]})?$", "a lowercase user name, NAME=env:VARIABLE or NAME=file:PATH", 4096
+    ),
 ]
 Grant = Annotated[
     str,
-    kind(
+    string_constraints(
         f"^[A-Za-z][A-Za-z, ]* (on|ON) [A-Za-z][A-Za-z0-9_]{{0,63}} (to|TO) {_USER}$",
         "a grant such as SELECT, INSERT on shop to report (in quotes if the list is in brackets)",
         400,
     ),
 ]
 #: A MariaDB series. YAML reads an unquoted one as a number.
-Series = Annotated[
+MariadbSeries = Annotated[
     Literal["11.8", "10.11"], BeforeValidator(lambda value: str(value) if isinstance(value, float) else value)
 ]
 #: The items that can be rotated; see :data:`swarmbook.model.phases.ROTATIONS`.
@@ -265,10 +308,13 @@ RotationItem = Literal[
     "unlock-key",
 ]
 Confirmation = Annotated[
-    str, kind("^([A-Za-z]+( [A-Za-z0-9]+)?)?$", "a confirmation such as DESTROY or LOSE 3, or empty", 40)
+    str, string_constraints("^([A-Za-z]+( [A-Za-z0-9]+)?)?$", "a confirmation such as DESTROY or LOSE 3, or empty", 40)
 ]
 DatabaseLogin = Annotated[
-    str, kind("^[A-Za-z0-9_][A-Za-z0-9_.-]*@[A-Za-z0-9][A-Za-z0-9._-]*(:[0-9]{1,5})?$", "USER@HOST or USER@HOST:PORT")
+    str,
+    string_constraints(
+        "^[A-Za-z0-9_][A-Za-z0-9_.-]*@[A-Za-z0-9][A-Za-z0-9._-]*(:[0-9]{1,5})?$", "USER@HOST or USER@HOST:PORT"
+    ),
 ]
 #: The only kind that admits quotes. It is sent to a server as SQL, and is quoted everywhere else.
-Sql = Annotated[str, kind(r"^[\P{C}\n\t]*$", "SQL without control characters", 10_000)]
+Sql = Annotated[str, string_constraints(r"^[\P{C}\n\t]*$", "SQL without control characters", 10_000)]

@@ -8,11 +8,11 @@ from typing import Any, get_origin
 import yaml
 
 from swarmbook.base.inputs import BadInput, compose_yaml
-from swarmbook.params.flat import Mistake, value_of
+from swarmbook.params.flat import Mistake, yaml_value
 from swarmbook.params.schema import Params
 
 #: The command-line option for an override.
-OPTION = "-p"
+OVERRIDE_OPTION = "-p"
 
 
 def parse_overrides(
@@ -32,30 +32,34 @@ def parse_overrides(
         name, equals, text = override.partition("=")
         if not equals:
             shown = name if name in Params.model_fields else "NAME=VALUE"  # unknown text may be a secret
-            mistakes.append(_mistake(shown, "no value was given", f"use NAME=VALUE, such as {OPTION} wait_timeout=600"))
+            mistakes.append(
+                _mistake(shown, "no value was given", f"use NAME=VALUE, such as {OVERRIDE_OPTION} wait_timeout=600")
+            )
         elif name in values:
             mistakes.append(_mistake(name, "given twice", "keep one of the two"))
         else:
             values[name] = text
-            if _is_text(name) or literal(name):
+            if _is_string_parameter(name) or literal(name):
                 continue
             try:
-                values[name] = value_of(compose_yaml(text))
+                values[name] = yaml_value(compose_yaml(text))
             except BadInput as error:
                 del values[name]
                 mistakes.append(_mistake(name, error.problem.what, error.problem.fix))
             except yaml.YAMLError:
                 del values[name]
                 mistakes.append(
-                    _mistake(name, "the value cannot be parsed", f"a list is written as {OPTION} '{name}=[a, b]'")
+                    _mistake(
+                        name, "the value cannot be parsed", f"a list is written as {OVERRIDE_OPTION} '{name}=[a, b]'"
+                    )
                 )
     return values, mistakes
 
 
 def _mistake(name: str, what: str, fix: str) -> Mistake:
-    return Mistake(0, f"{OPTION} {name}", what, fix)
+    return Mistake(0, f"{OVERRIDE_OPTION} {name}", what, fix)
 
 
-def _is_text(name: str) -> bool:
+def _is_string_parameter(name: str) -> bool:
     field = Params.model_fields.get(name)
     return field is None or not (get_origin(field.annotation) is list or field.annotation in (bool, int, float))

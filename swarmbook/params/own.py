@@ -16,9 +16,9 @@ from pydantic import ConfigDict, TypeAdapter, ValidationError
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.inputs import compose_yaml
-from swarmbook.model.notebooks import Declared, OwnNotebook, numbered
+from swarmbook.model.notebooks import DeclaredParameter, OwnNotebook, numbered_notebooks
 from swarmbook.model.registry import PHASES
-from swarmbook.params.flat import Mistake, value_of
+from swarmbook.params.flat import Mistake, yaml_value
 from swarmbook.params.kinds import SecretReference
 from swarmbook.params.schema import Params
 
@@ -42,18 +42,18 @@ def own_notebook(reference: str) -> OwnNotebook:
         UsageError: The notebook is missing or contains a mistake.
     """
     notebook = OwnNotebook(reference)
-    for name, declared in () if notebook.plain else notebook.parameters.items():
+    for name, declared in () if notebook.is_plain else notebook.parameters.items():
         field = Params.model_fields.get(name)
         if field is not None and not isinstance(declared.default, type(field.default)):
             raise notebook.mistake(f"{name} is a built-in parameter of a different type", next="rename the parameter")
-        if field is None and key_of(name) != name:
+        if field is None and storage_key(name) != name:
             raise notebook.mistake(f"{name} is reserved, and cannot name a parameter", next="rename the parameter")
-        if field is None and (problem := _problem(declared, declared.default)):
+        if field is None and (problem := _validation_error(declared, declared.default)):
             raise notebook.mistake(f"the default of {name} is invalid: {problem}", next="correct the parameters cell")
     return notebook
 
 
-def key_of(name: str) -> str:
+def storage_key(name: str) -> str:
     """Return the storage key for a notebook's parameter. The key never collides with a built-in name."""
     is_taken = name in Params.model_fields or name.startswith(("_", "model_")) or hasattr(Params, name)
     return PREFIX + name if is_taken else name
@@ -79,7 +79,7 @@ def stored_values(params: Params, notebooks: Sequence[OwnNotebook], *, defaults:
     given = values.keys() & params.model_fields_set
     for notebook in notebooks:
         for name in sorted(given & notebook.parameters.keys()):
-            if is_default(name, values[name]) and (notebook.plain or name not in _SET_BY_THE_RUN):
+            if is_default(name, values[name]) and (notebook.is_plain or name not in _SET_BY_THE_RUN):
                 values.setdefault(PREFIX + name, values[name])
     if defaults:
         return values
@@ -90,7 +90,7 @@ def notebook_values(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: s
     """Return the values that replace a notebook's defaults, from the result of :func:`stored_values`."""
     values = {k: v for k, v in stored.items() if k in notebook.parameters and not is_default(k, v)}
     values |= {k.removeprefix(PREFIX): v for k, v in stored.items() if k not in Params.model_fields}
-    if notebook.plain:  # papermill also injects values that the notebook does not declare
+    if notebook.is_plain:  # papermill also injects values that the notebook does not declare
         return values
     return {
         k: v
@@ -99,16 +99,16 @@ def notebook_values(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: s
     }
 
 
-def reads(notebook: OwnNotebook, name: str) -> bool:
-    """Tell whether a plain notebook takes a parameter, which it need not declare."""
+def uses_parameter(notebook: OwnNotebook, name: str) -> bool:
+    """Tell whether a plain notebook declares a parameter or mentions it in its code."""
     return name in notebook.parameters or (name not in RUN_SETTINGS and notebook.mentions(rf"\b{re.escape(name)}\b"))
 
 
-def plain_value(text: str, default: object) -> Any:
-    """Convert the text of an override as ``papermill -p`` does, unless the default shows that it needs ``-r`` or ``-y``.
+def parse_papermill_value(text: str, default: object) -> Any:
+    """Convert the text of an override as ``papermill -p`` does, unless the default's type calls for ``-r`` or ``-y``.
 
     Example:
-        >>> plain_value("007", None), plain_value("007", "1"), plain_value("[a, b]", [])
+        >>> parse_papermill_value("007", None), parse_papermill_value("007", "1"), parse_papermill_value("[a, b]", [])
         (7, '007', ['a', 'b'])
     """
     if text == "None":
@@ -117,14 +117,14 @@ def plain_value(text: str, default: object) -> Any:
         return text
     if isinstance(default, (bool, list, tuple, dict)):
         with contextlib.suppress(ValueError, yaml.YAMLError):
-            return value_of(compose_yaml(text))
+            return yaml_value(compose_yaml(text))
     for number in (int, float):
         with contextlib.suppress(ValueError):
             return number(text)
     return {"True": True, "False": False}.get(text, text)
 
 
-def declarations(references: Iterable[str], needed: Collection[str]) -> dict[str, Declared]:
+def declared_parameters(references: Iterable[str], needed: Collection[str]) -> dict[str, DeclaredParameter]:
     """Return the parameters of these notebooks and of all notebooks numbered 40 to 89, by name.
 
     Args:
@@ -134,9 +134,12 @@ def declarations(references: Iterable[str], needed: Collection[str]) -> dict[str
     Raises:
         UsageError: A name was not found, and a notebook that may declare it contains a mistake.
     """
-    found: dict[str, Declared] = {}
+    found: dict[str, DeclaredParameter] = {}
     broken = None
-    for reference in (*(str(path) for path in numbered()), *(each for each in references if each not in PHASES)):
+    for reference in (
+        *(str(path) for path in numbered_notebooks()),
+        *(each for each in references if each not in PHASES),
+    ):
         try:
             found |= own_notebook(reference).parameters
         except UsageError as error:
@@ -147,27 +150,24 @@ def declarations(references: Iterable[str], needed: Collection[str]) -> dict[str
 
 
 def declared_parameter_errors(
-    values: dict[str, Any], declared: Mapping[str, Declared], texts: Collection[str]
+    values: dict[str, Any], declared: Mapping[str, DeclaredParameter], texts: Collection[str]
 ) -> Iterator[Mistake]:
     """Check values against their declarations.
 
-    Args:
-        values: By name. Those named in ``texts`` are converted in place.
-        declared: The declarations.
-        texts: Names of the values that were given on the command line.
+    ``texts`` names the values that were given on the command line. Those values are converted in place.
     """
     for name in values:
         declaration = declared[name]
         if name in texts and declaration.type is Any:
-            values[name] = plain_value(values[name], declaration.default)
+            values[name] = parse_papermill_value(values[name], declaration.default)
         elif name in texts and not isinstance(declaration.default, str):
             with contextlib.suppress(Exception):  # a text that cannot be parsed is reported below
                 values[name] = yaml.safe_load(values[name])
-        if problem := _problem(declaration, values[name]):
+        if problem := _validation_error(declaration, values[name]):
             yield Mistake(0, name, problem, f"the notebook declares {name}: {declaration.type_name}")
 
 
-def _problem(declared: Declared, value: object) -> str:
+def _validation_error(declared: DeclaredParameter, value: object) -> str:
     try:
         TypeAdapter(SecretReference if declared.secret else declared.type).validate_python(value, strict=True)
     except ValidationError as error:

@@ -16,30 +16,30 @@ from swarmbook.base.extensions import extension
 from swarmbook.base.inputs import BadInput, listed, read_input
 from swarmbook.base.secrets import REFERENCE
 from swarmbook.base.text import many, shell_quoted, truncate
-from swarmbook.model.notebooks import Notebooks, OwnNotebook, reference, references
+from swarmbook.model.notebooks import NotebookSelection, OwnNotebook, reference, references
 from swarmbook.model.registry import PHASES
-from swarmbook.params.flat import RETIRED, Mistake, read_flat
+from swarmbook.params.flat import RETIRED_PARAMETERS, Mistake, read_flat
 from swarmbook.params.kinds import (
     DESCRIPTIONS,
     suggest_node_name,
 )  # fmt: skip
-from swarmbook.params.overrides import OPTION, parse_overrides
+from swarmbook.params.overrides import OVERRIDE_OPTION, parse_overrides
 from swarmbook.params.own import (
     PREFIX,
     ExtendedParams,
-    declarations,
     declared_parameter_errors,
+    declared_parameters,
     is_default,
     is_valid_built_in,
-    key_of,
     own_notebook,
-    plain_value,
-    reads,
+    parse_papermill_value,
+    storage_key,
+    uses_parameter,
 )
 from swarmbook.params.schema import Params, phase_params
-from swarmbook.params.standalone import declared_cluster, is_built, record_name, with_host_names
+from swarmbook.params.standalone import declared_cluster, is_built, runs_folder_name, with_host_names
 
-_PER_RUN = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
+_PER_RUN_PARAMETERS = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
 
 
 def load_params(
@@ -47,7 +47,7 @@ def load_params(
     *,
     names_cluster: bool = False,
     given: Iterable[str] = (),
-    notebook: Notebooks = None,
+    notebook: NotebookSelection = None,
 ) -> Params:
     """Read a parameter file.
 
@@ -67,13 +67,15 @@ def load_params(
     Raises:
         ParameterError: The file or the overrides are invalid. One message lists all mistakes.
     """
-    text = "" if path is None else _read(Path(path))
+    text = "" if path is None else _read_file(Path(path))
     names = references(notebook)
     own = [own_notebook(name) for name in names if name not in PHASES]
     only_own = bool(own) and len(own) == len(names)
-    only_plain = only_own and all(each.plain for each in own)
+    only_plain = only_own and all(each.is_plain for each in own)
     values, lines, mistakes = read_flat(text)
-    overrides, override_mistakes = parse_overrides(given, lambda name: only_plain and any(reads(n, name) for n in own))
+    overrides, override_mistakes = parse_overrides(
+        given, lambda name: only_plain and any(uses_parameter(n, name) for n in own)
+    )
     mistakes += override_mistakes
     # An empty file may have been truncated.
     if not (values or overrides or mistakes or path is None or only_plain):
@@ -82,22 +84,22 @@ def load_params(
     elif names_cluster and "cluster" not in values | overrides:
         what = "a destructive command requires an explicit cluster name"
         mistakes.append(Mistake(1, "cluster", what, "set the cluster name, such as cluster: lab"))
-    values = _for_plain_notebooks(own, values, overrides) if only_plain else values | overrides
+    values = _split_plain_notebook_values(own, values, overrides) if only_plain else values | overrides
     values = {name: _undo_yaml_coercion(name, value) for name, value in values.items()}
     if only_own:
         params, more = _validate_own_run(values, own, () if only_plain else overrides, has_file=path is not None)
     else:
         params, more = _validate_all(values, names, overrides)
     mistakes += [
-        replace(m, key=f"{OPTION} {m.key}") if m.key in overrides else replace(m, line=lines.get(m.key, 1))
+        replace(m, key=f"{OVERRIDE_OPTION} {m.key}") if m.key in overrides else replace(m, line=lines.get(m.key, 1))
         for m in more
     ]
-    _raise(mistakes, str(path or "the command line"))
+    _raise_for_mistakes(mistakes, str(path or "the command line"))
     assert params is not None
     return params
 
 
-def _read(path: Path) -> str:
+def _read_file(path: Path) -> str:
     if path.suffix == ".ipynb":
         raise ParameterError(
             "a notebook was given in place of the parameter file",
@@ -134,7 +136,7 @@ def _undo_yaml_coercion(name: str, value: Any) -> Any:
     return extension("setting_entries")(value) if name == "mariadb_settings" else value
 
 
-def _for_plain_notebooks(
+def _split_plain_notebook_values(
     notebooks: Sequence[OwnNotebook], file: Mapping[str, Any], overrides: Mapping[str, Any]
 ) -> dict[str, Any]:
     """Separate the values for plain notebooks from the built-in parameters. A value from the file can be both."""
@@ -142,9 +144,11 @@ def _for_plain_notebooks(
     values = {}
     for source in (file, overrides):
         for name, value in source.items():
-            is_own = name not in Params.model_fields or any(reads(notebook, name) for notebook in notebooks)
+            is_own = name not in Params.model_fields or any(uses_parameter(notebook, name) for notebook in notebooks)
             if is_own:
-                values[key_of(name)] = value if source is file else plain_value(value, defaults.get(name))
+                values[storage_key(name)] = (
+                    value if source is file else parse_papermill_value(value, defaults.get(name))
+                )
             if not is_own or (source is file and is_valid_built_in(name, value)):
                 values[name] = value
     return values
@@ -159,10 +163,10 @@ def _validate_own_run(
     hosts = with_host_names(values.get("hosts"))
     lists_hosts = bool(hosts) and not values.keys() & {"nodes", "provider"}
     default = Params.model_fields["cluster"].default
-    fallback = default if has_file and is_built(default) and not lists_hosts else record_name(notebooks[0])
+    fallback = default if has_file and is_built(default) and not lists_hosts else runs_folder_name(notebooks[0])
     built = is_built(cluster := values.get("cluster", fallback))
-    if built and lists_hosts and not all(each.plain for each in notebooks):
-        fix = f"give these hosts a name of their own, such as {OPTION} cluster=web"
+    if built and lists_hosts and not all(each.is_plain for each in notebooks):
+        fix = f"give these hosts a name of their own, such as {OVERRIDE_OPTION} cluster=web"
         return None, [Mistake(0, "hosts", f"the cluster {cluster} has its own nodes", fix)]
     if hosts and not built and is_valid_built_in("hosts", hosts):
         values["hosts"] = hosts
@@ -201,7 +205,7 @@ def params_from_namespace(phase: str, namespace: Mapping[str, Any], file: Params
     if file is not None:
         values = {name: getattr(file, name) for name in names} | changed_in(phase, namespace)
     params, mistakes = _validate(values, values)
-    _raise(mistakes, f"the parameters cell of {PHASES[phase].file}")
+    _raise_for_mistakes(mistakes, f"the parameters cell of {PHASES[phase].file}")
     assert params is not None
     return params
 
@@ -225,9 +229,11 @@ def params_from_record(
     Raises:
         ParameterError: This version of swarmbook does not accept the values.
     """
-    given = {k: v for k, v in values.items() if k not in RETIRED and (k == "cluster" or not is_default(k, v))}
+    given = {
+        k: v for k, v in values.items() if k not in RETIRED_PARAMETERS and (k == "cluster" or not is_default(k, v))
+    }
     params, mistakes = _validate_all(given, notebooks, cluster=cluster)
-    _raise(mistakes, source)
+    _raise_for_mistakes(mistakes, source)
     assert params is not None
     return params
 
@@ -237,7 +243,7 @@ def runbook_params(notebook: OwnNotebook, stored: Mapping[str, Any], variables: 
 
     A default that the built-in parameter of the same name rejects, such as ``provider = "stripe"``, is only a variable.
     """
-    known = Params.model_fields.keys() | declarations([notebook.reference], ()).keys()
+    known = Params.model_fields.keys() | declared_parameters([notebook.reference], ()).keys()
     values = {name: value for name, value in stored.items() if name in known}
     for name, value in variables.items():
         if (
@@ -254,7 +260,7 @@ def differing(kept: Params, given: Params, named: Iterable[str] = ()) -> str:
 
     Parameters that apply to a single run, such as ``confirm``, are compared only if they are in ``named``.
     """
-    ignored = _PER_RUN - set(named)
+    ignored = _PER_RUN_PARAMETERS - set(named)
     old, new = kept.model_dump(exclude=ignored), given.model_dump(exclude=ignored)
     return "\n".join(
         f"{name}: was {old.get(name, 'the default')!r}, now {new.get(name, 'the default')!r}"
@@ -265,7 +271,7 @@ def differing(kept: Params, given: Params, named: Iterable[str] = ()) -> str:
 
 def with_own_values(params: Params, values: Mapping[str, Any]) -> Params:
     """Return the parameters, extended with the user-defined entries of ``values``, which must be valid."""
-    own = {key_of(name): value for name, value in values.items() if name not in Params.model_fields}
+    own = {storage_key(name): value for name, value in values.items() if name not in Params.model_fields}
     return ExtendedParams.model_construct(set(params.model_fields_set), **(dict(params) | own)) if own else params
 
 
@@ -275,13 +281,13 @@ def _validate_all(
     """Validate built-in parameters and those of the user's notebooks. ``cluster`` replaces the default name."""
     names = list(notebooks)
     only_own = bool(names) and not any(name in PHASES for name in names)
-    only_plain = only_own and all(own_notebook(name).plain for name in names)
-    unknown = values.keys() - Params.model_fields.keys() - RETIRED.keys()
+    only_plain = only_own and all(own_notebook(name).is_plain for name in names)
+    unknown = values.keys() - Params.model_fields.keys() - RETIRED_PARAMETERS.keys()
     unchecked = {
         k: v for k, v in values.items() if k in unknown and (k.startswith(PREFIX) or (only_plain and k.isidentifier()))
     }
     unknown -= unchecked.keys()
-    declared = declarations(names, unknown) if unknown else {}
+    declared = declared_parameters(names, unknown) if unknown else {}
     own = {name: value for name, value in values.items() if name in unknown and name in declared}
     built_in = {name: value for name, value in values.items() if name not in own and name not in unchecked}
     if "hosts" in built_in and not built_in.keys() & {"nodes", "provider"}:
@@ -296,7 +302,7 @@ def _validate_all(
     return with_own_values(params, own | unchecked), mistakes
 
 
-def _raise(mistakes: list[Mistake], source: str) -> None:
+def _raise_for_mistakes(mistakes: list[Mistake], source: str) -> None:
     if not mistakes:
         return
     listing = listed([f"{_location(m)}: {m.what}\n    fix: {m.fix}" for m in sorted(mistakes)])
@@ -350,8 +356,8 @@ def _name_suggestion(key: str, given: str) -> str:
 
 def _mistake(key: str, item: Any) -> Mistake:
     if item["type"] == "extra_forbidden":
-        if key in RETIRED:
-            return Mistake(0, key, "this parameter is no longer supported", RETIRED[key])
+        if key in RETIRED_PARAMETERS:
+            return Mistake(0, key, "this parameter is no longer supported", RETIRED_PARAMETERS[key])
         close = difflib.get_close_matches(key, Params.model_fields, n=1)
         return Mistake(
             0, key, "no such parameter", f"did you mean {close[0]}?" if close else "`swarmbook params` lists them all"

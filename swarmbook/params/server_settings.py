@@ -6,21 +6,21 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-_ON = "|on|true|1"
+_ON_PATTERN = "|on|true|1"
 #: The managed settings that accept some values: a regular expression for the values, and its description.
-_VALUES = {
-    "wsrep_on": (_ON, "ON"),
+_ACCEPTED_VALUES = {
+    "wsrep_on": (_ON_PATTERN, "ON"),
     "binlog_format": ("row", "ROW"),
     "default_storage_engine": ("innodb", "InnoDB"),
     "innodb_autoinc_lock_mode": ("2", "2"),
     "innodb_flush_log_at_trx_commit": ("1", "1"),
-    "innodb_doublewrite": (_ON, "ON"),
+    "innodb_doublewrite": (_ON_PATTERN, "ON"),
     "sync_binlog": ("1", "1"),
-    "log_slave_updates": (_ON, "ON"),
-    "log_bin_trust_function_creators": (_ON, "ON"),
-    "skip_name_resolve": (_ON, "ON"),
-    "require_secure_transport": (_ON, "ON"),
-    "autocommit": (_ON, "ON"),
+    "log_slave_updates": (_ON_PATTERN, "ON"),
+    "log_bin_trust_function_creators": (_ON_PATTERN, "ON"),
+    "skip_name_resolve": (_ON_PATTERN, "ON"),
+    "require_secure_transport": (_ON_PATTERN, "ON"),
+    "autocommit": (_ON_PATTERN, "ON"),
     "tls_version": (r"(tlsv1\.2, ?)?tlsv1\.3", "TLSv1.3 or TLSv1.2,TLSv1.3"),
     "wsrep_osu_method": ("toi", "TOI"),  # codespell:ignore
     "wsrep_sst_method": ("mariabackup", "mariabackup"),
@@ -31,7 +31,7 @@ _VALUES = {
     ),
 }
 #: The settings that swarmbook manages, as regular expressions for their whole names, each with the reason.
-_MANAGED = (
+_MANAGED_SETTINGS = (
     (r"wsrep_(on|provider(_.*)?|cluster_(name|address)|node_.*|sst_(method|auth|donor|receive_address)|new_cluster|recover|start_position"
      r"|data_home_dir|allowlist)",
      "swarmbook sets it to connect the member to its cluster"),
@@ -74,10 +74,15 @@ def refusals(names: Iterable[str]) -> list[str]:
         plain = canonical_name(name)
         bare = plain.removeprefix("skip_")
         reason = next(
-            (reason for pattern, reason in _MANAGED if re.fullmatch(pattern, plain) or re.fullmatch(pattern, bare)), ""
+            (
+                reason
+                for pattern, reason in _MANAGED_SETTINGS
+                if re.fullmatch(pattern, plain) or re.fullmatch(pattern, bare)
+            ),
+            "",
         )
-        if plain in _VALUES and not name.lower().removeprefix("loose").lstrip("-_").startswith("disable"):
-            pattern, accepted = _VALUES[plain]
+        if plain in _ACCEPTED_VALUES and not name.lower().removeprefix("loose").lstrip("-_").startswith("disable"):
+            pattern, accepted = _ACCEPTED_VALUES[plain]
             reason = (
                 "" if re.fullmatch(pattern, value.strip("\"'").lower()) else f"{reason}; it accepts only {accepted}"
             )

@@ -11,7 +11,7 @@ from swarmbook.model.notebooks import OwnNotebook
 from swarmbook.model.registry import PHASES
 from swarmbook.model.rundir import home
 from swarmbook.params.kinds import suggest_node_name
-from swarmbook.params.own import RUN_SETTINGS, declarations, is_default, own_notebook
+from swarmbook.params.own import RUN_SETTINGS, declared_parameters, is_default, own_notebook
 from swarmbook.params.schema import Params
 
 
@@ -31,7 +31,7 @@ def describes_cluster(params: Params) -> bool:
     """Tell whether the cluster exists, or the user has set a parameter that only a cluster needs."""
     general = {*RUN_SETTINGS, "with_notebooks", "hosts", "ssh_key_file", "ssh_config", "ssh_agent", "ssh_jump"}
     given = (params.model_fields_set & Params.model_fields.keys()) - general
-    return is_built(params.cluster) or bool(given and given - declarations((), ()).keys())
+    return is_built(params.cluster) or bool(given and given - declared_parameters((), ()).keys())
 
 
 def host_names(params: Params) -> list[str]:
@@ -54,10 +54,12 @@ def host_names(params: Params) -> list[str]:
 
 def declared_cluster(notebooks: Sequence[OwnNotebook]) -> str:
     """Return the first default for ``cluster`` among the runbooks; empty if there is none."""
-    return next((n.parameters["cluster"].default for n in notebooks if not n.plain and "cluster" in n.parameters), "")
+    return next(
+        (n.parameters["cluster"].default for n in notebooks if not n.is_plain and "cluster" in n.parameters), ""
+    )
 
 
-def record_name(notebook: OwnNotebook) -> str:
+def runs_folder_name(notebook: OwnNotebook) -> str:
     """Return the directory in ``runs/`` for a notebook whose parameters name no cluster."""
     name = suggest_node_name(re.sub(r"^\d\d_", "", notebook.path.stem))
     return f"{name[:23]}-notebook" if is_built(name) else name

@@ -12,15 +12,15 @@ import yaml
 
 from swarmbook.base.inputs import BadInput
 
-_PART = r"""'[^']*'|"(?:[^"\\]|\\.)*"|\\.|[^\s'"\\;()&|<>]+"""
-_TOKEN = re.compile(rf"[ \t]+|\\\n|#[^\n]*|(?P<token>(?:{_PART})+|.)", re.DOTALL)
+_WORD_PART = r"""'[^']*'|"(?:[^"\\]|\\.)*"|\\.|[^\s'"\\;()&|<>]+"""
+_TOKEN = re.compile(rf"[ \t]+|\\\n|#[^\n]*|(?P<token>(?:{_WORD_PART})+|.)", re.DOTALL)
 _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
 _EXPANSION = re.compile(r"\\(?P<escaped>.)|\$\{(?P<braced>\w+)\}|\$(?P<name>\w+)|[$`]", re.DOTALL)
-_MAX_VALUE = 4096
-_NO_SETTING = "not a setting"
+_MAX_VALUE_LENGTH = 4096
+_NOT_A_SETTING = "not a setting"
 
 #: The parameter that corresponds to each setting.
-_NAMES = {
+_PARAMETER_BY_SETTING = {
     "datacenter": "datacenter",
     "dns_search_domain": "dns_search_domain",
     "dns_primary": "dns_primary",
@@ -39,9 +39,9 @@ _NAMES = {
     "mariadb_cluster_name": "mariadb_cluster_name",
     "mariadb_data_path": "mariadb_data_path",
 }
-_NUMBERS = {"sl_cpu", "sl_memory", "sl_os_disk", "sl_docker_disk", "sl_public_vlan", "sl_private_vlan"}
+_NUMERIC_PARAMETERS = {"sl_cpu", "sl_memory", "sl_os_disk", "sl_docker_disk", "sl_public_vlan", "sl_private_vlan"}
 #: Settings that have no counterpart, and why.
-_LEFT_OUT = {
+_UNSUPPORTED_SETTINGS = {
     "mysql_root_password": "root cannot log in over the network; the password was not copied",
     "sst_password": "state transfers authenticate with certificates; the password was not copied",
     "machine_opts": "docker-machine is not used",
@@ -54,7 +54,6 @@ class ImportedSettings:
     """The result of converting a file.
 
     Args:
-        values: The parameters.
         notes: A note, with the line number, for each setting that was not converted. Values are omitted because they
             may be secrets.
     """
@@ -63,11 +62,11 @@ class ImportedSettings:
     notes: tuple[str, ...] = field(default=())
 
 
-def parameters_of(text: str, cluster: str) -> ImportedSettings:
+def convert_settings(text: str, cluster: str) -> ImportedSettings:
     """Convert the text of ``swarm.conf`` or ``swarm.local``. The file has no cluster name, so the caller gives one.
 
     Example:
-        >>> dict(parameters_of("nodelist=( sw0 sw1 sw2 )\\nsl_domain=example.com", "mine").values)["nodes"]
+        >>> dict(convert_settings("nodelist=( sw0 sw1 sw2 )\\nsl_domain=example.com", "mine").values)["nodes"]
         ['sw0', 'sw1', 'sw2']
 
     Raises:
@@ -82,18 +81,18 @@ def parameters_of(text: str, cluster: str) -> ImportedSettings:
             notes.append(f"line {number}: {error.args[0]}; ignored")
             continue
         for name in assigned:
-            if name in _LEFT_OUT:
-                notes.append(f"line {number}: {name}: {_LEFT_OUT[name]}")
-            elif name not in _NAMES and name not in ("nodelist", "sl_disk_type"):
+            if name in _UNSUPPORTED_SETTINGS:
+                notes.append(f"line {number}: {name}: {_UNSUPPORTED_SETTINGS[name]}")
+            elif name not in _PARAMETER_BY_SETTING and name not in ("nodelist", "sl_disk_type"):
                 notes.append(f"line {number}: {name}: no equivalent parameter")
         variables |= assigned
     values: dict[str, Any] = {"cluster": cluster, "provider": "softlayer"}
     names = variables.get("nodelist", "")
     if nodes := (names if isinstance(names, str) else " ".join(names)).split():
         values |= {"nodes": nodes, "swarm_managers": 3 if len(nodes) >= 3 else 1}
-    for name, parameter in _NAMES.items():
-        if value := _text(variables.get(name, "")):
-            values[parameter] = int(value) if parameter in _NUMBERS and value.isdecimal() else value
+    for name, parameter in _PARAMETER_BY_SETTING.items():
+        if value := _scalar_value(variables.get(name, "")):
+            values[parameter] = int(value) if parameter in _NUMERIC_PARAMETERS and value.isdecimal() else value
     if "sl_disk_type" in variables:
         values["sl_local_disk"] = variables["sl_disk_type"] != "--san"
     return ImportedSettings(values, tuple(notes))
@@ -129,7 +128,7 @@ def _assignments(tokens: list[str], variables: dict[str, str | list[str]], line:
         match = _ASSIGNMENT.fullmatch(word)
         if match is None:
             if not (exported and word.isidentifier()):
-                raise LookupError(_NO_SETTING)
+                raise LookupError(_NOT_A_SETTING)
         elif not match[2] and rest and rest[0] == "(":
             rest.popleft()
             assigned[match[1]] = [_expand(each, known, line) for each in iter(rest.popleft, ")")]
@@ -147,22 +146,22 @@ def _expand(word: str, variables: Mapping[str, str | list[str]], line: int) -> s
         if escaped := match["escaped"]:
             return match[0] if match.string[0] == '"' and escaped not in '$`"\\\n' else escaped.strip("\n")
         if not (name := match["braced"] or match["name"]):
-            raise LookupError(_NO_SETTING)
+            raise LookupError(_NOT_A_SETTING)
         if name not in variables:
             raise LookupError("uses a variable that the file does not set")
-        size += len(_text(variables[name]))
-        return _text(variables[name]) if size <= _MAX_VALUE else ""
+        size += len(_scalar_value(variables[name]))
+        return _scalar_value(variables[name]) if size <= _MAX_VALUE_LENGTH else ""
 
     value = ""
-    for part in re.findall(_PART, word, re.DOTALL):
+    for part in re.findall(_WORD_PART, word, re.DOTALL):
         text = part if part[0] == "'" else _EXPANSION.sub(substitute, part)
         value += text[1:-1] if part[0] in "'\"" else text
-    if size > _MAX_VALUE:
-        raise BadInput(line, f"a value is longer than {_MAX_VALUE:,} characters", "shorten or remove the value")
+    if size > _MAX_VALUE_LENGTH:
+        raise BadInput(line, f"a value is longer than {_MAX_VALUE_LENGTH:,} characters", "shorten or remove the value")
     return value
 
 
-def _text(value: str | list[str]) -> str:
+def _scalar_value(value: str | list[str]) -> str:
     """Return a variable as text; as in bash, an array stands for its first element."""
     return value if isinstance(value, str) else "".join(value[:1])
 

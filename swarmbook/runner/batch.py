@@ -30,18 +30,15 @@ class Outcome:
     """The result of a job.
 
     Args:
-        cluster: The job's cluster.
         exit_code: The command's exit code; 130 if the batch was interrupted before the job started.
         seconds: Its duration; 0 if it never started.
-        out: Its standard output.
-        err: Its standard error.
     """
 
     cluster: str
     exit_code: int
     seconds: float = 0.0
-    out: str = ""
-    err: str = ""
+    stdout: str = ""
+    stderr: str = ""
 
     @property
     def status(self) -> str:
@@ -51,17 +48,17 @@ class Outcome:
         return states.FAILED if self.exit_code else states.COMPLETED
 
 
-def _program() -> list[str]:
+def _swarmbook_command() -> list[str]:
     """Return the swarmbook command. The script is preferred, because ``-m`` imports from the current folder."""
     script = Path(sys.executable).with_name("swarmbook")
     return [str(script)] if script.exists() else [sys.executable, "-m", "swarmbook"]
 
 
-def run_jobs(jobs: Sequence[Job], at_once: int, tell: Callable[[str], None]) -> list[Outcome]:
+def run_jobs(jobs: Sequence[Job], at_once: int, report: Callable[[str], None]) -> list[Outcome]:
     """Run the jobs in order, ``at_once`` at a time, and return their results in the same order.
 
-    ``tell`` receives a line when a job starts and when it ends. SIGINT, SIGTERM and SIGHUP interrupt all jobs as Ctrl-C
-    would, so that each cleans up and closes its record.
+    ``report`` receives a line when a job starts and when it ends. SIGINT, SIGTERM and SIGHUP interrupt all jobs as
+    Ctrl-C would, so that each cleans up and closes its record.
     """
     running: set[subprocess.Popen[str]] = set()
     lock = threading.Lock()
@@ -74,10 +71,10 @@ def run_jobs(jobs: Sequence[Job], at_once: int, tell: Callable[[str], None]) -> 
         with lock:  # a job is either registered for the interrupt, or never started
             if stop.requested:
                 return Outcome(job.cluster, Interrupted.exit_code)
-            tell(f"{job.cluster}: started")
+            report(f"{job.cluster}: started")
             began = time.monotonic()
             process = subprocess.Popen(
-                [*_program(), *job.arguments],
+                [*_swarmbook_command(), *job.arguments],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,
@@ -93,7 +90,7 @@ def run_jobs(jobs: Sequence[Job], at_once: int, tell: Callable[[str], None]) -> 
         running.discard(process)
         code = Interrupted.exit_code if process.returncode == -signal.SIGINT else abs(process.returncode)
         outcome = Outcome(job.cluster, code, round(time.monotonic() - began, 1), out, err)
-        tell(f"{job.cluster}: {outcome.status}, {outcome.seconds:.1f} s")
+        report(f"{job.cluster}: {outcome.status}, {outcome.seconds:.1f} s")
         return outcome
 
     with StopSignals() as stop, stop.subscribed(interrupt), ThreadPoolExecutor(at_once) as pool:

@@ -25,7 +25,6 @@ if TYPE_CHECKING:
 
 
 _TITLE_WIDTH = 38
-#: The maximum length of the current activity's description.
 _ACTIVITY_WIDTH = 110
 PROGRESS_INTERVAL_S = 15.0
 
@@ -36,7 +35,6 @@ class Console:
     Args:
         stream: The output stream; standard output by default.
         tty: Whether the stream is a terminal; detected by default.
-        quiet: Print only errors.
     """
 
     def __init__(self, stream: TextIO | None = None, *, tty: bool | None = None, quiet: bool = False) -> None:
@@ -47,7 +45,9 @@ class Console:
         self._label_width = 0
         self._last_output = time.monotonic()
         unicode = self._can_encode("✔✘…─")
-        self.good, self.bad, self.dots, self.rule = ("✔", "✘", "…", "─") if unicode else ("ok", "FAILED", "...", "-")
+        self.ok_mark, self.failure_mark, self.ellipsis, self.rule_character = (
+            ("✔", "✘", "…", "─") if unicode else ("ok", "FAILED", "...", "-")
+        )
 
     def _can_encode(self, text: str) -> bool:
         try:
@@ -70,25 +70,25 @@ class Console:
     def step_started(self, number: str, name: str, title: str) -> None:
         self._last_output = time.monotonic()
         if self._bar is not None:
-            self._bar.set_description_str(f"{number} {truncate(step_title(title) or name, 30, self.dots)} ")
+            self._bar.set_description_str(f"{number} {truncate(step_title(title) or name, 30, self.ellipsis)} ")
 
-    def waiting(self, title: str, seconds: float, at: Callable[[], str] = str) -> None:
+    def step_waiting(self, title: str, seconds: float, activity: Callable[[], str] = str) -> None:
         """Show that a step is still running: in the bar on a terminal, otherwise in a periodic line.
 
-        ``at`` returns the current activity, and is called only when the activity is shown.
+        ``activity`` returns the current activity, and is called only when the activity is shown.
         """
         if self._bar is not None:
-            self._bar.set_postfix_str(truncate(plain(at()), _ACTIVITY_WIDTH, self.dots), refresh=True)
+            self._bar.set_postfix_str(truncate(plain(activity()), _ACTIVITY_WIDTH, self.ellipsis), refresh=True)
         elif not self.tty and time.monotonic() - self._last_output >= PROGRESS_INTERVAL_S:
-            doing = plain(at())
+            doing = plain(activity())
             self.line(
-                f"{self.dots} still running: {step_title(title)} ({seconds:.0f} s)"
-                + (f": {truncate(doing, _ACTIVITY_WIDTH, self.dots)}" if doing else "")
+                f"{self.ellipsis} still running: {step_title(title)} ({seconds:.0f} s)"
+                + (f": {truncate(doing, _ACTIVITY_WIDTH, self.ellipsis)}" if doing else "")
             )
 
     def step_finished(self, step: StepRecord) -> None:
-        seconds, mark = f"{step.seconds:.1f} s".rjust(8), self._mark(step.status, [step])
-        title = truncate(step.heading, _TITLE_WIDTH, self.dots)
+        seconds, mark = f"{step.seconds:.1f} s".rjust(8), self._status_mark(step.status, [step])
+        title = truncate(step.heading, _TITLE_WIDTH, self.ellipsis)
         acted = step.hosts or step.changes or step.checks or step.unknown_effects
         columns = [
             f"{step.number} {step.chapter}".ljust(self._label_width),
@@ -109,19 +109,19 @@ class Console:
     def notebook_failed(self, chapter: ChapterRecord, notebook: Path) -> None:
         """Print the error that stopped the run, and the path of the saved notebook."""
         error = chapter.error or {}
-        self._close()
+        self._close_bar()
         missed = sum(1 for step in chapter.steps if step.status == states.NOT_RUN)
-        head = f"{self.bad} {chapter.number} {chapter.name}: {chapter.status}"
+        head = f"{self.failure_mark} {chapter.number} {chapter.name}: {chapter.status}"
         if missed:
             head += f"; {many(missed, 'step')} did not run"
-        self.line("", loud=True)
-        self.line(head, loud=True)
-        self.line(f"{error.get('ename', 'Error')}: {error.get('evalue') or '(no message)'}", loud=True)
+        self.line("", even_if_quiet=True)
+        self.line(head, even_if_quiet=True)
+        self.line(f"{error.get('ename', 'Error')}: {error.get('evalue') or '(no message)'}", even_if_quiet=True)
         if chapter.notebook:
-            self.line(f"  saved: {notebook}", loud=True)
+            self.line(f"  saved: {notebook}", even_if_quiet=True)
 
     def run_finished(self, result: RunResult) -> None:
-        self._close()
+        self._close_bar()
         rows = [("phase", "seconds", "changes", "result")]
         for chapter in result.chapters:
             ran = chapter.status != states.NOT_RUN
@@ -132,7 +132,7 @@ class Console:
                     f"{chapter.number} {chapter.name}",
                     seconds,
                     changes,
-                    f"{self._mark(chapter.status, chapter.steps)} {chapter.proof}".rstrip(),
+                    f"{self._status_mark(chapter.status, chapter.steps)} {chapter.proof}".rstrip(),
                 )
             )
         rows.append(
@@ -140,24 +140,24 @@ class Console:
                 "total",
                 f"{result.seconds:.1f}",
                 count_changes(result.steps, noun=False),
-                self._mark(result.status, result.steps),
+                self._status_mark(result.status, result.steps),
             )
         )
         widths = [max(len(row[i]) for row in rows) for i in range(4)]
         lines = [f"{a:<{widths[0]}}  {b:>{widths[1]}}  {c:>{widths[2]}}  {d}".rstrip() for a, b, c, d in rows]
-        ruler = self.rule * (sum(widths) + 6)
+        ruler = self.rule_character * (sum(widths) + 6)
         for text in ("", lines[0], ruler, *lines[1:-1], ruler, lines[-1]):
             self.line(text)
 
     def note(self, text: str) -> None:
         """Print a message that belongs to no step, even in quiet mode."""
-        self.line(text, loud=True)
+        self.line(text, even_if_quiet=True)
 
     # -- output ---
 
-    def line(self, text: str, *, loud: bool = False) -> None:
-        """Write whole lines, above the bar if there is one."""
-        if self.quiet and not loud:
+    def line(self, text: str, *, even_if_quiet: bool = False) -> None:
+        """Write whole lines, above the progress bar if there is one."""
+        if self.quiet and not even_if_quiet:
             return
         self._last_output = time.monotonic()
         encoding = getattr(self.stream, "encoding", None) or "utf-8"
@@ -178,14 +178,14 @@ class Console:
                 os.close(devnull)
             self.stream = io.StringIO()
 
-    def _mark(self, status: str, steps: Iterable[StepRecord]) -> str:
+    def _status_mark(self, status: str, steps: Iterable[StepRecord]) -> str:
         if status == states.COMPLETED:
-            return "warning" if any(step.warning for step in steps) else self.good
+            return "warning" if any(step.warning for step in steps) else self.ok_mark
         if status == states.NOT_RUN:
             return "not run"
-        return self.bad if status == states.FAILED else f"{self.bad} {status}"
+        return self.failure_mark if status == states.FAILED else f"{self.failure_mark} {status}"
 
-    def _close(self) -> None:
+    def _close_bar(self) -> None:
         if self._bar is not None:
             self._bar.close()
             self._bar = None

@@ -1,4 +1,4 @@
-"""Execute one notebook's cells, and record each."""
+"""Execute one notebook's cells, and record each cell's status and output."""
 
 from __future__ import annotations
 
@@ -23,12 +23,6 @@ from swarmbook.model.states import COMPLETED, FAILED, INTERRUPTED, KERNEL_DIED, 
 from swarmbook.runner.kernels import Kernel, KernelPool, log
 from swarmbook.runner.stop import StopSignals
 from swarmbook.runner.watchdog import Watchdog, poll_periodically
-
-__all__ = [
-    "COMPLETED", "FAILED", "INTERRUPTED", "KERNEL_DIED", "NOT_RUN", "PENDING", "RUNNING", "TIMEOUT",
-    "Execution", "Listener", "save_notebook",
-]  # fmt: skip
-
 
 AUTOSAVE_S = 2.0
 _TICK_S = 1.0
@@ -85,18 +79,18 @@ def _error(ename: str, evalue: str, trace: str = "") -> Any:
     return nbformat.v4.new_output("error", ename=ename, evalue=evalue, traceback=lines)
 
 
-class _Client(NotebookClient):
+class _MaskingClient(NotebookClient):
     """An nbclient client that masks and reports every kernel message."""
 
-    run: Execution
+    execution: Execution
 
     def process_message(self, msg: Any, cell: Any, cell_index: int) -> Any:
         kind, content = msg["msg_type"], msg.get("content", {})
         if kind == "execute_input":
-            self.run.begun.set()
+            self.execution.cell_begun.set()
         elif kind == "stream":
             # Mask before the text reaches a listener, a copy or the notebook. A secret may span several messages.
-            content["text"] = self.run.stream(content["name"]).feed(content["text"])
+            content["text"] = self.execution.stream_mask(content["name"]).feed(content["text"])
             if not content["text"]:
                 return None
         elif kind != "status":
@@ -105,15 +99,15 @@ class _Client(NotebookClient):
                     content[key] = _masked_lines(content[key]) if key == "traceback" else mask_data(content[key])
         output = super().process_message(msg, cell, cell_index)
         if msg["msg_type"] not in ("status", "execute_input"):
-            self.run.unsaved = True
+            self.execution.unsaved = True
         if output is not None:
-            if self.run.log_output and output.output_type == "stream":
+            if self.execution.log_output and output.output_type == "stream":
                 logging.getLogger("papermill").info(output.text.rstrip("\n"))
-            copy = self.run.copies.get(output.get("name", ""))
+            copy = self.execution.output_files.get(output.get("name", ""))
             if copy is not None:
                 copy.write(output.text)
                 copy.flush()
-            self.run.notify("cell_output", cell, cell_index, output)
+            self.execution.notify("cell_output", cell, cell_index, output)
         return output
 
 
@@ -133,22 +127,22 @@ class Execution:
         pool: KernelPool,
         stop: StopSignals,
         listener: Listener | None,
-        limit: float | None,
+        cell_timeout: float | None,
         grace: float,
     ) -> None:
         self.nb, self.path, self.pool, self.stop, self.listener = nb, path, pool, stop, listener
-        self.limit, self.grace = limit, grace
-        self.copies: dict[str, Any] = {}
+        self.cell_timeout, self.grace = cell_timeout, grace
+        self.output_files: dict[str, Any] = {}
         self.log_output = False
         self.allow_exit = self.exited = False
         self.unsaved = False
-        self.stuck = False
-        self.begun = asyncio.Event()
+        self.kernel_stuck = False
+        self.cell_begun = asyncio.Event()
         self.stopping = asyncio.Event()
-        self.saved = 0.0
-        self.current: int | None = None
+        self.last_saved = 0.0
+        self.current_index: int | None = None
         self.kernel: Kernel | None = None
-        self.streams: dict[str, StreamMask] = {}
+        self.stream_masks: dict[str, StreamMask] = {}
 
     # -- recording ---
 
@@ -160,19 +154,19 @@ class Execution:
             log.exception("a listener failed in %s", what)
 
     def save(self) -> None:
-        self.saved, self.unsaved = time.monotonic(), False
+        self.last_saved, self.unsaved = time.monotonic(), False
         if self.path is not None:
             save_notebook(self.nb, self.path)
 
-    def stream(self, name: str) -> StreamMask:
-        """Return the mask over the current cell's standard output or error."""
-        return self.streams.setdefault(name, StreamMask())
+    def stream_mask(self, name: str) -> StreamMask:
+        """Return the filter that masks secrets in the current cell's standard output or error."""
+        return self.stream_masks.setdefault(name, StreamMask())
 
     def end_streams(self, cell: Any) -> None:
         """Output the text that the stream masks still buffer at the end of a cell."""
-        for name, stream_mask in sorted(self.streams.items()):
+        for name, stream_mask in sorted(self.stream_masks.items()):
             if text := stream_mask.flush():
-                if (copy := self.copies.get(name)) is not None:
+                if (copy := self.output_files.get(name)) is not None:
                     copy.write(text)
                     copy.flush()
                 last = next((o for o in reversed(cell.outputs) if o.output_type == "stream" and o.name == name), None)
@@ -180,7 +174,7 @@ class Execution:
                     last.text = mask(last.text + text)
                 else:
                     cell.outputs.insert(0, nbformat.v4.new_output("stream", name=name, text=text))
-        self.streams.clear()
+        self.stream_masks.clear()
 
     def prepare(self) -> None:
         blank: dict[str, Any] = dict.fromkeys(("start_time", "end_time", "duration", "exception"))
@@ -190,7 +184,7 @@ class Execution:
             if cell.cell_type == "code":
                 cell.outputs, cell.execution_count = [], None
 
-    def mark(self, node: Any, status: str, since: float) -> None:
+    def set_status(self, node: Any, status: str, since: float) -> None:
         node.metadata.papermill.update(
             status=status,
             end_time=_now(),
@@ -200,7 +194,7 @@ class Execution:
 
     # -- the run --------------------------------------------------------------------------------
 
-    async def main(self, kernel_name: str, start_timeout: float) -> Any:
+    async def execute(self, kernel_name: str, start_timeout: float) -> Any:
         since = time.monotonic()
         loop = asyncio.get_running_loop()
         self.prepare()
@@ -208,10 +202,10 @@ class Execution:
         try:
             with self.stop.subscribed(lambda: loop.call_soon_threadsafe(self.stopping.set)):
                 self.save()
-                if self.stop.requested or not await self.start(kernel_name, start_timeout):
+                if self.stop.requested or not await self.start_kernel(kernel_name, start_timeout):
                     status = INTERRUPTED
                 else:
-                    status = await self.cells()
+                    status = await self.run_cells()
         except BaseException:
             with contextlib.suppress(WorldError):  # the first error is the one to report
                 await self.finish(FAILED, since)
@@ -225,10 +219,10 @@ class Execution:
             )
         return self.nb
 
-    async def start(self, kernel_name: str, start_timeout: float) -> bool:
+    async def start_kernel(self, kernel_name: str, start_timeout: float) -> bool:
         since = time.monotonic()
         task = asyncio.ensure_future(self.pool.take(kernel_name, start_timeout))
-        if not await self.unless_stopped(task, None):
+        if not await self.wait_unless_stopped(task, None):
             task.cancel()
             await asyncio.gather(task, return_exceptions=True)
             return False
@@ -241,14 +235,14 @@ class Execution:
         self.nb.metadata.papermill["kernel"] = {"interpreter": self.kernel.interpreter, "version": version}
         # Stop at a cell that is tagged to raise, because papermill would fail the notebook afterwards anyway. Missing
         # iopub output is an error instead of a warning, because it could contain the cell's error.
-        self.client = _Client(
+        self.client = _MaskingClient(
             self.nb, km=self.kernel.km, log=log, force_raise_errors=True, raise_on_iopub_timeout=True, iopub_timeout=30
         )
         poll_periodically(self.kernel.kc.shell_channel)
-        self.client.kc, self.client.run = self.kernel.kc, self
+        self.client.kc, self.client.execution = self.kernel.kc, self
         return True
 
-    async def unless_stopped(self, task: asyncio.Future[Any], timeout: float | None) -> bool:
+    async def wait_unless_stopped(self, task: asyncio.Future[Any], timeout: float | None) -> bool:
         """Wait for a task. Return True if it is done, or False after the timeout or a stop request."""
         stopping = asyncio.ensure_future(self.stopping.wait())
         try:
@@ -257,7 +251,7 @@ class Execution:
             stopping.cancel()
         return task.done()
 
-    async def cells(self) -> str:
+    async def run_cells(self) -> str:
         total = len(self.nb.cells)
         for index, cell in enumerate(self.nb.cells):
             if self.stop.requested:
@@ -267,15 +261,15 @@ class Execution:
                 continue  # finish() marks it as not run
             cell.metadata.papermill["start_time"] = _now()
             if cell.cell_type != "code" or not cell.source.strip():
-                self.mark(cell, COMPLETED, since)
+                self.set_status(cell, COMPLETED, since)
                 continue
-            self.current = index
+            self.current_index = index
             cell.metadata.papermill.update(status=RUNNING, exception=False)
             self.save()
             self.notify("cell_started", cell, index, total)
-            status = await self.code_cell(index, cell, since)
-            self.mark(cell, status, since)
-            self.current = None
+            status = await self.run_code_cell(index, cell, since)
+            self.set_status(cell, status, since)
+            self.current_index = None
             try:
                 self.save()
             finally:
@@ -284,42 +278,42 @@ class Execution:
                 return status
         return COMPLETED
 
-    async def code_cell(self, index: int, cell: Any, since: float) -> str:
+    async def run_code_cell(self, index: int, cell: Any, since: float) -> str:
         assert self.kernel is not None
         with contextlib.closing(Watchdog(self.kernel)) as watchdog:
             try:
-                return await self._code_cell(index, cell, since, watchdog)
+                return await self._watch_cell(index, cell, since, watchdog)
             finally:
                 self.end_streams(cell)
 
-    async def _code_cell(self, index: int, cell: Any, since: float, watchdog: Watchdog) -> str:
-        self.begun.clear()
+    async def _watch_cell(self, index: int, cell: Any, since: float, watchdog: Watchdog) -> str:
+        self.cell_begun.clear()
         task = asyncio.ensure_future(self.client.async_execute_cell(cell, index))
         verdict = ""
         while not task.done():
-            left = since + self.limit - time.monotonic() if self.limit else _TICK_S
+            left = since + self.cell_timeout - time.monotonic() if self.cell_timeout else _TICK_S
             if left <= 0:
                 verdict = TIMEOUT
                 break
-            if not await self.unless_stopped(task, min(_TICK_S, left)) and self.stop.requested:
+            if not await self.wait_unless_stopped(task, min(_TICK_S, left)) and self.stop.requested:
                 verdict = INTERRUPTED
                 break
-            if await watchdog.lost() and not task.done():
+            if await watchdog.cell_lost() and not task.done():
                 verdict = FAILED
                 break
-            if self.unsaved and time.monotonic() - self.saved >= AUTOSAVE_S:
+            if self.unsaved and time.monotonic() - self.last_saved >= AUTOSAVE_S:
                 # A failed autosave does not stop the step. The save at its end raises the error.
                 with contextlib.suppress(WorldError):
                     self.save()
             self.notify("cell_waiting", cell, index, time.monotonic() - since)
         if verdict:
             at = len(cell.outputs)
-            await self.end_cell(task)
+            await self.interrupt_cell(task)
             # Insert this before the interrupt's traceback, because papermill reports a cell's first error.
             ename, evalue = self.describe_failure(verdict)
             cell.outputs.insert(min(at, len(cell.outputs)), _error(ename, evalue))
             return verdict
-        return await self.outcome(task, cell)
+        return await self.cell_outcome(task, cell)
 
     def describe_failure(self, verdict: str) -> tuple[str, str]:
         if verdict == FAILED:
@@ -328,23 +322,23 @@ class Execution:
                 "the kernel was interrupted and did not report a result for this cell; the cell may have run fully, partly or not at all",
             )
         if verdict == TIMEOUT:
-            return "CellTimeout", f"the cell was interrupted at its time limit of {self.limit:g} s"
+            return "CellTimeout", f"the cell was interrupted at its time limit of {self.cell_timeout:g} s"
         return "Interrupted", f"the cell was interrupted by {self.stop.name}"
 
-    async def end_cell(self, task: asyncio.Future[Any]) -> None:
+    async def interrupt_cell(self, task: asyncio.Future[Any]) -> None:
         """Interrupt the cell so that its ``finally`` runs, and wait a bounded time for it."""
         assert self.kernel is not None
         # ipykernel drops an interrupt that arrives before the cell has started.
         with contextlib.suppress(asyncio.TimeoutError):
-            await asyncio.wait_for(self.begun.wait(), 1.0)
+            await asyncio.wait_for(self.cell_begun.wait(), 1.0)
         await self.kernel.interrupt()
         await asyncio.wait({task}, timeout=self.grace)
         if not task.done():
-            self.stuck = True  # this kernel must be killed
+            self.kernel_stuck = True  # this kernel must be killed
             task.cancel()
         await asyncio.gather(task, return_exceptions=True)
 
-    async def outcome(self, task: asyncio.Future[Any], cell: Any) -> str:
+    async def cell_outcome(self, task: asyncio.Future[Any], cell: Any) -> str:
         assert self.kernel is not None
         try:
             task.result()
@@ -363,7 +357,7 @@ class Execution:
                 cell.outputs.append(_error(*self.describe_failure(INTERRUPTED)))
                 return INTERRUPTED
             log_tail = self.kernel.log_tail()
-            text = f"the kernel died in this cell: {await self.kernel.exit_text()}"
+            text = f"the kernel died in this cell: {await self.kernel.describe_exit()}"
             cell.outputs.append(_error("DeadKernel", text, log_tail))
             return KERNEL_DIED
         except CellTimeoutError as error:
@@ -376,12 +370,12 @@ class Execution:
     async def finish(self, status: str, since: float) -> None:
         """Record the final statuses, save the notebook, and release the kernel, whatever the outcome."""
         for index, cell in enumerate(self.nb.cells):
-            if index == self.current:
+            if index == self.current_index:
                 # Only a failed save or an internal error leaves a cell in this state.
-                self.mark(cell, status, since)
+                self.set_status(cell, status, since)
             elif cell.metadata.papermill["status"] == PENDING:
                 cell.metadata.papermill["status"] = NOT_RUN
-        self.mark(self.nb, status, since)
+        self.set_status(self.nb, status, since)
         if self.kernel is not None and self.client.widget_state:
             with contextlib.suppress(Exception):  # widget state is optional
                 self.client.set_widgets_metadata()
@@ -392,5 +386,5 @@ class Execution:
             self.save()  # save first: the shutdown may be slow, and a second signal may be SIGKILL
         finally:
             if self.kernel is not None:
-                clean = status in (COMPLETED, FAILED) and self.current is None
-                await self.pool.release(self.kernel, now=self.stuck, group=not clean)
+                clean = status in (COMPLETED, FAILED) and self.current_index is None
+                await self.pool.release(self.kernel, now=self.kernel_stuck, group=not clean)

@@ -17,14 +17,14 @@ from swarmbook.runner.execution import save_notebook
 from swarmbook.runner.kernels import log
 
 #: Takes the failed notebook's record and a function that reports a stop request. Returns the relevant log lines.
-OnFailure = Callable[[ChapterRecord, Callable[[], bool]], Sequence[str]]
+LogCollector = Callable[[ChapterRecord, Callable[[], bool]], Sequence[str]]
 
 
 def collect_failure_logs(
     record: ChapterRecord,
     exit_code: int,
     folder: Path,
-    on_failure: OnFailure,
+    on_failure: LogCollector,
     stopped: Callable[[], bool],
     console: Console,
 ) -> ChapterRecord:
@@ -34,11 +34,8 @@ def collect_failure_logs(
 
     Args:
         record: The notebook's result. Nothing is collected after a success, an interruption or a usage error.
-        exit_code: The notebook's exit code.
-        folder: The run's folder.
         on_failure: Collects the logs into that folder.
         stopped: Reports whether a stop signal has arrived.
-        console: The terminal output.
     """
     if record.status in (states.COMPLETED, states.INTERRUPTED) or exit_code == UsageError.exit_code:
         return record

@@ -24,7 +24,7 @@ class ForkProvisioner(LocalProvisioner):
         ``kwargs``, only ``env`` and ``cwd`` are used.
         """
         self.cwd = kwargs.get("cwd") or os.getcwd()
-        fork = self.server.order(cmd[3:], kwargs["env"], str(self.cwd), self.log_path)
+        fork = self.server.request_kernel(cmd[3:], kwargs["env"], str(self.cwd), self.log_path)
         await fork.wait_until_forked()
         self.process = cast(Any, fork)
         self.pid = self.pgid = fork.pid  # the kernel is a session leader

@@ -21,7 +21,7 @@ from typing import Any
 from swarmbook.base.process import blocked_imports
 from swarmbook.model.registry import Kind, numbers_of
 
-#: The poll interval, in seconds, that detects a kernel that has exited while one of its children keeps its pipe open.
+#: Polling detects a kernel's exit even if a child of the kernel keeps the kernel's pipe open.
 _POLL_S = 1.0
 #: The poll interval for a kernel that has closed its pipe and is about to exit.
 _FAST_POLL_S = 0.01
@@ -32,7 +32,7 @@ def serve(preload: bool = True) -> None:
     gc.disable()  # imported objects are never freed; each kernel enables the collector again
     if preload:
         # The first phase loads in about the time that the runner takes to start. Loading all phases would delay it.
-        _warm(numbers_of(Kind.BUILD)[0])
+        _preload_modules(numbers_of(Kind.BUILD)[0])
     # A headless notebook needs no debugger, and importing it takes a tenth of a second.
     with blocked_imports("debugpy"):
         from ipykernel.kernelapp import launch_new_instance
@@ -40,20 +40,20 @@ def serve(preload: bool = True) -> None:
         with contextlib.suppress(ImportError):  # otherwise each kernel would retry this import
             importlib.import_module("ipykernel.debugger")
 
-    request = _next_kernel(preload)
+    request = _serve_until_forked(preload)
     gc.freeze()  # pages that the collector does not touch stay shared
     gc.enable()
     sys.argv = ["ipykernel", *request["argv"]]
     launch_new_instance()
 
 
-def _warm(*numbers: str) -> None:
+def _preload_modules(*numbers: str) -> None:
     """Import the modules that the given notebooks need; by default those of all notebooks."""
     with contextlib.suppress(Exception):  # the notebook's own import reports the error
         importlib.import_module("swarmbook.notebook").warm(*numbers)
 
 
-def _report(**message: int) -> None:
+def _send_message(**message: int) -> None:
     os.write(1, json.dumps(message).encode() + b"\n")
 
 
@@ -68,7 +68,7 @@ def _exit_code(pid: int) -> int | None:
     return found.si_status if found.si_code == os.CLD_EXITED else -found.si_status
 
 
-def _next_kernel(preload: bool) -> dict[str, Any]:
+def _serve_until_forked(preload: bool) -> dict[str, Any]:
     """Serve requests. In each forked child, return the request that created it."""
     kernels: dict[int, int] = {}  # the read end of each kernel's pipe, by PID; -1 once the kernel has closed it
     partial_line = b""
@@ -84,7 +84,7 @@ def _next_kernel(preload: bool) -> dict[str, Any]:
             if (code := _exit_code(pid)) is not None:
                 if kernels.pop(pid) >= 0:
                     os.close(pipe)
-                _report(pid=pid, code=code)
+                _send_message(pid=pid, code=code)
         if 0 not in ready:
             continue
         read = os.read(0, 1 << 16)
@@ -102,10 +102,10 @@ def _next_kernel(preload: bool) -> dict[str, Any]:
                 return dict(request)
             os.close(write_end)
             kernels[pid] = read_end
-            _report(order=request["number"], pid=pid)
+            _send_message(order=request["number"], pid=pid)
         if preload:  # the first notebook has started by now
             preload = False
-            _warm()
+            _preload_modules()
 
 
 def _set_up_child(request: dict[str, Any]) -> None:

@@ -17,7 +17,9 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-_START = "import sys; sys.path = [p for p in sys.path if p]; from swarmbook.runner.fork_server import serve; serve({})"
+_SERVER_SCRIPT = (
+    "import sys; sys.path = [p for p in sys.path if p]; from swarmbook.runner.fork_server import serve; serve({})"
+)
 _POLL_S = 0.01
 #: Timeout for the server to import everything and fork, even on a busy computer.
 _FORK_TIMEOUT_S = 120.0
@@ -41,13 +43,12 @@ class ForkServer:
         self._codes: dict[int, int] = {}
         self._buffer = b""
 
-    def order(self, argv: list[str], env: Mapping[str, str], cwd: str, log: Path) -> Fork:
+    def request_kernel(self, argv: list[str], env: Mapping[str, str], cwd: str, log: Path) -> ForkedProcess:
         """Request a kernel, which is forked as soon as the server has finished its imports.
 
         Args:
             argv: ipykernel's arguments.
             env: The kernel's complete environment.
-            cwd: Its working directory.
             log: The file for its own standard output and error.
 
         Raises:
@@ -60,13 +61,13 @@ class ForkServer:
         order = {"number": self._orders, "argv": argv, "env": dict(env), "cwd": cwd, "log": str(log)}
         self._process.stdin.write(json.dumps(order).encode() + b"\n")
         self._process.stdin.flush()
-        return Fork(self, self._orders)
+        return ForkedProcess(self, self._orders)
 
     def start(self) -> None:
         """Start the server, which imports its modules in the background."""
-        self._end()
+        self._stop_process()
         self._process = subprocess.Popen(
-            [sys.executable, "-c", _START.format(self._preload)],
+            [sys.executable, "-c", _SERVER_SCRIPT.format(self._preload)],
             env=self._env,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -108,10 +109,10 @@ class ForkServer:
 
     def close(self) -> None:
         """Stop the server permanently. Any remaining kernels exit with it."""
-        self._end()
+        self._stop_process()
         self._log.close()
 
-    def _end(self) -> None:
+    def _stop_process(self) -> None:
         process, self._process = self._process, None
         if process is None:
             return
@@ -128,7 +129,7 @@ class ForkServer:
         process.stdout.close()
 
 
-class Fork:
+class ForkedProcess:
     """A forked kernel process, with the part of the ``Popen`` interface that jupyter_client uses."""
 
     stdin = stdout = stderr = None
@@ -183,25 +184,25 @@ class Fork:
         self.send_signal(signal.SIGKILL)
 
 
-_ahead: ForkServer | None = None
+_prestarted_server: ForkServer | None = None
 
 
 def prestart_server(*, preload: bool = True) -> None:
     """Start the fork server early, so that it and this process run their imports in parallel."""
-    global _ahead
-    if _ahead is None and sys.platform == "linux":
-        _ahead = ForkServer(os.environ, preload=preload)
-        _ahead.start()
-        atexit.register(_ahead.close)
+    global _prestarted_server
+    if _prestarted_server is None and sys.platform == "linux":
+        _prestarted_server = ForkServer(os.environ, preload=preload)
+        _prestarted_server.start()
+        atexit.register(_prestarted_server.close)
 
 
 def has_prestarted_server() -> bool:
     """Tell whether a server was started early and has not been claimed yet."""
-    return _ahead is not None
+    return _prestarted_server is not None
 
 
 def fork_server(env: Mapping[str, str]) -> ForkServer:
     """Return the server that was started early, or a new server with the environment ``env``."""
-    global _ahead
-    server, _ahead = _ahead, None
+    global _prestarted_server
+    server, _prestarted_server = _prestarted_server, None
     return server or ForkServer(env)

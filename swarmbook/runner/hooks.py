@@ -26,9 +26,9 @@ from swarmbook.params import Params
 
 #: The format version of the summary that a hook receives.
 FORMAT = 1
-_URL = ("http://", "https://")
+_URL_SCHEMES = ("http://", "https://")
 _HTTP_TIMEOUTS_S = (10, 20)  # connect and read timeouts of each attempt
-_MAX_RESPONSE_BYTES = 1 << 20  # maximum response size in bytes; only the status is used
+_MAX_RESPONSE_BYTES = 1 << 20  # only the status is used
 
 
 @dataclass(frozen=True)
@@ -53,23 +53,25 @@ def hooks_of(params: Params, home: Path) -> tuple[Hook, ...]:
         UsageError: A program is missing or not executable, or a reference does not resolve to a URL.
     """
     return tuple(
-        _hook(name, value, home) for name in ("on_finish", "on_failure") if (value := str(getattr(params, name)))
+        _resolve_hook(name, value, home)
+        for name in ("on_finish", "on_failure")
+        if (value := str(getattr(params, name)))
     )
 
 
-def _hook(name: str, value: str, home: Path) -> Hook:
+def _resolve_hook(name: str, value: str, home: Path) -> Hook:
     if value.startswith(("env:", "file:")):
         kind, _, rest = value.partition(":")
         value = f"file:{home / Path(rest).expanduser()}" if kind == "file" else value
         secret = resolve(name, value, home)
-        if not secret.reveal().startswith(_URL):
+        if not secret.reveal().startswith(_URL_SCHEMES):
             raise UsageError(
                 f"{name} does not refer to a valid URL", where=rest, wanted="https://HOST/...",
                 next="store the webhook's URL in that file or variable",
                 code=Code.PARAMETERS_WRONG,
             )  # fmt: skip
         return Hook(name, url=secret.reveal())
-    if value.startswith(_URL):
+    if value.startswith(_URL_SCHEMES):
         return Hook(name, url=value)
     program = home / Path(value).expanduser()
     if not program.is_file() or not os.access(program, os.X_OK):
@@ -84,7 +86,7 @@ def _hook(name: str, value: str, home: Path) -> Hook:
     return Hook(name, program=program)
 
 
-def summary(result: RunResult, cluster: str, command: str) -> dict[str, Any]:
+def hook_summary(result: RunResult, cluster: str, command: str) -> dict[str, Any]:
     """Build the summary that a hook receives. Secrets are masked, and local paths are omitted.
 
     Its keys include ``text`` (one line for chat services), ``status``, ``exit_code``, ``chapters`` and
@@ -116,16 +118,16 @@ def summary(result: RunResult, cluster: str, command: str) -> dict[str, Any]:
     return dict(mask_data(data, keys=False))
 
 
-def call(hooks: Sequence[Hook], result: RunResult, cluster: str, command: str, timeout_s: float) -> list[str]:
+def call_hooks(hooks: Sequence[Hook], result: RunResult, cluster: str, command: str, timeout_s: float) -> list[str]:
     """Notify ``on_finish`` of every run, and ``on_failure`` of a failed run.
 
     Return a line for each hook that failed. A hook never changes the run's result.
     """
-    return deliver(hooks, summary(result, cluster, command), str(result.folder), timeout_s)
+    return send_to_hooks(hooks, hook_summary(result, cluster, command), str(result.folder), timeout_s)
 
 
-def deliver(hooks: Sequence[Hook], report: Mapping[str, Any], folder: str, timeout_s: float) -> list[str]:
-    """Send a report from :func:`summary` to the applicable hooks, and return a line for each hook that failed.
+def send_to_hooks(hooks: Sequence[Hook], report: Mapping[str, Any], folder: str, timeout_s: float) -> list[str]:
+    """Send a report from :func:`hook_summary` to the applicable hooks, and return a line for each hook that failed.
 
     ``folder`` is the run's folder, or empty for a command without a record. The timeout applies to each hook.
     """

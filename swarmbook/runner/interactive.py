@@ -26,15 +26,15 @@ from swarmbook.record.runs import new_folder
 from swarmbook.record.signing import Signing
 from swarmbook.runner.console import Console
 from swarmbook.runner.execution import save_notebook
-from swarmbook.runner.run import finish, summarize
+from swarmbook.runner.run import seal_run, write_summary
 from swarmbook.state.cluster import Cluster
 
-_NOTE = f"{BY_HAND}: these cells were run interactively in a notebook, in the order shown"
-_PAPERMILL = "PAPERMILL: this notebook was executed by papermill or a similar tool, not by swarmbook run"
+_INTERACTIVE_NOTE = f"{BY_HAND}: these cells were run interactively in a notebook, in the order shown"
+_PAPERMILL_NOTE = "PAPERMILL: this notebook was executed by papermill or a similar tool, not by swarmbook run"
 
 
 #: The MIME type of a widget. Widgets are not recorded, because they need a running kernel.
-_WIDGET = "application/vnd.jupyter.widget-view+json"
+_WIDGET_MIME = "application/vnd.jupyter.widget-view+json"
 
 
 class _RecordingStream:
@@ -61,20 +61,20 @@ class InteractiveRecord:
 
     Args:
         chapter: The notebook and its parameters. Its headings name the steps.
-        cluster: The cluster.
-        transcript: The transcript to which its steps record their commands.
-        by_hand: Whether the notebook runs interactively. If not, the record ends at the first error or the last cell.
+        interactive: Whether a person runs the cells. If not, the record ends at the first error or the last cell.
     """
 
-    def __init__(self, chapter: Chapter, cluster: Cluster, transcript: Transcript, *, by_hand: bool) -> None:
+    def __init__(self, chapter: Chapter, cluster: Cluster, transcript: Transcript, *, interactive: bool) -> None:
         self.cluster, self.transcript = cluster, transcript
-        self._chapter, self._by_hand = chapter, by_hand
+        self._chapter, self._interactive = chapter, interactive
         nb = read_notebook(chapter.path)
         #: The title and code of each step that has not run yet.
-        self._skipped = [(title, cell.source.strip()) for cell, title in zip(nb.cells, step_titles(nb)) if title]
-        self._titles = {source: title for title, source in self._skipped}
+        self._remaining_steps = [
+            (title, cell.source.strip()) for cell, title in zip(nb.cells, step_titles(nb)) if title
+        ]
+        self._titles = {source: title for title, source in self._remaining_steps}
         #: The code of the inspection cells, which run only in an interactive notebook.
-        self._ignored = {cell.source.strip() for cell in nb.cells if not by_hand and _is_inspection(cell)}
+        self._ignored = {cell.source.strip() for cell in nb.cells if not interactive and _is_inspection(cell)}
         values = chapter.parameters
         code = "\n".join(f"{name} = {value!r}" for name, value in values.items())
         self._nb = v4.new_notebook(metadata={"language_info": {"name": "python"}})
@@ -95,24 +95,24 @@ class InteractiveRecord:
         shell.events.register("post_run_cell", self._after_cell)
         shell.display_pub.register_hook(self._on_display)
         atexit.register(self.close)
-        if opening := next((source for _, source in self._skipped if "open_book(" in source), ""):
-            self._start(opening)  # the running cell opens the book, and then uses it
+        if opening := next((source for _, source in self._remaining_steps if "open_book(" in source), ""):
+            self._start_cell(opening)  # the running cell opens the book, and then uses it
 
     def _before_cell(self, info: Any) -> None:
         source = str(info.raw_cell).strip()
         if source in self._ignored:
             return
         if source and "open_book(" not in source:  # a cell that opens the book closes this record and starts the next
-            self._start(source)
+            self._start_cell(source)
 
-    def _start(self, source: str) -> None:
-        step = next((step for step in self._skipped if step[1] == source), None)
+    def _start_cell(self, source: str) -> None:
+        step = next((step for step in self._remaining_steps if step[1] == source), None)
         self._title = step[0] if step else self._titles.get(source, CUSTOM_CELL.id)
         if step:
-            self._skipped.remove(step)
+            self._remaining_steps.remove(step)
         with contextlib.suppress(SwarmbookError), translate_errors():
             if self._evidence is None:
-                self._begin()
+                self._create_run_folder()
             assert self._evidence is not None
             self._evidence.step_began(self._chapter, self._title)
         self._cell = v4.new_code_cell(source, metadata={"papermill": {"start_time": _now(), "status": states.RUNNING}})
@@ -125,7 +125,7 @@ class InteractiveRecord:
         """Record a cell's display output, and pass it on unchanged."""
         content = message.get("content", {})
         shown = message.get("header", {}).get("msg_type") == "display_data"
-        if self._cell is not None and shown and _WIDGET not in content["data"] and any(content["data"].values()):
+        if self._cell is not None and shown and _WIDGET_MIME not in content["data"] and any(content["data"].values()):
             self._cell.outputs.append(v4.new_output("display_data", content["data"], metadata=content["metadata"]))
         return message
 
@@ -156,15 +156,18 @@ class InteractiveRecord:
         with contextlib.suppress(SwarmbookError), translate_errors():
             self._evidence.step_ended(step)
             self._save()
-        if not self._by_hand and (error is not None or not self._skipped):
+        if not self._interactive and (error is not None or not self._remaining_steps):
             self.close()  # now, because papermill gives the kernel only seconds to exit
 
     # -- the folder --------------------------------------------------------------------------------
 
-    def _begin(self) -> None:
+    def _create_run_folder(self) -> None:
         folder = new_folder(self.cluster.root / "runs" / self.cluster.name)
         self._evidence = Evidence(
-            folder, self.cluster, Signing(self.cluster, None), note=_NOTE if self._by_hand else _PAPERMILL
+            folder,
+            self.cluster,
+            Signing(self.cluster, None),
+            note=_INTERACTIVE_NOTE if self._interactive else _PAPERMILL_NOTE,
         )
         self._evidence.began([self._chapter], self._chapter.parameters)
         self._evidence.notebook_began(self._chapter)
@@ -180,7 +183,7 @@ class InteractiveRecord:
         result = self._result(self._record.status)
         self._nb.metadata["papermill"] = {"status": self._record.status}
         save_notebook(self._nb, result.folder / self._record.notebook)
-        summarize(result, Console(io.StringIO()))
+        write_summary(result, Console(io.StringIO()))
 
     def close(self) -> None:
         """Seal the run folder.
@@ -199,7 +202,7 @@ class InteractiveRecord:
         last = {step.title: step.status for step in self._record.steps}
         status = next((word for word in last.values() if word != states.COMPLETED), states.COMPLETED)
         number, name = self._record.number, self._record.name
-        skipped = [StepRecord(number, name, title, states.NOT_RUN) for title, _ in self._skipped]
+        skipped = [StepRecord(number, name, title, states.NOT_RUN) for title, _ in self._remaining_steps]
         self._record = replace(
             self._record,
             status=states.PARTIAL if skipped and status == states.COMPLETED else status,
@@ -212,7 +215,7 @@ class InteractiveRecord:
             for step in skipped:
                 self._evidence.step_ended(step)
             self._evidence.notebook_ended(self._record)
-            finish(self._result(self._record.status), self._evidence, Console(io.StringIO()))
+            seal_run(self._result(self._record.status), self._evidence, Console(io.StringIO()))
         self._evidence = None
         self.transcript.record_in(None)  # a sealed ledger must not be extended
 

@@ -30,19 +30,19 @@ from swarmbook.runner.forks import ForkServer, fork_server, has_prestarted_serve
 T = TypeVar("T")
 
 log = logging.getLogger("swarmbook.runner")
-# Without a handler Python's last resort writes warnings of nbclient and jupyter_client to the terminal.
+# Without a handler, Python prints the warnings of nbclient and jupyter_client to the terminal.
 log.addHandler(logging.NullHandler())
 
 # Defines no names, so that a notebook cannot come to depend on a warmed kernel.
-WARM_UP = "try:\n    __import__('swarmbook.notebook')\nexcept Exception:\n    pass"
+WARM_UP_SCRIPT = "try:\n    __import__('swarmbook.notebook')\nexcept Exception:\n    pass"
 
 # A socket path is limited to 108 bytes on Linux and 104 on macOS, including a file name such as "/k-5".
-_LONGEST_FOLDER = 96
-_PREFIX = "swbk-"
-# Runs after a kernel's imports, and also defines no names.
+_MAX_FOLDER_LENGTH = 96
+_FOLDER_PREFIX = "swbk-"
+# Runs after a kernel's imports. Like the warm-up script, it defines no names.
 _EXIT_WITH_RUNNER = "__import__('swarmbook.base.orphans', fromlist=['*']).exit_with_runner()"
 #: The kernel name in the book's notebooks. It always means this interpreter, regardless of any installed kernelspec.
-OWN = "python3"
+DEFAULT_KERNEL = "python3"
 # Seconds that a kernel gets for its ``atexit`` functions and threads before it is killed.
 _EXIT_TIMEOUT_S = 12.0
 # Exits as multiprocessing's children do: join the threads, run the ``atexit`` functions, then call _exit. A full
@@ -66,14 +66,14 @@ except Exception:
 
 
 # IPython searches the working directory for modules first, and it may contain a checkout of another swarmbook version.
-_START = (
+_LAUNCH_SCRIPT = (
     "import sys; sys.path = [p for p in sys.path if p]; import swarmbook; "
     "from ipykernel.kernelapp import launch_new_instance as start; start()"
 )
 
 
-def _own_kernel() -> KernelSpec:
-    argv = [sys.executable, "-c", _START, "-f", "{connection_file}"]
+def _default_kernel_spec() -> KernelSpec:
+    argv = [sys.executable, "-c", _LAUNCH_SCRIPT, "-f", "{connection_file}"]
     # overrides any provisioner set in the environment
     metadata = {"kernel_provisioner": {"provisioner_name": "local-provisioner"}}
     return KernelSpec(argv=argv, display_name="Python 3", language="python", metadata=metadata)
@@ -81,7 +81,7 @@ def _own_kernel() -> KernelSpec:
 
 def kernel_for(name: str, language: str) -> str:
     """Return the kernel for a plain notebook. This interpreter replaces a Python kernel that is not installed."""
-    return name if language != "python" or (name != OWN and name in find_kernel_specs()) else OWN
+    return name if language != "python" or (name != DEFAULT_KERNEL and name in find_kernel_specs()) else DEFAULT_KERNEL
 
 
 class Kernel:
@@ -93,13 +93,13 @@ class Kernel:
         self.started = time.monotonic()
         self.km = AsyncKernelManager(
             kernel_name=name,
-            transport="ipc",  # no ports to collide on, no other user can connect
+            transport="ipc",  # needs no TCP ports, and other users cannot connect
             ip=str(folder / "k"),
             connection_file=str(folder / "k.json"),
             log=log,
         )
-        if name == OWN:
-            self.km._kernel_spec = _own_kernel()
+        if name == DEFAULT_KERNEL:
+            self.km._kernel_spec = _default_kernel_spec()
             if forks is not None:
                 self.km.provisioner = ForkProvisioner(kernel_id="", kernel_spec=self.km.kernel_spec, parent=self.km)
                 self.km.provisioner.server, self.km.provisioner.log_path = forks, self.log_path
@@ -147,9 +147,9 @@ class Kernel:
         while True:
             request_id = self.kc.kernel_info()
             with contextlib.suppress(Empty):
-                reply = await self._get(self.kc.shell_channel, request_id, 1.0)
+                reply = await self._wait_for_message(self.kc.shell_channel, request_id, 1.0)
                 self.language_info = reply["content"].get("language_info", {})
-                await self._get(self.kc.iopub_channel, request_id, 0.3, state="idle")
+                await self._wait_for_message(self.kc.iopub_channel, request_id, 0.3, state="idle")
                 return
             if not await self.km.is_alive() or time.monotonic() > deadline:
                 raise WorldError(
@@ -160,7 +160,7 @@ class Kernel:
                     next=f"{shlex.quote(self.interpreter)} -m ipykernel_launcher --version",
                 )
 
-    async def _get(self, channel: Any, request_id: str, timeout: float, state: str = "") -> dict[str, Any]:
+    async def _wait_for_message(self, channel: Any, request_id: str, timeout: float, state: str = "") -> dict[str, Any]:
         deadline = time.monotonic() + timeout
         while True:
             message: dict[str, Any] = await channel.get_msg(timeout=max(0.0, deadline - time.monotonic()))
@@ -176,7 +176,7 @@ class Kernel:
             return "\n".join(text.splitlines()[-lines:])
         return ""
 
-    async def exit_text(self) -> str:
+    async def describe_exit(self) -> str:
         """Describe how the process exited."""
         code = await self.km.provisioner.poll() if self.km.provisioner else None
         if code is None:
@@ -247,7 +247,6 @@ class KernelPool:
 
     Args:
         env: Additional environment variables for every kernel.
-        cwd: The kernels' working directory.
         notebooks: The number of notebooks to run. No more kernels than this are warmed.
         warm_up: Code to run silently in each kernel before its notebook, or None.
     """
@@ -258,7 +257,7 @@ class KernelPool:
         env: Mapping[str, str] | None = None,
         cwd: str | os.PathLike[str] | None = None,
         notebooks: int = 1,
-        warm_up: str | None = WARM_UP,
+        warm_up: str | None = WARM_UP_SCRIPT,
     ) -> None:
         self._env = dict(env or {})
         self._cwd = os.fspath(cwd) if cwd is not None else None
@@ -279,7 +278,7 @@ class KernelPool:
         """Run a coroutine to completion on the pool's loop."""
         return self._loop.run_until_complete(coroutine)
 
-    def warm(self, kernel_name: str = OWN) -> None:
+    def warm(self, kernel_name: str = DEFAULT_KERNEL) -> None:
         """Start booting the next kernel. This may also be called before the first notebook."""
         if self._next is None and self._left > 0:
             task = self._loop.create_task(self._boot(kernel_name, 60.0, self._warm_up))
@@ -319,11 +318,11 @@ class KernelPool:
         try:
             await kernel.spawn({**self._env, probe_cache.FOLDER: str(shared)}, self._cwd)
             await kernel.ready(timeout)
-            if warm_up and name == OWN:
+            if warm_up and name == DEFAULT_KERNEL:
                 request_id = kernel.kc.execute(warm_up, silent=True, store_history=False)
                 with contextlib.suppress(Empty):
-                    await kernel._get(kernel.kc.iopub_channel, request_id, timeout, state="idle")
-                    await kernel._get(kernel.kc.shell_channel, request_id, 1.0)
+                    await kernel._wait_for_message(kernel.kc.iopub_channel, request_id, timeout, state="idle")
+                    await kernel._wait_for_message(kernel.kc.shell_channel, request_id, 1.0)
         except WorldError:
             await self.release(kernel, now=True)
             raise
@@ -339,17 +338,17 @@ class KernelPool:
         if self._folder is None:
             # mkdtemp creates a private folder in the shared directory.
             for base in dict.fromkeys((tempfile.gettempdir(), "/tmp", "/var/tmp", "/dev/shm")):  # noqa: S108
-                if len(os.fsencode(base)) + len(_PREFIX) + 8 + 5 > _LONGEST_FOLDER:
+                if len(os.fsencode(base)) + len(_FOLDER_PREFIX) + 8 + 5 > _MAX_FOLDER_LENGTH:
                     continue
                 with contextlib.suppress(OSError):
                     _remove_stale_folders(Path(base))
-                    self._folder = Path(tempfile.mkdtemp(prefix=_PREFIX, dir=base))
+                    self._folder = Path(tempfile.mkdtemp(prefix=_FOLDER_PREFIX, dir=base))
                     self._lock = os.open(self._folder / "lock", os.O_CREAT | os.O_RDWR, 0o600)
                     fcntl.flock(self._lock, fcntl.LOCK_EX)
                     return self._folder
             raise WorldError(
                 "no temporary folder for the kernels' sockets",
-                wanted=f"a writable directory with free space and a path of at most {_LONGEST_FOLDER} bytes",
+                wanted=f"a writable directory with free space and a path of at most {_MAX_FOLDER_LENGTH} bytes",
                 seen=tempfile.gettempdir(),
                 next="export TMPDIR=/tmp",
             )
@@ -390,7 +389,7 @@ class KernelPool:
 
 def _remove_stale_folders(base: Path) -> None:
     """Remove the folders of killed pools: those that are unlocked and more than a minute old."""
-    for folder in base.glob(_PREFIX + "*"):
+    for folder in base.glob(_FOLDER_PREFIX + "*"):
         with contextlib.suppress(OSError):
             if folder.is_symlink() or time.time() - folder.stat().st_mtime < 60:
                 continue

@@ -15,7 +15,8 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.process import blocked_imports
-from swarmbook.runner.execution import COMPLETED, Execution, Listener
+from swarmbook.model.states import COMPLETED
+from swarmbook.runner.execution import Execution, Listener
 from swarmbook.runner.kernels import KernelPool
 from swarmbook.runner.stop import StopSignals
 
@@ -110,23 +111,23 @@ class SwarmbookEngine:
         if save_path is not None:
             nb.metadata.papermill["output_path"] = os.fspath(save_path)
 
-        def work() -> Any:
+        def execute() -> Any:
             with contextlib.ExitStack() as stack:
                 signals = stop or stack.enter_context(StopSignals())
                 kernels = pool or stack.enter_context(KernelPool(env=env, cwd=kernel_cwd))
                 run = Execution(nb, target, kernels, signals, listener, timeout or execution_timeout, grace)
-                run.copies, run.log_output = {"stdout": stdout_file, "stderr": stderr_file}, log_output
+                run.output_files, run.log_output = {"stdout": stdout_file, "stderr": stderr_file}, log_output
                 run.allow_exit = allow_exit
-                return kernels.run(run.main(kernel_name, start_timeout))
+                return kernels.run(run.execute(kernel_name, start_timeout))
 
         try:
             asyncio.get_running_loop()
         except RuntimeError:
-            return work()
+            return execute()
         # This thread already runs an event loop, for example in a notebook, and cannot run a second one.
         stop = stop or StopSignals()
         with ThreadPoolExecutor(1) as executor:
-            future = executor.submit(work)
+            future = executor.submit(execute)
             try:
                 return future.result()
             except KeyboardInterrupt:

@@ -7,34 +7,31 @@ from pathlib import Path
 
 from swarmbook.base.files import write_atomic
 from swarmbook.base.secrets import mask
-from swarmbook.runner.hooks import FORMAT, Hook, deliver
+from swarmbook.runner.hooks import FORMAT, Hook, send_to_hooks
 
 
-def report(
-    hooks: Sequence[Hook], folder: Path, database: str, command: str, trouble: str, message: str, timeout_s: float
+def report_if_changed(
+    hooks: Sequence[Hook], folder: Path, database: str, command: str, problem_id: str, message: str, timeout_s: float
 ) -> list[str]:
     """Call the hooks if the problem differs from that of the previous call, and return a line for each failed hook.
 
     Args:
-        hooks: The hooks.
         folder: The cluster's folder, in which the previous problem is stored.
         database: The affected database. Each database of a cluster is tracked separately.
-        command: The command that ran.
-        trouble: An identifier that stays the same while the problem lasts; empty if there is no problem.
-        message: A description of the problem.
+        problem_id: An identifier that stays the same while the problem lasts; empty if there is no problem.
         timeout_s: The timeout for each hook.
     """
     state_file = folder / f"{database}-{command}.trouble"
-    if trouble == (state_file.read_text("utf-8") if state_file.exists() else ""):
+    if problem_id == (state_file.read_text("utf-8") if state_file.exists() else ""):
         return []
-    if trouble:
-        write_atomic(state_file, trouble)
+    if problem_id:
+        write_atomic(state_file, problem_id)
     else:
         state_file.unlink()
     text = mask(f"{command}: cluster {folder.name}, database {database}: {message}")
     summary = {
         "format": FORMAT, "text": text, "cluster": folder.name, "command": command, "run": "",
-        "status": "failed" if trouble else "completed",
-        "exit_code": int(bool(trouble)), "seconds": 0.0, "changes": 0, "chapters": [], "failed_checks": [],
+        "status": "failed" if problem_id else "completed",
+        "exit_code": int(bool(problem_id)), "seconds": 0.0, "changes": 0, "chapters": [], "failed_checks": [],
     }  # fmt: skip
-    return deliver(hooks, summary, "", timeout_s)
+    return send_to_hooks(hooks, summary, "", timeout_s)

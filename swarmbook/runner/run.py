@@ -25,7 +25,7 @@ from swarmbook.base.shadows import shadowing_files
 from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.model import states
 from swarmbook.model.names import exempt_names_from_masking
-from swarmbook.model.notebooks import INJECTED
+from swarmbook.model.notebooks import RUN_VARIABLE
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.model.results import Chapter, ChapterRecord, RunResult, unknown_effects_flag
 from swarmbook.model.rundir import RunFolder
@@ -44,8 +44,8 @@ from swarmbook.record.notebooks import (
     step_titles,
 )
 from swarmbook.runner.console import Console
-from swarmbook.runner.failure import OnFailure, collect_failure_logs
-from swarmbook.runner.kernels import OWN, WARM_UP, KernelPool, kernel_for, log
+from swarmbook.runner.failure import LogCollector, collect_failure_logs
+from swarmbook.runner.kernels import DEFAULT_KERNEL, WARM_UP_SCRIPT, KernelPool, kernel_for, log
 from swarmbook.runner.papermill_engine import register
 from swarmbook.runner.stop import StopSignals
 
@@ -71,18 +71,18 @@ class _StepListener:
 
     def cell_started(self, cell: Any, index: int, total: int) -> None:
         self.title = self.titles[index] or ""
-        if self.title:  # before the cell runs, so that the kernel's events are attributed to this step
+        if self.title:  # record it before the cell runs, so that the kernel's events are attributed to this step
             step = recorded_step(cell, self.chapter.number, self.chapter.name, self.title)
             self.evidence.step_began(self.chapter, self.title, **step.caveats)
         self.console.step_started(self.chapter.number, self.chapter.name, self.title)
 
     def cell_output(self, cell: Any, index: int, output: Any) -> None:
-        """Keep the code of an error that ends a cell. All other output is stored only in the notebook."""
+        """Save the error code if a swarmbook error ends the cell. All other output is stored only in the notebook."""
         if isinstance(error := output.get("data", {}).get(ERROR_MIME), Mapping):
             self.code = {"code": str(error.get("code"))}
 
     def cell_waiting(self, cell: Any, index: int, seconds: float) -> None:
-        self.console.waiting(
+        self.console.step_waiting(
             self.title or f"{self.chapter.number} {self.chapter.name}", seconds, self._current_activity
         )
 
@@ -111,8 +111,8 @@ def run_notebooks(
     evidence: Evidence | None = None,
     plan: Plan | None = None,
     approvals: Sequence[Approval] = (),
-    on_failure: OnFailure | None = None,
-    go_on: bool = False,
+    on_failure: LogCollector | None = None,
+    continue_on_failure: bool = False,
 ) -> RunResult:
     """Execute the notebooks in order, and stop at the first failure.
 
@@ -121,18 +121,14 @@ def run_notebooks(
     the run failed or was interrupted.
 
     Args:
-        chapters: The notebooks to execute, in order.
         folder: Receives the executed notebooks and the summary. It is created if it is missing.
         env: Additional environment variables for every kernel.
         console: The terminal output; None for no output.
-        cell_timeout_s: The time limit for each cell.
-        cwd: The kernels' working directory.
         cluster: The cluster's folder. Its secrets and keys, including new ones, are masked in all stored output.
         evidence: Writes the ledger and the manifest. The default has no cluster and does not sign.
         plan: The plan that limits the steps' changes; None for no limit.
-        approvals: The approvals of changes that cost money or destroy data.
-        go_on: Continue after a failed notebook, unless a login failed. Use this only for read-only notebooks. The first
-            failure determines the run's result.
+        continue_on_failure: Continue after a failed notebook, unless a login failed. Use this only for read-only
+            notebooks. The first failure determines the run's result.
         on_failure: Collects logs before the folder is sealed; see
             :func:`swarmbook.runner.failure.collect_failure_logs`.
 
@@ -155,7 +151,7 @@ def run_notebooks(
     def result(current_status: str) -> RunResult:
         return RunResult(folder, current_status, exit_code, round(time.monotonic() - began, 3), tuple(records))
 
-    warm_up = None if all(c.own and c.own.plain for c in chapters) else WARM_UP
+    warm_up = None if all(c.own and c.own.is_plain for c in chapters) else WARM_UP_SCRIPT
     with StopSignals() as stop:
         with KernelPool(env=env, cwd=cwd, notebooks=len(chapters), warm_up=warm_up) as pool:
             if chapters:
@@ -174,7 +170,7 @@ def run_notebooks(
                     evidence.interrupted(stop.name)
                     break
                 records[index] = replace(records[index], status=states.RUNNING)
-                summarize(result(states.RUNNING), console)
+                write_summary(result(states.RUNNING), console)
                 evidence.notebook_began(chapter)
                 records[index], code = _execute(chapter, folder, console, pool, stop, cell_timeout_s, evidence)
                 if status == states.COMPLETED or records[index].status == states.INTERRUPTED:
@@ -187,23 +183,25 @@ def run_notebooks(
                     evidence.interrupted(stop.name)
                 evidence.notebook_ended(records[index])
                 login_failed = (records[index].error or {}).get("code") in _LOGIN_ERRORS
-                if status == states.INTERRUPTED or (status != states.COMPLETED and not (go_on and not login_failed)):
+                if status == states.INTERRUPTED or (
+                    status != states.COMPLETED and not (continue_on_failure and not login_failed)
+                ):
                     break
         records = [replace(r, status=states.NOT_RUN) if r.status == states.PENDING else r for r in records]
         ended = result(status)
-        finish(ended, evidence, console)
+        seal_run(ended, evidence, console)
     return ended
 
 
-def finish(result: RunResult, evidence: Evidence, console: Console) -> None:
+def seal_run(result: RunResult, evidence: Evidence, console: Console) -> None:
     """Write the run's summary and report, and seal its folder."""
-    summarize(result, console)
-    _report(result.folder, console)  # before sealing, because the report is part of the record
+    write_summary(result, console)
+    _write_reports(result.folder, console)  # before sealing, because the report is part of the record
     console.run_finished(result)
-    console.line(f"record: {evidence.ended(result)}", loud=evidence.trouble is not None)
+    console.line(f"record: {evidence.ended(result)}", even_if_quiet=evidence.trouble is not None)
 
 
-def _report(folder: Path, console: Console) -> None:
+def _write_reports(folder: Path, console: Console) -> None:
     """Write the notebook pages, the report, and the run indexes for this cluster and for all clusters.
 
     The run's result does not depend on these files.
@@ -230,7 +228,7 @@ def _report(folder: Path, console: Console) -> None:
         console.note(f"the report could not be written: {error}")
 
 
-def summarize(result: RunResult, console: Console) -> None:
+def write_summary(result: RunResult, console: Console) -> None:
     """Write the run's progress to ``summary.json``."""
     try:
         write_atomic(
@@ -240,7 +238,7 @@ def summarize(result: RunResult, console: Console) -> None:
         console.note(f"summary.json could not be written: {error}")
 
 
-def _injected(chapter: Chapter, cluster: str) -> dict[str, Any]:
+def _injected_parameters(chapter: Chapter, cluster: str) -> dict[str, Any]:
     """Return the variables that papermill sets after the notebook's parameters cell."""
     stored, own = chapter.parameters, chapter.own
     if own is None:
@@ -248,9 +246,9 @@ def _injected(chapter: Chapter, cluster: str) -> dict[str, Any]:
         known = {*parameter_names(read_notebook(chapter.path), chapter.path), *phase_params(chapter.number)}
         return {key: plain(value) for key, value in stored.items() if key in known}
     values = notebook_values(own, stored, cluster)
-    if not own.plain:
+    if not own.is_plain:
         given = {key: value for key, value in stored.items() if not is_default(key, value)} | {"cluster": cluster}
-        values[INJECTED] = {"notebook": own.reference, "checks_only": chapter.checks_only, "parameters": given}
+        values[RUN_VARIABLE] = {"notebook": own.reference, "checks_only": chapter.checks_only, "parameters": given}
     return dict(plain(values))
 
 
@@ -274,20 +272,22 @@ def _execute(
     status, exit_code = states.COMPLETED, 0
     since = time.time()
     try:
-        parameters = _injected(chapter, evidence.cluster.name if evidence.cluster else "")
+        parameters = _injected_parameters(chapter, evidence.cluster.name if evidence.cluster else "")
         has_cluster = chapter.own is None or (evidence.cluster is not None and evidence.cluster.exists())
         reword = (
             partial(extension("adapt_examples"), parameters=chapter.parameters, file=chapter.file)
             if has_cluster
             else None
         )
-        plain_notebook = chapter.own if chapter.own and chapter.own.plain else None
+        plain_notebook = chapter.own if chapter.own and chapter.own.is_plain else None
         execute_notebook(
             str(chapter.path).replace("{", "{{").replace("}", "}}"),  # papermill formats paths
             None,
             parameters=parameters,
             engine_name="swarmbook",
-            kernel_name=kernel_for(plain_notebook.kernel, plain_notebook.language) if plain_notebook else OWN,
+            kernel_name=kernel_for(plain_notebook.kernel, plain_notebook.language)
+            if plain_notebook
+            else DEFAULT_KERNEL,
             language=plain_notebook.language if plain_notebook else "python",
             allow_exit=plain_notebook is not None,
             progress_bar=False,
@@ -316,7 +316,7 @@ def _execute(
         error = {"ename": type(translated).__name__, "evalue": mask(str(translated)), "code": translated.code.value}
         status, exit_code = states.FAILED, translated.exit_code
     record = ChapterRecord(chapter.number, chapter.name, status, notebook=chapter.notebook, error=error)
-    record = _from_notebook(record, target, since)
+    record = _complete_from_notebook(record, target, since)
     record = replace(record, seconds=round(time.monotonic() - began, 3))
     if chapter.before and record.status == states.COMPLETED and not unknown_effects_flag(record.steps):
         record = replace(record, proof="drifted" if record.changes else "verified")
@@ -325,7 +325,7 @@ def _execute(
     return record, exit_code
 
 
-def _from_notebook(record: ChapterRecord, path: Path, since: float) -> ChapterRecord:
+def _complete_from_notebook(record: ChapterRecord, path: Path, since: float) -> ChapterRecord:
     """Complete a record from the saved notebook, so that the two cannot disagree."""
     try:
         if path.stat().st_mtime < since - 2:  # left by an earlier run; this run never saved

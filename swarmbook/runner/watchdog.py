@@ -1,4 +1,4 @@
-"""Detect a kernel that has lost its cell.
+"""Detect a kernel that is idle but has not reported its cell's result.
 
 An interrupt that reaches a kernel between two cells aborts the handling of a request, but not the process. The request
 or its reply is lost, and the kernel waits for the next request (observed in stress tests with ipykernel 7.4). Requests
@@ -16,12 +16,11 @@ from jupyter_client.session import Session
 
 from swarmbook.runner.kernels import Kernel
 
-EVERY_S = 10.0
+PING_INTERVAL_S = 10.0
 #: Seconds to wait for a reply that may already have been sent.
 GRACE_S = 15.0
 
 
-#: The poll interval for a channel, in seconds.
 POLL_S = 0.25
 
 
@@ -56,7 +55,7 @@ class Watchdog:
         self._last_request = time.monotonic()
         self._idle_since: float | None = None
 
-    async def lost(self) -> bool:
+    async def cell_lost(self) -> bool:
         """Tell whether the kernel has been idle for longer than the grace period without finishing the cell."""
         now = time.monotonic()
         if self._idle_since is not None:
@@ -65,7 +64,7 @@ class Watchdog:
             with contextlib.suppress(Empty):
                 await self._client.get_shell_msg(timeout=0)
                 self._idle_since = now
-        if now - self._last_request > EVERY_S:  # repeat, because this request may be lost too
+        if now - self._last_request > PING_INTERVAL_S:  # repeat, because this request may be lost too
             self._last_request = now
             if self._client is None:
                 self._client = self._kernel.km.client()

@@ -8,19 +8,19 @@ from pathlib import Path
 from swarmbook.base.files import write_atomic
 
 #: The environment variable that selects the file for a notebook server.
-VARIABLE = "SWARMBOOK_PARAMS"
+PARAMS_VARIABLE = "SWARMBOOK_PARAMS"
 #: Stores the path of the file that the form saved last. Relative to the project directory.
-_LAST_SAVED = Path("clusters", ".notebooks-follow")
+_LAST_SAVED_FILE = Path("clusters", ".notebooks-follow")
 
 
 def set_active_params(root: Path, file: Path) -> str:
     """Make ``file`` the notebooks' parameter file, and return a message that says which file they will use."""
-    write_atomic(root / _LAST_SAVED, f"{os.path.relpath(file, root)}\n")
-    named = os.environ.get(VARIABLE, "")
+    write_atomic(root / _LAST_SAVED_FILE, f"{os.path.relpath(file, root)}\n")
+    named = os.environ.get(PARAMS_VARIABLE, "")
     return (
         "the notebooks now use this file"
         if not named or root / named == file
-        else f"the notebooks still use the file in {VARIABLE}: {named}"
+        else f"the notebooks still use the file in {PARAMS_VARIABLE}: {named}"
     )
 
 
@@ -31,10 +31,10 @@ def active_params(root: Path, cluster: str, default: str) -> Path | None:
     that was saved last. Otherwise it is ``params/CLUSTER.yaml``.
     """
     if cluster == default:
-        if named := os.environ.get(VARIABLE, ""):
+        if named := os.environ.get(PARAMS_VARIABLE, ""):
             return root / named  # even if it is missing, so that the user gets an error
-        if (root / _LAST_SAVED).is_file() and (
-            saved := root / (root / _LAST_SAVED).read_text("utf-8").strip()
+        if (root / _LAST_SAVED_FILE).is_file() and (
+            saved := root / (root / _LAST_SAVED_FILE).read_text("utf-8").strip()
         ).is_file():
             return saved
     file = root / "params" / f"{cluster}.yaml"

@@ -9,15 +9,15 @@ from swarmbook.base.files import write_atomic
 from swarmbook.base.text import join_with_verb
 from swarmbook.state.cluster import Cluster
 
-_FILE = "ordered.json"
+_ORDERS_FILE = "ordered.json"
 _HOURS_PER_MONTH = 730
 
 
-def _read(cluster: Cluster) -> dict[str, tuple[float, float]]:
+def _read_orders(cluster: Cluster) -> dict[str, tuple[float, float]]:
     try:
         return {
             name: (hourly, monthly)
-            for name, (hourly, monthly) in json.loads((cluster.folder / _FILE).read_bytes()).items()
+            for name, (hourly, monthly) in json.loads((cluster.folder / _ORDERS_FILE).read_bytes()).items()
         }
     except (OSError, ValueError, TypeError, AttributeError):  # the notice must not hide the run's own error
         return {}
@@ -25,18 +25,18 @@ def _read(cluster: Cluster) -> dict[str, tuple[float, float]]:
 
 def record_orders(cluster: Cluster, prices: Mapping[str, tuple[float, float]], existing: Collection[str]) -> None:
     """Add hourly and monthly prices by node, and drop the nodes that are not in ``existing``. Zero means unknown."""
-    orders = {name: price for name, price in {**_read(cluster), **prices}.items() if name in existing}
-    write_atomic(cluster.folder / _FILE, json.dumps(orders) + "\n")
+    orders = {name: price for name, price in {**_read_orders(cluster), **prices}.items() if name in existing}
+    write_atomic(cluster.folder / _ORDERS_FILE, json.dumps(orders) + "\n")
 
 
 def forget_orders(cluster: Cluster) -> None:
     """Forget the orders, because their machines are in use."""
-    (cluster.folder / _FILE).unlink(missing_ok=True)
+    (cluster.folder / _ORDERS_FILE).unlink(missing_ok=True)
 
 
 def billing_notice(cluster: Cluster) -> str:
     """Describe the cost of the recorded orders and how to end it; empty if there are none."""
-    orders = _read(cluster)
+    orders = _read_orders(cluster)
     if not orders:
         return ""
     hourly, monthly = (sum(column) for column in zip(*orders.values()))

@@ -45,14 +45,16 @@ from swarmbook.model.node import Identity, Jump, Node, known_name
 from swarmbook.model.rundir import home
 from swarmbook.state.ssh_config import ssh_config_of
 
-#: The generated files that applications or services depend on, and the file that records their names.
-_IRREPLACEABLE, _GENERATED = ("pki/*/authority.json", "secrets/*-password", "secrets/consul-gossip-key"), "generated"
+#: The generated files that applications or services depend on.
+_IRREPLACEABLE_FILES = ("pki/*/authority.json", "secrets/*-password", "secrets/consul-gossip-key")
+#: The file that lists which of these files the cluster has.
+_GENERATED_LIST = "generated"
 
 #: Format of a cluster's folder. A newer one is refused.
 FORMAT = 1
 _FORMAT = Format("the cluster directory", FORMAT)
 #: The file name suffix of a replaced secret that is still valid.
-_EARLIER = ".earlier"
+_PREVIOUS_SUFFIX = ".earlier"
 _LOCK_ENV = "SWARMBOOK_LOCK_OWNER"
 
 
@@ -82,13 +84,13 @@ class Cluster:
         except FileNotFoundError:
             return {"format": FORMAT, "name": self.name, "nodes": []}
         except ValueError as error:
-            raise self._unreadable(str(error)) from None
+            raise self._unreadable_error(str(error)) from None
         if not isinstance(data, dict) or "format" not in data:
-            raise self._unreadable("the format field is missing")
+            raise self._unreadable_error("the format field is missing")
         _FORMAT.require(data["format"], str(self.file), WorldError, Code.INVENTORY_NOT_READ)
         return data
 
-    def _unreadable(self, reason: str) -> WorldError:
+    def _unreadable_error(self, reason: str) -> WorldError:
         return WorldError(
             "the cluster's inventory cannot be read",
             where=str(self.file),
@@ -104,7 +106,7 @@ class Cluster:
         try:
             return [Node.from_json(node) for node in data["nodes"]]
         except (KeyError, TypeError, ValueError, AttributeError) as error:
-            raise self._unreadable(f"{type(error).__name__}: {error}") from None
+            raise self._unreadable_error(f"{type(error).__name__}: {error}") from None
 
     def save_nodes(self, nodes: list[Node], provider: str) -> None:
         """Write the inventory and the pinned host keys."""
@@ -173,7 +175,7 @@ class Cluster:
         return [inventory[name] for name in listed]
 
     def leaving(self, listed: Collection[str]) -> list[str]:
-        """List the inventory's nodes that are not in ``listed``, the configured and the deliberately skipped nodes."""
+        """List the inventory's nodes that are not in ``listed``, which must include any skipped nodes."""
         return [node.name for node in self.nodes if node.name not in listed]
 
     def refuse_removal(self, listed: list[str]) -> None:
@@ -230,16 +232,16 @@ class Cluster:
         """
         file = self.secrets_folder / name
         if keep and file.exists():
-            write_private(file.with_name(name + _EARLIER), file.read_text(encoding="utf-8"))
+            write_private(file.with_name(name + _PREVIOUS_SUFFIX), file.read_text(encoding="utf-8"))
         write_private(file, make() + "\n")
 
     def delete_previous_secret(self, name: str) -> None:
         """Delete the previous value of a rotated secret."""
-        (self.secrets_folder / f"{name}{_EARLIER}").unlink(missing_ok=True)
+        (self.secrets_folder / f"{name}{_PREVIOUS_SUFFIX}").unlink(missing_ok=True)
 
     def previous_secret(self, name: str) -> list[secrets.Secret]:
         """Return the previous value of a rotated secret, if it is still valid."""
-        file = self.secrets_folder / f"{name}{_EARLIER}"
+        file = self.secrets_folder / f"{name}{_PREVIOUS_SUFFIX}"
         return [secrets.Secret(name, file.read_text(encoding="utf-8").strip())] if file.exists() else []
 
     @property
@@ -274,7 +276,7 @@ class Cluster:
             for folder in ("pki", "secrets"):
                 if (self.folder / folder).is_dir():
                     shutil.copytree(self.folder / folder, self._staging / folder)
-            before = _contents(self._staging)
+            before = _read_files(self._staging)
             try:
                 yield lambda: self._commit(before)
             finally:
@@ -285,7 +287,7 @@ class Cluster:
         staging, self._staging = self._staging, None
         if staging is None:
             return
-        for path, content in _contents(staging).items():
+        for path, content in _read_files(staging).items():
             target = self.folder / path
             current = target.read_bytes() if target.exists() else None
             if content in (before.get(path), current):
@@ -300,22 +302,18 @@ class Cluster:
             (write_private if private else write_atomic)(target, content)
 
     def record_generated(self) -> None:
-        """Record which CAs and secrets exist that cannot be regenerated without an outage; see :meth:`refuse_missing_secrets`."""
+        """Record the CAs and secrets whose loss would cause an outage, for :meth:`refuse_missing_secrets`."""
         existing = sorted(
-            str(file.relative_to(self.folder)) for each in _IRREPLACEABLE for file in self.folder.glob(each)
+            str(file.relative_to(self.folder)) for each in _IRREPLACEABLE_FILES for file in self.folder.glob(each)
         )
         # The backup password is checked separately, and the exporter's password is used only inside the swarm.
         tracked = [name for name in existing if not name.endswith(("/backup-password", "-watch-password"))]
         if self.exists():
-            write_private(self.folder / _GENERATED, "".join(f"{name}\n" for name in tracked))
+            write_private(self.folder / _GENERATED_LIST, "".join(f"{name}\n" for name in tracked))
 
     def refuse_missing_secrets(self) -> None:
-        """Refuse to continue if a recorded CA or secret is missing, because a run would silently replace it.
-
-        Raises:
-            WorldError: A file is missing.
-        """
-        record = self.folder / _GENERATED
+        """Refuse to continue if a recorded CA or secret is missing, because a run would silently replace it."""
+        record = self.folder / _GENERATED_LIST
         names = record.read_text(encoding="utf-8").split() if record.exists() else []
         if lost := [name for name in names if not (self.folder / name).exists()]:
             raise WorldError(
@@ -342,15 +340,12 @@ class Cluster:
         """Lock the cluster, so that only one run changes it at a time.
 
         The lock is released when its process exits, so a killed run leaves no stale lock. A notebook kernel that a run
-        has started shares that run's lock.
-
-        Args:
-            what: A description of the operation, which a blocked run displays.
+        has started shares that run's lock. ``what`` describes the operation to any run that is blocked.
 
         Raises:
             LockHeld: Another run holds the lock. The error names its user, start time and operation.
         """
-        if self._lock is not None or self._parent_holds():
+        if self._lock is not None or self._parent_holds_lock():
             yield
             return
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -387,18 +382,18 @@ class Cluster:
         """Return the environment variables that let a notebook kernel share this process's lock."""
         return {_LOCK_ENV: f"{self.name}:{os.getpid()}"}
 
-    def _owner(self) -> dict[str, Any]:
+    def _lock_owner(self) -> dict[str, Any]:
         try:
             data = json.loads((self.folder / "lock.json").read_text(encoding="utf-8"))
         except (OSError, ValueError):
             return {}
         return data if isinstance(data, dict) else {}
 
-    def _parent_holds(self) -> bool:
-        return os.environ.get(_LOCK_ENV) == f"{self.name}:{self._owner().get('pid')}"
+    def _parent_holds_lock(self) -> bool:
+        return os.environ.get(_LOCK_ENV) == f"{self.name}:{self._lock_owner().get('pid')}"
 
     def _lock_error(self) -> LockHeld:
-        owner = self._owner()
+        owner = self._lock_owner()
         since = float(owner.get("since", time.time()))
         stamp = datetime.fromtimestamp(since, tz=timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
         return LockHeld(
@@ -415,6 +410,5 @@ def _user() -> str:
     return os.environ.get("SUDO_USER") or os.environ.get("USER") or str(os.getuid())
 
 
-def _contents(folder: Path) -> dict[Path, bytes]:
-    """Read every file below a folder, by its relative path."""
+def _read_files(folder: Path) -> dict[Path, bytes]:
     return {path.relative_to(folder): path.read_bytes() for path in sorted(folder.rglob("*")) if path.is_file()}

@@ -23,18 +23,20 @@ from swarmbook.state.cluster import Cluster
 
 _FORMAT = Format("the recovery kit", 1)
 _MANIFEST = "kit.json"
-#: In the cluster's folder: the digest of its keys and secrets at the last export.
-_EXPORTED = "kit.sha256"
+#: The file in the cluster's folder that stores the digest of its keys and secrets at the last export.
+_EXPORT_DIGEST_FILE = "kit.sha256"
 #: In a kit's parameters, the placeholder for the folder into which the referenced files are unpacked.
-_FILES = "@KIT@"
-_REFERENCE = re.compile(r"(?:^|(?<=[=: ]))(env|file):(.+)$")
-_PATHS = ("ssh_key_file", "mariadb_init_scripts", "alert_ca_file", "backup_ca_file")
+_FOLDER_PLACEHOLDER = "@KIT@"
+_SECRET_REFERENCE = re.compile(r"(?:^|(?<=[=: ]))(env|file):(.+)$")
+_PATH_PARAMETERS = ("ssh_key_file", "mariadb_init_scripts", "alert_ca_file", "backup_ca_file")
 #: An age public key, or the encoded part of an SSH public key.
 _PUBLIC_KEY = re.compile(r"age1[0-9a-z]{58}|(?<=\s)AAAA[0-9A-Za-z+/]{40,}")
 #: A new cluster keeps the passwords and the CA that applications use. Everything else belongs to the lost machines.
-_SURVIVES = re.compile(r"cluster/(secrets/.*password.*|pki/database/.*|kit/.*)|notebooks/.*")
+_FILES_FOR_NEW_CLUSTER = re.compile(r"cluster/(secrets/.*password.*|pki/database/.*|kit/.*)|notebooks/.*")
 #: A new cluster must not touch the old machines, write to the old repository, or send the old cluster's alerts.
-_RESET = re.compile(r"hosts|private_addresses|with_backups|backup_node_.*|standby_of|alert_.*|sl_ssh_key_label")
+_PARAMETERS_TO_RESET = re.compile(
+    r"hosts|private_addresses|with_backups|backup_node_.*|standby_of|alert_.*|sl_ssh_key_label"
+)
 
 
 @dataclass(frozen=True)
@@ -51,14 +53,14 @@ class Kit:
 
     def for_new_cluster(self, name: str) -> Kit:
         """Return the part of the kit from which a cluster with another name is built and restored."""
-        kept = {key: value for key, value in self.parameters.items() if not _RESET.fullmatch(key)}
-        files = {path: content for path, content in self.files.items() if _SURVIVES.fullmatch(path)}
+        kept = {key: value for key, value in self.parameters.items() if not _PARAMETERS_TO_RESET.fullmatch(key)}
+        files = {path: content for path, content in self.files.items() if _FILES_FOR_NEW_CLUSTER.fullmatch(path)}
         return Kit({**kept, "cluster": name}, files)
 
-    def values(self, cluster: Cluster) -> dict[str, Any]:
+    def resolved_parameters(self, cluster: Cluster) -> dict[str, Any]:
         """Return the parameters, with references to the files that :meth:`unpack` writes."""
         folder = json.dumps(str(cluster.folder / "kit"))[1:-1]
-        return dict(json.loads(json.dumps(self.parameters).replace(_FILES, folder)))
+        return dict(json.loads(json.dumps(self.parameters).replace(_FOLDER_PLACEHOLDER, folder)))
 
     def unpack(self, cluster: Cluster) -> None:
         """Write the files. Existing notebooks are kept."""
@@ -90,7 +92,7 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str], out: 
     for pattern in ("[4-8][0-9]_*.ipynb", "*.py"):
         files |= {f"notebooks/{file.name}": file.read_bytes() for file in (cluster.root / "notebooks").glob(pattern)}
 
-    def include(name: str, source: str) -> str:
+    def include_file(name: str, source: str) -> str:
         path = cluster.root / Path(source).expanduser()
         if not path.exists():
             raise UsageError(
@@ -102,22 +104,22 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str], out: 
             else {name: path.read_bytes()}
         )
         files.update({f"cluster/kit/{each}": content for each, content in contents.items()})
-        return f"{_FILES}/{name}"
+        return f"{_FOLDER_PLACEHOLDER}/{name}"
 
-    def embedded(name: str, value: Any) -> Any:
+    def embed_references(name: str, value: Any) -> Any:
         if isinstance(value, list):
-            return [embedded(f"{name}-{at}", each) for at, each in enumerate(value)]
-        if name in _PATHS:
-            return include(name, value)
-        if not isinstance(value, str) or not (match := _REFERENCE.search(value)):
+            return [embed_references(f"{name}-{at}", each) for at, each in enumerate(value)]
+        if name in _PATH_PARAMETERS:
+            return include_file(name, value)
+        if not isinstance(value, str) or not (match := _SECRET_REFERENCE.search(value)):
             return value
         if match[1] == "env":
             files[f"cluster/kit/{name}"] = f"{resolve(name, match[0], cluster.secrets_folder).reveal()}\n".encode()
         else:
-            include(name, str(Path(match[2]).expanduser().absolute()))
-        return f"{value[: match.start()]}file:{_FILES}/{name}"
+            include_file(name, str(Path(match[2]).expanduser().absolute()))
+        return f"{value[: match.start()]}file:{_FOLDER_PLACEHOLDER}/{name}"
 
-    values = {name: embedded(name, value) for name, value in params.model_dump(exclude_defaults=True).items()}
+    values = {name: embed_references(name, value) for name, value in params.model_dump(exclude_defaults=True).items()}
     parameters = {"cluster": params.cluster, **values, "backup_repository": repository}
     files[_MANIFEST] = json.dumps({"format": 1, "parameters": parameters}).encode()
     stream = io.BytesIO()
@@ -127,12 +129,12 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str], out: 
             entry.size, entry.mode = len(content), 0o600
             tar.addfile(entry, io.BytesIO(content))
     write_private(out, _encrypt(stream.getvalue(), recipients))
-    write_private(cluster.folder / _EXPORTED, _digest(cluster))
+    write_private(cluster.folder / _EXPORT_DIGEST_FILE, _digest(cluster))
 
 
 def is_exported(cluster: Cluster) -> bool:
     """Tell whether a kit has been exported since the cluster's nodes, CAs or generated secrets last changed."""
-    file = cluster.folder / _EXPORTED
+    file = cluster.folder / _EXPORT_DIGEST_FILE
     return file.exists() and file.read_text("utf-8") == _digest(cluster)
 
 
@@ -143,7 +145,7 @@ def read_kit(file: Path, identity: Path) -> Kit:
         UsageError: The key is wrong, or the file is damaged or is not a kit.
     """
     hint = "use an undamaged kit, and pass the private key of one of its recipients with --identity"
-    data = _age(["--decrypt", "--identity", str(identity)], file.read_bytes(), "decrypted", hint)
+    data = _run_age(["--decrypt", "--identity", str(identity)], file.read_bytes(), "decrypted", hint)
     try:
         with tarfile.open(fileobj=io.BytesIO(data)) as tar:
             files = {
@@ -185,7 +187,7 @@ def _encrypt(data: bytes, recipients: Sequence[str]) -> bytes:
         else:
             lines += Path(each).read_text("utf-8", "replace").splitlines() if os.path.isfile(each) else []
             options += ["-R", each]
-    encrypted = _age(options, data, "encrypted", hint)
+    encrypted = _run_age(options, data, "encrypted", hint)
     given = sum(len(_PUBLIC_KEY.findall(line)) for line in lines if not line.startswith("#"))
     if (used := encrypted.partition(b"\n--- ")[0].count(b"\n-> ")) < given:
         raise UsageError(
@@ -197,7 +199,7 @@ def _encrypt(data: bytes, recipients: Sequence[str]) -> bytes:
     return encrypted
 
 
-def _age(options: Sequence[str], data: bytes, action: str, hint: str) -> bytes:
+def _run_age(options: Sequence[str], data: bytes, action: str, hint: str) -> bytes:
     """Run age. It has no timeout, because it may ask on the terminal for a key's passphrase."""
     try:
         process = subprocess.run(["age", *options], input=data, capture_output=True, check=False)

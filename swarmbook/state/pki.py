@@ -31,16 +31,16 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic, write_private
 
 _CA_DAYS = 1825  # also the limit of certificate_days, because no leaf outlives its CA
-_STATE = "authority.json"
-_OPERATOR = "operator"
-_OPERATOR_LIFE = timedelta(hours=12)  # longer than any run, and than a working day
+_STATE_FILE = "authority.json"
+_OPERATOR_NAME = "operator"
+_OPERATOR_VALIDITY = timedelta(hours=12)  # longer than any run or a working day
 _BACKDATE = timedelta(minutes=5)  # allows for clock skew between nodes
 
 
 class Purpose(str, Enum):
     """The purpose of a CA's certificates, which is also the name of its folder."""
 
-    #: The Docker Engines' API: a server certificate for each engine, a client certificate for the operator alone.
+    #: The Docker API: a server certificate for each engine, and a client certificate for the operator.
     ENGINE = "engine"
     #: Consul's RPC and HTTPS API.
     CONSUL = "consul"
@@ -84,12 +84,11 @@ class CertificateAuthority:
 
     Args:
         folder: The directory of the CA and its issued certificates.
-        common_name: The name in its subject.
-        before: The directory of an earlier version's single CA (``ca.pem`` and ``ca.key``). If that CA exists when this
-            one is created, it becomes generation 0, and its rotation begins.
+        legacy_folder: The directory of an earlier version's single CA (``ca.pem`` and ``ca.key``). If that CA exists
+            when this CA is created, it becomes generation 0, and its rotation begins.
     """
 
-    def __init__(self, folder: Path, common_name: str, before: Path | None = None) -> None:
+    def __init__(self, folder: Path, common_name: str, legacy_folder: Path | None = None) -> None:
         self.folder = folder
         self._common_name = common_name
         if not self._is_complete():
@@ -97,13 +96,13 @@ class CertificateAuthority:
                 raise WorldError(
                     "the CA is incomplete, although it has issued certificates; it was not replaced",
                     where=f"pki/{folder.name} in the cluster's directory",
-                    wanted=f"{_STATE}, and the CA's certificate with the matching key",
+                    wanted=f"{_STATE_FILE}, and the CA's certificate with the matching key",
                     next="restore that directory from a copy; to create a new CA instead, delete the directory",
                     code=Code.SECRET_LOST,
                 )
-            if before is not None and (before / "ca.key").exists():
-                write_private(folder / "ca-0.key", (before / "ca.key").read_bytes())
-                write_atomic(folder / "ca-0.pem", (before / "ca.pem").read_bytes())
+            if legacy_folder is not None and (legacy_folder / "ca.key").exists():
+                write_private(folder / "ca-0.key", (legacy_folder / "ca.key").read_bytes())
+                write_atomic(folder / "ca-0.pem", (legacy_folder / "ca.pem").read_bytes())
                 self._generate(1)
                 self._write_state(0, [0, 1])
             else:
@@ -115,9 +114,9 @@ class CertificateAuthority:
 
     def _is_complete(self) -> bool:
         """Tell whether all files that the state refers to exist. An interrupted run may have written only some."""
-        if not (self.folder / _STATE).exists():
+        if not (self.folder / _STATE_FILE).exists():
             return False
-        state = json.loads((self.folder / _STATE).read_text(encoding="utf-8"))
+        state = json.loads((self.folder / _STATE_FILE).read_text(encoding="utf-8"))
         issuing, key = self.folder / f"ca-{state['issuing']}.pem", self.folder / f"ca-{state['issuing']}.key"
         return all(
             file.exists() for file in (issuing, key, *(self.folder / f"ca-{number}.pem" for number in state["trusted"]))
@@ -129,10 +128,10 @@ class CertificateAuthority:
         write_private(self.folder / f"ca-{generation}.key", _key_pem(key))
 
     def _write_state(self, issuing: int, trusted: Sequence[int]) -> None:
-        write_atomic(self.folder / _STATE, json.dumps({"issuing": issuing, "trusted": list(trusted)}))
+        write_atomic(self.folder / _STATE_FILE, json.dumps({"issuing": issuing, "trusted": list(trusted)}))
 
     def _load(self) -> None:
-        state = json.loads((self.folder / _STATE).read_text(encoding="utf-8"))
+        state = json.loads((self.folder / _STATE_FILE).read_text(encoding="utf-8"))
         self._issuing, self._trusted = int(state["issuing"]), [int(number) for number in state["trusted"]]
         loaded = serialization.load_pem_private_key(
             (self.folder / f"ca-{self._issuing}.key").read_bytes(), password=None
@@ -150,7 +149,7 @@ class CertificateAuthority:
     @classmethod
     def exists(cls, folder: Path) -> bool:
         """Tell whether a folder contains a CA."""
-        return (folder / _STATE).exists()
+        return (folder / _STATE_FILE).exists()
 
     @property
     def file(self) -> Path:
@@ -215,7 +214,6 @@ class CertificateAuthority:
         Args:
             name: The common name, which is also the file name.
             names: The subject alternative names: host names and addresses.
-            use: The extended key usage.
             life: The validity of a new certificate, limited by the CA's expiry.
             renew: A stored certificate with less validity than this is replaced.
         """
@@ -235,14 +233,14 @@ class CertificateAuthority:
         now = datetime.now(timezone.utc)
         certificate = (
             x509.CertificateBuilder()
-            .subject_name(_name(name))
+            .subject_name(_x509_name(name))
             .issuer_name(self._certificate.subject)
             .public_key(key.public_key())
             .serial_number(x509.random_serial_number())
             .not_valid_before(now - _BACKDATE)
             .not_valid_after(min(now + life, self._certificate.not_valid_after_utc))
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-            .add_extension(_usage(signs=False), critical=True)
+            .add_extension(_key_usage(signs=False), critical=True)
             .add_extension(x509.ExtendedKeyUsage(use.value), critical=False)
             .add_extension(
                 x509.SubjectAlternativeName([_general_name(n) for n in dict.fromkeys(names)]), critical=False
@@ -263,7 +261,7 @@ def remove_legacy_ca(pki: Path) -> None:
         folder = pki / purpose.value
         if not CertificateAuthority.exists(folder):
             return
-        trusted = json.loads((folder / _STATE).read_text(encoding="utf-8"))["trusted"]
+        trusted = json.loads((folder / _STATE_FILE).read_text(encoding="utf-8"))["trusted"]
         if 0 in trusted and purpose is not Purpose.DATABASE:
             return
     for file in [*pki.glob("*.pem"), *pki.glob("*.key")]:
@@ -272,7 +270,7 @@ def remove_legacy_ca(pki: Path) -> None:
 
 def operator(engines: CertificateAuthority) -> Leaf:
     """Issue the operator's client certificate for the engines' API. It is valid for hours, and is not stored."""
-    return engines.sign(_OPERATOR, [_OPERATOR], KeyUsage.CLIENT, _OPERATOR_LIFE)
+    return engines.sign(_OPERATOR_NAME, [_OPERATOR_NAME], KeyUsage.CLIENT, _OPERATOR_VALIDITY)
 
 
 def reason_to_renew(
@@ -284,7 +282,6 @@ def reason_to_renew(
         certificate: The certificate file's content, which may not be valid PEM.
         authority: The expected issuer's certificate, as PEM.
         names: The exact set of required names and addresses.
-        use: The required extended key usage.
         renew: How long before its expiry a certificate is replaced.
     """
     try:
@@ -308,7 +305,6 @@ def reason_to_renew(
 
 
 def _key_matches(certificate: bytes, key: bytes) -> bool:
-    """Tell whether a private key belongs to a certificate."""
     loaded = serialization.load_pem_private_key(key, password=None)
     return loaded.public_key() == x509.load_pem_x509_certificate(certificate).public_key()
 
@@ -346,11 +342,11 @@ def _general_name(name: str) -> x509.GeneralName:
         return x509.DNSName(name)
 
 
-def _name(common_name: str) -> x509.Name:
+def _x509_name(common_name: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
 
 
-def _usage(*, signs: bool) -> x509.KeyUsage:
+def _key_usage(*, signs: bool) -> x509.KeyUsage:
     """Return the key usage: a CA's key signs certificates, and a leaf's key signs handshakes."""
     return x509.KeyUsage(
         digital_signature=not signs, key_cert_sign=signs, crl_sign=signs, content_commitment=False,
@@ -362,14 +358,14 @@ def _self_signed(key: ec.EllipticCurvePrivateKey, common_name: str) -> x509.Cert
     now = datetime.now(timezone.utc)
     return (
         x509.CertificateBuilder()
-        .subject_name(_name(common_name))
-        .issuer_name(_name(common_name))
+        .subject_name(_x509_name(common_name))
+        .issuer_name(_x509_name(common_name))
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - _BACKDATE)
         .not_valid_after(now + timedelta(days=_CA_DAYS))
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .add_extension(_usage(signs=True), critical=True)
+        .add_extension(_key_usage(signs=True), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .sign(key, hashes.SHA256())
     )

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from swarmbook.model.node import Identity, Jump, Node
 
-#: As an agent setting, this means the socket in the environment variable at the time of each login.
+#: This value of ``ssh_agent`` means that each login reads the agent's socket from the environment variable.
 ENVIRONMENT = "SSH_AUTH_SOCK"
 
 
@@ -16,21 +16,21 @@ def ssh_config_of(nodes: Iterable[Node], key_of: Callable[[Identity], Path], kno
 
     ``key_of`` returns a key's file, which is a public key file for a key in an agent.
     """
-    return "".join(_blocks(node.name, node, key_of, known_hosts) for node in nodes)
+    return "".join(_host_and_jump_blocks(node.name, node, key_of, known_hosts) for node in nodes)
 
 
-def _blocks(name: str, target: Node | Jump, key_of: Callable[[Identity], Path], known_hosts: Path) -> str:
+def _host_and_jump_blocks(name: str, target: Node | Jump, key_of: Callable[[Identity], Path], known_hosts: Path) -> str:
     jump_alias = f"{name}.jump"  # a node's name has no dot
-    jump_blocks = _blocks(jump_alias, target.jump, key_of, known_hosts) if target.jump is not None else ""
+    jump_blocks = _host_and_jump_blocks(jump_alias, target.jump, key_of, known_hosts) if target.jump is not None else ""
     extra = {"IdentityFile": _quoted(key_of(target.identity)), "UserKnownHostsFile": _quoted(known_hosts)}
     if agent := target.identity.agent:
         extra["IdentityAgent"] = agent if agent == ENVIRONMENT else _quoted(Path(agent))
     if target.jump is not None:
         extra["ProxyJump"] = jump_alias
-    return jump_blocks + _block(name, target, extra)
+    return jump_blocks + _host_block(name, target, extra)
 
 
-def _block(name: str, target: Node | Jump, extra: dict[str, str]) -> str:
+def _host_block(name: str, target: Node | Jump, extra: dict[str, str]) -> str:
     options = {
         "HostName": target.ssh.host,
         "Port": target.ssh.port,

@@ -101,7 +101,7 @@ def test_a_lost_request_or_reply_fails_the_cell(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, what: str
 ) -> None:
     """Observed in kill tests: an interrupt between two cells made the kernel drop a request, and the run hung."""
-    monkeypatch.setattr(watchdog, "EVERY_S", 0.5)
+    monkeypatch.setattr(watchdog, "PING_INTERVAL_S", 0.5)
     monkeypatch.setattr(watchdog, "GRACE_S", 0.5)
     out, ran = tmp_path / "out.ipynb", tmp_path / "ran"
     path = book.notebook("a", LOSSES[what], f"open({str(ran)!r}, 'w').close()", "3", traced=False)
@@ -116,7 +116,7 @@ def test_a_lost_request_or_reply_fails_the_cell(
 
 
 def test_the_watchdog_does_not_abort_a_slow_cell(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watchdog, "EVERY_S", 0.2)
+    monkeypatch.setattr(watchdog, "PING_INTERVAL_S", 0.2)
     monkeypatch.setattr(watchdog, "GRACE_S", 0.2)
     out = tmp_path / "out.ipynb"
     run(book.notebook("a", "import time; time.sleep(4)", "2"), out)
@@ -344,7 +344,7 @@ def test_the_engine_works_as_a_papermill_entry_point(book: Any, tmp_path: Path) 
     path, out = book.notebook("a", "# A", "import os; os._exit(1)", "2"), tmp_path / "out.ipynb"
     command = [sys.executable, "-m", "papermill", "--engine", "swarmbook", "--log-output", str(path), str(out)]
     done = subprocess.run(command, env=environment, capture_output=True, text=True)
-    assert done.returncode == 1 and "the kernel died in this cell: exit code 1" in done.stderr
+    assert done.returncode == 1 and "DeadKernel" in done.stderr and "exit code 1" in done.stderr
     nb = nbformat.read(out, as_version=4)
     ours = [c.metadata.papermill.status for c in nb.cells if "papermill" in c.metadata]
     assert ours == ["completed", "kernel-died", "not-run"]  # papermill puts its own note above the failed cell

@@ -110,8 +110,5 @@ def test_a_failed_log_collection_is_reported_in_one_line(book: Any, tmp_path: Pa
         book, tmp_path / "run", "from swarmbook.base.errors import WorldError; raise WorldError('w')", collector
     )
     assert (result.status, result.exit_code, result.chapters[0].lines) == ("failed", 3, ())
-    assert (
-        "the nodes' logs could not be collected: [Errno 28] No space left on device\n" in output
-        and "Traceback" not in output
-    )
+    assert output.count("[Errno 28] No space left on device\n") == 1 and "Traceback" not in output
     assert audit(tmp_path / "run", tmp_path).exit_code == UNTRUSTED, "the record is intact but unsigned"

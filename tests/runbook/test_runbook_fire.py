@@ -47,7 +47,7 @@ def test_the_kill_list_covers_every_notebook_cell_and_kind(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", [0, 1, 905])
-def test_the_sample_covers_every_victim_and_kill_method(seed: int) -> None:
+def test_the_sample_of_kills_covers_every_process_and_kill_method(seed: int) -> None:
     chosen = [kill for journey in fire.sample(seed) for kill in journey.kills]
     assert set(chosen) <= set(fire.kills(seed)) and 8 <= len(chosen) <= 10
     assert {kill.victim for kill in chosen} == {victim for victim, _ in fire.KINDS}

@@ -14,7 +14,7 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.runner import forks
-from swarmbook.runner.kernels import OWN, KernelPool
+from swarmbook.runner.kernels import DEFAULT_KERNEL, KernelPool
 from swarmbook.testing.errors import raises
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="elsewhere kernels are started")
@@ -27,21 +27,21 @@ def server_of(pool: KernelPool) -> int:
 
 def test_a_forked_kernel_reports_how_it_exited(book: Any, gone: Any, until: Any) -> None:
     with KernelPool(env=book.env, notebooks=2) as pool:
-        kernel: Any = pool.run(pool.take(OWN))
+        kernel: Any = pool.run(pool.take(DEFAULT_KERNEL))
         pid = int(kernel.km.provisioner.pid)
         assert os.getsid(pid) == pid != os.getsid(0), "Ctrl-C in a terminal does not reach it"
         os.kill(pid, signal.SIGKILL)
         until(lambda: not pool.run(kernel.alive()))
-        assert pool.run(kernel.exit_text()) == "killed by SIGKILL" and gone(pid)
+        assert "SIGKILL" in pool.run(kernel.describe_exit()) and gone(pid)
 
 
 def test_a_dead_fork_server_is_restarted_for_the_next_kernel(book: Any, gone: Any, until: Any) -> None:
     with KernelPool(env=book.env, notebooks=3) as pool:
-        first: Any = pool.run(pool.take(OWN))
+        first: Any = pool.run(pool.take(DEFAULT_KERNEL))
         server = server_of(pool)
         os.kill(server, signal.SIGKILL)
         until(lambda: not pool.run(first.alive()))
-        second: Any = pool.run(pool.take(OWN))
+        second: Any = pool.run(pool.take(DEFAULT_KERNEL))
         assert pool.run(second.alive()) and server_of(pool) != server
     assert gone(int(second.km.provisioner.pid)) and gone(int(first.km.provisioner.pid))
 
@@ -49,43 +49,43 @@ def test_a_dead_fork_server_is_restarted_for_the_next_kernel(book: Any, gone: An
 def test_a_failed_fork_is_reported_with_its_reason(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     from swarmbook.base.errors import WorldError
 
-    monkeypatch.setattr("swarmbook.runner.forks._START", "raise SystemExit('no more memory')")
+    monkeypatch.setattr("swarmbook.runner.forks._SERVER_SCRIPT", "raise SystemExit('no more memory')")
     with KernelPool(env=book.env, notebooks=2) as pool, pytest.raises(WorldError, match="no more memory"):
-        pool.run(pool.take(OWN))
+        pool.run(pool.take(DEFAULT_KERNEL))
 
 
 def test_a_hanging_fork_server_times_out(book: Any, monkeypatch: pytest.MonkeyPatch) -> None:
 
-    monkeypatch.setattr("swarmbook.runner.forks._START", "import time; time.sleep(600)")
+    monkeypatch.setattr("swarmbook.runner.forks._SERVER_SCRIPT", "import time; time.sleep(600)")
     monkeypatch.setattr("swarmbook.runner.forks._FORK_TIMEOUT_S", 0.5)
     monkeypatch.setattr("swarmbook.runner.forks._EXIT_TIMEOUT_S", 0.5)
     with KernelPool(env=book.env, notebooks=2) as pool, raises(Code.UNEXPECTED, "python3", "OSError", "0.5 s"):
-        pool.run(pool.take(OWN))
+        pool.run(pool.take(DEFAULT_KERNEL))
 
 
 def test_a_kernel_that_closes_its_pipe_does_not_block_others(book: Any, gone: Any) -> None:
     with KernelPool(env=book.env, notebooks=2) as pool:
-        first: Any = pool.run(pool.take(OWN))
+        first: Any = pool.run(pool.take(DEFAULT_KERNEL))
         # Close the pipe through which the server detects the kernel's exit.
         first.kc.execute(
             "import os, stat\nfor fd in range(3, 64):\n    try:\n        if stat.S_ISFIFO(os.fstat(fd).st_mode): os.close(fd)\n    except OSError: pass"
         )
-        second: Any = pool.run(pool.take(OWN))
+        second: Any = pool.run(pool.take(DEFAULT_KERNEL))
         assert pool.run(second.alive()) and second.km.provisioner.pid != first.km.provisioner.pid
 
 
 def test_the_first_kernel_pool_uses_a_prestarted_fork_server(book: Any) -> None:
     forks.prestart_server()
-    assert forks._ahead is not None and forks._ahead._process is not None
-    ahead = forks._ahead._process.pid
+    assert forks._prestarted_server is not None and forks._prestarted_server._process is not None
+    ahead = forks._prestarted_server._process.pid
     with KernelPool(env=book.env) as pool:
-        kernel: Any = pool.run(pool.take(OWN))
+        kernel: Any = pool.run(pool.take(DEFAULT_KERNEL))
         assert pool.run(kernel.alive()) and server_of(pool) == ahead and not forks.has_prestarted_server()
 
 
 def test_the_first_phase_is_already_imported_in_the_first_kernel(book: Any) -> None:
     with KernelPool(env=book.env, notebooks=2) as pool:
-        kernel: Any = pool.run(pool.take(OWN))
+        kernel: Any = pool.run(pool.take(DEFAULT_KERNEL))
         assert_imported = "import sys; assert {'swarmbook.phases.provision', 'fabric'} <= set(sys.modules)"
         assert pool.run(kernel.kc.execute(assert_imported, reply=True, timeout=60))["content"]["status"] == "ok"
 

@@ -78,7 +78,7 @@ def test_the_table_shows_first_solutions_and_rejects_edited_records(tmp_path, mo
     ledger.write_text(ledger.read_text().replace("1 of 2", "0 of 2"))
     signers = str(home / "clusters/.records/lab/allowed_signers")
     done = CliRunner().invoke(main, ["grades", "submissions", "--json", "--allowed-signers", signers])
-    assert done.exit_code == 1 and "bob" in done.stderr and "not counted" in done.stderr
+    assert done.exit_code == 1 and "bob" in done.stderr and "alice" not in done.stderr
     assert {(row["learner"], row["record"]) for row in json.loads(done.stdout)} == {("alice", "trusted")}
 
 

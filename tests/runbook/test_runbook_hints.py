@@ -13,13 +13,13 @@ from click.testing import CliRunner
 from swarmbook.base import hints
 from swarmbook.base.errors import WorldError
 from swarmbook.cli import main
-from swarmbook.cli.common import say, with_json
+from swarmbook.cli.common import json_option, say
 from swarmbook.runner.console import Console
 
 HINT = "swarmbook run PARAMS --from 03"
 
 
-def test_only_a_command_argument_is_replaced() -> None:
+def test_the_params_placeholder_is_replaced_only_in_commands() -> None:
     assert hints.with_file(f"{HINT}; swarmbook --debug run PARAMS", r"a\1.yaml").count(r"run 'a\1.yaml'") == 2
     for text in ("Override a value in PARAMS", "export SWARMBOOK_PARAMS=x", "swarmbook batch PARAMS... --what plan"):
         assert hints.with_file(text, "a.yaml") == text
@@ -46,7 +46,7 @@ def test_terminal_and_notebook_name_the_file_but_json_does_not(monkeypatch: pyte
     real = "swarmbook run a.yaml --from 03"
 
     @click.command()
-    @with_json
+    @json_option
     def command(as_json: bool) -> None:
         say(HINT)
 

@@ -13,11 +13,10 @@ import nbformat
 import pytest
 
 from swarmbook.model.results import Chapter
-from swarmbook.runner.kernels import OWN, KernelPool
+from swarmbook.runner.kernels import DEFAULT_KERNEL, KernelPool
 from swarmbook.runner.run import run_notebooks
 
-#: Adopts orphans, as systemd does in a user session, so that their parent never becomes PID 1. Exits when they all
-#: have.
+#: A subreaper, like systemd in a user session, so that orphans are not reparented to PID 1. It exits after they do.
 SUBREAPER = """
 import ctypes, os, subprocess, sys
 PR_SET_CHILD_SUBREAPER = 36
@@ -115,7 +114,7 @@ def test_a_kernel_exits_if_its_runner_dies_before_ipykernel_watches_it(book: Any
 
 def test_a_kernel_is_killed_if_the_exit_request_fails(tmp_path: Path, gone: Any) -> None:
     with KernelPool() as pool:
-        kernel = pool.run(pool.take(OWN))
+        kernel = pool.run(pool.take(DEFAULT_KERNEL))
         pid = int(kernel.km.provisioner.pid)
 
         def no_more_files(*_: object, **__: object) -> None:

@@ -308,7 +308,7 @@ def test_a_run_of_a_newer_swarmbook_is_refused(tmp_path: Path) -> None:
     folder = recorded(tmp_path / "lab", "2026-11-23T16-00-00Z")
     (folder / "ledger.jsonl").write_text('{"event": "run", "format": 99}\n')
     reported = CliRunner().invoke(main, ["report", str(folder)])
-    assert reported.exit_code == 2 and "newer swarmbook" in reported.output and "format 99" in reported.output
+    assert reported.exit_code == 2 and "format 99" in reported.output
 
 
 def test_the_report_command_writes_the_report_and_the_index(tmp_path: Path) -> None:

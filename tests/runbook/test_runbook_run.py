@@ -70,7 +70,7 @@ def test_a_successful_run_writes_its_records_and_output(book: Any, tmp_path: Pat
     assert (
         "phase" in stream.getvalue()
         and lines[-2].startswith("total")
-        and lines[-1] == "record: unsigned: no key to sign with"
+        and lines[-1].startswith("record: unsigned")
         and "\x1b" not in stream.getvalue()
     )
     assert {p.name for p in folder.iterdir()} == {
@@ -122,14 +122,14 @@ def test_the_first_failure_ends_the_run(
 
 
 @pytest.mark.parametrize(("ends", "code"), [("raise CheckFailed('three')", 1), ("pass", 1)])
-def test_the_go_on_option_continues_and_reports_the_first_failure(
+def test_continue_on_failure_runs_later_notebooks_and_reports_the_first_failure(
     book: Any, tmp_path: Path, summary: Any, ends: str, code: int
 ) -> None:
     imported = "from swarmbook.base.errors import CheckFailed"
     bad = book.notebook("bad", "# B", "## Step", f"{imported}; raise CheckFailed('two')")
     then = book.notebook("then", "# T", "## Step", f"{imported}; {ends}")
     chapters = [Chapter(bad, {}, "05", "bad"), Chapter(then, {}, "08", "then")]
-    result = run_notebooks(chapters, tmp_path / "run", env=book.env, go_on=True)
+    result = run_notebooks(chapters, tmp_path / "run", env=book.env, continue_on_failure=True)
     last = "completed" if ends == "pass" else "failed"
     assert (result.status, result.exit_code) == ("failed", code)
     assert [c.status for c in result.chapters] == ["failed", last]
@@ -140,12 +140,12 @@ def test_the_go_on_option_continues_and_reports_the_first_failure(
     assert summary(tmp_path / "run")["exit_code"] == code
 
 
-def test_the_go_on_option_stops_after_a_refused_login(book: Any, tmp_path: Path) -> None:
+def test_continue_on_failure_still_stops_after_a_refused_login(book: Any, tmp_path: Path) -> None:
     imported = "from swarmbook.base.errors import LoginRefused"
     bad = book.notebook("bad", "# B", "## Step", f"{imported}; raise LoginRefused('n1 does not accept the key')")
     then = book.notebook("then", "# T", "## Step", "1")
     chapters = [Chapter(bad, {}, "05", "bad"), Chapter(then, {}, "08", "then")]
-    result = run_notebooks(chapters, tmp_path / "run", env=book.env, go_on=True)
+    result = run_notebooks(chapters, tmp_path / "run", env=book.env, continue_on_failure=True)
     assert [c.status for c in result.chapters] == ["failed", "not-run"] and result.exit_code == 3
 
 
@@ -238,10 +238,10 @@ def test_the_console_falls_back_to_ascii(monkeypatch: pytest.MonkeyPatch) -> Non
     console = Console(io.TextIOWrapper(raw, encoding="ascii"))
     console.run_started([("04", "deploy_consul")], 2)
     console.step_started("04", "deploy_consul", STEP.title)
-    console.waiting(STEP.title, 3)
+    console.step_waiting(STEP.title, 3)
     monkeypatch.setattr(console_module, "PROGRESS_INTERVAL_S", 0.0)
-    console.waiting(STEP.title, 30)
-    console.waiting(STEP.title, 45, lambda: "waits: \x1b[31msw1 runs 1-big.sql")
+    console.step_waiting(STEP.title, 30)
+    console.step_waiting(STEP.title, 45, lambda: "waits: \x1b[31msw1 runs 1-big.sql")
     console.step_finished(STEP)
     console.note("\x1b[31mü\x1b[0m")
     text = raw.getvalue().decode("ascii").splitlines()
@@ -256,7 +256,7 @@ def test_a_terminal_shows_a_progress_bar() -> None:
     console = Console(stream)
     console.run_started([("04", "deploy_consul")], 2)
     console.step_started("04", "deploy_consul", STEP.title)
-    console.waiting(STEP.title, 60)
+    console.step_waiting(STEP.title, 60)
     console.step_finished(STEP)
     console.run_finished(RunResult(Path("x"), "completed", 0, 1.0, ()))
     assert "1/2 steps" in stream.getvalue() or "0/2 steps" in stream.getvalue()

@@ -68,7 +68,7 @@ FAILURE = "def deep(value):\n    raise ValueError('it was ' + value + ' ' + base
 
 
 @pytest.mark.parametrize("masked", [True, False])
-def test_no_canary_reaches_the_run_folder(
+def test_no_leaked_secret_reaches_the_run_folder(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, masked: bool
 ) -> None:
     pytest.importorskip("ipywidgets")

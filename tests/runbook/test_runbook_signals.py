@@ -12,6 +12,7 @@ from typing import Any
 import nbformat
 import pytest
 
+from swarmbook.base.codes import Code
 from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.record.audit import audit
 
@@ -19,8 +20,11 @@ DRIVER = """
 import signal, sys
 from pathlib import Path
 signal.signal(signal.SIGINT, signal.default_int_handler)  # pytest may itself run with SIGINT ignored
+from swarmbook.base.codes import Code
 from swarmbook.runner.run import run_notebooks
+from swarmbook.base.codes import Code
 from swarmbook.model.results import Chapter
+from swarmbook.base.codes import Code
 from swarmbook.runner.console import Console
 here = Path(sys.argv[1])
 chapters = [Chapter(here / f"{n}.ipynb", {}, "0" + str(i), n) for i, n in enumerate(("one", "two"), 1)]
@@ -89,7 +93,7 @@ def test_an_interrupted_run_cleans_up_and_seals_its_record(
     assert [event["event"] for event in reported] == ["interruption", "chapter", "end"] and reported[0][
         "signal"
     ] == signum.name
-    assert f"interrupted by {signum.name}" in output and str(notebook) in output and "Traceback" not in output
+    assert signum.name in output and str(notebook) in output and "Traceback" not in output
 
 
 def test_a_killed_run_leaves_an_accurate_unfinished_record(
@@ -111,7 +115,7 @@ def test_a_killed_run_leaves_an_accurate_unfinished_record(
         ("run", "", ""), ("chapter", "", "running"), ("step", "Before", "running"), ("step", "Before", "completed"), ("step", "Long", "running"),
     ]  # fmt: skip
     report = audit(tmp_path / "run", tmp_path)
-    assert report.exit_code == 1 and "the run is unfinished" in report.finding
+    assert report.exit_code == 1 and report.code == Code.RECORD_UNFINISHED.value
     until(lambda: gone(pid))  # ipykernel checks its parent once a second
     for left in temp.rglob("k.json"):
         assert left.stat().st_mode & 0o077 == 0

@@ -103,7 +103,7 @@ def test_a_plain_notebook_gets_the_same_values_as_under_papermill(ours, papermil
 
 
 @pytest.mark.long
-def test_clashing_values_survive_a_plan_and_a_resume():
+def test_parameters_named_like_built_in_ones_survive_a_plan_and_a_resume():
     write("x", f"{CLASHES}\n{ORDINARY}", DUMP)
     given = "x.ipynb -p provider=lab -p nodes=7 -p 'weights={z: 1, a: 2}'"
     cli(f"plan {given} --out plan.json")

@@ -43,7 +43,7 @@ def cell(root: Path, id: str) -> str:
     )
 
 
-def test_the_next_links_form_one_path(root: Path) -> None:
+def test_the_next_notebook_links_form_one_chain(root: Path) -> None:
     path = ["00"]
     while path[-1] != "09" and len(path) < len(PHASES):
         path.append(re.findall(r"\*\*Next:\*\*.*?\]\((\d\d)_", cell(root, f"{path[-1]}-end"))[0])

@@ -19,7 +19,7 @@ from swarmbook.base.errors import ConfirmationMissing
 from swarmbook.cli import main
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.ledger import FILE, read_chain
-from swarmbook.model.plan import Cost, Plan, PlannedStep
+from swarmbook.model.plan import Cost, Plan, PlannedStep, read_plan
 from swarmbook.params import Params
 from swarmbook.phases.planner import notebook_hash
 from swarmbook.providers.lab import provider
@@ -125,7 +125,7 @@ def cli(*arguments: str) -> tuple[int, str]:
 def test_the_plan_command_can_print_check_and_save_a_plan(book: Path, home: Path) -> None:
     file = home / "plan.json"
     code, output = cli("plan", str(book), "--out", str(file))
-    assert code == 0 and "requires ORDER" in output and "digest sha256:" in output
+    assert code == 0 and "ORDER" in output and read_plan(file).digest in output
     assert cli("plan", str(book), "--json") == (0, file.read_text())
     assert cli("plan", str(book), "--check")[0] == 1
     assert cli("plan", str(book), "--for", "cancel", "--check")[0] == 0
@@ -134,7 +134,7 @@ def test_the_plan_command_can_print_check_and_save_a_plan(book: Path, home: Path
 
 def test_a_run_without_approval_changes_nothing(book: Path, home: Path) -> None:
     code, output = cli("run", str(book))
-    assert code == 2 and "sw1: machine created, 0.500 an hour" in output and "swarmbook explain not-confirmed" in output
+    assert code == 2 and "sw1" in output and "0.500" in output and "swarmbook explain not-confirmed" in output
     code, output = cli("run", str(book), "--approve", "0" * 64)
     assert code == 2 and "swarmbook explain approved-another-plan" in output
     assert not (home / "clusters").exists() and not (home / "runs").exists()

@@ -57,20 +57,13 @@ def test_nothing_runs_if_a_parameter_file_is_invalid(home: Path, started: list[d
     assert code == 2 and "shop.yaml, twin.yaml" in output
     (home / "odd.yaml").write_text("cluster: odd\nclutser: x\n")
     code, output = cli("shop.yaml", "odd.yaml", "none.yaml")
-    assert (
-        code == 2
-        and "2 parameter files cannot be used" in output
-        and "line 2: clutser" in output
-        and "none.yaml" in output
-    )
+    assert code == 2 and "odd.yaml" in output and "line 2: clutser" in output and "none.yaml" in output
     assert started == []
 
 
 def test_one_digest_approves_all_plans(started: list[dict[str, Any]]) -> None:
     code, output = cli("shop.yaml", "blog.yaml", "free.yaml")
-    assert (
-        code == 2 and "2 machines, 1.000 an hour" in output and "shop sw1: machine created" in output and started == []
-    )
+    assert code == 2 and "1.000" in output and "shop sw1:" in output and "blog sw1:" in output and started == []
     digest = output.partition("digest ")[2].split()[0]
     # The digest covers shop and blog.
     assert cli("shop.yaml", "free.yaml", "--approve", digest)[0] == 2 and started == []

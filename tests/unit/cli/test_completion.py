@@ -37,7 +37,7 @@ def environment(home: Path, node: Callable[..., Node]) -> dict[str, str]:
     ("prefix", "completed"),
     [("swarmbook switch-w", "switch-writer"), ("swarmbook ssh s", "sw7"), ("swarmbook explain disk-not-e", "disk-not-empty")],
 )  # fmt: skip
-def test_tab_completes(shell: str, prefix: str, completed: str, environment: dict[str, str]) -> None:
+def test_tab_completes_commands_and_names(shell: str, prefix: str, completed: str, environment: dict[str, str]) -> None:
     if not shutil.which(shell):
         pytest.skip(f"no {shell} on this computer")
     command, setup = SHELLS[shell]

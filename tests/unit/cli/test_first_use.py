@@ -1,4 +1,4 @@
-"""A newcomer's input is read as intended, or gets advice that leads on."""
+"""A newcomer's input is either accepted as intended, or refused with a useful suggestion."""
 
 import json
 import re
@@ -52,7 +52,7 @@ def test_params_fits_the_terminal_and_takes_a_search_word():
         ("run params/servers.yaml --only check_prices", "--only 40"),
         ("run params/servers.yaml", "--only 40"),
         ("status notebooks/40_check_prices.ipynb", "--only 40"),
-        ("ssh params/servers.yaml web1", "not a parameter file"),
+        ("ssh params/servers.yaml web1", "--cluster NAME"),
         ("params wait_timout", "params wait_timeout"),
         ("run --only 40 -p hosts=[web.a.invalid,web.b.invalid]", "NAME=USER@ADDRESS"),
     ],
@@ -100,7 +100,7 @@ def test_float_ports_and_accents_are_imported(form):
     assert len(notes) == 1
 
 
-def test_a_list_of_hosts_is_enough_for_a_book():
+def test_open_book_needs_only_a_list_of_hosts():
     with open_book(file("p.yaml", "hosts: [deploy@web1.invalid, db=127.0.0.1:2222]")) as book:
         assert [(n.name, n.user, n.ssh.port) for n in book.nodes] == [("web1", "deploy", 22), ("db", "root", 2222)]
 

@@ -79,7 +79,7 @@ def test_each_recipient_gets_a_working_project(kit, move_to, who):
     assert not any(file.stat().st_mode & 0o077 for file in cluster.folder.rglob("*") if file.is_file())
 
 
-def test_a_new_secret_outdates_the_kit(kit):
+def test_a_new_secret_makes_the_exported_kit_out_of_date(kit):
     assert is_exported(Cluster("prod"))
     Cluster("prod").secret("another-password")
     assert not is_exported(Cluster("prod"))

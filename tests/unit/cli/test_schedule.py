@@ -151,7 +151,7 @@ def test_an_ssh_agent_from_the_environment_is_refused(home: Path, cluster: Clust
 
 def test_a_cluster_without_machines_cannot_be_scheduled(home: Path) -> None:
     done = CliRunner().invoke(main, ["schedule", str(params(home))])
-    assert done.exit_code == 2 and "no machines" in done.output
+    assert done.exit_code == 2 and "swarmbook run " in done.output
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="live tests ask a node's systemd")

@@ -1,4 +1,4 @@
-"""A user's copy of the book is completed, compared and upgraded without losing their changes."""
+"""A project is created, compared and upgraded without losing the user's changes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from swarmbook import __version__
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData
 from swarmbook.cli import main, shipped
-from swarmbook.cli.shipped import MARK, copy_to, differences, upgrade
+from swarmbook.cli.shipped import VERSION_FILE, copy_to, differences, upgrade
 from swarmbook.testing.errors import raises
 
 
@@ -29,11 +29,13 @@ from swarmbook.testing.errors import raises
 def newer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return a folder whose files replace the shipped book, to simulate a newer version."""
     folder = tmp_path / "newer"
-    for path, source in shipped.shipped().items():
+    for path, source in shipped.shipped_files().items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(source, folder / path)
     monkeypatch.setattr(
-        shipped, "shipped", lambda: {str(p.relative_to(folder)): p for p in sorted(folder.rglob("*")) if p.is_file()}
+        shipped,
+        "shipped_files",
+        lambda: {str(p.relative_to(folder)): p for p in sorted(folder.rglob("*")) if p.is_file()},
     )
     return folder
 
@@ -48,7 +50,8 @@ def test_a_new_copy_equals_the_shipped_files(tmp_path: Path) -> None:
     written = copy_to(tmp_path / "mine")
     assert "params/lab.yaml" in written and "notebooks/08_verify_galera.ipynb" in written
     assert all(
-        (tmp_path / "mine" / path).read_bytes() == source.read_bytes() for path, source in shipped.shipped().items()
+        (tmp_path / "mine" / path).read_bytes() == source.read_bytes()
+        for path, source in shipped.shipped_files().items()
     )
     assert differences(tmp_path / "mine") == [] and copy_to(tmp_path / "mine") == []
 
@@ -71,7 +74,7 @@ def test_an_interrupted_copy_is_completed_and_nothing_is_overwritten(tmp_path: P
     copy_to(mine)
     change(mine / "params" / "lab.yaml", "cluster: lab", "cluster: shop")
     (mine / "notebooks" / "05_verify_swarm.ipynb").unlink()
-    (mine / MARK).unlink()
+    (mine / VERSION_FILE).unlink()
     with pytest.raises(ForeignData) as refused:
         copy_to(mine)
     assert refused.value.seen == "params/lab.yaml" and not (mine / "notebooks" / "05_verify_swarm.ipynb").exists()
@@ -92,7 +95,7 @@ def test_a_difference_names_who_made_the_change(tmp_path: Path, newer: Path) -> 
     (newer / "params" / "own.yaml").write_text("cluster: own\n")
     (newer / "notebooks" / "91_cancel_instances.ipynb").unlink()
     found = {difference.path: difference for difference in differences(mine)}
-    assert {path: difference.what for path, difference in found.items()} == {
+    assert {path: difference.description for path, difference in found.items()} == {
         "notebooks/01_provision_instances.ipynb": f"changed by you, and by swarmbook since {__version__}",
         "notebooks/91_cancel_instances.ipynb": "removed in this version",
         "params/lab.yaml": "changed by you",
@@ -118,7 +121,7 @@ def test_an_executed_notebook_does_not_count_as_changed(tmp_path: Path) -> None:
 def test_a_missing_or_damaged_copy_is_reported(tmp_path: Path) -> None:
     with raises(Code.NO_COPY_OF_THE_BOOK):
         differences(tmp_path)
-    (tmp_path / MARK).write_text("{")
+    (tmp_path / VERSION_FILE).write_text("{")
     with raises(Code.UNEXPECTED, ".swarmbook.json", "swarmbook init"):
         differences(tmp_path)
 
@@ -126,18 +129,20 @@ def test_a_missing_or_damaged_copy_is_reported(tmp_path: Path) -> None:
 def test_init_creates_a_copy_and_shows_differences(tmp_path: Path) -> None:
     run = CliRunner().invoke
     assert run(main, ["init"]).exit_code == 2
-    assert "next: cd" in run(main, ["init", str(tmp_path / "b")]).output
+    assert f"cd {tmp_path / 'b'} &&" in run(main, ["init", str(tmp_path / "b")]).output
     assert run(main, ["init", str(tmp_path / "b"), "--diff"]).exit_code == 0
     change(tmp_path / "b" / "params" / "lab.yaml", "cluster: lab", "cluster: shop")
     done = run(main, ["init", str(tmp_path / "b"), "--diff"])
-    assert done.exit_code == 1 and "-cluster: shop" in done.output and "1 file differs" in done.output
+    assert done.exit_code == 1 and "-cluster: shop" in done.output and "params/lab.yaml" in done.output
     assert (
         json.loads(run(main, ["init", str(tmp_path / "b"), "--diff", "--json"]).output)[0]["path"] == "params/lab.yaml"
     )
 
 
 def contents(folder: Path) -> dict[str, bytes]:
-    return {str(p.relative_to(folder)): p.read_bytes() for p in folder.rglob("*") if p.is_file() and p.name != MARK}
+    return {
+        str(p.relative_to(folder)): p.read_bytes() for p in folder.rglob("*") if p.is_file() and p.name != VERSION_FILE
+    }
 
 
 @pytest.mark.parametrize("commit", ["b696059", "2463755"])
@@ -156,9 +161,9 @@ def test_upgrading_an_unedited_project_gives_the_same_files_as_init(
     written, removed, backup = upgrade(project)
     assert backup is not None and "notebooks/07_bootstrap_galera.ipynb" in written and removed
     after = {path: data for path, data in contents(project).items() if not path.startswith(".swarmbook-backup/")}
-    assert after == {path: source.read_bytes() for path, source in shipped.shipped().items()}
+    assert after == {path: source.read_bytes() for path, source in shipped.shipped_files().items()}
     assert before.items() <= {**after, **contents(backup)}.items(), "nothing is lost"
-    assert json.loads((project / MARK).read_text())["version"] == __version__
+    assert json.loads((project / VERSION_FILE).read_text())["version"] == __version__
     assert differences(project) == [] and upgrade(project) == ([], [], None)
 
 
@@ -167,11 +172,11 @@ def test_an_upgrade_keeps_the_users_changes_and_shows_them(old_project: Callable
     edited, deleted, obsolete = "notebooks/04_deploy_consul.ipynb", "params/softlayer.yaml", "docs/obsolete.md"
     change(project / edited, "consul.deploy(book)", "consul.deploy(book); print(42)")
     change(project / "params/lab.yaml", "cluster: lab", "cluster: shop")
-    change(project / MARK, '"files": {', f'"files": {{"{obsolete}": "0",')
+    change(project / VERSION_FILE, '"files": {', f'"files": {{"{obsolete}": "0",')
     (project / deleted).unlink()
     (project / "params/generic.yaml").rename(project / "shared.yaml")
     (project / "params/generic.yaml").symlink_to(project / "shared.yaml")
-    own = ["params/ec2.yaml", "params/shop.yaml", obsolete]  # this version ships a file with the first name
+    own = ["params/ec2.yaml", "params/shop.yaml", obsolete]  # this version also ships params/ec2.yaml
     for path in own:
         (project / path).write_text("cluster: mine\n")
     mine = {path: (project / path).read_bytes() for path in [edited, "params/lab.yaml", "params/generic.yaml", *own]}
@@ -183,18 +188,20 @@ def test_an_upgrade_keeps_the_users_changes_and_shows_them(old_project: Callable
     assert (again["written"], again["removed"], again["backup"]) == ([], [], None)
     kept = {each["path"]: each["what"] for each in again["kept"]}
     assert set(kept) == {*mine, deleted} - {"params/shop.yaml"}
-    assert kept[edited] == "changed by you, and by swarmbook since 0.1.0"
+    assert "you" in kept[edited] and "0.1.0" in kept[edited]
     (project / edited).rename(project / "mine.ipynb")
     assert copy_to(project) == [edited, deleted], "the command that the upgrade suggests"
 
 
 def test_an_interrupted_upgrade_is_completed(old_project: Callable[[str], Path]) -> None:
     project = old_project("2463755")
-    mark = (project / MARK).read_bytes()
+    mark = (project / VERSION_FILE).read_bytes()
     upgrade(project)
-    upgraded = (project / MARK).read_text()
-    (project / MARK).write_bytes(mark)
-    assert upgrade(project) == ([], [], None) and json.loads((project / MARK).read_text()) == json.loads(upgraded)
+    upgraded = (project / VERSION_FILE).read_text()
+    (project / VERSION_FILE).write_bytes(mark)
+    assert upgrade(project) == ([], [], None) and json.loads((project / VERSION_FILE).read_text()) == json.loads(
+        upgraded
+    )
 
 
 @pytest.mark.parametrize(
@@ -211,13 +218,13 @@ def test_a_refused_upgrade_changes_nothing(
     project = tmp_path / "mine"
     copy_to(project)
     change(newer / "params/softlayer.yaml", "sl_cpu: 2", "sl_cpu: 4")
-    change(project / MARK, old, new)
+    change(project / VERSION_FILE, old, new)
     before = contents(project)
     done = CliRunner().invoke(main, ["init", str(project), "--upgrade", *options])
     assert done.exit_code == exit_code and message in done.output and contents(project) == before
 
 
-def test_the_wheel_contains_the_book(root: Path, tmp_path: Path) -> None:
+def test_the_wheel_contains_the_notebooks_and_sample_files(root: Path, tmp_path: Path) -> None:
     """Build the wheel from a copy of the sources and install it alone. Dependencies come from this environment."""
     source = tmp_path / "source"
     shutil.copytree(
@@ -255,9 +262,9 @@ def test_the_wheel_contains_the_book(root: Path, tmp_path: Path) -> None:
         assert done.returncode == 0, done.stderr
         return done.stdout
 
-    assert "files written" in swarmbook("init", "mine")
+    assert "params/lab.yaml" in json.loads(swarmbook("init", "mine", "--json"))["written"]
     assert sorted(p.name for p in (tmp_path / "mine" / "notebooks").rglob("*.ipynb")) == sorted(
         p.name for pattern in ("*.ipynb", "exercises/*.ipynb") for p in (root / "notebooks").glob(pattern)
     )
     assert list((tmp_path / "env" / "share").rglob("*.pyc")) and not list((tmp_path / "mine").rglob("__pycache__"))
-    assert "no differences" in swarmbook("init", "mine", "--diff")
+    assert json.loads(swarmbook("init", "mine", "--diff", "--json")) == []

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from swarmbook.base.codes import Code
@@ -72,13 +74,13 @@ def test_failures_are_named_with_the_next_command() -> None:
         CheckTable([GOOD, BAD, equal("sw2", "leaders", 1, 0)]).raise_for_failures("swarmbook run PARAMS --from 03")
     error = caught.value
     assert (error.exit_code, error.where, error.next) == (1, "sw2", "swarmbook run PARAMS --from 03")
-    assert "sw2: nodes: expected 3, actual 2" in str(error)
-    assert "sw2: leaders: expected 1, actual 0" in str(error)
+    assert re.findall(r"sw2: (\w+)\D+(\d)\D+(\d)", error.seen) == [("nodes", "3", "2"), ("leaders", "1", "0")]
 
 
 def test_a_single_failed_check_is_reported_without_a_count() -> None:
-    with pytest.raises(CheckFailed, match=r"^the check failed"):
+    with raises(Code.CHECK_FAILED) as caught:
         CheckTable([BAD]).raise_for_failures("next")
+    assert not re.search(r"\d", caught.value.what)
 
 
 def test_a_wide_table_is_rendered_as_blocks() -> None:
@@ -91,7 +93,7 @@ def test_distinct_values_of_many_hosts_are_merged_into_one_row() -> None:
     """Otherwise fifteen hosts would need fifteen rows for their addresses."""
     found = [equal(f"sw{n}", "address", f"10.0.0.{n}", f"10.0.0.{n}") for n in range(1, 16)]
     ((hosts, check),) = alike([*found[8:], *found[:8]])
-    assert hosts == "sw1 to sw15" and check.wanted == "varies by host"
+    assert hosts == "sw1 to sw15" and not re.search(r"\d", check.wanted)
     assert check.seen.startswith("sw1: 10.0.0.1, sw2: 10.0.0.2, ") and check.seen.endswith("sw15: 10.0.0.15")
     assert len(alike(found[:3])) == 3, "a few hosts keep one row each"
 

@@ -158,7 +158,8 @@ def test_a_step_records_its_materials_only_if_its_checks_pass(
     record = ChapterRecord("03", "build_swarm", "completed", notebook=chapter.notebook)
     (folder / "summary.json").write_text("{}")
     evidence.notebook_ended(record)
-    assert "signed by" in evidence.ended(RunResult(folder, "completed", 0, 1.0, (record,)))
+    evidence.ended(RunResult(folder, "completed", 0, 1.0, (record,)))
+    assert list(folder.glob("*.sig"))
     events = [e for e in read_chain((folder / FILE).read_bytes()).events if e["event"] == "material"]
     assert [(e["host"], e["version"]) for e in events] == [(n, v) for v in ("26.0", "26.1") for n in ("sw1", "sw2")]
     assert {m.uri for m in read_record(folder).materials} == {"pkg:generic/docker@26.1"}, "the last version is kept"
@@ -174,5 +175,5 @@ def test_a_step_records_its_materials_only_if_its_checks_pass(
 
 def test_materials_are_ignored_outside_a_run() -> None:
     transcript = Transcript()
-    assert not transcript.recorded
+    assert not transcript.has_ledger
     transcript.deployed([parse_deployed_software("sw1", Kind.SERVER, "docker", "26")])

@@ -4,7 +4,7 @@ import ast
 
 import pytest
 
-from swarmbook.model.effects import definitions, is_declared, uncalled_steps
+from swarmbook.model.effects import classify_definitions, has_known_effects, uncalled_steps
 
 DEFINITIONS = ast.parse("class Publish(Step): ...\n@look()\ndef prices(book): ...\ndef helper(book): ...")
 
@@ -25,8 +25,8 @@ DEFINITIONS = ast.parse("class Publish(Step): ...\n@look()\ndef prices(book): ..
         ("sorted(files, key=lambda file: file.unlink())", False),
     ],
 )
-def test_only_definitions_and_steps_are_declared(code, declared):
-    assert is_declared(ast.parse(code), definitions([DEFINITIONS])) is declared
+def test_only_definitions_and_step_calls_have_known_effects(code, declared):
+    assert has_known_effects(ast.parse(code), classify_definitions([DEFINITIONS])) is declared
 
 
 @pytest.mark.parametrize(

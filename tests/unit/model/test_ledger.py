@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 
 from swarmbook.base.codes import Code
 from swarmbook.base.secrets import MASK, register
-from swarmbook.model.ledger import FILE, START, TORN, BrokenChain, Ledger, read_chain
+from swarmbook.model.ledger import FILE, INITIAL_HASH, TORN, BrokenChain, Ledger, read_chain
 from swarmbook.testing.errors import raises
 
 
@@ -34,7 +34,7 @@ def test_a_line_is_canonical_and_holds_the_previous_lines_hash(tmp_path: Path) -
     lines = write(tmp_path).read_bytes().split(b"\n")
     first, second = json.loads(lines[0]), json.loads(lines[1])
     assert lines[-1] == b"" and len(lines) == 6
-    assert (first["seq"], first["prev"], second["seq"]) == (0, START, 1)
+    assert (first["seq"], first["prev"], second["seq"]) == (0, INITIAL_HASH, 1)
     assert first["time"].endswith("Z") and len(first["time"]) == 27
     assert lines[0].decode() == json.dumps(first, sort_keys=True, separators=(",", ":"))
     chain = read_chain((tmp_path / FILE).read_bytes())
@@ -51,7 +51,11 @@ def test_events_are_masked_and_truncated(tmp_path: Path) -> None:
     assert (
         "s3cr3t" not in raw and event["event"] == "command" and event["more"] == {"a": [MASK]} and event["path"] == "/x"
     )
-    assert len(event["text"]) < 4100 and "characters left out" in event["text"] and event["text"].endswith("y")
+    assert (
+        len(event["text"]) < 4100
+        and str(2998 + len(MASK) + 9000 - 4000) in event["text"]
+        and event["text"].endswith("y")
+    )
 
 
 WRITERS = """
@@ -140,7 +144,7 @@ def test_rare_events_are_synced_at_once_and_frequent_events_every_second(
     assert syncs("end")
 
 
-def test_a_line_longer_than_a_block_is_found_from_the_end(tmp_path: Path) -> None:
+def test_appending_works_after_a_line_longer_than_the_read_buffer(tmp_path: Path) -> None:
     Ledger(tmp_path).append("run", parameters={str(n): "x" * 3000 for n in range(40)})
     Ledger(tmp_path).append("end")
     assert len(read_chain((tmp_path / FILE).read_bytes()).events) == 2
@@ -185,7 +189,7 @@ def test_an_unreported_torn_line_breaks_the_chain(tmp_path: Path) -> None:
     lines = path.read_bytes().split(b"\n")
     lines[2] = lines[2][:-7]
     path.write_bytes(b"\n".join(lines))
-    with pytest.raises(BrokenChain, match="line 3 was changed"):
+    with pytest.raises(BrokenChain, match=r"^line 3 "):
         read_chain(path.read_bytes())
 
 
@@ -211,13 +215,14 @@ def test_reordered_or_removed_lines_are_detected(
     if chosen == list(range(len(chosen))):  # a truncated ledger is still valid; only the manifest reveals that
         assert read_chain(data).lines == len(chosen)
     else:
-        with pytest.raises(BrokenChain, match="out of order, or earlier lines are missing"):
+        index, event = next((index, event) for index, event in enumerate(chosen) if index != event)
+        with pytest.raises(BrokenChain, match=rf"^line {index + 1} \D+{event}\D+{index}$"):
             read_chain(data)
 
 
 @pytest.mark.parametrize("line", [b"[]", b"1", b"{}", b"[" * 3000, b'{"seq":0}', b"\xff", b'{"seq": 0}'])
 def test_a_malformed_line_breaks_the_chain(line: bytes) -> None:
-    with pytest.raises(BrokenChain, match="line 1 was changed"):
+    with pytest.raises(BrokenChain, match=r"^line 1 "):
         read_chain(line + b"\n")
 
 

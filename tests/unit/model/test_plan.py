@@ -90,7 +90,7 @@ def enforce(plan: Plan, phase: str, step: str, changes: Any) -> None:
 
 def test_a_partial_plan_covers_only_the_steps_that_need_approval() -> None:
     assert PLAN.words() == {Word.ORDER: [MACHINES.changes[0]], Word.DESTROY: [OBSERVED.changes[2]]}
-    assert sentence(MACHINES.changes[0]) == "instance ordered, 0.050 an hour"
+    assert "0.050" in sentence(MACHINES.changes[0])
     part = PLAN.approved_part()
     assert (part.partial, part.steps) == (True, (MACHINES, OBSERVED))
     enforce(part, "03", "swarm", [Change("sw9", Action.INIT_SWARM)])  # the partial plan does not list this step
@@ -137,8 +137,9 @@ def test_changes_on_observed_hosts_must_match_exactly() -> None:
     elsewhere = Change("sw1", Action.MOUNT, ("/dev/b", "/elsewhere"))
     with pytest.raises(PlanMismatch) as caught:
         enforce(PLAN, "02", "second disk", [OBSERVED.changes[0], elsewhere, OBSERVED.changes[2]])
-    assert "not planned: sw1: mounted at /elsewhere" in str(caught.value)
-    assert "no longer needed: sw1: mounted at /data" in str(caught.value)
+    mismatch = PLAN.mismatch("02", "second disk", [OBSERVED.changes[0], elsewhere, OBSERVED.changes[2]])
+    assert (mismatch.extra, mismatch.missing) == ((elsewhere,), (OBSERVED.changes[1],))
+    assert "/elsewhere" in str(caught.value) and "/data" in str(caught.value)
     assert PLAN.digest[:20] in str(caught.value) and "swarmbook plan PARAMS" in str(caught.value)
     another_disk = replace(OBSERVED.changes[2], things=("/dev/c", "ext4"))
     unasked = replace(OBSERVED.changes[2], word=None)
@@ -185,7 +186,7 @@ def test_an_unknown_or_unlisted_step_may_change_nothing() -> None:
 
 def test_a_change_rejects_an_invalid_action_or_invalid_fields() -> None:
     for action in ("wipe", "wipe-disk", None):
-        with pytest.raises(TypeError, match="not an Action"):
+        with pytest.raises(TypeError, match=repr(action)):
             Change("sw1", action)  # type: ignore[arg-type]
     for things in ("/dev/sdb", (1,), [None]):
         with pytest.raises(TypeError, match="things"):

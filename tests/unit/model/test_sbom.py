@@ -67,5 +67,5 @@ def test_the_same_components_give_the_same_sbom() -> None:
 
 @pytest.mark.parametrize("purl", ["", "consul", "pkg:deb/debian/consul", "pkg:deb/@1"])
 def test_an_invalid_package_url_is_refused(purl: str) -> None:
-    with pytest.raises(ValueError, match="not a package URL"):
+    with pytest.raises(ValueError, match=f": {purl}$"):
         Component.from_purl(purl)

@@ -66,7 +66,11 @@ def test_a_long_command_is_masked_before_it_is_truncated() -> None:
     register("s3cr3t-value")
     text = "x" * 595 + "s3cr3t-value" + "y" * 9000
     (command,) = StepOutput(commands=(Command("sw1", text, 0, 0.1),)).to_json()["commands"]
-    assert len(command["text"]) < 650 and "more characters" in command["text"] and "s3cr3" not in command["text"]
+    assert (
+        len(command["text"]) < 650
+        and str(595 + len(MASK) + 9000 - 600) in command["text"]
+        and "s3cr3" not in command["text"]
+    )
 
 
 def test_the_structured_output_is_much_smaller_than_the_html() -> None:
@@ -120,4 +124,4 @@ def test_several_outputs_of_one_cell_are_combined() -> None:
     second = StepResult((), CheckTable([equal("sw1", "x", 1, 2)]), (), 3, 1.0, stopped=True)
     found = read_outputs([bundle(first), bundle(second)])
     assert (len(found.changes), len(found.checks), found.counts.failed, found.stopped) == (1, 1, 1, True)
-    assert found.summary.startswith("1 change: ") and found.summary.endswith("does not repeat them.")
+    assert found.summary == f"{first.summary()} {second.summary()}"

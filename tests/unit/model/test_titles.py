@@ -37,7 +37,7 @@ def strings(root: Path) -> set[str]:
     return found
 
 
-def test_every_id_still_occurs_in_the_source(root: Path) -> None:
+def test_every_released_check_id_still_occurs_in_the_source(root: Path) -> None:
     source = strings(root)
     assert [id for section in titles().values() for id in section if PLACEHOLDER.sub("{}", id) not in source] == []
 
@@ -50,8 +50,8 @@ def test_the_registry_matches_the_notebook_headings_and_step_names(root: Path, n
     lines = {line for cell in notebook.cells for line in cell.source.splitlines()}
     for entry, step in zip(entries, steps_of(number)):
         assert f"## {entry.title}" in lines and step_title(entry.id or entry.title) == entry.title
-        if entry.in_plan:
-            assert isinstance(step, Step) and (step.name, plan_title(step.name)) == entry.in_plan
+        if entry.plan_id_and_title:
+            assert isinstance(step, Step) and (step.name, plan_title(step.name)) == entry.plan_id_and_title
 
 
 @pytest.mark.parametrize("section", ["check", "value"])

@@ -22,7 +22,7 @@ FILES = {
     for folder in ("phases", "components")
     for path in (ROOT / "swarmbook" / folder).rglob("*.py")
 }
-#: The first two read another cluster's parameters. The last reads the port only if its caller requests it.
+#: The first two functions read another cluster's parameters. The last reads the port only if its caller requests it.
 EXEMPT = {
     "Source": {"mariadb_port"},
     "source_of": {"mariadb_binlog_days", "mariadb_port", "with_endpoint"},

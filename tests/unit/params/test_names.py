@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook.params import Params
-from swarmbook.params.names import FILE, for_cluster
+from swarmbook.params.names import LAB_FILE, adapt_examples
 
 NOTEBOOKS = sorted((Path(__file__).parents[3] / "notebooks").glob("*.ipynb"))
 SHOP = {"cluster": "shop", "nodes": ["db-a", "db-b"], "mariadb_cluster_name": "orders"}
@@ -35,7 +35,7 @@ SHOP = {"cluster": "shop", "nodes": ["db-a", "db-b"], "mariadb_cluster_name": "o
     ],
 )
 def test_names_are_replaced_only_in_commands(written: str, expected: str) -> None:
-    assert for_cluster(written, SHOP, "params/prod.yaml") == expected
+    assert adapt_examples(written, SHOP, "params/prod.yaml") == expected
 
 
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem[:2])
@@ -43,7 +43,7 @@ def test_no_notebook_command_keeps_a_lab_name_after_replacement(path: Path) -> N
     for cell in json.loads(path.read_text("utf-8"))["cells"]:
         if cell["cell_type"] == "markdown":
             text = "".join(cell["source"])
-            assert for_cluster(text, Params().model_dump(), FILE) == text
-            for block in re.findall(r"```sh\n(.*?)```", for_cluster(text, SHOP, "params/prod.yaml"), re.DOTALL):
+            assert adapt_examples(text, Params().model_dump(), LAB_FILE) == text
+            for block in re.findall(r"```sh\n(.*?)```", adapt_examples(text, SHOP, "params/prod.yaml"), re.DOTALL):
                 left = re.findall(r"\S*(?:\bsw[123]\b|(?<![\w-])lab\b|galera_sw)\S*", block)
                 assert not [each for each in left if "lab-second-disk" not in each], block

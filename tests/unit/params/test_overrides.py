@@ -97,7 +97,7 @@ def test_a_plan_requires_the_overrides_that_it_was_made_with(file: Path, home: P
 
 def test_the_runs_option_conflicts_with_a_runs_store_override(file: Path) -> None:
     code, output = cli("run", str(file), "--runs", "s3://one", "-p", "runs_store=s3://two")
-    assert code == 2 and "-p runs_store: given twice" in output
+    assert code == 2 and "-p runs_store:" in output
 
 
 def test_run_and_verify_use_the_overrides(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:

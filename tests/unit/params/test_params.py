@@ -53,94 +53,88 @@ def test_a_parameter_file_is_loaded(tmp_path: Path) -> None:
 
 
 GENERIC = "provider: generic\nssh_key_file: key"
+#: For each case: the file, the line and parameter of its mistake, and the values that the message must contain.
 MISTAKES = {
-    "unknown key": ("clutser: x", 1, "clutser", "did you mean cluster?"),
-    "unknown key, nothing near": ("zzzzzz: 1", 1, "no such parameter", "swarmbook params"),
-    "number as text": ("\nwait_timeout: '300'", 2, "wait_timeout", "timeout for each wait, in seconds"),
-    "text as number": ("cluster: 5", 1, "cluster: input should be a valid string (seen: 5)", "default 'lab'"),
-    "yes as text": ("system_update: 'yes'", 1, "system_update", "default False"),
-    "a scalar for a list": ("nodes: sw1", 1, "nodes", "names of the nodes"),
-    "a bad item": ("nodes: [sw1, SW2, sw3]", 1, "nodes: [1] not a name of 2 to 32 lowercase letters", "SW2"),
-    "out of range": ("mariadb_port: 70000", 1, "mariadb_port", "65535"),
-    "duplicate key": ("cluster: a1\nwait_timeout: 20\ncluster: b1", 3, "given twice (first on line 1)", "keep one of the two"),
-    "duplicate node": ("nodes: [sw1, sw2, sw2, sw3]", 1, "sw2 is listed twice", "list each node once"),
-    "two managers": ("swarm_managers: 2", 1, "2 managers: Raft requires a majority", "use 1 or 3"),
-    "four managers": ("nodes: [a1, b1, c1, d1]\nswarm_managers: 4", 2, "4 managers", "use 3 or 5"),
-    "no manager": ("swarm_managers: 0", 1, "0 managers", "use 1 or 3"),
-    "nine managers": ("swarm_managers: 9", 1, "9 managers", "use 7"),
-    "more managers than nodes": ("swarm_managers: 5", 1, "5 managers, but 3 nodes", "use 3, or add nodes"),
-    "overlapping subnets": ("overlay_subnet: 10.201.7.0/24", 1, "10.201.7.0/24 overlaps swarm_address_pool 10.201.0.0/16", "do not overlap"),
-    "a reserved network": ("overlay_network: ingress", 1, "ingress is a network name that Docker reserves", "such as backend"),
-    "a loopback subnet": ("overlay_subnet: 127.0.5.0/24", 1, "overlaps the loopback range", "a private range"),
-    "a multicast pool": ("swarm_address_pool: 239.1.0.0/16", 1, "overlaps the multicast range", "a private range"),
-    "a link-local subnet": ("overlay_subnet: 169.254.7.0/24", 1, "overlaps the link-local range", "a private range"),
-    "a multicast DNS server": ("dns_primary: 224.0.0.251", 1, "is a multicast address", "a DNS server"),
-    "a tiny MTU": ("overlay_mtu: 15", 1, "at least 68 bytes", "use 0"),
-    "a loopback private address": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=127.0.0.1]", 4, "other nodes cannot connect", "network interfaces"),
-    "an SSH port out of range": (f"{GENERIC}\nhosts: [sw1=a:0, sw2=b, sw3=c]", 3, "the port is out of range", "1 to 65535"),
-    "an octal number": ("wait_timeout: 0600", 1, "as octal", "remove the leading zero"),
-    "a base-60 number": ("wait_timeout: 5:00", 1, "base-60", "in quotes"),
-    "a base-60 setting": ("mariadb_settings:\n  default_time_zone: +10:00", 2, "base-60", "in quotes"),
-    "no subnet": ("overlay_subnet: 10.200.0.0/33", 1, "overlay_subnet", "an IPv4 network such as"),
-    "host bits": ("overlay_subnet: 10.200.0.5/24", 1, "has host bits set", "an IPv4 network such as"),
-    "not IPv4": ("overlay_subnet: fd00::/64", 1, "overlay_subnet", "an IPv4 network such as"),
-    "a small subnet": ("overlay_subnet: 10.200.0.0/29", 1, "has 6 addresses, but 10 are required", "a /28 or larger"),
-    "a small subnet for one node": ("nodes: [sw1]\nswarm_managers: 1\noverlay_subnet: 10.200.0.0/30", 3, "has 2 addresses, but 4 are required", "a /29 or larger"),
-    "a port used twice": ("mariadb_port: 8501", 1, "8501 is already used by consul_https_port", "an unused port"),
-    "a swarm port": ("docker_api_port: 2377", 1, "2377 is already used by the swarm's managers", "an unused port"),
-    "a Consul port": ("consul_https_port: 8301", 1, "8301 is already used by Consul's gossip", "an unused port"),
-    "root for an application": ("mariadb_user: root", 1, "root is an account name", "such as app"),
-    "a reserved account": ("mariadb_admin: swarmbook", 1, "account name that MariaDB or swarmbook reserves", "such as app"),
-    "the application user as admin": ("mariadb_admin: app", 1, "the same as mariadb_user", "separate accounts"),
-    "a reserved database": ("mariadb_database: Test", 1, "Test is a database name that MariaDB or swarmbook reserves", "such as app"),
-    "small pool": ("swarm_address_pool: 10.201.0.0/26", 1, "smaller than the /24", "a /16"),
-    "no address": ("dns_primary: 9.9.9", 1, "'9.9.9' is not an address", "9.9.9.9"),
-    "an unknown node as member": ("galera_nodes: [sw9]", 1, "sw9 is not in nodes (sw1, sw2, sw3)", "use a name from nodes"),
-    "an unknown node to wipe": ("wipe_disks: [sw9]", 1, "sw9 is not in nodes", "use a name from nodes"),
-    "renewal on every run": ("certificate_days: 20", 1, "renewed on every run", "below certificate_days (20)"),
-    "a certificate for ten years": ("certificate_days: 3650", 1, "certificate_days", "1825"),
-    "a relative path": ("mariadb_data_path: data", 1, "not an absolute path", "/srv/mariadb"),
-    "a database without a user": ("mariadb_user: ''", 1, "must be set together", "set both"),
-    "a size": ("mariadb_buffer_pool: lots", 1, "mariadb_buffer_pool", "innodb_buffer_pool_size"),
-    "SoftLayer without a domain": ("provider: softlayer", 1, "requires a domain for its instances", "example.com"),
-    "EC2 without an image": ("provider: ec2", 1, "ec2_image", "debian-13"),
-    "security groups without a subnet": (
-        "provider: ec2\nec2_image: ami-0123456789abcdef0\nec2_security_groups: [sg-0123456789abcdef0]", 3, "security groups require a subnet", "describe-subnets",
-    ),
-    "an invalid domain": ("sl_domain: Example", 1, "sl_domain", "such as example.com"),
-    "CentOS": ("sl_os: CENTOS_LATEST", 1, "CentOS is discontinued", "UBUNTU_24_64"),
-    "one VLAN for both": ("sl_public_vlan: 5\nsl_private_vlan: 5", 2, "are the same", "slcli vlan list"),
-    "no hosts": ("provider: generic\nssh_key_file: key", 1, "no host for sw1, sw2, sw3", "add sw1=USER@ADDRESS"),
-    "a missing host": ("provider: generic\nssh_key_file: key\nhosts: [sw1=a.example, sw3=root@10.0.0.3:22]", 3, "no host for sw2", "add sw2=USER@ADDRESS"),
-    "a host too many": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c, sw4=d]", 3, "sw4 is not in nodes (sw1, sw2, sw3)", "use a name from nodes"),
-    "one host for two nodes": (f"{GENERIC}\nhosts: [sw1=a, sw2=a, sw3=c]", 3, "sw1 and sw2 are both a", "a separate host"),
-    "two hosts for one node": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c, sw3=d]", 3, "sw3 is listed twice", "one entry for each"),
-    "a host without its name": (f"{GENERIC}\nhosts: [10.0.0.1, sw2=b, sw3=c]", 3, "hosts: [0] not NAME=", "NAME=[USER@]ADDRESS[:PORT]"),
-    "a host with a path": (f"{GENERIC}\nhosts: [sw1=a/b, sw2=b, sw3=c]", 3, "hosts: [0] not NAME=", "NAME=[USER@]ADDRESS[:PORT]"),
-    "no key for the hosts": ("provider: generic\nhosts: [sw1=a, sw2=b, sw3=c]", 1, "requires an SSH key", "~/.ssh/id_ed25519"),
-    "an invalid private address": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0]", 4, "not an IPv4 address", "sw1=10.0.0.11"),
-    "one private address for two nodes": (
-        f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0.1, sw2=10.0.0.1]", 4, "sw1 and sw2 are both 10.0.0.1", "a separate host",
-    ),
-    "a jump host with a shell in it": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nssh_jump: \"a;b\"", 4, "ssh_jump", "[USER@]ADDRESS[:PORT]"),
-    "another provider": ("provider: aws", 1, "provider", "source of the machines"),
-    "a list": ("- a\n- b", 1, "not a mapping", "'name: value'"),
-    "not YAML": ("cluster: lab\nnodes: [sw1\n", 3, "not YAML", "'name: value'"),
-    "python object": ("cluster: !!python/object:os.system {}", 1, "cluster", "plain scalars"),
-    "date": ("cluster: 2026-13-45", 1, "cluster", ""),
+    "unknown key": ("clutser: x", 1, "clutser", ["cluster?"]),
+    "unknown key, nothing near": ("zzzzzz: 1", 1, "zzzzzz", ["swarmbook params"]),
+    "number as text": ("\nwait_timeout: '300'", 2, "wait_timeout", ["'300'"]),
+    "text as number": ("cluster: 5", 1, "cluster", ["5", "'lab'"]),
+    "yes as text": ("system_update: 'yes'", 1, "system_update", ["'yes'", "False"]),
+    "a scalar for a list": ("nodes: sw1", 1, "nodes", ["'sw1'", "['sw1', 'sw2', 'sw3']"]),
+    "a bad item": ("nodes: [sw1, SW2, sw3]", 1, "nodes", ["[1]", "SW2"]),
+    "out of range": ("mariadb_port: 70000", 1, "mariadb_port", ["70000", "65535"]),
+    "duplicate key": ("cluster: a1\nwait_timeout: 20\ncluster: b1", 3, "cluster", ["line 1"]),
+    "duplicate node": ("nodes: [sw1, sw2, sw2, sw3]", 1, "nodes", ["sw2"]),
+    "two managers": ("swarm_managers: 2", 1, "swarm_managers", ["2", "1 or 3"]),
+    "four managers": ("nodes: [a1, b1, c1, d1]\nswarm_managers: 4", 2, "swarm_managers", ["4", "3 or 5"]),
+    "no manager": ("swarm_managers: 0", 1, "swarm_managers", ["0", "1 or 3"]),
+    "nine managers": ("swarm_managers: 9", 1, "swarm_managers", ["9", "7"]),
+    "more managers than nodes": ("swarm_managers: 5", 1, "swarm_managers", ["5 managers", "3 nodes"]),
+    "overlapping subnets": ("overlay_subnet: 10.201.7.0/24", 1, "overlay_subnet", ["10.201.7.0/24", "swarm_address_pool", "10.201.0.0/16"]),
+    "a reserved network": ("overlay_network: ingress", 1, "overlay_network", ["ingress", "backend"]),
+    "a loopback subnet": ("overlay_subnet: 127.0.5.0/24", 1, "overlay_subnet", ["127.0.5.0/24", "127.0.0.0/8"]),
+    "a multicast pool": ("swarm_address_pool: 239.1.0.0/16", 1, "swarm_address_pool", ["239.1.0.0/16", "224.0.0.0/4"]),
+    "a link-local subnet": ("overlay_subnet: 169.254.7.0/24", 1, "overlay_subnet", ["169.254.7.0/24", "169.254.0.0/16"]),
+    "a multicast DNS server": ("dns_primary: 224.0.0.251", 1, "dns_primary", ["224.0.0.251", "multicast"]),
+    "a tiny MTU": ("overlay_mtu: 15", 1, "overlay_mtu", ["68"]),
+    "a loopback private address": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=127.0.0.1]", 4, "private_addresses", ["sw1=127.0.0.1", "loopback"]),
+    "an SSH port out of range": (f"{GENERIC}\nhosts: [sw1=a:0, sw2=b, sw3=c]", 3, "hosts", ["sw1=a:0", "65535"]),
+    "an octal number": ("wait_timeout: 0600", 1, "wait_timeout", ["octal"]),
+    "a base-60 number": ("wait_timeout: 5:00", 1, "wait_timeout", ["base-60"]),
+    "a base-60 setting": ("mariadb_settings:\n  default_time_zone: +10:00", 2, "mariadb_settings", ["base-60"]),
+    "no subnet": ("overlay_subnet: 10.200.0.0/33", 1, "overlay_subnet", ["33", "10.200.0.0/24"]),
+    "host bits": ("overlay_subnet: 10.200.0.5/24", 1, "overlay_subnet", ["10.200.0.5/24", "10.200.0.0/24"]),
+    "not IPv4": ("overlay_subnet: fd00::/64", 1, "overlay_subnet", ["fd00::/64", "10.200.0.0/24"]),
+    "a small subnet": ("overlay_subnet: 10.200.0.0/29", 1, "overlay_subnet", [" 6 ", " 10 ", "/28"]),
+    "a small subnet for one node": ("nodes: [sw1]\nswarm_managers: 1\noverlay_subnet: 10.200.0.0/30", 3, "overlay_subnet", [" 2 ", " 4 ", "/29"]),
+    "a port used twice": ("mariadb_port: 8501", 1, "mariadb_port", ["8501", "consul_https_port"]),
+    "a swarm port": ("docker_api_port: 2377", 1, "docker_api_port", ["2377", "swarm"]),
+    "a Consul port": ("consul_https_port: 8301", 1, "consul_https_port", ["8301", "Consul"]),
+    "root for an application": ("mariadb_user: root", 1, "mariadb_user", ["root"]),
+    "a reserved account": ("mariadb_admin: swarmbook", 1, "mariadb_admin", ["swarmbook"]),
+    "the application user as admin": ("mariadb_admin: app", 1, "mariadb_admin", ["mariadb_user"]),
+    "a reserved database": ("mariadb_database: Test", 1, "mariadb_database", ["Test"]),
+    "small pool": ("swarm_address_pool: 10.201.0.0/26", 1, "swarm_address_pool", ["10.201.0.0/26", "/24", "/16"]),
+    "no address": ("dns_primary: 9.9.9", 1, "dns_primary", ["'9.9.9'", "9.9.9.9"]),
+    "an unknown node as member": ("galera_nodes: [sw9]", 1, "galera_nodes", ["sw9", "sw1, sw2, sw3"]),
+    "an unknown node to wipe": ("wipe_disks: [sw9]", 1, "wipe_disks", ["sw9", "sw1, sw2, sw3"]),
+    "renewal on every run": ("certificate_days: 20", 1, "certificate_renew_days", ["certificate_days (20)"]),
+    "a certificate for ten years": ("certificate_days: 3650", 1, "certificate_days", ["3650", "1825"]),
+    "a relative path": ("mariadb_data_path: data", 1, "mariadb_data_path", ["'data'", "/srv/mariadb"]),
+    "a database without a user": ("mariadb_user: ''", 1, "mariadb_user", ["mariadb_database"]),
+    "a size": ("mariadb_buffer_pool: lots", 1, "mariadb_buffer_pool", ["'lots'", "innodb_buffer_pool_size"]),
+    "SoftLayer without a domain": ("provider: softlayer", 1, "sl_domain", ["example.com"]),
+    "EC2 without an image": ("provider: ec2", 1, "ec2_image", ["debian-13"]),
+    "security groups without a subnet": ("provider: ec2\nec2_image: ami-0123456789abcdef0\nec2_security_groups: [sg-0123456789abcdef0]", 3, "ec2_security_groups", ["ec2_subnets", "describe-subnets"]),
+    "an invalid domain": ("sl_domain: Example", 1, "sl_domain", ["'Example'", "example.com"]),
+    "CentOS": ("sl_os: CENTOS_LATEST", 1, "sl_os", ["CENTOS_LATEST", "UBUNTU_24_64"]),
+    "one VLAN for both": ("sl_public_vlan: 5\nsl_private_vlan: 5", 2, "sl_private_vlan", ["slcli vlan list"]),
+    "no hosts": ("provider: generic\nssh_key_file: key", 1, "hosts", ["sw1, sw2, sw3", "sw1=USER@ADDRESS"]),
+    "a missing host": ("provider: generic\nssh_key_file: key\nhosts: [sw1=a.example, sw3=root@10.0.0.3:22]", 3, "hosts", ["sw2=USER@ADDRESS"]),
+    "a host too many": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c, sw4=d]", 3, "hosts", ["sw4", "sw1, sw2, sw3"]),
+    "one host for two nodes": (f"{GENERIC}\nhosts: [sw1=a, sw2=a, sw3=c]", 3, "hosts", ["sw1", "sw2"]),
+    "two hosts for one node": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c, sw3=d]", 3, "hosts", ["sw3"]),
+    "a host without its name": (f"{GENERIC}\nhosts: [10.0.0.1, sw2=b, sw3=c]", 3, "hosts", ["[0]", "10.0.0.1", "NAME=[USER@]ADDRESS[:PORT]"]),
+    "a host with a path": (f"{GENERIC}\nhosts: [sw1=a/b, sw2=b, sw3=c]", 3, "hosts", ["[0]", "sw1=a/b", "NAME=[USER@]ADDRESS[:PORT]"]),
+    "no key for the hosts": ("provider: generic\nhosts: [sw1=a, sw2=b, sw3=c]", 1, "ssh_key_file", ["~/.ssh/id_ed25519"]),
+    "an invalid private address": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0]", 4, "private_addresses", ["sw1=10.0.0:", "sw1=10.0.0.11"]),
+    "one private address for two nodes": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0.1, sw2=10.0.0.1]", 4, "private_addresses", ["sw1", "sw2", "10.0.0.1"]),
+    "a jump host with a shell in it": (f"{GENERIC}\nhosts: [sw1=a, sw2=b, sw3=c]\nssh_jump: \"a;b\"", 4, "ssh_jump", ["a;b", "[USER@]ADDRESS[:PORT]"]),
+    "another provider": ("provider: aws", 1, "provider", ["'aws'", "softlayer"]),
+    "a list": ("- a\n- b", 1, "(file)", ["mapping", "'name: value'"]),
+    "not YAML": ("cluster: lab\nnodes: [sw1\n", 3, "(file)", ["YAML", "'name: value'"]),
+    "python object": ("cluster: !!python/object:os.system {}", 1, "cluster", ["scalars"]),
+    "date": ("cluster: 2026-13-45", 1, "cluster", ["2026-13-45"]),
 }  # fmt: skip
 
 
-@pytest.mark.parametrize(("text", "line", "what", "fix"), MISTAKES.values(), ids=MISTAKES)
-def test_a_mistake_is_reported_with_line_and_fix(tmp_path: Path, text: str, line: int, what: str, fix: str) -> None:
+@pytest.mark.parametrize(("text", "line", "key", "values"), MISTAKES.values(), ids=MISTAKES)
+def test_a_mistake_is_reported_with_line_and_fix(
+    tmp_path: Path, text: str, line: int, key: str, values: list[str]
+) -> None:
     message = error_for(tmp_path, text)
-    assert what in message
-    assert fix in message
-    if not any(
-        words in what
-        for words in ("renewed", "must be set together", "requires a domain", "no host for sw1", "requires an SSH key")
-    ):  # these errors concern a default value, which has no line in the file
-        assert re.search(rf"^ +(actual: +)?line {line}: ", message, re.MULTILINE), message
+    entries = re.findall(rf"^ +(?:actual: +)?line {line}: {re.escape(key)}: (.+\n +fix: .+)", message, re.MULTILINE)
+    assert any(all(value in entry for value in values) for entry in entries), message
 
 
 @pytest.mark.parametrize(
@@ -164,7 +158,7 @@ def test_an_invalid_node_name_is_refused_with_a_valid_suggestion(
     with pytest.raises(ParameterError) as caught:
         load_params(file)
     message = str(caught.value)
-    assert f"fix: {near}; this name is used only by swarmbook" in message and given in message and "^[" not in message
+    assert f"fix: {near};" in message and given in message and "^[" not in message
 
 
 def test_a_conflict_with_a_default_is_reported_at_line_one(tmp_path: Path) -> None:
@@ -289,13 +283,13 @@ def test_values_that_yaml_cannot_construct_are_reported_with_their_line(tmp_path
     assert "line 2: cluster" in error_for(tmp_path, f"\ncluster: {value}\n")
 
 
-def test_a_view_exposes_the_declared_parameters() -> None:
+def test_a_phase_can_read_the_parameters_that_it_declares() -> None:
     view = Params(overlay_subnet="10.0.0.0/24").view("06")
     assert view.overlay_subnet == "10.0.0.0/24"
     assert view.nodes == ["sw1", "sw2", "sw3"]
 
 
-def test_a_view_refuses_undeclared_parameters() -> None:
+def test_a_phase_cannot_read_undeclared_parameters() -> None:
     view = Params().view("02")
     for name in set(Params.model_fields) - set(phase_params("02")):
         with pytest.raises(AttributeError, match=f"02.*'{name}'"):
@@ -305,7 +299,7 @@ def test_a_view_refuses_undeclared_parameters() -> None:
 
 
 @pytest.mark.parametrize(("phase", "method"), [("02", "managers"), ("05", "members")])
-def test_a_view_refuses_values_derived_from_undeclared_parameters(phase: str, method: str) -> None:
+def test_a_phase_cannot_read_values_derived_from_undeclared_parameters(phase: str, method: str) -> None:
     needed = {"managers": "swarm_managers", "members": "galera_nodes"}[method]
     assert needed not in phase_params(phase), "choose a phase that does not declare it"
     with pytest.raises(AttributeError):

@@ -99,7 +99,7 @@ def test_safe_settings_are_accepted(name: str) -> None:
 @pytest.mark.parametrize("option", ["pc.ignore_sb=true", "gcs.fc_limit=1;socket.ssl=no", "gcache.recover=no"])
 def test_unsafe_provider_options_are_refused(option):
     (refused,) = refusals([f"wsrep_provider_options={option}"])
-    assert "accepts only tuning options" in refused
+    assert refused.startswith("wsrep_provider_options:") and "gcache.size" in refused
 
 
 def test_utf8mb4_is_the_default_unless_the_operator_chooses_a_character_set():
@@ -117,7 +117,9 @@ def test_the_later_setting_wins_regardless_of_spelling(tmp_path: Path) -> None:
 
 
 def test_a_duplicate_setting_is_refused() -> None:
-    assert refusals(["max_connections", "max-connections"]) == ["max-connections: it is given twice"]
+    assert refusals(["max-connections"]) == []
+    (refused,) = refusals(["max_connections", "max-connections"])
+    assert refused.startswith("max-connections:")
 
 
 @pytest.mark.parametrize("line", ["!include /etc/passwd", "!includedir /etc"])

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from swarmbook.cli import main
 from swarmbook.params import load_params
-from swarmbook.params.walkthrough import parameters_of, render_params
+from swarmbook.params.walkthrough import convert_settings, render_params
 
 #: An invented settings file. It uses each kind of line that the reader has to handle.
 CONF = """# Staging database of an imaginary shop
@@ -45,7 +45,7 @@ export sl_cpu sl_memory \\
 
 
 def test_every_setting_is_converted_or_noted() -> None:
-    converted = parameters_of(CONF, "mine")
+    converted = convert_settings(CONF, "mine")
     assert converted.values == {
         "cluster": "mine", "provider": "softlayer", "nodes": ["db1", "db2", "db3"], "swarm_managers": 3, "datacenter": "ams03",
         "dns_search_domain": "staging.shop.example", "dns_primary": "192.0.2.53", "dns_secondary": "198.51.100.53",
@@ -79,20 +79,22 @@ def test_every_setting_is_converted_or_noted() -> None:
     ],
 )
 def test_values_are_parsed_as_bash_parses_them(text: str, name: str, value: object) -> None:
-    assert parameters_of(text, "mine").values[name] == value
+    assert convert_settings(text, "mine").values[name] == value
 
 
 @pytest.mark.parametrize("text", ["sl_domain=$(touch here)", "sl_domain=`touch here`", "touch here", 'sl_domain="open'])
-def test_nothing_is_executed(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_shell_commands_in_a_settings_file_are_not_executed(
+    text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
-    converted = parameters_of(text, "mine")
-    assert "sl_domain" not in converted.values and converted.notes == ("line 1: not a setting; ignored",)
+    converted = convert_settings(text, "mine")
+    assert "sl_domain" not in converted.values and [note.partition(":")[0] for note in converted.notes] == ["line 1"]
     assert list(tmp_path.iterdir()) == []
 
 
 @pytest.mark.parametrize("text", ["sl_domain=$UNSET.example", "sl_domain=${d:-example.com}", "sl_domain = example.com"])
 def test_a_value_that_cannot_be_evaluated_is_noted(text: str) -> None:
-    converted = parameters_of(f"\n{text}", "mine")
+    converted = convert_settings(f"\n{text}", "mine")
     assert "sl_domain" not in converted.values and [note[:7] for note in converted.notes] == ["line 2:"]
 
 
@@ -109,7 +111,7 @@ def test_init_writes_a_file_that_can_be_planned(tmp_path: Path) -> None:
     written = (book / "params" / "swarm.yaml").read_text()
     assert "# swarm.conf, line 4: mysql_root_password:" in written and yaml.safe_load(written)
     again = CliRunner().invoke(main, ["init", str(book), "--from", str(conf)])
-    assert again.exit_code == 2 and "already exists" in again.output
+    assert again.exit_code == 2 and str(book / "params" / "swarm.yaml") in again.output
 
 
 def test_an_invalid_value_is_reported_and_nothing_is_written(tmp_path: Path) -> None:

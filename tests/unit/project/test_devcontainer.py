@@ -18,20 +18,20 @@ def definition(root: Path) -> Any:
     return json.loads((root / ".devcontainer" / "devcontainer.json").read_text())
 
 
-def test_its_python_is_supported(root: Path, definition: Any) -> None:
+def test_the_dev_container_uses_a_supported_python(root: Path, definition: Any) -> None:
     (version,) = re.findall(r"python:(3\.\d+)-", definition["image"])
     (required,) = re.findall(r'^requires-python = "(.+)"', (root / "pyproject.toml").read_text(), re.MULTILINE)
     assert version in SpecifierSet(required)
 
 
-def test_its_setup_installs_the_environment_that_is_on_its_path(root: Path, definition: Any) -> None:
+def test_the_dev_container_installs_the_environment_that_is_on_its_path(root: Path, definition: Any) -> None:
     program, *targets = shlex.split(definition["postCreateCommand"])
     recipe = subprocess.run([program, "-nB", *targets], cwd=root, capture_output=True, text=True, check=True).stdout
     (environment,) = re.findall(r"^\$\{containerWorkspaceFolder\}/(\S+?)/bin:", definition["remoteEnv"]["PATH"])
     assert f"tools/install.sh {environment} requirements/book.txt" in recipe
 
 
-def test_it_has_its_own_privileged_engine(definition: Any) -> None:
+def test_the_dev_container_has_its_own_privileged_engine(definition: Any) -> None:
     """A lab publishes its ports on the engine's loopback address, so the host's engine would be out of reach."""
     assert any("/docker-in-docker:" in feature for feature in definition["features"])
     assert definition["privileged"] is True

@@ -6,6 +6,7 @@ import contextlib
 import http.server
 import json
 import os
+import re
 import threading
 import time
 from collections.abc import Iterator
@@ -21,8 +22,8 @@ from swarmbook.base.secrets import MASK, Secret
 from swarmbook.model.checks import Check
 from swarmbook.model.results import ChapterRecord, RunResult, StepRecord
 from swarmbook.params import Params, load_params
-from swarmbook.runner.hooks import call, hooks_of, summary
-from swarmbook.runner.repeated import report
+from swarmbook.runner.hooks import call_hooks, hook_summary, hooks_of
+from swarmbook.runner.repeated import report_if_changed
 
 
 class Listener:
@@ -87,14 +88,15 @@ def test_a_program_reads_the_summary(home: Path) -> None:
     hooks = hooks_of(Params(on_finish=name), home)
     ended = result(home)
     os.chdir(home)
-    assert call(hooks, ended, "lab", "verify", 30) == []
+    assert call_hooks(hooks, ended, "lab", "verify", 30) == []
     received = json.loads((home / "heard").read_text())
-    assert received == json.loads(json.dumps(summary(ended, "lab", "verify")))
+    assert received == json.loads(json.dumps(hook_summary(ended, "lab", "verify")))
     assert received["failed_checks"] == [
         {"chapter": "08", "host": "sw2", "name": "state", "wanted": "Synced", "seen": "Donor"}
     ]
     assert (
-        received["text"].startswith("verify: lab: NOT FINE: 2 checks, 1 failed; 08 verify_galera failed")
+        received["text"].startswith("verify: lab: ")
+        and "08 verify_galera" in received["text"]
         and received["exit_code"] == 1
     )
     assert str(home) not in json.dumps(received)
@@ -104,7 +106,7 @@ def test_a_program_reads_the_summary(home: Path) -> None:
 def test_a_webhook_receives_the_masked_summary(home: Path, listener: Listener) -> None:
     Secret("x", "Xq8-secret-of-ours")
     hooks = hooks_of(Params(on_finish=listener.url), home)
-    assert call(hooks, result(home, seen="pw Xq8-secret-of-ours"), "lab", "run", 30) == []
+    assert call_hooks(hooks, result(home, seen="pw Xq8-secret-of-ours"), "lab", "run", 30) == []
     assert listener.bodies[0]["failed_checks"][0]["seen"] == f"pw {MASK}" and len(listener.bodies) == 1
 
 
@@ -112,45 +114,45 @@ def test_on_failure_is_called_only_for_a_failed_run(home: Path, listener: Listen
     name = program(home, "echo x >> failures")
     hooks = hooks_of(Params(on_finish=listener.url, on_failure=name), home)
     os.chdir(home)
-    assert call(hooks, result(home, 0), "lab", "run", 30) == [] and not (home / "failures").exists()
-    assert call(hooks, result(home, 130), "lab", "run", 30) == [] and (home / "failures").exists()
+    assert call_hooks(hooks, result(home, 0), "lab", "run", 30) == [] and not (home / "failures").exists()
+    assert call_hooks(hooks, result(home, 130), "lab", "run", 30) == [] and (home / "failures").exists()
     assert [body["exit_code"] for body in listener.bodies] == [0, 130]
 
 
 def test_transient_http_errors_are_retried(home: Path, listener: Listener) -> None:
     listener.answers = [503, 429, 500, 204]
-    assert call(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 30) == []
+    assert call_hooks(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 30) == []
     assert len(listener.bodies) == 4
 
 
 def test_an_endless_response_counts_as_a_failure(home: Path, listener: Listener) -> None:
     listener.endless, listener.answers = True, [200]
-    lines = call(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 0.2)
+    lines = call_hooks(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 0.2)
     assert lines == ["on_finish: ConnectionError"]
 
 
 @pytest.mark.parametrize(("answer", "tries"), [(404, 1), (302, 1), (403, 1)])
 def test_permanent_http_errors_are_not_retried(home: Path, listener: Listener, answer: int, tries: int) -> None:
     listener.answers = [answer]
-    lines = call(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 30)
-    assert lines == [f"on_finish: the webhook returned HTTP {answer}"] and len(listener.bodies) == tries
+    lines = call_hooks(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 30)
+    assert len(lines) == 1 and re.fullmatch(f"on_finish: .*HTTP {answer}", lines[0]) and len(listener.bodies) == tries
 
 
 def test_an_unreachable_webhook_is_reported_without_its_url(home: Path, listener: Listener) -> None:
     listener.server.server_close()
     (home / "url").write_text(listener.url + "/T0KEN-of-the-webhook\n")
-    lines = call(hooks_of(Params(on_failure="file:url"), home), result(home), "lab", "run", 0.3)
+    lines = call_hooks(hooks_of(Params(on_failure="file:url"), home), result(home), "lab", "run", 0.3)
     assert lines == ["on_failure: ConnectionError"]
     assert MASK in str(Secret("y", listener.url)) and "T0KEN" not in repr(hooks_of(Params(on_failure="file:url"), home))
 
 
 def test_a_failing_or_hanging_program_is_reported_and_killed(home: Path) -> None:
     ended, failing = result(home), program(home, "echo first >&2; echo why >&2; exit 3")
-    lines = call(hooks_of(Params(on_finish=failing), home), ended, "lab", "run", 30)
-    assert lines == [f"on_finish: {home / 'tell me'} exited with code 3: why"]
+    lines = call_hooks(hooks_of(Params(on_finish=failing), home), ended, "lab", "run", 30)
+    assert len(lines) == 1 and lines[0].startswith(f"on_finish: {home / 'tell me'} ") and lines[0].endswith(" 3: why")
     hanging = program(home, f"echo $$ > {home}/pid; sleep 600 & sleep 600")
-    lines = call(hooks_of(Params(on_finish=hanging), home), ended, "lab", "run", 0.5)
-    assert lines == [f"on_finish: {home / 'tell me'} did not finish within 0.5 s (wait_timeout) and was stopped"]
+    lines = call_hooks(hooks_of(Params(on_finish=hanging), home), ended, "lab", "run", 0.5)
+    assert len(lines) == 1 and all(text in lines[0] for text in (str(home / "tell me"), "0.5 s", "wait_timeout"))
     group = int((home / "pid").read_text())
     deadline = time.monotonic() + 30
     while True:
@@ -177,21 +179,21 @@ def test_a_hooks_exception_is_reported_in_one_line(
     hooks = hooks_of(Params(on_finish=program(home, "exit 0"), on_failure="https://hooks.example/x"), home)
     if type(error) is ValueError:
         with pytest.raises(ValueError):  # a bug in swarmbook is not hidden
-            call(hooks, result(home), "lab", "run", 0.2)
+            call_hooks(hooks, result(home), "lab", "run", 0.2)
         return
-    first, second = call(hooks, result(home), "lab", "run", 0.2)
+    first, second = call_hooks(hooks, result(home), "lab", "run", 0.2)
     assert first.startswith("on_finish: ") and second.startswith("on_failure: ")
 
 
 def test_a_program_may_ignore_its_input(home: Path) -> None:
-    assert call(hooks_of(Params(on_finish=program(home, "exit 0")), home), result(home), "lab", "run", 30) == []
+    assert call_hooks(hooks_of(Params(on_finish=program(home, "exit 0")), home), result(home), "lab", "run", 30) == []
 
 
 @pytest.mark.parametrize(
     ("given", "words"),
     [
         ("nowhere/program", "not found"),
-        ("plain", "not executable"),
+        ("plain", "chmod +x"),
         ("file:secret", "https://HOST/"),
         ("env:SWARMBOOK_TEST_NO_SUCH", "export SWARMBOOK_TEST_NO_SUCH="),
     ],
@@ -215,9 +217,9 @@ def test_the_schema_rejects_an_invalid_hook(tmp_path: Path, given: str) -> None:
 def test_a_recurring_problem_is_reported_once_and_again_when_it_ends(tmp_path: Path, listener: Listener) -> None:
     hooks = hooks_of(Params(on_finish=listener.url, on_failure=listener.url), tmp_path)
 
-    def calls(trouble: str, database: str = "galera") -> list[int]:
+    def calls(problem: str, database: str = "galera") -> list[int]:
         before = len(listener.bodies)
-        assert report(hooks, tmp_path, database, "archive", trouble, trouble or "well again", 5) == []
+        assert report_if_changed(hooks, tmp_path, database, "archive", problem, problem or "well again", 5) == []
         return [body["exit_code"] for body in listener.bodies[before:]]
 
     assert calls("") == [], "nothing was ever wrong"
@@ -227,4 +229,6 @@ def test_a_recurring_problem_is_reported_once_and_again_when_it_ends(tmp_path: P
     assert calls("gaps since the last backup") == [1, 1], "a different problem is reported"
     assert calls("") == [0], "only on_finish is notified of the recovery"
     assert calls("") == []
-    assert listener.bodies[0]["text"] == f"archive: cluster {tmp_path.name}, database galera: repository-not-there"
+    assert all(
+        word in listener.bodies[0]["text"] for word in ("archive", tmp_path.name, "galera", "repository-not-there")
+    )

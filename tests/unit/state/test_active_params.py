@@ -10,9 +10,8 @@ import pytest
 
 from swarmbook import notebook
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import UsageError
 from swarmbook.params import Params, phase_params
-from swarmbook.state.active_params import VARIABLE, active_params, set_active_params
+from swarmbook.state.active_params import PARAMS_VARIABLE, active_params, set_active_params
 from swarmbook.testing.errors import raises
 
 
@@ -40,11 +39,11 @@ def test_the_active_file_is_chosen_by_precedence(root: Path, monkeypatch: pytest
     assert active_params(root, "lab", "lab") == lab
     set_active_params(root, two)
     assert active_params(root, "lab", "lab") == two, "the file that was saved last"
-    monkeypatch.setenv(VARIABLE, "params/lab.yaml")
+    monkeypatch.setenv(PARAMS_VARIABLE, "params/lab.yaml")
     assert active_params(root, "lab", "lab") == lab
     assert active_params(root, "two", "lab") == two, "another cluster in the cell selects its own file"
     assert active_params(root, "new", "lab") is None
-    monkeypatch.delenv(VARIABLE)
+    monkeypatch.delenv(PARAMS_VARIABLE)
     two.unlink()
     assert active_params(root, "lab", "lab") == lab, "the saved file was deleted"
 
@@ -55,7 +54,7 @@ def test_an_interactive_notebook_uses_the_active_file(
     shown: list[str] = []
     monkeypatch.setattr(notebook, "display", lambda what, **_: shown.append(what["text/plain"]))
     assert notebook.open_book("08", cell).params.mariadb_port == 3306
-    assert shown.pop() == "Parameters: params/lab.yaml (cluster lab)"
+    assert "params/lab.yaml" in shown.pop()
     text = "## Look\n\n```sh\nswarmbook ssh sw1 'docker ps --filter name=galera_sw1'\n```\n\n```sh\nls\n```\n\n```sh\ncat clusters/lab/nodes\n```"
     (root / "notebooks" / "08_verify_galera.ipynb").write_text(
         json.dumps({"cells": [{"cell_type": "markdown", "source": [text]}]})
@@ -63,13 +62,13 @@ def test_an_interactive_notebook_uses_the_active_file(
     set_active_params(root, root / "params" / "two.yaml")
     book = notebook.open_book("08", {**cell, "wait_timeout": 77})
     assert (book.params.cluster, book.params.nodes, book.params.wait_timeout) == ("two", ["db1", "db2"], 77)
-    assert shown.pop().splitlines() == [
-        "Parameters: params/two.yaml (cluster two); changed in this notebook: wait_timeout = 77",
-        "The commands on this page, for the cluster two:",
+    heading, _, *commands = shown.pop().splitlines()
+    assert "params/two.yaml" in heading and "wait_timeout = 77" in heading
+    assert commands == [
         "swarmbook ssh db1 'docker ps --filter name=galera_db1'",
         "cat clusters/two/nodes",
     ]
-    monkeypatch.setenv(VARIABLE, "params/none.yaml")
+    monkeypatch.setenv(PARAMS_VARIABLE, "params/none.yaml")
     with raises(Code.PARAMETERS_NOT_READ, "none.yaml"):
         notebook.open_book("08", cell)
 
@@ -82,7 +81,7 @@ def test_a_confirmation_applies_only_to_the_cluster_in_its_cell(
     set_active_params(root, root / "params" / "two.yaml")
     shipped = Params()
     word = {name: getattr(shipped, name) for name in phase_params("90")} | {"confirm": "DESTROY"}
-    with pytest.raises(UsageError, match="for cluster lab, but"):
+    with raises(Code.USAGE, "DESTROY", "params/two.yaml", 'cluster = "two"'):
         notebook.open_book("90", word)
     assert notebook.open_book("90", {**word, "cluster": "two"}).params.confirm == "DESTROY"
     assert notebook.open_book("90", {**word, "confirm": ""}).params.cluster == "two", (

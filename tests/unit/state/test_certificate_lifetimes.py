@@ -15,7 +15,7 @@ from swarmbook.state.pki import KeyUsage, Purpose, days_left
 
 
 @pytest.mark.parametrize("sample", ["generic", "ec2", "softlayer"])
-def test_certificates_last_three_years_and_page_a_month_ahead(sample, root, open_book):
+def test_production_certificates_last_three_years_and_alert_a_month_before_expiry(sample, root, open_book):
     params = load_params(root / f"params/{sample}.yaml")
     book = open_book("07", certificate_days=params.certificate_days)
     days = min(days_left(book.leaf(purpose, "a", ["a"], KeyUsage.PEER).certificate) for purpose in Purpose)

@@ -1,4 +1,4 @@
-"""A cluster's folder: inventory, lock, refusals."""
+"""The inventory and the lock in a cluster's folder."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import LockHeld, UsageError, WorldError
+from swarmbook.base.errors import LockHeld, WorldError
 from swarmbook.cli.status import select_cluster
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.rundir import home
@@ -95,7 +95,7 @@ def test_an_unreadable_inventory_is_reported(text: str) -> None:
 def test_unprovisioned_nodes_are_reported(node: MakeNode) -> None:
     cluster = Cluster("lab")
     cluster.save_nodes([node("sw1")], "lab")
-    with raises(Code.OUT_OF_ORDER, "run notebook 01 first", "sw2, sw3") as caught:
+    with raises(Code.OUT_OF_ORDER, "sw2, sw3") as caught:
         cluster.require_nodes(["sw1", "sw2", "sw3"], "02")
     assert "swarmbook run PARAMS --only 01" in str(caught.value)
 
@@ -105,7 +105,7 @@ def test_omitting_an_existing_node_is_refused(node: MakeNode) -> None:
     cluster.save_nodes([node("sw1"), node("sw2"), node("sw3")], "lab")
     with raises(Code.NODE_TAKEN_OUT, "sw2") as caught:
         cluster.require_nodes(["sw1", "sw3"], "02")
-    assert "add sw2 to `nodes` again" in str(caught.value)
+    assert "swarmbook scale PARAMS" in caught.value.next
     assert [n.name for n in cluster.require_nodes(["sw3", "sw2", "sw1"], "02")] == ["sw3", "sw2", "sw1"]
 
 
@@ -232,7 +232,7 @@ def test_a_unique_node_name_selects_its_cluster(node: MakeNode) -> None:
         "lab", "away", "away",
     ]  # fmt: skip
     for name in ("", "sw2", "sw9"):
-        with pytest.raises(UsageError, match="no existing cluster was selected"):
+        with raises(Code.USAGE, "away, lab", "--cluster away"):
             select_cluster(None, name)
     (home() / "clusters" / "away" / "cluster.json").write_text("{")
     assert select_cluster(None, "sw1").name == "lab"

@@ -60,4 +60,5 @@ def test_cancel_names_the_parameter_files_that_use_its_secrets(
     (folder / "far.yaml").write_text("mariadb_password: file:clusters/lab/secrets/galera-password\n")
     (folder / "other.yaml").write_text("mariadb_password: file:clusters/lab2/secrets/a  # file:clusters/lab/a\n")
     _preflight(PARAMS, cluster, ["91"])
-    assert "used by params/far.yaml. " in capsys.readouterr().err
+    warning = capsys.readouterr().err
+    assert "params/far.yaml" in warning and "other.yaml" not in warning

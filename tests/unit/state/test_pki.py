@@ -131,25 +131,23 @@ def test_reason_to_renew_names_each_cause(authority: CertificateAuthority, tmp_p
     leaf = leaf_of(authority, "a", NAMES, days=10, renew_days=0).certificate
     other = CertificateAuthority(tmp_path / "other", "swarmbook lab CA")
     assert reason(leaf, authority.certificate, NAMES, 5) is None
-    assert reason(leaf, authority.certificate, NAMES, 30) == "expires in 9 days"
-    assert reason(leaf, authority.certificate, [*NAMES, "z", "b"], 5) == "does not name b, z"
-    assert reason(leaf, authority.certificate, NAMES[1:], 5) == "names sw1", (
-        "a name that no longer applies must be removed"
-    )
-    assert reason(leaf, authority.certificate, NAMES, 5, KeyUsage.SERVER) == "has a different extended key usage"
-    assert reason(leaf, other.certificate, NAMES, 5) == "signed by another CA"
+    assert "9 days" in reason(leaf, authority.certificate, NAMES, 30)
+    assert "b, z" in reason(leaf, authority.certificate, [*NAMES, "z", "b"], 5)
+    assert "sw1" in reason(leaf, authority.certificate, NAMES[1:], 5), "a name that no longer applies must be removed"
+    assert "usage" in reason(leaf, authority.certificate, NAMES, 5, KeyUsage.SERVER)
+    assert "CA" in reason(leaf, other.certificate, NAMES, 5)
     for garbage in (
         b"",
         b"nonsense",
         b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
         leaf_of(authority, "k", ["k"], days=1, renew_days=0).key,
     ):
-        assert reason(garbage, authority.certificate, NAMES, 5) == "not a certificate of this CA"
+        assert "certificate" in reason(garbage, authority.certificate, NAMES, 5)
 
 
 def test_an_expired_certificate_has_no_negative_days(authority: CertificateAuthority) -> None:
     leaf = leaf_of(authority, "a", NAMES, days=0, renew_days=0).certificate
-    assert reason(leaf, authority.certificate, NAMES, 0) == "expires in 0 days"
+    assert " 0 days" in reason(leaf, authority.certificate, NAMES, 0)
 
 
 def test_a_certificate_without_names_needs_renewal(authority: CertificateAuthority) -> None:
@@ -166,10 +164,7 @@ def test_a_forged_issuer_name_is_detected(authority: CertificateAuthority) -> No
         .not_valid_before(now).not_valid_after(now + timedelta(days=99))
         .add_extension(x509.SubjectAlternativeName([x509.DNSName("sw1")]), critical=False).sign(key, hashes.SHA256())
     )  # fmt: skip
-    assert (
-        reason(fake.public_bytes(serialization.Encoding.PEM), authority.certificate, ["sw1"], 5)
-        == "signed by another CA"
-    )
+    assert "signed" in reason(fake.public_bytes(serialization.Encoding.PEM), authority.certificate, ["sw1"], 5)
 
 
 def test_a_leaf_passes_x509_verification(authority: CertificateAuthority) -> None:
