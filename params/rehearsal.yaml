@@ -38,6 +38,8 @@ with_endpoint: true
 mariadb_binlog_days: 7
 with_watch: true
 mariadb_sizing: auto
+certificate_days: 1460
+certificate_renew_days: 180
 
 # Backups that run inside the cluster. They require an append-only repository; see docs/scheduled-backups.md.
 # with_backups: true
