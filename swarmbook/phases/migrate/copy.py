@@ -5,8 +5,11 @@ mariadb-dump is not used, because it rounds FLOAT values to six digits. Instead,
 
 from __future__ import annotations
 
+import contextlib
 import itertools
+import re
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 
 import pymysql
 
@@ -18,9 +21,12 @@ from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.statements import Statement, quote
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.migrate.load import drop_statements, load
-from swarmbook.phases.migrate.source import SESSION, Source, snapshot
+from swarmbook.phases.migrate.source import SESSION, Source, addresses_of, connect, snapshot
 
 _INSERT_BYTES = 1 << 20
+_EVENT_STATUSES = """SELECT CONCAT(EVENT_SCHEMA, '.', EVENT_NAME), STATUS = 'ENABLED' FROM information_schema.EVENTS
+WHERE STATUS IN ('ENABLED', 'DISABLED') AND EVENT_SCHEMA IN %s"""
+_REPLICATED_STATUS = re.compile(r"(?<=PRESERVE )DISABLE ON (SLAVE|REPLICA)")
 Statements = Iterator[tuple[str, Statement]]
 
 
@@ -98,10 +104,28 @@ def copy(source: Source, target: Target, replaced: Iterable[Object], *, live: bo
     return position
 
 
-def copy_events(source: Source, target: Target) -> None:
-    """Copy the events. They come last, because they would change rows before the comparison."""
+def event_statuses(source: Source) -> dict[str, bool]:
+    """Tell which events are enabled. Galera keeps the status only on the member that created or last altered the event."""
+    statuses: dict[str, bool] = {}
+    for address in addresses_of(source.book):
+        with contextlib.suppress(WorldError), connect(source.book, address) as member:
+            rows = member.server.rows(_EVENT_STATUSES, source.databases)
+            statuses |= {name: bool(enabled) for name, enabled in rows}
+    return statuses
+
+
+def copy_events(source: Source, target: Target, earlier_statuses: Mapping[str, bool]) -> None:
+    """Copy the events. They come last, because they would change rows before the comparison.
+
+    An event keeps its earlier status if no member knows the current one.
+    """
     events = [item for item in objects_of(source.server, source.databases) if item.kind == "EVENT"]
     if definitions := {item: definition_of(source.server, item) for item in events}:
+        statuses = {**earlier_statuses, **event_statuses(source)}
+        for event, definition in definitions.items():
+            if (enabled := statuses.get(str(event))) is not None:
+                sql = _REPLICATED_STATUS.sub("ENABLE" if enabled else "DISABLE", definition.sql, count=1)
+                definitions[event] = replace(definition, sql=sql)
         load(target, itertools.chain(drop_statements(events), _create(source, definitions, "EVENT")), 0)
 
 

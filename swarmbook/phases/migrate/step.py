@@ -17,7 +17,7 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.phases.migrate import cutover, replication
 from swarmbook.phases.migrate.assessment import Blocks, require_migratable
-from swarmbook.phases.migrate.copy import checksums, copy, copy_events, definitions_of, require_equal
+from swarmbook.phases.migrate.copy import checksums, copy, copy_events, definitions_of, event_statuses, require_equal
 from swarmbook.phases.migrate.dump import collations_in
 from swarmbook.phases.migrate.load import require_collations
 from swarmbook.phases.migrate.source import Source, addresses_of, open_source, snapshot
@@ -37,6 +37,7 @@ class Progress:
         cluster_position: The cluster's GTID position at the cutover.
         pause_s: The time for which neither side accepted writes; None if the cutover was interrupted.
         finished: The tasks after the cutover are done.
+        event_statuses: Whether each event was enabled during the copy. A Galera source loses that with a member.
     """
 
     source: str = ""
@@ -46,6 +47,7 @@ class Progress:
     cluster_position: str = ""
     pause_s: float | None = None
     finished: bool = False
+    event_statuses: dict[str, bool] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -242,12 +244,12 @@ def _copy(source: Source, target: Target, seen: Migration, *, live: bool) -> Pro
         position = copy(source, target, seen.replaced, live=True)
         replication.install_login(target, source)
         replication.set_source(target, source, position)
-        return _save(target, replace(progress, stage="replicate"))
+        return _save(target, replace(progress, stage="replicate", event_statuses=event_statuses(source)))
     copy(source, target, seen.replaced, live=False)
     with snapshot(source, live=False) as (_, tables):  # a new snapshot also reveals writes during the copy
         expected = checksums(tables)
     require_equal(expected, target, "stop all writes to both servers, and repeat the command")
-    copy_events(source, target)
+    copy_events(source, target, {})
     return _save(target, replace(progress, stage="copy", compared=len(expected)))
 
 
@@ -255,7 +257,8 @@ def _cut_over(source: Source, target: Target, seen: Migration) -> None:
     progress = seen.progress
     if progress.stage != "cutover":
         compared = replication.compare_live(source, target)
-        copy_events(source, target)  # the event scheduler starts when the cluster becomes writable
+        # The event scheduler starts only when the cluster becomes writable.
+        copy_events(source, target, progress.event_statuses)
         stopped_at, final = cutover.fence_source(target.book, target)
         # From here on, a failure leaves the source read-only, because the cluster may already accept writes.
         progress = Progress(
