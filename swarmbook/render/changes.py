@@ -11,8 +11,8 @@ from swarmbook.base.text import many
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Table
 from swarmbook.model.health import OriginalEngineState
-from swarmbook.model.phases import plan_title
 from swarmbook.model.plan import Cost, Mismatch, Plan
+from swarmbook.model.registry import plan_title
 
 #: The display name of each disk layer.
 _LAYERS: Mapping[str, str] = {
