@@ -30,6 +30,23 @@ def many(number: int, noun: str, several: str = "") -> str:
     return f"{number:,} {noun if number == 1 else several or noun + 's'}"
 
 
+def describe_progress(done: int, total: int, per_second: float, unit: str = "MB") -> str:
+    """Describe the amount done and the time remaining. Amounts in ``MB`` are given in bytes; 0 means unknown.
+
+    Example:
+        >>> describe_progress(10**9, 5 * 10**9, 10**7), describe_progress(12, 0, 0, "tables")
+        ('1,000 of about 5,000 MB, about 7 min left', '12 tables')
+    """
+    scale = 1e6 if unit == "MB" else 1
+    if total <= done:
+        return f"{done / scale:,.0f} {unit}"
+    amount = f"{done / scale:,.0f} of about {total / scale:,.0f} {unit}"
+    if not per_second:
+        return amount
+    left_s = (total - done) / per_second
+    return f"{amount}, about {f'{left_s / 60:,.0f} min' if left_s > 120 else f'{left_s:.0f} s'} left"
+
+
 def format_hosts(hosts: Iterable[str]) -> str:
     """List hosts in order, without duplicates. Four or more consecutive numbers are shown as a range.
 

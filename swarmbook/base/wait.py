@@ -16,6 +16,7 @@ __all__ = ["scaled", "wait_for"]
 #: The longest pause during the initial period of a wait, and that period's length. Later pauses grow with the time
 #: waited.
 _INITIAL_MAX_PAUSE_S, _INITIAL_PERIOD_S = 0.2, 20.0
+_PROGRESS_INTERVAL_S = 10.0
 
 T = TypeVar("T")
 
@@ -44,6 +45,7 @@ def wait_for(
     slowest_s: float = 1.0,
     rest_s: float = 3.0,
     works: bool = False,
+    progress: Callable[[], str] | None = None,
     clock: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
 ) -> T:
@@ -55,26 +57,29 @@ def wait_for(
         'Synced'
 
     Args:
-            what: The condition, for the progress line and the error message.
-            probe: Returns whether the condition holds, and the observed state.
-            timeout_s: The timeout, in seconds.
-            where: The affected host or object.
-            next: The command to suggest after a timeout.
-            code: The error code for a timeout; ``wait-timeout`` by default.
-            first_s: The first pause, in seconds. Each pause is 50% longer than the last, up to 0.2 s in the first 20 s.
-            slowest_s: The longest pause, in seconds. After the first 20 s, a slower probe is followed by a rest as long
-                as the probe took.
-            rest_s: The longest such rest, in seconds. Use 0 for a probe that limits its own load.
-            works: The probe also does the work once it can, so the progress line shows no wait while it runs.
+        what: The condition, for the progress line and the error message.
+        probe: Returns whether the condition holds, and the observed state.
+        timeout_s: The timeout, in seconds.
+        where: The affected host or object.
+        next: The command to suggest after a timeout.
+        code: The error code for a timeout; ``wait-timeout`` by default.
+        first_s: The first pause, in seconds. Each pause is 50% longer than the last, up to 0.2 s in the first 20 s.
+        slowest_s: The longest pause, in seconds. After the first 20 s, a slower probe is followed by a rest as long
+            as the probe took.
+        rest_s: The longest such rest, in seconds. Use 0 for a probe that limits its own load.
+        works: The probe also does the work once it can, so the progress line shows no wait while it runs.
+        progress: Describes the work that has advanced since its last call, or returns an empty string. It is called
+            every 10 s, and each advance restarts the timeout.
 
-        Returns:
-            The state that the successful probe observed.
+    Returns:
+        The state that the successful probe observed.
 
-        Raises:
-            WaitTimeout: The condition did not hold in time. The error includes the last observed state.
+    Raises:
+        WaitTimeout: The condition did not hold in time. The error includes the last observed state.
     """
     started = clock()
     pause, slept = first_s, 0.0
+    deadline, measured_at, advance = started + timeout_s, started, ""
     with doing("", f"waiting for: {what}") as report:
         while True:
             probe_started = clock()
@@ -86,16 +91,21 @@ def wait_for(
                     note(Kind.LAST_PAUSE, "", slept)
                 return state
             now = clock()
-            left = timeout_s - (now - started)
+            if progress and now >= min(measured_at + _PROGRESS_INTERVAL_S, deadline):
+                advance, measured_at = progress(), clock()
+                deadline = measured_at + timeout_s if advance else deadline
+            left = deadline - now
             if left <= 0:
                 raise WaitTimeout(
-                    f"timed out after {timeout_s:g} s waiting for: {what}",
+                    f"timed out after {timeout_s:g} s{' without progress' * (deadline > started + timeout_s)} waiting for: {what}",
                     where=where,
                     seen=str(state),
                     next=next,
                     code=code,
                 )
-            if isinstance(state, str) and state:
+            if advance:
+                report(advance)
+            elif isinstance(state, str) and state:
                 report(f"waiting for: {what} (now {state})")
             # A host that stays slow is busy. Probe it at most half of the time, to avoid adding to its load.
             rest = min(now - probe_started, rest_s) if now - started > _INITIAL_PERIOD_S else 0.0

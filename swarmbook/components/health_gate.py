@@ -11,6 +11,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.consul.agents import wait_for_agents
 from swarmbook.components.consul.api import api
 from swarmbook.components.galera.liveness import members_stable
+from swarmbook.components.galera.transfers import TransferProgress
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.state import is_not_ready, observe
@@ -67,6 +68,7 @@ def wait_until_healthy(book: Book, where: str) -> None:
         where=where,
         next="swarmbook status PARAMS",
         first_s=0.2,
+        progress=TransferProgress(book),
     )
     wait_for_agents(book, {name: api(book, name) for name in book.params.nodes if name in managers})
 

@@ -351,6 +351,9 @@ def _check_standby(p: Params, invalid: set[str]) -> Iterator[Mistake]:
 
 
 def _check_backups_and_alerts(p: Params, invalid: set[str]) -> Iterator[Mistake]:
+    if p.mariadb_binlog_max_mb and not p.with_backups and "with_backups" not in invalid:
+        what = "only the backup schedulers can tell which binary logs are archived"
+        yield Mistake(0, "mariadb_binlog_max_mb", what, "set with_backups: true, or lower mariadb_binlog_days instead")
     if p.with_backups and not any(key.startswith("backup_") for key in invalid):
         if not (p.backup_node_repository or p.backup_repository).startswith(("rest:", "s3:")):
             what = "scheduled backups require an append-only REST server or a versioned S3 bucket"

@@ -56,7 +56,7 @@ class Params(BaseModel):
     wait_timeout: int = _param(
         300,
         _ALL_PHASES,
-        "timeout for each wait, in seconds",
+        "timeout for each wait without progress, in seconds",
         ge=10,
         le=7200,
     )
@@ -291,6 +291,9 @@ class Params(BaseModel):
         "number of days to keep binary logs, which point-in-time restore requires; 0: binary logging is off",
         ge=0,
         le=99,
+    )
+    mariadb_binlog_max_mb: int = _param(
+        0, "11", "size limit for a member's binary logs; unarchived logs are kept regardless; 0: no limit", ge=0
     )
     mariadb_database: OptionalDatabaseName = _param(
         "app", "07 08 09 14 15 30", "database of the application; created if it is missing"

@@ -23,7 +23,7 @@ from swarmbook.components.backup.repository import (
 )
 from swarmbook.components.backup.scheduler import STATUS
 from swarmbook.components.backup.services import backup_stack, document, metrics_folder, node_repository
-from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
+from swarmbook.components.galera.members import docker_ps_command, member_name, service_name, sql_command
 from swarmbook.components.galera.users import NATIVE, Logins, logins_of, password_hash, run_sql_file_command
 from swarmbook.components.images.delivery import (
     image_of,
@@ -42,6 +42,10 @@ __all__ = ["Report", "deploy", "report_of"]
 
 _LOGIN = "swarmbook_backup"
 _PRIVILEGES = "RELOAD, PROCESS, LOCK TABLES, BINLOG MONITOR"
+_MAY_PURGE = (
+    "SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES "  # noqa: S608 - constants
+    f"WHERE GRANTEE = '''{_LOGIN}''@''%''' AND PRIVILEGE_TYPE = 'BINLOG ADMIN'"
+)
 _FILE = "/run/swarmbook-backup.sql"
 
 
@@ -86,6 +90,7 @@ class _CurrentState(StackState):
     account: Logins | None = None
     reports: Mapping[str, Report] = field(default_factory=dict)
     backups: int = 0
+    may_purge: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -119,12 +124,14 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
                 next="set backup_repository to a new address; then: swarmbook run PARAMS --only 11",
                 code=Code.SNAPSHOT_OF_ANOTHER,
             )
+        account = _account(book, book.ready(book.params.members()))
         return _CurrentState(
             repository_address(book),
             contents is not None,
-            _account(book, book.ready(book.params.members())),
+            account,
             _reports(book),
             sum(each.complete for each in contents.snapshots) if contents else 0,
+            book.fleet[account.node].ask(_may_purge_probe(account.container), quiet=True),
         )
 
     def want(self, book: Book, seen: _CurrentState) -> _DesiredState:
@@ -162,7 +169,8 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         account = seen.account.by_name.get(_LOGIN) if seen.account else None
         repository = seen.repository or params.backup_repository
         changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (repository,))]
-        if account is None or account.locked or account.hashes != {wanted.password_hash}:
+        can_log_in = account is not None and not account.locked and account.hashes == {wanted.password_hash}
+        if not can_log_in or seen.may_purge != bool(params.mariadb_binlog_max_mb):
             changes.append(Change("cluster", Action.LOGIN, (_LOGIN, "a password over TLS, to take backups")))
         if surplus := sorted(set(seen.specs) - {*params.members(), *params.without}):
             changes.append(Change("cluster", Action.REMOVE_SERVICES, tuple(f"{name}_{node}" for node in surplus)))
@@ -175,7 +183,8 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         if todo.take(Action.LOGIN):
             assert seen.account is not None
             authentication = f"IDENTIFIED VIA {NATIVE} USING '{wanted.password_hash}' REQUIRE SSL"
-            sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication}; GRANT {_PRIVILEGES} ON *.* TO {_LOGIN};\n"
+            privileges = _PRIVILEGES + ", BINLOG ADMIN" * bool(wanted.params.mariadb_binlog_max_mb)
+            sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication}; GRANT {privileges} ON *.* TO {_LOGIN};\n"
             book.fleet[seen.account.node].put(_FILE, sql, mode=0o600)
             book.fleet[seen.account.node].run(run_sql_file_command(seen.account.container, _FILE))
         new_nodes = [node for node in wanted.params.members() if node not in seen.labelled_nodes]
@@ -246,6 +255,11 @@ def _account(book: Book, members: list[str]) -> Logins:
         if logins := book.fleet[node].ask(logins_of(service_name(book.params, node), [_LOGIN], _LOGIN), quiet=True):
             return replace(logins, node=node)
     raise OutOfOrder("backups cannot be scheduled, because no member is serving", next="swarmbook run PARAMS --from 07")
+
+
+def _may_purge_probe(container: str) -> Probe[bool]:
+    script = sh("@!{query} | as count", query=sql_command(container, _MAY_PURGE))
+    return Probe(script, lambda facts: "1" in facts["count"])
 
 
 def _reports(book: Book) -> Mapping[str, Report]:

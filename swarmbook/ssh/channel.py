@@ -45,10 +45,12 @@ class Flow:
     Args:
         sent: The chunks for its standard input; None for no input.
         sink: Receives its standard output instead of :class:`Output`.
+        stall_s: The command times out if it accepts no input for this many seconds.
     """
 
     sent: Iterable[bytes] | None = None
     sink: Sink | None = None
+    stall_s: float | None = None
 
 
 class OutputTooLarge(Exception):
@@ -94,7 +96,13 @@ class _OutputReader:
 
 
 def execute(
-    channel: Any, command: str, timeout_s: float, max_bytes: int, sent: Iterable[bytes] = (), sink: Sink | None = None
+    channel: Any,
+    command: str,
+    timeout_s: float,
+    max_bytes: int,
+    sent: Iterable[bytes] = (),
+    sink: Sink | None = None,
+    stall_s: float | None = None,
 ) -> Output:
     """Run a command on a newly opened paramiko session. fabric's own runner polls, which adds 9 ms per command.
 
@@ -104,13 +112,14 @@ def execute(
         max_bytes: The output limit.
         sent: The chunks for its standard input.
         sink: Receives its standard output instead of the result. An exception from it ends the command.
+        stall_s: The longest time for which the command may accept no input.
 
     Raises:
         TimeoutError: The command did not finish in time.
         OutputTooLarge: The command exceeded the output limit and was cut off.
     """
     deadline = time.monotonic() + timeout_s
-    channel.settimeout(timeout_s)
+    channel.settimeout(min(stall_s or timeout_s, timeout_s))
     with contextlib.closing(channel):
         channel.exec_command(command)
         try:
@@ -124,6 +133,7 @@ def execute(
             raise
         except OSError:  # the command exited without reading its input; its output explains why
             pass
+        channel.settimeout(timeout_s)
         streams, out, err = _OutputReader(channel, deadline, max_bytes), bytearray(), bytearray()
         reader = threading.Thread(target=streams.drain, args=(channel.recv_stderr, err), daemon=True)
         reader.start()

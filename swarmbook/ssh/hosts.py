@@ -296,9 +296,8 @@ class Host:
             with progress, timed_call(Kind.SSH, self.name):
                 channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.timeout_s))
                 line = frame.command(self.node.user, *bounded, root=self.as_root if root is None else root)
-                output = execute(
-                    channel, line, timeout_s + GRACE_S, most, frame.stdin_chunks(command, flow.sent), output_filter
-                )
+                stdin = frame.stdin_chunks(command, flow.sent)
+                output = execute(channel, line, timeout_s + GRACE_S, most, stdin, output_filter, flow.stall_s)
             stage, output = frame.extract(output_filter.finish(output) if output_filter else output)
             if output.exit == _NO_EXIT and not self.connection().transport.is_active():
                 raise EOFError("the connection closed before the command finished")

@@ -36,9 +36,10 @@ def outside_servers(docker_engine, folder):
             folder,
         ]
         env = {**os.environ, "RCLONE_USER": "nodes", "RCLONE_PASS": PASSWORD}
-        stack.enter_context(server(command, address, port, folder / "log", env))
+        rest_server = stack.enter_context(server(command, address, port, folder / "log", env))
         mail, hooks = stack.enter_context(mail_server(address)), stack.enter_context(webhook_server(address))
-        yield SimpleNamespace(folder=folder, url=f"rest:http://{address}:{port}/repository/", mail=mail, hooks=hooks)
+        url = f"rest:http://{address}:{port}/repository/"
+        yield SimpleNamespace(folder=folder, url=url, repository=rest_server, mail=mail, hooks=hooks)
 
 
 def parameters(outside):

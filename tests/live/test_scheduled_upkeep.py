@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import secrets
+import signal
 import ssl
 import subprocess
 
@@ -110,6 +111,33 @@ def test_a_scheduler_merges_its_segments(lab):
     assert until(merged, pause=1, timeout=600)[0].scheduled
     assert_restorable(lab)
     ask(lab, "u2", "DELETE FROM kept", at=WRITER)
+
+
+def test_binary_logs_are_purged_by_size_only_after_they_are_archived(lab, outside):
+    lab.need()
+
+    def on_members(script):
+        return [int(float(lab.machine(node).sh(script))) for node in lab.params["nodes"]]
+
+    def logged_mb():
+        return on_members(
+            "du -cb /var/lib/docker/volumes/galera-data/_data/data/binlog.0* | awk 'END {print $1 / 2^20}'"
+        )
+
+    excess = "awk '{print $2}' /etc/swarmbook/metrics-galera_backup/binlog.prom"
+    lab.params["mariadb_binlog_max_mb"] = 128
+    lab.book("run", "--only", "11").expect(0)
+    outside.repository.send_signal(signal.SIGSTOP)
+    try:
+        for _ in range(12):
+            insert(lab, 12 << 20)
+        until(lambda: min(on_members(excess)) > 0, pause=2)
+        assert min(logged_mb()) >= 144
+    finally:
+        outside.repository.send_signal(signal.SIGCONT)
+    until(lambda: max(logged_mb()) <= 128 and not any(on_members(excess)), pause=2)
+    assert_restorable(lab)
+    ask(lab, "u2", "TRUNCATE kept", at=WRITER)
 
 
 def test_the_schedule_survives_new_secrets(lab):

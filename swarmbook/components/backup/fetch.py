@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
+from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import CommandFailed, SwarmbookError, UsageError, WorldError
+from swarmbook.base.errors import CommandFailed, SwarmbookError, UsageError, WaitTimeout, WorldError
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import shell_quoted
+from swarmbook.base.text import describe_progress, shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.backup import binlog
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, prepare_command, required_space
@@ -16,9 +18,10 @@ from swarmbook.components.backup.repository import FILE, LOGS
 from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import Segment
 from swarmbook.model.snapshots import Snapshot
-from swarmbook.ssh.channel import Flow
+from swarmbook.ssh.channel import Flow, Output
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import DECOMPRESS, compress
+from swarmbook.ssh.hosts import Host
 
 __all__ = [
     "BACKUP_SETTINGS",
@@ -137,12 +140,8 @@ def fetch(book: Book, restic: Restic, node: str, snapshot: Snapshot, image: str,
         pipe = f"{folder}.stream"
         extract = sh("@!{unpack} < /pipe | mbstream -x -C @{to}", unpack=DECOMPRESS, to=MOUNT_POINT)
         unpack = container_command(name, folder, image, "bash", ["-o", "pipefail", "-c", extract], pipe=pipe)
-        result = host.run(
-            stream_into_pipe(unpack, pipe),
-            check=False,
-            timeout_s=timeout_s,
-            flow=Flow(sent=compress(_validated_stream(restic, snapshot))),
-        )
+        stream = _validated_stream(restic, snapshot, book.params.wait_timeout)
+        result = send_to_node(book, host, stream_into_pipe(unpack, pipe), stream, snapshot.size)
         if not result.ok:
             raise _prepare_error(node, snapshot, result.stderr)
         prepare = container_command(name, folder, image, "sh", ["-c", prepare_command(MOUNT_POINT)])
@@ -157,11 +156,40 @@ def fetch(book: Book, restic: Restic, node: str, snapshot: Snapshot, image: str,
         raise
 
 
-def _validated_stream(restic: Restic, snapshot: Snapshot) -> Iterator[bytes]:
+def send_to_node(book: Book, host: Host, command: Script, chunks: Iterable[bytes], size: int) -> Output:
+    """Send about ``size`` bytes to a command, compressed, and show the progress.
+
+    Raises:
+        WaitTimeout: The command accepted nothing for ``wait_timeout``, or did not finish within ``backup_timeout``.
+    """
+    started, sent = time.monotonic(), 0
+
+    def counted(show: Callable[[str], None]) -> Iterator[bytes]:
+        nonlocal sent
+        for chunk in chunks:
+            yield chunk
+            sent += len(chunk)
+            show(f"copied {describe_progress(sent, size, sent / (time.monotonic() - started))}")
+
+    with doing(host.name, "") as show:
+        flow = Flow(sent=compress(counted(show)), stall_s=book.params.wait_timeout)
+        result = host.run(command, check=False, timeout_s=book.params.backup_timeout, flow=flow)
+    if result.exit == 124:
+        raise WaitTimeout(
+            f"the copy to {host.name} timed out; the database was not changed",
+            where=host.name,
+            wanted="progress within wait_timeout, and completion within backup_timeout",
+            seen=f"{describe_progress(sent, size, 0)} in {time.monotonic() - started:.0f} s",
+            next=f"check the node's disk and network, and repeat the command: swarmbook ssh {host.name} df -h",
+        )
+    return result
+
+
+def _validated_stream(restic: Restic, snapshot: Snapshot, stall_s: float) -> Iterator[bytes]:
     """Stream a snapshot, and raise WorldError if it is damaged or truncated."""
     reader = Reader()
     try:
-        for chunk in restic.stream(snapshot.id, FILE):
+        for chunk in restic.stream(snapshot.id, FILE, stall_s):
             reader.feed(chunk)
             yield chunk
         reader.end()
@@ -169,14 +197,16 @@ def _validated_stream(restic: Restic, snapshot: Snapshot) -> Iterator[bytes]:
         raise damaged_snapshot_error(snapshot, str(error)) from None
 
 
-def stream_segment(restic: Restic, segment: Segment, reader: binlog.Reader) -> Iterator[bytes]:
+def stream_segment(
+    restic: Restic, segment: Segment, reader: binlog.Reader, stall_s: float | None = None
+) -> Iterator[bytes]:
     """Stream a segment of the archive through a reader.
 
     Raises:
         WorldError: The segment is damaged or truncated.
     """
     try:
-        for data in restic.stream(segment.id, LOGS):
+        for data in restic.stream(segment.id, LOGS, stall_s):
             reader.feed(data)
             yield data
         reader.end()

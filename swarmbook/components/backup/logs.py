@@ -218,6 +218,38 @@ def logs_for_gap(logs: Sequence[Log], gap: Span) -> tuple[list[Log], Span]:
     return [log for log, _ in covering], (max(covering[0][0].before + 1, gap[0]), covering[-1][1])
 
 
+def log_sizes_probe(container: str, keep_from: str = "") -> Probe[dict[str, int]]:
+    """Build a probe for the sizes of a member's binary logs, oldest first. It first purges those before ``keep_from``."""
+    sql = f"PURGE BINARY LOGS TO '{keep_from}'; " * bool(keep_from) + "SHOW BINARY LOGS"
+    script = sh("@!{client}\nq -e @{sql} </dev/null 2>&1 | as sizes", client=_client(container), sql=sql)
+
+    def read(facts: Facts) -> dict[str, int]:
+        rows = [each.split("\t") for each in facts["sizes"]]
+        if not rows or not all(_LOG.fullmatch(row[0]) for row in rows):
+            raise ValueError(line(" ".join(facts["sizes"])))
+        return {row[0]: number(row[1]) for row in rows}
+
+    return Probe(script, read)
+
+
+def first_log_to_keep(sizes: Mapping[str, int], first_unarchived: str, max_bytes: int) -> str:
+    """Choose the oldest log that remains when archived logs are purged until the rest fit into ``max_bytes``.
+
+    Example:
+        >>> sizes = {"b.000001": 40, "b.000002": 40, "b.000003": 40, "b.000004": 5}
+        >>> [first_log_to_keep(sizes, "b.000003", limit) for limit in (200, 100, 10)]
+        ['b.000001', 'b.000002', 'b.000003']
+        >>> first_log_to_keep(sizes, "expired meanwhile", 10)
+        'b.000001'
+    """
+    remaining = sum(sizes.values())
+    for name, size in sizes.items():
+        if remaining <= max_bytes or name == first_unarchived or first_unarchived not in sizes:
+            break
+        remaining -= size
+    return name
+
+
 def stream_logs_command(folder: str, names: Sequence[str]) -> Script:
     """Build the command that streams a member's logs as a tar archive."""
     return sh("tar --create --file=- --directory @{folder} @{names}", folder=folder, names=names)

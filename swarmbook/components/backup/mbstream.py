@@ -8,11 +8,15 @@ from __future__ import annotations
 
 import re
 import struct
+import time
 import zlib
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import Script, sh
+
+Sink = Callable[[bytes], None]
 
 #: mariadb-backup keeps every table open, and Docker 29's soft limit is 1,024 files. The server raises its own limit only
 #: if the hard limit allows all that it requests.
@@ -69,12 +73,30 @@ class BackupInfo:
         """``UUID:SEQNO``, or an empty string if it is unknown."""
         return f"{self.uuid}:{self.seqno}" if self.uuid else ""
 
-    def to_snapshot(self, template: Snapshot, seconds: float, source: str, followed: str) -> Snapshot:
-        """Return the description of the finished backup. The other arguments are the fields of those names."""
-        return replace(
-            template, position=self.position, gtid=self.gtid, server=self.server, size=self.size, complete=True,
-            seconds=seconds, source=source, followed=followed,
-        )  # fmt: skip
+
+def copy_backup(run: Callable[[Sink], tuple[bool, str]], write: Sink, template: Snapshot) -> Snapshot:
+    """Validate a backup's stream while it is written, and return ``template`` with the finished backup's metadata.
+
+    Args:
+        run: Runs mariadb-backup with its output going to a sink. Returns whether it succeeded, and its error output.
+
+    Raises:
+        InvalidBackupStream: mariadb-backup failed, or its stream is damaged or truncated.
+    """
+    started, reader = time.monotonic(), Reader()
+
+    def sink(chunk: bytes) -> None:
+        reader.feed(chunk)
+        write(chunk)
+
+    ok, output = run(sink)
+    if not ok or "completed OK!" not in output:
+        raise InvalidBackupStream(f"mariadb-backup failed: {output.strip()[-1500:] or 'no output'}")
+    info = reader.end()
+    return replace(
+        template, position=info.position, gtid=info.gtid, server=info.server, size=info.size, complete=True,
+        seconds=time.monotonic() - started,
+    )  # fmt: skip
 
 
 def backup_command(options: Script) -> Script:

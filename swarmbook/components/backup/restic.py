@@ -11,6 +11,7 @@ import fcntl
 import json
 import os
 import re
+import select
 import signal
 import subprocess
 import tempfile
@@ -253,13 +254,17 @@ class Restic:
                     raise self._error("restic failed to store the backup", process.returncode, _read(err))
                 backup_stream.id = _snapshot_id(_read(out))
 
-    def stream(self, name: str, file: str) -> Iterator[bytes]:
-        """Yield the contents of a file in the snapshot ``name``, or raise WorldError if it cannot be read completely."""
+    def stream(self, name: str, file: str, stall_s: float | None = None) -> Iterator[bytes]:
+        """Yield the contents of a file in the snapshot ``name``.
+
+        Raises:
+            WorldError: The file cannot be read completely, or no data arrives for ``stall_s`` seconds.
+        """
 
         def chunks() -> Iterator[bytes]:
             with self._run(["dump", "--quiet", name, f"/{file}"], stdout=subprocess.PIPE) as (process, _, err):
                 assert process.stdout is not None
-                while chunk := process.stdout.read(_CHUNK_BYTES):
+                while chunk := self._read_chunk(process.stdout.fileno(), stall_s):
                     yield chunk
                 if (code := self._wait(process, err)) != 0:
                     raise self._error("the snapshot cannot be read completely", code, _read(err), Code.SNAPSHOT_DAMAGED)
@@ -314,6 +319,17 @@ class Restic:
             watchdog.start()
             stack.enter_context(doing("here", f"restic {arguments[0]}"))
             yield process, out, err
+
+    def _read_chunk(self, pipe: int, stall_s: float | None) -> bytes:
+        readable = select.poll()
+        readable.register(pipe, select.POLLIN)
+        if not readable.poll(stall_s and stall_s * 1000):
+            raise WaitTimeout(
+                f"the repository sent no data for {stall_s:g} s",
+                where=self.repository,
+                next="check that the repository is reachable, and repeat the command; if it is only slow, increase wait_timeout",
+            )
+        return os.read(pipe, _CHUNK_BYTES)
 
     def _wait(self, process: subprocess.Popen[bytes], err: IO[bytes]) -> int:
         try:

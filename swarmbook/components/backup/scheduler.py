@@ -18,8 +18,9 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
+from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
@@ -33,13 +34,17 @@ from swarmbook.components.backup.logs import (
     SCHEDULER_LOGIN,
     BinlogPosition,
     Member,
+    binlogs_probe,
     cluster_replicated_gtids,
+    first_log_to_keep,
+    log_sizes_probe,
     position_probe,
 )
-from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, backup_command
+from swarmbook.components.backup.mbstream import InvalidBackupStream, backup_command, copy_backup
+from swarmbook.components.backup.metrics import BackupMetric
 from swarmbook.components.backup.restic import FILE, TESTED_MARK
 from swarmbook.components.backup.shards import ShardedRepository
-from swarmbook.model.archive import Segment
+from swarmbook.model.archive import Segment, Span
 from swarmbook.model.pitr import coverage_of
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import Script, sh
@@ -83,6 +88,7 @@ class Schedule:
         tests: The parameter ``backup_test_restores``.
         has_readers: The cluster has read-only members, so its writer runs no test restore.
         settings: The operator's server settings that a test restore needs.
+        binlog_max_mb: The parameter ``mariadb_binlog_max_mb``.
     """
 
     cluster: str
@@ -100,6 +106,7 @@ class Schedule:
     tests: bool = False
     has_readers: bool = False
     settings: Sequence[str] = ()
+    binlog_max_mb: int = 0
 
     @property
     def member(self) -> str:
@@ -154,6 +161,7 @@ class Scheduler:
 
     def run(self) -> None:
         """Run one round per archiving interval, forever."""
+        threading.Thread(target=self._monitor_binlog_size, daemon=True).start()
         while True:
             started = time.monotonic()
             self._attempt("error", self.run_round)
@@ -231,18 +239,29 @@ class Scheduler:
         self._start_worker(needed, untested, busy=busy, writable=writable == "1")
         add_shard = self._may_start("shard", needed=self._listing.is_full)
         self._publish_tasks()
+        template = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
+        shard = self._restic.shard(self._listing.open_shard)
+        run = ArchiveRun(self, shard, template, {schedule.node: Member("", log)}, reaches, log)
         if reaches and (archive_due(schedule, stored or reaches[-1].base, now) or (gap and log.oldest < gap[0])):
-            template = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
-            shard = self._restic.shard(self._listing.open_shard)
-            run = ArchiveRun(self, shard, template, {schedule.node: Member("", log)}, reaches, log)
             run.archive()
             self._publish(last, run.new[-1], contents.tested)
             run.merge(all_members=False)
             if add_shard:
                 self._run_task("shard", lambda: self._listing.add_shard(schedule.cluster))
+        if reaches and schedule.binlog_max_mb:
+            self._purge_archived_logs(log, run.gaps())
         if self._cleaned_for != self._listing.open_shard:
             self._cleaned_for = self._listing.open_shard
             self._listing.clean_cache()
+
+    def _purge_archived_logs(self, log: BinlogPosition, gaps: Sequence[Span]) -> None:
+        # The remaining tenth is for the logs that are written until the next round.
+        node, max_bytes = self.schedule.node, (self.schedule.binlog_max_mb << 20) * 9 // 10
+        if sum((sizes := self.ask(node, log_sizes_probe(""))).values()) > max_bytes:
+            # A gap before the member's oldest log must not prevent purging forever.
+            archived = min((first - 1 for first, last in gaps if last > log.oldest), default=log.number)
+            unarchived = self.ask(node, binlogs_probe("", log.domain, archived, rotate=False))[0].name
+            self.ask(node, log_sizes_probe("", first_log_to_keep(sizes, unarchived, max_bytes)))
 
     def _start_worker(self, needs_backup: bool, untested: Snapshot | None, *, busy: bool, writable: bool) -> None:
         """Start a backup, or else a test restore, if it is this scheduler's turn."""
@@ -263,9 +282,8 @@ class Scheduler:
     def _test_restore(self, backup: Snapshot) -> None:
         schedule = self.schedule
         with _announce_busy():
-            report = restore_and_check(
-                backup, self._restic.stream(backup.id, FILE), schedule.settings, schedule.timeout_s
-            )
+            stream = self._restic.stream(backup.id, FILE, schedule.wait_s)
+            report = restore_and_check(backup, stream, schedule.settings, schedule.timeout_s)
             tags, sums = [TESTED_MARK, f"backup={backup.short}"], json.dumps(report.checksums).encode()
             self._restic.save(schedule.cluster, tags, "checksums.json", lambda write: write(sums))
         logging.info("test restore of %s complete: %d tables", backup.short, len(report.tables))
@@ -285,19 +303,10 @@ class Scheduler:
         template = Snapshot("", now, schedule.cluster, schedule.database, schedule.member, token=token)
 
         def copy(write: Callable[[bytes], None]) -> Snapshot:
-            started, reader = time.monotonic(), Reader()
             if (log := self._position()) is None:
                 raise InvalidBackupStream("the member is not ready")
-
-            def sink(data: bytes) -> None:
-                reader.feed(data)
-                write(data)
-
-            ok, message = self._stream(_BACKUP, sink)
-            if not ok or "completed OK!" not in message:
-                raise InvalidBackupStream(f"mariadb-backup failed: {message[-600:]}")
-            followed = cluster_replicated_gtids({"": Member("", log)})
-            return reader.end().to_snapshot(template, time.monotonic() - started, log.source, followed)
+            known = replace(template, source=log.source, followed=cluster_replicated_gtids({"": Member("", log)}))
+            return copy_backup(partial(self._stream, _BACKUP), write, known)
 
         with _announce_busy():
             result = self._restic.back_up(template, copy)
@@ -305,24 +314,33 @@ class Scheduler:
 
     def _publish(self, backup: Snapshot | None, segment: Segment | None, tested: Sequence[datetime]) -> None:
         """Report the latest backup, segment and test restore, regardless of which scheduler stored them."""
-        times = {"backup_last_verified": tested[-1]} if tested else {}
-        for key, metric, each in (("backup", "backup_last_scheduled", backup), ("archive", "archive_last", segment)):
+        times = {BackupMetric.VERIFIED: tested[-1]} if tested else {}
+        latest = ("backup", BackupMetric.SCHEDULED, backup), ("archive", BackupMetric.ARCHIVED, segment)
+        for key, metric, each in latest:
             self._status[key] = f"{each.time:%F %T} UTC from {each.member}" if each else ""
             if each:
                 times[metric] = each.time
         if backup or segment:  # after a restore, the previous times remain until a new backup succeeds
-            lines = (self._metric(f"{name}_seconds", at.timestamp()) for name, at in times.items())
+            lines = (self._sample(metric, at.timestamp()) for metric, at in times.items())
             _write_report(Path(METRICS, "schedule.prom"), "".join(lines))
 
     def _publish_tasks(self) -> None:
-        lines = [
-            self._metric("backup_failures", count, f'task="{task}"') for task, (count, _) in self._failures.items()
-        ]
-        lines.append(self._metric("backup_last_restoring_seconds", self._restoring_at))
+        lines = [self._sample(BackupMetric.FAILURES, count, task=task) for task, (count, _) in self._failures.items()]
+        lines.append(self._sample(BackupMetric.RESTORING, self._restoring_at))
         _write_report(Path(METRICS, "tasks.prom"), "".join(lines))
 
-    def _metric(self, name: str, value: float, label: str = 'source="schedule"') -> str:
-        return f'swarmbook_{name}{{database="{self.schedule.database}",{label}}} {value:.0f}\n'
+    def _monitor_binlog_size(self) -> None:
+        """Publish the bytes above the limit, forever. A round could not, because it may hang on the repository."""
+        max_bytes = self.schedule.binlog_max_mb << 20
+        while True:
+            with contextlib.suppress(SwarmbookError, subprocess.TimeoutExpired, OSError):  # the member is down
+                size = sum(self.ask(self.schedule.node, log_sizes_probe("")).values()) if max_bytes else 0
+                excess = self._sample(BackupMetric.BINLOG_EXCESS, max(size - max_bytes, 0))
+                _write_report(Path(METRICS, "binlog.prom"), excess)
+            time.sleep(self.schedule.archive_s)
+
+    def _sample(self, metric: BackupMetric, value: float, **labels: str) -> str:
+        return metric.sample(value, database=self.schedule.database, **(labels or {"source": "schedule"}))
 
     def ask(self, node: str, probe: Probe[T]) -> T:
         result = subprocess.run(

@@ -49,7 +49,7 @@ def document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]
             params.cluster, params.mariadb_cluster_name, node, node_repository(params), f"{name}_{node}", ranks,
             params.backup_hours * 3600, params.archive_seconds, params.archive_days, params.backup_timeout,
             params.wait_timeout, read_ca_file(params, "backup_ca_file"), params.backup_test_restores,
-            params.with_endpoint and len(ranks) > 1, settings,
+            params.with_endpoint and len(ranks) > 1, settings, params.mariadb_binlog_max_mb if params.mariadb_binlog_days else 0,
         )  # fmt: skip
         service = {
             "image": image,

@@ -96,9 +96,9 @@ class ShardedRepository(Restic):
         self.save(cluster, [MARK, f"name={name}"], "shard.txt", lambda write: write(name.encode()))
         self._unannounced = ""
 
-    def stream(self, name: str, file: str) -> Iterator[bytes]:
+    def stream(self, name: str, file: str, stall_s: float | None = None) -> Iterator[bytes]:
         id, _, shard = name.partition("@")
-        return self.shard(shard).stream(id, file)
+        return self.shard(shard).stream(id, file, stall_s)
 
     def forget(self, ids: Sequence[str]) -> None:
         """Remove snapshots, and the pointers to the oldest shards if those are empty afterwards."""

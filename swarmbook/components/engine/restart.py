@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable
 from swarmbook.base.wait import wait_for
@@ -14,7 +16,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 
 
-def restart(book: Book, host: Host, engine: Engine) -> None:
+def restart(book: Book, host: Host, engine: Engine, progress: Callable[[], str] | None = None) -> None:
     """Restart an engine, and wait until every task that was healthy on it is healthy again.
 
     Tasks that were already unhealthy, such as a member waiting for its peers, are not awaited, because a restart does
@@ -41,6 +43,7 @@ def restart(book: Book, host: Host, engine: Engine) -> None:
         timeout_s=book.params.wait_timeout,
         where=host.name,
         next=f"swarmbook ssh {host.name} docker ps -a",
+        progress=progress,
     )
 
 

@@ -14,6 +14,7 @@ from swarmbook.components.consul.api import ConsulApi, api
 from swarmbook.components.galera.exit_log import exit_reason
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.galera.probe import Member, member_probe
+from swarmbook.components.galera.transfers import TransferProgress
 from swarmbook.components.swarm.updates import Updates
 from swarmbook.docker.api import Engine
 from swarmbook.params import Params
@@ -74,9 +75,9 @@ class SyncWait:
 
         Raises:
             WorldError: A member fails to bootstrap or join. The error includes the end of its log.
-            WaitTimeout: The wait exceeds ``wait_timeout``.
+            WaitTimeout: No member makes progress for ``wait_timeout``.
         """
-        name = self._names[0]
+        name, progress = self._names[0], TransferProgress(self._book)
         while True:
             try:
                 wait_for(
@@ -87,6 +88,7 @@ class SyncWait:
                     next=f"swarmbook ssh {name} docker service logs --tail 40 {service_name(self._params, name)}",
                     slowest_s=0.2,
                     rest_s=0,  # only probing the members is expensive, and _poll() limits that
+                    progress=progress,
                 )
             except WaitTimeout:
                 # Init scripts run only once, so keep waiting while one is running. Its progress is displayed.

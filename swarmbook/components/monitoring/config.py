@@ -51,6 +51,7 @@ def required_metrics(params: Params) -> dict[str, int]:
         required[f"swarmbook_backup_failures{database}"] = 1
         if params.mariadb_binlog_days:
             required[f"swarmbook_archive_last_seconds{database}"] = 1
+            required[f"swarmbook_binlog_excess_bytes{database}"] = 1
     return required
 
 

@@ -318,3 +318,12 @@ groups:
         annotations:
           what: "No binary logs were archived for {{ $value | humanizeDuration }}. If all members are lost, the commits since then cannot be restored."
           next: "swarmbook archive PARAMS"
+
+      # The schedulers purge only archived logs, so the logs outgrow their limit while archiving fails.
+      - alert: BinlogsOverLimit
+        expr: max by (node) (min_over_time(swarmbook_binlog_excess_bytes{database="@{database}"}[10m])) > 0
+        for: "@{for}"
+        labels: {severity: page}
+        annotations:
+          what: "The binary logs on {{ $labels.node }} exceed mariadb_binlog_max_mb, because they are not archived yet."
+          next: "swarmbook run PARAMS --only 11"

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import secrets
 import time
-from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta, timezone
 
@@ -15,7 +14,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
 from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids
-from swarmbook.components.backup.mbstream import BackupInfo, InvalidBackupStream, Reader, backup_command
+from swarmbook.components.backup.mbstream import InvalidBackupStream, Sink, backup_command, copy_backup
 from swarmbook.components.backup.metrics import BackupMetric, publish_metric
 from swarmbook.components.backup.pipes import stream_from_pipe
 from swarmbook.components.backup.repository import (
@@ -281,42 +280,36 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
         "", datetime.now(timezone.utc), book.cluster.name, params.mariadb_cluster_name, member, token=token
     )
 
-    def copy(write: Callable[[bytes], None]) -> Snapshot:
-        started, reader = time.monotonic(), Reader()
-        followed = cluster_replicated_gtids(responding_members(book))
-        # A reader may lag, and the backup must hold everything that was committed before it began.
-        _, log = first_caught_up(book, {node: Member(container, BinlogPosition(False))})
-
-        def sink(chunk: bytes) -> None:
+    def run(sink: Sink) -> tuple[bool, str]:
+        def checked(chunk: bytes) -> None:
             try:
-                reader.feed(chunk)
-            except InvalidBackupStream as error:
+                sink(chunk)
+            except InvalidBackupStream as error:  # the SSH layer would report any foreign error as a lost connection
                 raise _backup_error(node, str(error)) from None
-            write(chunk)
 
         try:
             output = book.fleet[node].run(
                 command(container, data_folder(params)),
                 check=False,
                 timeout_s=params.backup_timeout,
-                flow=Flow(sink=decompressing(sink, lambda message: _backup_error(node, message))),
+                flow=Flow(sink=decompressing(checked, lambda message: _backup_error(node, message))),
             )
         except CommandFailed as error:
             raise _backup_error(node, error.seen or error.what) from None
-        if not output.ok or "completed OK!" not in output.stderr:
-            raise _backup_error(node, output.stderr)
-        return _finish_stream(node, reader).to_snapshot(template, time.monotonic() - started, log.source, followed)
+        return output.ok, output.stderr
+
+    def copy(write: Sink) -> Snapshot:
+        followed = cluster_replicated_gtids(responding_members(book))
+        # A reader may lag, and the backup must hold everything that was committed before it began.
+        _, log = first_caught_up(book, {node: Member(container, BinlogPosition(False))})
+        try:
+            return copy_backup(run, write, replace(template, source=log.source, followed=followed))
+        except InvalidBackupStream as error:
+            raise _backup_error(node, str(error)) from None
 
     result = restic.back_up(template, copy)
     record_repository_use(book)
     publish_metric(book, node, BackupMetric.TAKEN, result.time)
-
-
-def _finish_stream(node: str, reader: Reader) -> BackupInfo:
-    try:
-        return reader.end()
-    except InvalidBackupStream as error:
-        raise _backup_error(node, str(error)) from None
 
 
 def _backup_error(node: str, output: str) -> WorldError:

@@ -11,6 +11,7 @@ from functools import cache, partial
 from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.base.text import describe_progress
 from swarmbook.components.sql.schema import Object
 from swarmbook.components.sql.server import SqlFailed, without_values
 from swarmbook.components.sql.statements import Statement, for_galera, quote
@@ -57,8 +58,7 @@ def load(target: Target, statements: Iterable[tuple[str, Statement]], size: int)
             for chunk in _script(target, statements):
                 channel.sendall(memoryview(chunk))
                 sent += len(chunk)
-                left_s = (time.monotonic() - started) * max(size / sent - 1, 0)
-                show(f"loaded {sent / 1e6:,.0f} of about {size / 1e6:,.0f} MB; about {left_s:,.0f} s left")
+                show(f"loaded {describe_progress(sent, size, sent / (time.monotonic() - started))}")
             complete = True
             channel.shutdown_write()
         error = channel.makefile("rb").read(2000).decode(errors="replace") or "the connection to the member was lost"

@@ -15,6 +15,7 @@ from swarmbook.book.step import Step, look
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.positions import save_positions
+from swarmbook.components.galera.transfers import TransferProgress
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo, Word
@@ -293,6 +294,7 @@ def _wait_until_serving(book: Book, names: list[str], timeout_s: float | None = 
         where=", ".join(names),
         next=f"swarmbook ssh {names[0]} docker service logs --tail 40 {service_name(book.params, names[0])}",
         first_s=0.2,
+        progress=TransferProgress(book),
     )
 
 

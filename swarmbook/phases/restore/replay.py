@@ -18,6 +18,7 @@ from swarmbook.components.backup.fetch import (
     MYSQL,
     cleanup_command,
     container_command,
+    send_to_node,
     stream_segment,
 )
 from swarmbook.components.backup.last_transaction import last_transaction
@@ -27,9 +28,8 @@ from swarmbook.model.archive import number_of
 from swarmbook.model.gtids import ahead_of, highest_seqno
 from swarmbook.model.pitr import Obstacle, Part, RestorePlan, format_time
 from swarmbook.params import Params
-from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.ssh.compression import DECOMPRESS, compress
+from swarmbook.ssh.compression import DECOMPRESS
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe
 
@@ -171,8 +171,8 @@ def _fetch(
         unpack = container_command(
             name, folder, image, "bash", ["-o", "pipefail", "-c", extract_command(f"{MOUNT_POINT}/{inner}")]
         )
-        flow = Flow(sent=compress(stream_segment(restic, part.piece, reader)))
-        result = host.run(unpack, check=False, timeout_s=book.params.backup_timeout, flow=flow)
+        stream = stream_segment(restic, part.piece, reader, book.params.wait_timeout)
+        result = send_to_node(book, host, unpack, stream, part.piece.size)
         if not result.ok:
             raise _replay_error(host.name, result.stderr)
         contents = reader.end()

@@ -12,6 +12,7 @@ from swarmbook.components.engine.probe import ENGINE, tasks
 from swarmbook.components.engine.restart import is_healthy, restart
 from swarmbook.components.galera.liveness import liveness_probe
 from swarmbook.components.galera.members import service_name
+from swarmbook.components.galera.transfers import TransferProgress
 from swarmbook.components.health_gate import swarm_manager
 from swarmbook.components.host.distros import OS_RELEASE, Family, family_of, read_os_release
 from swarmbook.components.host.esp import incompatible_engines
@@ -41,8 +42,11 @@ _HAS_ENCRYPTED_OVERLAY: Probe[bool] = Probe(
 )
 
 
-def _wait(book: Book, what: str, check: Callable[[], tuple[bool, str]], where: str, next: str) -> None:
-    wait_for(what, check, timeout_s=book.params.wait_timeout, where=where, next=next, first_s=0.2, slowest_s=0.5)
+def _wait(
+    book: Book, what: str, check: Callable[[], tuple[bool, str]], where: str, next: str, *, rejoins: bool = False
+) -> None:
+    timeout_s, progress = book.params.wait_timeout, TransferProgress(book) if rejoins else None
+    wait_for(what, check, timeout_s=timeout_s, where=where, next=next, first_s=0.2, slowest_s=0.5, progress=progress)
 
 
 def restart_member(book: Book, name: str) -> None:
@@ -58,13 +62,14 @@ def restart_member(book: Book, name: str) -> None:
         now = host.ask(liveness, quiet=True)
         return now.container != before and now.synced, now.state
 
-    _wait(book, f"the member on {name} is Synced again", is_synced_again, name, f"swarmbook ssh {name} docker ps -a")
+    what = f"the member on {name} is Synced again"
+    _wait(book, what, is_synced_again, name, f"swarmbook ssh {name} docker ps -a", rejoins=True)
 
 
 def restart_engine(book: Book, name: str) -> None:
     """Stop a node's tasks cleanly, restart its engine, and wait until the tasks run again."""
     host = book.fleet[name]
-    restart(book, host, host.ask(ENGINE, quiet=True))
+    restart(book, host, host.ask(ENGINE, quiet=True), TransferProgress(book))
 
 
 def update_and_reboot(book: Book, name: str) -> None:
@@ -91,7 +96,8 @@ def update_and_reboot(book: Book, name: str) -> None:
         unhealthy = [task for task in sorted(healthy_before) if not is_healthy(now.get(task, ""))]
         return not unhealthy, "; ".join(f"{task}: {now.get(task, 'not started')}" for task in unhealthy)
 
-    _wait(book, f"the tasks on {name} are running again", tasks_healthy, name, f"swarmbook ssh {name} docker ps -a")
+    what = f"the tasks on {name} are running again"
+    _wait(book, what, tasks_healthy, name, f"swarmbook ssh {name} docker ps -a", rejoins=True)
 
 
 def _engine_upgrade_probe(family: Family) -> Probe[str]:

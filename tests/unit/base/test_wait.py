@@ -94,3 +94,12 @@ def test_an_error_of_the_probe_ends_the_wait() -> None:
 
     with pytest.raises(ZeroDivisionError):
         wait_for("x", broken, timeout_s=9)
+
+
+@pytest.mark.parametrize(("timeout_s", "advances_until", "ends_at"), [(30, 0, 30), (30, 95, 120), (4, 9, 12)])
+def test_the_timeout_counts_from_the_last_progress(timeout_s, advances_until, ends_at):
+    clock = Clock()
+    timing = {"clock": lambda: clock.now, "sleep": clock.sleep, "first_s": 1, "timeout_s": timeout_s}
+    with pytest.raises(WaitTimeout):
+        wait_for("x", after(clock, 999), progress=lambda: "more" * (clock.now < advances_until), **timing)
+    assert clock.now == ends_at

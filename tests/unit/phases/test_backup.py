@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import random
 import shutil
@@ -153,6 +154,11 @@ def test_login_messages_are_filtered_out_of_a_commands_output(
         frame_filter(stream[at : at + size])
     stage, output = frame.extract(frame_filter.finish(Output(0, "", "")))
     assert bytes(received) == own and stage.name == "ROOT" and output.stdout == ""
+
+
+def test_a_command_that_stops_reading_its_input_times_out(fleet):
+    flow = Flow(sent=itertools.repeat(bytes(1 << 20)), stall_s=1)
+    assert fleet()["sw1"].run(sh("sleep 15"), check=False, timeout_s=600, flow=flow).exit == 124
 
 
 def test_a_host_streams_input_and_output_and_propagates_errors(fleet: Callable[..., Fleet]) -> None:
@@ -689,3 +695,15 @@ def test_a_missing_restic_is_reported(monkeypatch: pytest.MonkeyPatch, tmp_path:
     monkeypatch.setenv("PATH", str(tmp_path))
     with raises(Code.RESTIC_NOT_HERE):
         Restic("/x", Secret("x", "not-That-Password-1"), 60).contents()
+
+
+def test_a_repository_that_stops_sending_data_times_out(repository):
+    repository.make()
+    with repository.open_snapshot("lab", tags_of(snapshot(1)), FILE) as intake:
+        intake.write(random.Random(1).randbytes(3 << 20))
+        intake.commit(60)
+    pack = max(Path(repository.repository, "data").glob("*/*"), key=os.path.getsize)
+    pack.unlink()
+    os.mkfifo(pack)  # restic blocks when it opens this file
+    with raises(Code.WAIT_TIMEOUT):
+        list(repository.stream(intake.id, FILE, stall_s=3))

@@ -199,7 +199,7 @@ def test_find_statements_reports_each_match_once_with_the_target_before_it() -> 
         "a": log(transaction(5), drop, transaction(6), user),
         "b": log(transaction(6), user, transaction(9), query(b"DROP TABLE orders", when=100)),
     }
-    restic = cast("Restic", SimpleNamespace(stream=lambda name, _: [tar_of(binlog_000001=logs[name])]))
+    restic = cast("Restic", SimpleNamespace(stream=lambda name, *_: [tar_of(binlog_000001=logs[name])]))
     segments = [segment((5, 6), id="a"), segment((6, 9), until=9, id="b")]
 
     def find(text: str, most: int = 9, since: datetime | None = None) -> list[tuple[str, str]]:

@@ -1,0 +1,96 @@
+"""Measure the progress of state transfers and upgrades, so that a wait lasts for as long as they advance."""
+
+from __future__ import annotations
+
+import re
+import time
+from dataclasses import dataclass
+
+from swarmbook.agent.paths import DATA, RUN, SERVER_STATUS
+from swarmbook.base.errors import WorldError
+from swarmbook.base.text import describe_progress
+from swarmbook.book.book import Book
+from swarmbook.components.galera.members import docker_ps_command, service_name
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Facts, Probe, number
+
+#: An SST copies neither the logs nor the write-set cache.
+_MEASURE = sh(
+    "echo size $(du -sb --exclude=.sst --exclude='binlog.*' --exclude=galera.cache --exclude=ib_logfile0 @{data}); "
+    "echo received $(du -sb @{data}/.sst); echo upgraded $(grep -c OK @{upgrade_log}); grep '\"progress\"' @{status}",
+    data=str(DATA),
+    upgrade_log=str(RUN / "upgrade.log"),
+    status=str(SERVER_STATUS),
+)
+_GALERA_PROGRESS = re.compile(r'"from": (\d+), "to": (\d+), "total": (\d{1,19}), "done": (\d{1,19})')
+
+
+@dataclass(frozen=True)
+class Task:
+    """A task that a member must finish before it serves. ``total`` is 0 if it is unknown."""
+
+    name: str
+    done: int
+    total: int = 0
+    unit: str = "MB"
+
+
+@dataclass(frozen=True)
+class MemberTasks:
+    """The size of a member's data in bytes, and the tasks that it has begun."""
+
+    size: int = 0
+    tasks: tuple[Task, ...] = ()
+
+
+def tasks_probe(service: str) -> Probe[MemberTasks]:
+    """Build a probe for the tasks of a member's service. A member that is not running has none."""
+    script = sh(
+        'docker exec "$(@!{running} -q | head -n 1)" sh -c @{measure} 2>/dev/null | as tasks',
+        running=docker_ps_command(service),
+        measure=_MEASURE,
+    )
+    return Probe(script, _parse_tasks)
+
+
+def _parse_tasks(facts: Facts) -> MemberTasks:
+    text = "\n".join(facts["tasks"])
+    counts = {name: number(value) for name, value in re.findall(r"^(size|received|upgraded) (\d+)", text, re.MULTILINE)}
+    tasks = [Task("SST", counts.get("received", 0)), Task("upgrade", counts.get("upgraded", 0), unit="tables")]
+    if found := _GALERA_PROGRESS.search(text):
+        tasks.append(Task(f"catching up (stage {found[1][:2]})", int(found[4]), int(found[3]), "events"))
+    return MemberTasks(counts.get("size", 0), tuple(task for task in tasks if task.done))
+
+
+class TransferProgress:
+    """The ``progress`` argument of ``wait_for`` in a wait for members.
+
+    Only a new maximum counts as progress, so a transfer that keeps failing and starting over still times out.
+    """
+
+    def __init__(self, book: Book) -> None:
+        self._book = book
+        #: By node and task: the time and amount of the first measurement, and the highest amount since.
+        self._first: dict[tuple[str, str], tuple[float, int]] = {}
+        self._highest: dict[tuple[str, str], int] = {}
+
+    def __call__(self) -> str:
+        """Describe the tasks that have advanced since the last call; empty if none has."""
+        members, now = self._book.fleet.each(self._measure, self._book.params.members()), time.monotonic()
+        size, advanced = max(member.size for member in members.values()), []
+        for node, member in members.items():
+            for task in member.tasks:
+                if task.done > self._highest.get(key := (node, task.name), 0):
+                    self._highest[key] = task.done
+                    since, initial = self._first.setdefault(key, (now, task.done))
+                    rate = (task.done - initial) / (now - since) if now > since else 0
+                    total = size if task.name == "SST" else task.total
+                    advanced.append(f"{task.name} on {node}: {describe_progress(task.done, total, rate, task.unit)}")
+        return "; ".join(advanced)
+
+    def _measure(self, host: Host) -> MemberTasks:
+        try:
+            return host.ask(tasks_probe(service_name(self._book.params, host.name)), timeout_s=20, quiet=True)
+        except WorldError:  # the wait reports a node that is down
+            return MemberTasks()
