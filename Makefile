@@ -137,15 +137,16 @@ BENCH_NEEDS = $(if $(filter hosts,$(WHAT)),ssh,$(if $(filter build,$(WHAT)),,roo
 NEEDS_ratio := mmdebstrap
 NEEDS_operate := sysbench stress-ng
 NEEDS_backup := restic
+NEEDS_size := restic
 NEEDS_rounds := restic rclone
 NEEDS_sizing := sysbench
 # Each of these variables becomes the option of the same name.
-BENCH_OPTIONS = $(foreach each,NODES REPEAT ONLY GB TRANSACTIONS HOSTS FAULTS,$(if $($(each)),$(call option,$(each)) $($(each)))) \
+BENCH_OPTIONS = $(foreach each,NODES REPEAT ONLY GB SCALE TRANSACTIONS HOSTS FAULTS,$(if $($(each)),$(call option,$(each)) $($(each)))) \
 	$(foreach each,PROFILE FLOOR KEEP ALTERNATE,$(if $($(each)),$(call option,$(each))))
 option = --$(shell echo $(1) | tr A-Z a-z)
 
 .PHONY: bench
-bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, backup, rounds, sizing, transfers, plugins, schema, hosts, ratio or first_hour; see docs/performance.md)
+bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, backup, rounds, size, sizing, transfers, plugins, schema, hosts, ratio or first_hour; see docs/performance.md)
 	@tools/needs.sh $(BENCH_NEEDS)
 	@$(BIN)/python -m benchmarks.$(WHAT) $(AGAINST) $(BENCH_OPTIONS)
 
@@ -158,6 +159,11 @@ first-hour: bench-first_hour ;
 drills: $(DEV) ## inject each fault under load and check every commit; writes docs/failure-behaviour.md (ONLY="kill cut" SEEDS=3)
 	@tools/needs.sh root docker
 	@$(BIN)/python -m tools.drills $(if $(SEEDS),--seeds $(SEEDS)) $(if $(ONLY),--only $(ONLY),--docs)
+
+.PHONY: soak
+soak: $(DEV) ## run a production lab under load and random faults, and check its commits, pages and memory (MINUTES=120)
+	@tools/needs.sh root docker ssh restic rclone
+	@$(BIN)/python -m tools.soak $(if $(MINUTES),--minutes $(MINUTES))
 
 .PHONY: destroy
 destroy: $(READY) ## delete the lab cluster, its machines and its data without asking (PARAMS=FILE)

@@ -1,0 +1,229 @@
+"""Time the routine operations on many tables, on much data and with many connections.
+
+Usage: python -m benchmarks.size [--only tables data connections transfer] [--scale 1]
+
+Each case has its own lab, whose containers may open only 1,024 files by default. `tables` compares 10,000 with 1,000
+tables, `data` 5 with 0.5 GB, and `connections` 2,000 clients with none. `transfer` throttles a state transfer to last 15
+minutes, three times as long as wait_timeout. --scale multiplies all of these. An operation that fails ends the benchmark.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import random
+import resource
+import signal
+import threading
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import yaml
+
+from benchmarks.outage import open_lab
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.health_gate import wait_until_healthy
+from swarmbook.components.workload.connections import role_connectors
+from swarmbook.phases.drill.lab import DrillLab, require
+from swarmbook.ssh.commands import sh
+from tools.lab import Lab, columns, interrupt, new_lab
+
+_SETTINGS = {
+    "with_endpoint": True,
+    "endpoint_writer_port": 3307,
+    "mariadb_binlog_days": 1,
+    "mariadb_settings": {"max_connections": 2100},
+    "backup_keep": "1 last",
+    "lab_disk_gb": 20,
+}
+#: Rows of 1 kB per INSERT. The values are random, so that they are not compressed.
+_ROWS = 25_000
+_FILL = f"SELECT RANDOM_BYTES(1000) FROM seq_1_to_{_ROWS}"  # noqa: S608 - a constant
+#: Seconds and peak memory on the control host in MiB, by operation.
+Figures = dict[str, tuple[float, float]]
+
+
+@contextlib.contextmanager
+def _limited_lab(**settings: object) -> Iterator[Lab]:
+    with new_lab(3) as lab:
+        lab.params.write_text(
+            yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | _SETTINGS | settings), "utf-8"
+        )
+        lab.command("run", "--to", "01")
+        limit = {"Name": "nofile", "Soft": 1024, "Hard": resource.getrlimit(resource.RLIMIT_NOFILE)[1]}
+        configure = sh(
+            "mkdir -p /etc/docker; echo @{settings} > /etc/docker/daemon.json; systemctl try-restart docker",
+            settings=json.dumps({"default-ulimits": {"nofile": limit}}),
+        )
+        with open_lab(lab) as (book, machines):
+            for node in book.params.nodes:
+                machines.run(node, ["sh", "-c", configure])
+        lab.run()
+        with _control(lab) as control:
+            soft_limit = control.run(control.writer, control.in_member(control.writer, "sh", "-c", "ulimit -Sn"))
+            require("containers have a soft limit of 1,024 files", int(soft_limit) == 1024)
+        yield lab
+
+
+@contextlib.contextmanager
+def _control(lab: Lab) -> Iterator[DrillLab]:
+    with open_lab(lab) as (book, _):
+        yield DrillLab(book, random.Random(1))
+
+
+def _memory_mib(lab: Lab) -> float:
+    """Return the resident memory of the lab's commands, with their kernels and restic."""
+    pages = 0
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if f"SWARMBOOK_HOME={lab.home}\0".encode() in (process / "environ").read_bytes():
+                pages += int((process / "statm").read_text().split()[1])
+    return pages * resource.getpagesize() / 2**20
+
+
+def _measure(lab: Lab, verb: str, *options: str) -> tuple[float, float]:
+    samples, done = [0.0], threading.Event()
+
+    def sample() -> None:
+        while not done.wait(0.5):
+            samples.append(_memory_mib(lab))
+
+    threading.Thread(target=sample, daemon=True).start()
+    try:
+        return lab.command(verb, *options), max(samples)
+    finally:
+        done.set()
+
+
+def _free_space(control: DrillLab) -> None:
+    """Purge the binary logs, and delete the data that a restore or a state transfer has replaced."""
+    for node in control.nodes:
+        control.retry_sql(node, "SET wsrep_sync_wait = 1; SELECT 1 FROM mysql.wsrep_cluster")
+        control.sql(node, "FLUSH LOCAL BINARY LOGS; PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY")
+        control.run(node, sh("rm -rf @{folder}/replaced-*; fstrim -a || true", folder=data_folder(control.book.params)))
+    control.forget_aside()
+
+
+def _state_transfer(control: DrillLab) -> float:
+    started = time.monotonic()
+    control.force_full_transfer(control.other)
+    control.wait_for_transfer(control.other)
+    wait_until_healthy(control.book, control.other)
+    return time.monotonic() - started
+
+
+def _operations(lab: Lab, only: str, *, disruptive: bool = True) -> Figures:
+    commands = [
+        ("status",),
+        ("verify",),
+        ("verify", "--deep"),
+        ("backup",),
+        ("restore", "--only", only, "--into", "copy"),
+    ]
+    figures = {" ".join(command[:2]): _measure(lab, *command) for command in commands}
+    with _control(lab) as control:
+        control.sql(control.writer, "DROP DATABASE copy")
+        _free_space(control)
+        figures["state transfer"] = _state_transfer(control), 0
+        _free_space(control)
+        figures["switch-writer"] = _measure(lab, "switch-writer", control.other)
+    if disruptive:
+        figures["restore"] = _measure(lab, "restore", "--yes")
+        with _control(lab) as control:
+            _free_space(control)
+    return figures
+
+
+def _tables(lab: Lab, scale: float) -> Iterator[Figures]:
+    create = "EXECUTE IMMEDIATE CONCAT('CREATE TABLE IF NOT EXISTS t', n, ' (id INT PRIMARY KEY) SELECT 1 AS id')"
+    created = 0
+    for count in (round(1000 * scale), round(10_000 * scale)):
+        with _control(lab) as control:
+            control.sql(control.writer, f"DELIMITER //\nFOR n IN {created + 1} .. {count} DO {create}; END FOR//")
+            _free_space(control)
+        created = count
+        yield _operations(lab, "app")
+
+
+def _fill(lab: Lab, gb: float) -> None:
+    """Add data, in equal parts to five tables."""
+    with _control(lab) as control:
+        for batch in range(max(round(gb * 1e6 / _ROWS), 5)):
+            table = f"data{batch % 5}"
+            definition = f"{table} (id INT AUTO_INCREMENT PRIMARY KEY, v VARBINARY(1000))"
+            control.sql(control.writer, f"CREATE TABLE IF NOT EXISTS {definition}; INSERT INTO {table} (v) {_FILL}")
+            if batch % 20 == 19:
+                _free_space(control)
+        _free_space(control)
+
+
+def _data(lab: Lab, scale: float) -> Iterator[Figures]:
+    for added_gb in (0.5, 4.5):
+        _fill(lab, added_gb * scale)
+        yield _operations(lab, "app.data0")
+
+
+def _connections(lab: Lab, scale: float) -> Iterator[Figures]:
+    _fill(lab, 0)
+    yield _operations(lab, "app.data0", disruptive=False)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with _control(lab) as control, contextlib.ExitStack() as stack:
+        connectors, count = role_connectors(control.book, "writer"), round(2000 * scale)
+        for number in range(count):
+            stack.enter_context(contextlib.closing(connectors[number % len(connectors)].open())).query("SELECT 1")
+        connected = control.sql(control.writer, "SHOW STATUS LIKE 'Threads_connected'").split()[-1]
+        require("all clients are connected", int(connected) >= count)
+        yield _operations(lab, "app.data0")
+
+
+def _throttled_transfer(scale: float) -> None:
+    timeout_s, duration_s = round(300 * scale), 900 * scale
+    with _limited_lab() as lab:
+        _fill(lab, 0)
+        with _control(lab) as control:
+            node, folder = control.other, data_folder(control.book.params)
+            size = int(control.run(node, sh("du -sb @{folder}/data/app", folder=folder)).split()[0])
+            for donor in set(control.nodes) - {node}:
+                throttle = sh(
+                    "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' $(docker ps -qf name=galera_@{donor})) iptables -I OUTPUT "
+                    "-p tcp --dport 4444 -m hashlimit --hashlimit-name sst --hashlimit-above @{rate}kb/s -j DROP",
+                    donor=donor,
+                    rate=round(size / 1024 / duration_s),
+                )
+                control.run(donor, throttle)
+            control.force_full_transfer(node)
+            control.wait_for_transfer(node)
+        seconds = lab.command("run", "--from", "07", "-p", f"wait_timeout={timeout_s}")
+        require("the transfer outlasted wait_timeout", seconds > 2 * timeout_s)
+        print(f"transfer: swarmbook run waited for {seconds:.0f} s, with wait_timeout {timeout_s}")
+
+
+def main() -> None:
+    """Print the time and the control host's memory for each operation, at the smaller and the larger size."""
+    cases: dict[str, Callable[[Lab, float], Iterator[Figures]]] = {
+        "tables": _tables,
+        "data": _data,
+        "connections": _connections,
+    }
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.size", description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--only", nargs="+", choices=[*cases, "transfer"], default=[*cases, "transfer"])
+    parser.add_argument("--scale", type=float, default=1.0)
+    options = parser.parse_args()
+    signal.signal(signal.SIGTERM, interrupt)
+    for name in options.only:
+        if name == "transfer":
+            _throttled_transfer(options.scale)
+            continue
+        with _limited_lab() as lab:
+            small, large = cases[name](lab, options.scale)
+        rows = [
+            [operation, *(f"{a:.1f}, {b:.1f} ({b / a:.1f})" if a else "" for a, b in zip(figures, large[operation]))]
+            for operation, figures in small.items()
+        ]
+        print(columns([[name, "seconds: small, large (ratio)", "MiB: small, large (ratio)"], *rows]), flush=True)
+
+
+if __name__ == "__main__":
+    main()

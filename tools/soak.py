@@ -1,0 +1,148 @@
+"""Run a production lab under load with a random fault every few minutes, and check its commits, pages and resources.
+
+Usage: python -m tools.soak [--minutes 120] [--seed 1]
+
+The repository, the mail server and the webhook receiver run on this computer. Exits with 1 if an acknowledged commit is
+lost, an outage does not page, a page has no outage, or swarmbook's processes grow by 10% in the second half.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import os
+import random
+import signal
+import statistics
+import sys
+import tempfile
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from importlib import import_module
+from pathlib import Path
+from typing import Any
+
+import docker
+import yaml
+
+from swarmbook.book.book import Book
+from swarmbook.components.workload.run import drop_tables, run_workload, verify_journals
+from swarmbook.params import load_params
+from swarmbook.phases.drill.faults import FAULTS
+from swarmbook.phases.drill.lab import DrillLab
+from swarmbook.phases.drill.run import run_drill
+from swarmbook.phases.drill.step import result_checks
+from swarmbook.ssh.commands import sh
+from tools.lab import interrupt, new_lab
+
+_ALERT_DELAY_S = 30
+#: Seconds that Prometheus may need to notice a change: two scrapes and two evaluations.
+_DETECTION_S = 20
+#: Seconds of load between two faults.
+_QUIET_S = 90
+_MAX_GROWTH = 0.1
+#: Prints the resident memory in KiB and the open files of each of swarmbook's own long-running processes.
+_USAGE = sh(
+    "for pid in $(pgrep -f '[g]alera-(entrypoint|agent|announcer)|[b]ackup[.]scheduler'); do "
+    "echo $(ps -o rss= $pid) $(ls /proc/$pid/fd | wc -l); done"
+)
+
+
+@dataclass(frozen=True)
+class Outage:
+    """A drill, from its start to the cluster's recovery, and the seconds for which a member did not serve."""
+
+    fault: str
+    start: float
+    end: float
+    member_down_s: float
+
+
+def paging_problems(outages: Sequence[Outage], pages: Iterable[tuple[str, float]]) -> Iterator[str]:
+    """Compare the outages with the pages, which are given by name and start time."""
+    paged = set()
+    for name, started in sorted(set(pages)):
+        causes = [each for each in outages if each.start <= started <= each.end + _DETECTION_S]
+        paged.update(causes)
+        if not causes:
+            yield f"{name} paged without a fault at {time.strftime('%T', time.gmtime(started))}"
+    for outage in outages:
+        if outage.member_down_s > _ALERT_DELAY_S + _DETECTION_S and outage not in paged:
+            yield f"{outage.fault}: a member was down for {outage.member_down_s:.0f} s without a page"
+
+
+def growth(samples: Sequence[int]) -> float:
+    """Return the relative growth in the second half, from the medians of the last three samples of each half."""
+    return statistics.median(samples[-3:]) / statistics.median(samples[: (len(samples) + 1) // 2][-3:]) - 1
+
+
+def _usage(book: Book) -> tuple[int, int]:
+    lab = DrillLab(book, random.Random())
+    rows = [line.split() for node in lab.nodes for line in lab.run(node, _USAGE).splitlines()]
+    return sum(int(row[0]) for row in rows), sum(int(row[1]) for row in rows)
+
+
+def _pages(requests: Iterable[tuple[str, Mapping[str, Any]]], since: float) -> list[tuple[str, float]]:
+    alerts = (alert for _, body in requests for alert in body["alerts"] if alert["labels"]["severity"] == "page")
+    starts = ((alert, datetime.fromisoformat(f"{alert['startsAt'][:19]}+00:00").timestamp()) for alert in alerts)
+    return [(alert["labels"]["alertname"], started) for alert, started in starts if started >= since]
+
+
+def _soak(params: Path, requests: list[Any], minutes: float, seed: int) -> Iterator[str]:
+    """Alternate between plain load and drills, and yield each problem."""
+    rng, started = random.Random(seed), time.time()
+    single_faults = [name for name, fault in FAULTS.items() if fault.limit_s]
+    outages: list[Outage] = []
+    usage: list[tuple[int, int]] = []
+    while True:
+        with Book("", load_params(params)) as book:
+            workload = run_workload(book, _QUIET_S, lambda _: None, stoppable=False)
+            yield from (
+                f"{each.host}, {each.name}: {each.seen}" for each in verify_journals(book, workload.folder).failed
+            )
+            drop_tables(book)
+            usage.append(_usage(book))
+            if (start := time.time()) > started + 60 * minutes:
+                break
+            result = run_drill(book, rng.choice(single_faults), rng.getrandbits(16), lambda _: None).result
+        outages.append(Outage(result.fault, start, time.time(), result.whole_s or 0))
+        print(f"{(start - started) / 60:.0f} min: {result}", flush=True)
+        failed = (f"{check.name}: {check.seen}" for check in result_checks(result) if not check.ok)
+        yield from (f"{result.fault}, seed {result.seed}: {each}" for each in (*result.wrong, *failed))
+    pages = _pages(requests, started)
+    print(f"{len(outages)} faults; pages: {', '.join(sorted({name for name, _ in pages})) or 'none'}")
+    yield from paging_problems(outages, pages)
+    for name, samples in zip(("memory in KiB", "open files"), zip(*usage)):
+        print(f"{name}: {growth(samples):+.1%} in the second half; {samples}")
+        if growth(samples) >= _MAX_GROWTH:
+            yield f"{name} grew by {growth(samples):.0%}"
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run the soak test, and return 1 if it found a problem."""
+    parser = argparse.ArgumentParser(prog="python -m tools.soak", description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--minutes", type=float, default=120)
+    parser.add_argument("--seed", type=int, default=1)
+    options = parser.parse_args(arguments)
+    signal.signal(signal.SIGTERM, interrupt)
+    production, problems = import_module("tests.live.production"), 0
+    with contextlib.ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        lab = stack.enter_context(new_lab(3))
+        lab.command("run", "--to", "01")  # starts Docker if necessary
+        outside = stack.enter_context(production.outside_servers(docker.from_env(), folder))
+        values = yaml.safe_load(lab.params.read_text("utf-8")) | production.parameters(outside)
+        values |= {"watch_alert_for": _ALERT_DELAY_S, "backup_hours": 1, "endpoint_reader_port": 3308}
+        lab.params.write_text(yaml.safe_dump(values), "utf-8")
+        lab.run()
+        os.environ["SWARMBOOK_HOME"] = str(lab.home)
+        for problem in _soak(lab.params, outside.hooks.received, options.minutes, options.seed):
+            print(f"PROBLEM: {problem}", flush=True)
+            problems += 1
+    return int(problems > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
