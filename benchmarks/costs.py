@@ -20,7 +20,7 @@ from swarmbook.base.markup import Markup, tag
 from swarmbook.base.text import natural_sort_key, truncate
 from swarmbook.model.phases import step_title
 from swarmbook.model.record import Record
-from swarmbook.render.drawing import busy, merge_spans, picture, text_at
+from swarmbook.render.drawing import merge_spans, picture, text_at, total_duration
 from tools.lab import columns
 
 #: The label for the time outside steps: kernel startup, imports and saving notebooks.
@@ -166,7 +166,7 @@ def _cost(what: str, begin: float, end: float, counted: Measurements) -> Cost:
     host_calls = _by_host(calls)
     hosts = {
         host: work(
-            busy((c.began, c.began + c.seconds) for c in host_calls[host]),
+            total_duration((c.began, c.began + c.seconds) for c in host_calls[host]),
             counted.machines.get(host, ()),
             host_calls[host],
         )

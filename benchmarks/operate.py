@@ -44,10 +44,10 @@ from swarmbook.components.workload.run import drop_tables, run_workload, verify_
 from swarmbook.model.node import Endpoint
 from swarmbook.params import load_params
 from swarmbook.ssh.commands import sh
-from swarmbook.state.pki import Purpose, operator
+from swarmbook.state.pki import Purpose, issue_operator_certificate
 from swarmbook.workload.tally import Counters
 from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
-from tools.loaded import busy
+from tools.loaded import cpu_load
 
 WHAT = ("roll", "scale", "proxy", "calm")
 _NODES = [f"sw{number}" for number in range(1, 8)]
@@ -165,7 +165,7 @@ def measure_cpu_stress(lab: Lab, seconds: float, cores: int) -> Change:
     """Run ``cores`` stress-ng processes for ``seconds``, change nothing, and count the membership changes."""
 
     def wait() -> float:
-        with busy(cores):
+        with cpu_load(cores):
             threading.Event().wait(seconds)  # just observe
         return seconds
 
@@ -195,7 +195,7 @@ def proxy(lab: Lab, repeat: int) -> dict[str, list[float]]:
         nodes = {member_name(book.params, node.name): node for node in book.nodes}
         writer = nodes[current_writer(book)]
         login, authority = login_of(book), book.authority(Purpose.DATABASE)
-        client = operator(authority)
+        client = issue_operator_certificate(authority)
         # Use the node's own address. A published lab port would add a copy through this computer's engine.
         ports = {"endpoint": _PORTS["endpoint_writer_port"], "member": _PORTS["mariadb_port"]}
         routes = {route: Endpoint(writer.private_address, port) for route, port in ports.items()}

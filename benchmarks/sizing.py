@@ -30,7 +30,7 @@ from swarmbook.base.files import write_atomic, write_private
 from swarmbook.book.book import Book
 from swarmbook.components.workload.connections import login_of
 from swarmbook.params import load_params
-from swarmbook.state.pki import Purpose, operator
+from swarmbook.state.pki import Purpose, issue_operator_certificate
 from tools.lab import ROOT, Failed, Lab, columns, interrupt, machine, new_lab
 
 PROFILE, TUNED = "production profile", "tuned by hand"
@@ -68,7 +68,7 @@ def _write_client(lab: Lab) -> None:
     """Write sysbench's options and TLS files. sysbench requires a client certificate, under these file names."""
     with Book("", load_params(lab.params)) as book:
         login, authority = login_of(book), book.authority(Purpose.DATABASE)
-        client = operator(authority)
+        client = issue_operator_certificate(authority)
         options = {
             "mysql-host": book.nodes[0].private_address, "mysql-port": _PORT, "mysql-ssl": "on",
             "mysql-user": login.user, "mysql-password": login.password.reveal(), "mysql-db": login.database,

@@ -14,7 +14,7 @@ from swarmbook.base.markup import tag
 from swarmbook.book.display import show_picture
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.monitoring.api import Series, prometheus
-from swarmbook.render.drawing import merge_spans, picture, text_at, without
+from swarmbook.render.drawing import merge_spans, picture, subtract_spans, text_at
 from swarmbook.ssh.hosts import Host
 
 #: A start and an end, as Unix times.
@@ -137,7 +137,9 @@ def _run_events(book: Book, span: Span) -> list[Event]:
 
 
 def _gap_events(source: str, span: Span, covered: Iterable[Span], reason: str) -> list[Event]:
-    return [Event(start, end, source, "gap", reason) for start, end in without([span], covered) if end - start > 1]
+    return [
+        Event(start, end, source, "gap", reason) for start, end in subtract_spans([span], covered) if end - start > 1
+    ]
 
 
 def _unix_time(text: str) -> float:

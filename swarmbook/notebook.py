@@ -109,7 +109,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         if is_interactive_kernel() and not book.standalone:  # a headless run avoids the imports of the status board
             from swarmbook.diagnosis import board
 
-            board.watch(params, book.cluster)
+            board.show_board(params, book.cluster)
         if not headless:
             _start_record(path, book, params, interactive)
     return book
@@ -238,7 +238,7 @@ def _start_record(path: Path, book: Book, params: Params, interactive: bool) -> 
     """Record the cells that run from now on as a run of this notebook, after sealing the previous record."""
     from IPython import get_ipython
 
-    from swarmbook.model.results import Chapter
+    from swarmbook.model.results import NotebookJob
     from swarmbook.runner.interactive import InteractiveRecord
 
     if _active_records:
@@ -246,10 +246,10 @@ def _start_record(path: Path, book: Book, params: Params, interactive: bool) -> 
     if not path.is_file() or (shell := get_ipython()) is None:
         return
     if book.notebook:
-        chapter = Chapter.of(book.notebook, stored_values(params, (), defaults=not book.standalone))
+        chapter = NotebookJob.of(book.notebook, stored_values(params, (), defaults=not book.standalone))
     else:
         values = params.model_dump(exclude={"confirm"}, include=set(phase_params(book.phase)))
-        chapter = Chapter(path, values, book.phase, PHASES[book.phase].name)
+        chapter = NotebookJob(path, values, book.phase, PHASES[book.phase].name)
     _active_records.append(InteractiveRecord(chapter, book.cluster, book.transcript, interactive=interactive))
     _active_records[-1].listen(shell)
 

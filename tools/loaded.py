@@ -26,7 +26,7 @@ from tools.lab import Failed, columns, interrupt, managers_for, new_lab
 
 
 @contextlib.contextmanager
-def busy(cores: int) -> Iterator[None]:
+def cpu_load(cores: int) -> Iterator[None]:
     """Keep some cores busy."""
     if not cores:
         yield
@@ -63,7 +63,7 @@ def main(arguments: Sequence[str]) -> int:
     signal.signal(signal.SIGTERM, interrupt)
     rows, took, failed = [["round", "seconds", "load", "result"]], [], 0
     try:
-        with busy(options.busy):
+        with cpu_load(options.busy):
             for number in range(1, options.runs + 1):
                 seconds, reason = time_one_build(options.nodes, managers)
                 if seconds is None:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from swarmbook.api import selection
 from swarmbook.api.results import PlanResult, Run
-from swarmbook.api.session import Session, planned, register_secrets
+from swarmbook.api.session import Session, plan_with_progress, register_secrets
 from swarmbook.base.errors import UsageError
 from swarmbook.base.hints import use_file, use_provider
 from swarmbook.model.notebooks import NotebookSelection, references
@@ -85,10 +85,10 @@ def plan(
     if command not in selection.COMMAND_NOTEBOOKS:
         raise UsageError(f"{command} cannot be planned", next=f"choose one of {', '.join(selection.COMMAND_NOTEBOOKS)}")
     if command == "run" and any(option is not None for option in (first, last, only)):
-        numbers = selection.selected(params, first, last, only)
+        numbers = selection.selected_notebooks(params, first, last, only)
     else:
         params, numbers = selection.for_command(command, params)
-    return PlanResult(**vars(planned(params, numbers, Cluster(params.cluster))))
+    return PlanResult(**vars(plan_with_progress(params, numbers, Cluster(params.cluster))))
 
 
 def run(
@@ -140,9 +140,13 @@ def run(
     assert given is not None
     if without:  # the machines are left unchanged
         given = without_nodes(given, without)
-        numbers = selection.adapt_to_skipped_nodes(selection.selected(given, first, last, only), given)
+        numbers = selection.adapt_to_skipped_nodes(selection.selected_notebooks(given, first, last, only), given)
     else:
-        numbers = selection.selected(given, first, last, only) if has_selection else selection.default_notebooks(given)
+        numbers = (
+            selection.selected_notebooks(given, first, last, only)
+            if has_selection
+            else selection.default_notebooks(given)
+        )
     return Session(given, numbers, "run", **options).run()
 
 

@@ -25,10 +25,10 @@ if TYPE_CHECKING:
     from swarmbook.record.resume import Parent
 
 
-BUILD = numbers_of(Kind.START, Kind.BUILD)  # 00 runs only when selected by number
+BUILD_NOTEBOOKS = numbers_of(Kind.START, Kind.BUILD)  # 00 runs only when selected by number
 #: The built-in notebooks that can run alone. Each of the others has its own command.
 _RUNNABLE_ALONE = [
-    *BUILD,
+    *BUILD_NOTEBOOKS,
     PhaseId.WORKLOAD,
     PhaseId.SCHEDULED_BACKUPS,
     PhaseId.ENDPOINT,
@@ -120,10 +120,10 @@ def default_notebooks(params: Params) -> list[str]:
                 "no notebook was selected", next=f"swarmbook run PARAMS --only {shell_quoted(reference(found[0]))}"
             )
     leaving = Cluster(params.cluster).leaving(params.nodes)
-    return [*([PhaseId.SCALE] if leaving else []), *selected(params, None, None, None)]
+    return [*([PhaseId.SCALE] if leaving else []), *selected_notebooks(params, None, None, None)]
 
 
-def selected(
+def selected_notebooks(
     params: Params, first: str | int | Path | None, last: str | int | Path | None, only: NotebookSelection
 ) -> list[str]:
     """List the notebooks that ``--from``, ``--to`` and ``--only`` select.
@@ -135,10 +135,12 @@ def selected(
         return _named_notebooks(only, _RUNNABLE_ALONE)
     start = reference(PhaseId.PROVISION if first is None else first)
     end = reference(PhaseId.VERIFY_GALERA if last is None else last)
-    numbers = [number for number in BUILD if start <= number <= end]
-    if not numbers or not {start, end} <= set(BUILD):
+    numbers = [number for number in BUILD_NOTEBOOKS if start <= number <= end]
+    if not numbers or not {start, end} <= set(BUILD_NOTEBOOKS):
         raise UsageError(
-            "these options select no notebooks", wanted=f"numbers among {' '.join(BUILD)}", next="swarmbook run --help"
+            "these options select no notebooks",
+            wanted=f"numbers among {' '.join(BUILD_NOTEBOOKS)}",
+            next="swarmbook run --help",
         )
     return numbers if last is not None else [*with_services(numbers, params), *_user_notebooks(params)]
 

@@ -41,7 +41,7 @@ from swarmbook.state.billing import billing_notice, forget_orders
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
-    from swarmbook.model.results import Chapter, ChapterRecord, RunResult
+    from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult
     from swarmbook.record.resume import Parent
     from swarmbook.record.signing import Verdict
     from swarmbook.runner.console import Console
@@ -106,7 +106,7 @@ class Session:
         """
         plan = self.plan
         if plan is None and not self.checks_only and (needs_approval(self.params, self.numbers) or self.approve):
-            plan = planned(self.params, self.numbers, cluster)
+            plan = plan_with_progress(self.params, self.numbers, cluster)
             approvals = approve(plan, yes=self.yes, digest=self.approve, err=self.as_json)
             return (plan if self.approve else plan.approved_part()), approvals
         return plan, approve(plan, yes=self.yes, digest=self.approve, err=self.as_json) if plan is not None else []
@@ -167,7 +167,7 @@ class Session:
         if file is None and self._user_notebooks:  # planning would execute a runbook's cells
             file, first = Path("plan.json"), "repeat the command as swarmbook plan, with --out plan.json; "
         elif file is None:  # most commands have no other way to save their plan
-            plan = planned(self.params, self.numbers, cluster)
+            plan = plan_with_progress(self.params, self.numbers, cluster)
             file, digest = Path(f"plan-{plan.digest[-8:]}.json"), f" --approve {plan.digest}"
             plan.save(file)
         raise UsageError(
@@ -189,16 +189,16 @@ class Session:
     def _only_verifies(self) -> bool:
         return self.checks_only or all(phase_of(number).only_verifies for number in self.numbers)
 
-    def _build_chapter(self, number: str, cluster: Cluster) -> Chapter:
-        from swarmbook.model.results import Chapter
+    def _build_chapter(self, number: str, cluster: Cluster) -> NotebookJob:
+        from swarmbook.model.results import NotebookJob
 
         own = list(self._user_notebooks.values())
         values = stored_values(self.params, own, defaults=not self._standalone) | {"confirm": ""}
         if number in PHASES:
-            chapter = Chapter(notebook_path(number, cluster.root), values, number, PHASES[number].name)
+            chapter = NotebookJob(notebook_path(number, cluster.root), values, number, PHASES[number].name)
         else:
             notebook = self._user_notebooks[number]
-            chapter = Chapter.of(notebook, values)
+            chapter = NotebookJob.of(notebook, values)
             if not chapter.name and [each.path.stem for each in own].count(notebook.path.stem) > 1:
                 chapter = replace(chapter, number=f"{chapter.number}-{own.index(notebook) + 1}")
             given = notebook_values(notebook, values, cluster.name)
@@ -242,7 +242,7 @@ class Session:
     def _execute(
         self,
         cluster: Cluster,
-        chapters: list[Chapter],
+        chapters: list[NotebookJob],
         plan: Plan | None,
         approvals: list[Approval],
         signatures: list[tuple[Path, Verdict]],
@@ -341,7 +341,7 @@ def _log_collector(params: Params, folder: Path, console: Console) -> LogCollect
     """Build the function that collects the nodes' logs into the run's folder after a notebook fails."""
     began = datetime.now(timezone.utc)
 
-    def collect_logs(record: ChapterRecord, stopped: Callable[[], bool]) -> list[str]:
+    def collect_logs(record: NotebookRecord, stopped: Callable[[], bool]) -> list[str]:
         from swarmbook.book.book import Book
         from swarmbook.diagnosis.logs import collect
 
@@ -399,21 +399,21 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
         cluster.refuse_removal([*params.nodes, *params.without])
 
 
-def planned(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
+def plan_with_progress(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
     """Make a plan, and report the progress periodically on standard error.
 
     Raises:
         SwarmbookError: An error that would also stop the run.
     """
     from swarmbook.phases.planner import make_plan
-    from swarmbook.render.progress import line
+    from swarmbook.render.progress import progress_line
 
     finished = threading.Event()
     began = time.monotonic()
 
     def report_progress() -> None:
         while not finished.wait(_PROGRESS_INTERVAL_S):
-            say(f"still planning: {line(time.monotonic() - began)}", err=True)
+            say(f"still planning: {progress_line(time.monotonic() - began)}", err=True)
 
     threading.Thread(target=report_progress, daemon=True).start()
     try:

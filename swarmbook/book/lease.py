@@ -19,7 +19,7 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.lease import LEASE_TIMEOUT_S, Lease
 from swarmbook.state.cluster import Cluster
 
-_MARGIN_S = 30
+_EXPIRY_MARGIN_S = 30
 
 
 def _folder_id(cluster: Cluster) -> str:
@@ -30,7 +30,7 @@ def _folder_id(cluster: Cluster) -> str:
 
 
 @contextlib.contextmanager
-def leased(book: Book, what: str) -> Iterator[None]:
+def lock_nodes(book: Book, what: str) -> Iterator[None]:
     """Lock the nodes that a step has probed while it changes them.
 
     A node may still be locked by an earlier run from this folder that lost its connection. That run has ended, because
@@ -56,7 +56,7 @@ def leased(book: Book, what: str) -> Iterator[None]:
         wait_for(
             f"{host.name} to release the lock of an earlier run",
             try_lock,
-            timeout_s=LEASE_TIMEOUT_S + _MARGIN_S,
+            timeout_s=LEASE_TIMEOUT_S + _EXPIRY_MARGIN_S,
             where=host.name,
             next="run it again",
             code=Code.LOCK_HELD,

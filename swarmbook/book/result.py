@@ -13,7 +13,7 @@ from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.model.results import Counts, RecordedChange
 from swarmbook.model.step_output import STEP_MIME, StepOutput
 from swarmbook.model.transcript import Command
-from swarmbook.render.changes import grouped, sentence
+from swarmbook.render.changes import hosts_by_change, sentence
 from swarmbook.render.commands import as_html
 from swarmbook.render.drawing import as_image
 
@@ -63,7 +63,7 @@ class StepResult:
             if self.traces:
                 return f"Tested, then removed the test data: {self.traces}."
             return "Read-only step; nothing was changed." if self.looked else "Nothing to change."
-        hosts = grouped(self.changes)
+        hosts = hosts_by_change(self.changes)
         return (
             f"{many(len(self.changes), 'change')}: "
             + "; ".join(f"{what} ({', '.join(where)})" for what, where in hosts.items())

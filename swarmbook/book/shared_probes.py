@@ -34,12 +34,12 @@ def ask_cached(book: Book, host: Host, probe: Probe[T], *, quiet: bool = False) 
         with understood(host.name):
             return probe.read(facts)
     started, outputs = time.monotonic(), list[Facts]()
-    answer = host.ask(_capturing(probe, outputs), quiet=quiet)
+    answer = host.ask(_with_captured_output(probe, outputs), quiet=quiet)
     probe_cache.put(cache_key, started, outputs[0])
     return answer
 
 
-def _capturing(probe: Probe[T], outputs: list[Facts]) -> Probe[T]:
+def _with_captured_output(probe: Probe[T], outputs: list[Facts]) -> Probe[T]:
     """Return the same probe, modified to append its raw output to ``outputs``."""
 
     def read(facts: Facts) -> T:

@@ -24,7 +24,7 @@ from swarmbook.base.translate import is_external, to_swarmbook_error
 from swarmbook.book.approval import confirm, enforced_plan
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
-from swarmbook.book.lease import leased
+from swarmbook.book.lease import lock_nodes
 from swarmbook.book.result import Displayed, StepResult
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check, CheckTable, Table
@@ -34,7 +34,7 @@ from swarmbook.model.registry import Kind, phase_of, plan_title
 from swarmbook.model.rundir import RunFolder
 from swarmbook.model.step_output import UNCALLED_MIME, uncalled_warning
 from swarmbook.params import Params
-from swarmbook.render.changes import refuse, sentence
+from swarmbook.render.changes import refuse_plan_mismatch, sentence
 from swarmbook.render.drawing import timeline, with_control_host
 from swarmbook.render.progress import ActivityLine
 from swarmbook.state.billing import billing_notice, forget_orders
@@ -187,7 +187,7 @@ class Step(ABC, Generic[Seen, Wanted]):
         """Lock the nodes, unless this phase creates or removes the machines that would hold the locks."""
         if any(phase_of(number).orders_machines for number in (book.phase, *phase_of(book.phase).undoes)):
             return contextlib.nullcontext()
-        return leased(book, what)
+        return lock_nodes(book, what)
 
     def _run_stage(self, book: Book, held: Plan | None = None) -> tuple[list[Change], Wanted, Seen]:
         with book.asking():
@@ -196,7 +196,7 @@ class Step(ABC, Generic[Seen, Wanted]):
             wanted = self.want(book, seen)
             changes = changes_of(self, wanted, seen)
             if held is not None:
-                refuse(held, book.phase, self.name, held.mismatch(book.phase, self.name, changes))
+                refuse_plan_mismatch(held, book.phase, self.name, held.mismatch(book.phase, self.name, changes))
             if changes:
                 confirm(book, changes)
                 book.transcript.record_plan(self.name, [(change, sentence(change)) for change in changes])

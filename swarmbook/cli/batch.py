@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from swarmbook.api.approval import approve
-from swarmbook.api.selection import default_notebooks, selected
-from swarmbook.api.session import needs_approval, planned, register_secrets
+from swarmbook.api.selection import default_notebooks, selected_notebooks
+from swarmbook.api.session import needs_approval, plan_with_progress, register_secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, Interrupted, ParameterError, SwarmbookError, UsageError
 from swarmbook.base.hints import with_file
@@ -24,7 +24,7 @@ from swarmbook.base.text import many, truncate
 from swarmbook.cli.common import example, json_option, overrides_option, say, terminal_width
 from swarmbook.cli.run import only_option, reason_option
 from swarmbook.model import states
-from swarmbook.model.plan import DIGEST, Plan
+from swarmbook.model.plan import DIGEST_PREFIX, Plan
 from swarmbook.params import Params, load_params
 from swarmbook.params.overrides import OVERRIDE_OPTION
 from swarmbook.state.cluster import Cluster
@@ -147,11 +147,11 @@ def _load_files(
 
 def _plan_needing_approval(params: Params, only: tuple[str, ...] | None) -> dict[str, Plan]:
     """Return a cluster's plan by its name if the plan needs approval; otherwise an empty mapping."""
-    numbers = selected(params, None, None, only) if only is not None else default_notebooks(params)
+    numbers = selected_notebooks(params, None, None, only) if only is not None else default_notebooks(params)
     if not needs_approval(params, numbers):
         return {}
     register_secrets(params)
-    plan = planned(params, numbers, Cluster(params.cluster))
+    plan = plan_with_progress(params, numbers, Cluster(params.cluster))
     return {params.cluster: plan} if plan.words() else {}
 
 
@@ -281,7 +281,7 @@ def _change_count(result: Mapping[str, Any]) -> str:
 def _record_or_digest(outcome: Outcome, result: Mapping[str, Any]) -> str:
     if "folder" in result:
         return os.path.relpath(str(result["folder"]))
-    return f"{DIGEST}{hashlib.sha256(outcome.stdout.encode()).hexdigest()}" if "steps" in result else ""
+    return f"{DIGEST_PREFIX}{hashlib.sha256(outcome.stdout.encode()).hexdigest()}" if "steps" in result else ""
 
 
 def _failure_reason(outcome: Outcome, result: Mapping[str, Any]) -> str:

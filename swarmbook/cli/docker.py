@@ -92,7 +92,7 @@ def _is_reachable(node: Node, port: int) -> bool:
 def _write_certificates(cluster: Cluster) -> str:
     """Write the TLS files under the names that the docker command expects, and return their directory."""
     from swarmbook.base.files import write_atomic, write_private
-    from swarmbook.state.pki import CertificateAuthority, Purpose, operator
+    from swarmbook.state.pki import CertificateAuthority, Purpose, issue_operator_certificate
 
     folder = cluster.folder / "pki" / Purpose.ENGINE.value
     if not CertificateAuthority.exists(folder):
@@ -102,7 +102,7 @@ def _write_certificates(cluster: Cluster) -> str:
             next="swarmbook run PARAMS --from 03",
         )
     ca = CertificateAuthority(folder, "")
-    client = operator(ca)
+    client = issue_operator_certificate(ca)
     files = cluster.folder / "docker"
     write_atomic(files / "ca.pem", ca.bundle)
     write_private(files / "key.pem", client.key)

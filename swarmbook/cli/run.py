@@ -15,7 +15,7 @@ import click
 
 from swarmbook.api import functions as api
 from swarmbook.api.selection import (
-    BUILD,
+    BUILD_NOTEBOOKS,
     COMMAND_NOTEBOOKS,
     for_command,
 )
@@ -42,7 +42,7 @@ from swarmbook.params.overrides import OVERRIDE_OPTION
 from swarmbook.render.changes import plan_text
 from swarmbook.state.cluster import Cluster
 
-_BUILD_NOTEBOOK_CHOICE = click.Choice(BUILD)
+_BUILD_NOTEBOOK_CHOICE = click.Choice(BUILD_NOTEBOOKS)
 _from_option = click.option(
     "--from", "first", type=_BUILD_NOTEBOOK_CHOICE, help="First notebook to run.  [default: 01]"
 )

@@ -13,7 +13,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.cli.common import example, read_params, require_machines, say
 from swarmbook.model.rundir import home
-from swarmbook.render.schedule import COMMANDS, EVERY, Schedule, cron_line, units
+from swarmbook.render.schedule import COMMANDS, INTERVAL_MINUTES, Schedule, cron_line, units
 from swarmbook.state.ssh_config import ENVIRONMENT
 
 #: Prefixes of the environment variables that hold restic's credentials, by the type of repository.
@@ -30,7 +30,7 @@ _CRON_PATH = ("/usr/bin", "/bin")
 @click.option("--what", type=click.Choice(list(COMMANDS)), default="verify", show_default=True, help="Job to schedule.")
 @click.option(
     "--every",
-    type=click.Choice(list(EVERY)),
+    type=click.Choice(list(INTERVAL_MINUTES)),
     help=f"Interval between runs.  [default: {', '.join(f'{every} for {what}' for what, (_, every) in COMMANDS.items())}]",
 )
 @click.option("--cron", is_flag=True, help="Print a crontab line instead of systemd units.")

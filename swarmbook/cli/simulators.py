@@ -74,7 +74,7 @@ def rehearse_command(
     The state of the simulated SoftLayer account is stored in rehearsal/. Remove the simulated instances with `swarmbook
     cancel`.
     """
-    from swarmbook.providers.softlayer.simulator.service import set_up
+    from swarmbook.providers.softlayer.simulator.service import configure_account
 
     if path is None and not (faults or behave or serve or up is not None):
         raise UsageError(
@@ -90,7 +90,7 @@ def rehearse_command(
             f"{written}: a copy of {path} with cluster {params.cluster}-rehearsal and sl_endpoint rehearsal\nnext: swarmbook run {written}"
         )
     if faults or behave or up is not None:
-        up_s, injected = set_up(home(), up_s=up, faults=faults, behave=behave)
+        up_s, injected = configure_account(home(), up_s=up, faults=faults, behave=behave)
         say(
             f"an instance takes at least {up_s:g} s to start; "
             f"{'injected faults: ' + '; '.join(injected) if injected else 'no faults are injected'}"

@@ -90,13 +90,13 @@ def progress_line(counters: Counters) -> str:
     """Describe the workload's progress in one line."""
     from swarmbook.base.sanitize import plain
     from swarmbook.render.load import milliseconds
-    from swarmbook.workload.figures import percentile, writers
+    from swarmbook.workload.figures import percentile, writer_changes
 
     since = max(0.0, counters.seconds - _WINDOW_S)
     recent = [commit.seconds for commit in counters.commits if commit.at >= since]
     idle_s = counters.seconds - (counters.commits[-1].at if counters.commits else 0.0)
     rate = len(recent) / (counters.seconds - since) if counters.seconds else 0.0
-    writer: Any = writers(counters.writer_sessions)[-1][1] if counters.writer_sessions else "none"
+    writer: Any = writer_changes(counters.writer_sessions)[-1][1] if counters.writer_sessions else "none"
     parts = [
         f"{counters.seconds:.0f} s",
         f"{len(counters.commits)} commits",

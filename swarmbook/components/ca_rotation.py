@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from swarmbook.book.book import Book
 from swarmbook.model.change import Action, Change
 from swarmbook.params import Params
-from swarmbook.state.pki import Purpose, Stage, remove_legacy_ca
+from swarmbook.state.pki import Purpose, RotationStage, remove_legacy_ca
 
 
 def expiry_alert_days(params: Params) -> int:
@@ -24,12 +24,12 @@ def cas_in_rotation(book: Book, *purposes: Purpose) -> tuple[Purpose, ...]:
 
     def can_advance(purpose: Purpose) -> bool:
         stage = book.authority(purpose).stage
-        return stage is Stage.ISSUING or (stage is Stage.INTRODUCED and purpose is not Purpose.DATABASE)
+        return stage is RotationStage.ISSUING or (stage is RotationStage.INTRODUCED and purpose is not Purpose.DATABASE)
 
     return tuple(filter(can_advance, purposes))
 
 
-def replacements(purposes: Iterable[Purpose]) -> list[Change]:
+def plan_ca_replacements(purposes: Iterable[Purpose]) -> list[Change]:
     """Plan the remaining stages of the rotations that :func:`cas_in_rotation` returned."""
     return [Change("cluster", Action.REPLACE_AUTHORITY, (purpose.value,)) for purpose in purposes]
 

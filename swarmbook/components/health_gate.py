@@ -20,7 +20,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
 
 
-def _incomplete_services(cluster: str) -> Probe[list[str]]:
+def _incomplete_services_probe(cluster: str) -> Probe[list[str]]:
     """Return the probe for services that lack a task, including those of other databases in the swarm."""
     script = sh(
         """found=$(docker service ls --filter @{label} --format '{{.Replicas}} {{.Name}}') || echo yes | as failed
@@ -58,7 +58,7 @@ def wait_until_healthy(book: Book, where: str) -> None:
         ]
         if not_ready:
             return False, "; ".join(not_ready)
-        incomplete = book.fleet[manager].ask(_incomplete_services(book.cluster.name), quiet=True)
+        incomplete = book.fleet[manager].ask(_incomplete_services_probe(book.cluster.name), quiet=True)
         return (False, "; ".join(incomplete)) if incomplete else members_stable(book, members, len(members))
 
     wait_for(

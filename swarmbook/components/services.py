@@ -12,7 +12,7 @@ from swarmbook.base.wait import scaled
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine, connect
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S
-from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, operator
+from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, issue_operator_certificate
 
 if TYPE_CHECKING:
     import pandas
@@ -54,7 +54,7 @@ class ClusterServices:
             engines = self.authority(Purpose.ENGINE)
             end = self._book.reach(name, self._book.params.docker_api_port)
             self._engines[name] = connect(
-                name, end, engines.file, operator(engines), scaled(DEFAULT_TIMEOUT_S, self._timeout_s)
+                name, end, engines.file, issue_operator_certificate(engines), scaled(DEFAULT_TIMEOUT_S, self._timeout_s)
             )
         return self._engines[name]
 

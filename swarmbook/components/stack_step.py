@@ -105,7 +105,7 @@ class StackStep(Step[State, Desired]):
             missing_images=missing_images(book.engines(tags), tags),
             configs=engine.configs(),
             secrets=engine.secrets(),
-            specs=stack.specs(engine, name),
+            specs=stack.spec_hashes(engine, name),
             labelled_nodes=labelled_nodes(engine, name),
         )
 
@@ -174,7 +174,7 @@ class StackStep(Step[State, Desired]):
 
     def files(self, book: Book, wanted: Desired) -> Mapping[str, str]:
         name = self.stack_name(wanted.params)
-        files = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
+        files = {f"stack-{name}.yaml": stack.render_file(book.cluster.name, name, wanted.document)}
         node, tags = max(self._tags(book).items(), key=lambda item: len(item[1]))
         if not missing_images(book.engines([node]), {node: tags})[node]:
             files |= image_sboms(book.engine(node), tags)

@@ -17,9 +17,9 @@ from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.diagnosis.shared_poll import RenderedPage, SharedPoll
-from swarmbook.diagnosis.status import Row, status
+from swarmbook.diagnosis.status import NodeStatus, status
 from swarmbook.model.checks import Table
-from swarmbook.model.health import Agent, ContainerState, EngineState, GaleraState, Role, SwarmState
+from swarmbook.model.health import ConsulRole, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.params import Params
 from swarmbook.render.drawing import Card, Part, as_image, topology
 from swarmbook.render.widgets import is_interactive_kernel
@@ -35,7 +35,7 @@ _ACTIVE_FACTOR, _IDLE_FACTOR, _MAX_PAUSE_S = 3, 12, 20.0
 _HEALTH_HISTORY_TIMEOUT_S = 120.0
 
 
-def build_cards(names: Sequence[str], rows: Sequence[Row], once_healthy: set[tuple[str, str]]) -> list[Card]:
+def build_cards(names: Sequence[str], rows: Sequence[NodeStatus], once_healthy: set[tuple[str, str]]) -> list[Card]:
     """Build a card for each node, with the state of its parts.
 
     Args:
@@ -51,7 +51,7 @@ def build_cards(names: Sequence[str], rows: Sequence[Row], once_healthy: set[tup
     ]
 
 
-def _build_component(name: str, part: str, row: Row | None, once_healthy: set[tuple[str, str]]) -> Part:
+def _build_component(name: str, part: str, row: NodeStatus | None, once_healthy: set[tuple[str, str]]) -> Part:
     label, healthy, starting = _component_status(part, row)
     if healthy:
         once_healthy.add((name, part))
@@ -62,7 +62,7 @@ def _build_component(name: str, part: str, row: Row | None, once_healthy: set[tu
     return Part(part, label, style)
 
 
-def _component_status(part: str, row: Row | None) -> tuple[str, bool, bool]:
+def _component_status(part: str, row: NodeStatus | None) -> tuple[str, bool, bool]:
     """Return a part's label, whether it is healthy, and whether it is starting."""
     if row is None:
         return ("not there" if part == "machine" else ""), False, False
@@ -87,7 +87,7 @@ def _component_status(part: str, row: Row | None) -> tuple[str, bool, bool]:
     return (str(row.galera) if row.serves else row.member), row.serves, row.galera is not GaleraState.ABSENT
 
 
-def _role_or_state(state: SwarmState | ContainerState, role: Role | Agent | None) -> str:
+def _role_or_state(state: SwarmState | ContainerState, role: Role | ConsulRole | None) -> str:
     return str(role) if role is not None else "" if str(state) == "none" else str(state)
 
 
@@ -114,7 +114,7 @@ class Board:
         cluster: Cluster,
         show: Callable[[str, str], None],
         *,
-        ask: Callable[[], Sequence[Row]] | None = None,
+        ask: Callable[[], Sequence[NodeStatus]] | None = None,
         first_s: float = _ACTIVE_INTERVAL_S,
         slowest_s: float = _IDLE_INTERVAL_S,
         shared: SharedPoll | None = None,
@@ -173,7 +173,7 @@ class Board:
         rest_s = max(pause, min(factor * (time.monotonic() - started), _MAX_PAUSE_S))
         return RenderedPage(html, text, table_text, sorted(once_healthy), time.time(), rest_s)
 
-    def _query_nodes(self) -> Sequence[Row]:
+    def _query_nodes(self) -> Sequence[NodeStatus]:
         """Query the nodes over the board's own connections, and reconnect when the inventory changes."""
         inventory = self._cluster.file.read_text() if self._cluster.exists() else ""
         if inventory != self._inventory and self._book is not None:
@@ -205,7 +205,7 @@ def _shared_poll_key(params: Params, cluster: Cluster) -> str:
 _boards: list[Board] = []
 
 
-def watch(params: Params, cluster: Cluster) -> None:
+def show_board(params: Params, cluster: Cluster) -> None:
     """Show a status board in an interactive notebook.
 
     No board is shown in a notebook that a run executes, or with ``SWARMBOOK_BOARD=off``.

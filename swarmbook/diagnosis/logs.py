@@ -118,7 +118,7 @@ def _collection_script(book: Book, mark: str, since: datetime | None) -> Script:
     return lines(*head, Script(text))
 
 
-def _sections(output: str, mark: str) -> list[Section]:
+def _split_sections(output: str, mark: str) -> list[Section]:
     """Mask the script's output, and split it into sections."""
     sections = []
     # Redact before truncating, so that no secret is cut in half and missed.
@@ -175,7 +175,7 @@ def _render_log_file(node: str, sections: Sequence[Section], when: str) -> str:
 
 def _fetch_logs(host: Host, script: Script, mark: str) -> tuple[list[Section], str]:
     output = host.run(script, check=False, timeout_s=_NODE_TIMEOUT_S, quiet=True, most=_MAX_OUTPUT_BYTES)
-    sections = _sections(output.stdout, mark)
+    sections = _split_sections(output.stdout, mark)
     if output.exit == 124:
         return sections, f"the output was still incomplete after {_NODE_TIMEOUT_S} s"
     if output.exit:

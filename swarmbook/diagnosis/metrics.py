@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.book.book import Book
-from swarmbook.diagnosis.status import Row, status
-from swarmbook.model.health import Component, ContainerState, EngineState, GaleraState, Role
+from swarmbook.diagnosis.status import NodeStatus, status
+from swarmbook.model.health import ClusterStatus, ContainerState, EngineState, GaleraState, Role
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.pki import Purpose, expiry_of
@@ -44,7 +44,7 @@ _HELP = {
 }
 
 
-def row_metrics(params: Params, rows: Iterable[Row]) -> list[Metric]:
+def row_metrics(params: Params, rows: Iterable[NodeStatus]) -> list[Metric]:
     """Convert status rows to metrics. An unresponsive node gets only ``swarmbook_node_up``."""
     metrics: list[Metric] = []
     for row in rows:
@@ -56,7 +56,7 @@ def row_metrics(params: Params, rows: Iterable[Row]) -> list[Metric]:
         if row.reachable and row.galera is not GaleraState.NOT_WANTED:
             values["swarmbook_member_up"] = row.component is not None
             values["swarmbook_member_synced"] = row.galera is GaleraState.SYNCED
-            values["swarmbook_member_primary"] = row.component is Component.PRIMARY
+            values["swarmbook_member_primary"] = row.component is ClusterStatus.PRIMARY
         if row.reachable and row.writer_role:
             values["swarmbook_member_writer"] = row.writer_role == "writer"
             values["swarmbook_member_open"] = row.writer_role != "fenced"

@@ -20,10 +20,10 @@ from swarmbook.components.galera.members import (
     endpoint_stack,
     monitoring_service,
     monitoring_stack,
-    rows_of,
+    query_probe,
     service_name,
 )
-from swarmbook.components.galera.sizing import machine_of, sizes_for
+from swarmbook.components.galera.sizing import machine_probe, sizes_for
 from swarmbook.components.monitoring.alertmanager import deliveries
 from swarmbook.components.monitoring.api import locate_prometheus
 from swarmbook.components.preconditions import require_swarm
@@ -67,12 +67,12 @@ class Facts:
 
         def ask(host: Host) -> Server:
             query = "SELECT JSON_ARRAY(@@log_bin + 0, @@innodb_buffer_pool_size >> 20)"
-            rows = host.ask(rows_of(service_name(self.params, host.name), query, lambda *row: [*map(number, row)]))
+            rows = host.ask(query_probe(service_name(self.params, host.name), query, lambda *row: [*map(number, row)]))
             if not rows:
                 raise WorldError(f"the member on {host.name} does not respond", next="swarmbook status PARAMS")
             with understood(host.name):
                 ((binlog, pool_mb),) = rows
-            machine = host.ask(machine_of(self.params))
+            machine = host.ask(machine_probe(self.params))
             auto = sizes_for(machine, len(self.book.cluster.nodes))
             return Server(bool(binlog), pool_mb, auto.buffer_pool_mb, machine.shared)
 

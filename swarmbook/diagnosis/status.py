@@ -15,7 +15,7 @@ from swarmbook.components.galera.agents import agent_status_probe
 from swarmbook.components.galera.probe import Member, member_probe
 from swarmbook.diagnosis.endpoint import endpoint_lines, is_endpoint_deployed, role_of
 from swarmbook.model.checks import Table
-from swarmbook.model.health import Agent, Component, ContainerState, EngineState, GaleraState, Role, SwarmState
+from swarmbook.model.health import ClusterStatus, ConsulRole, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
@@ -24,7 +24,7 @@ from swarmbook.state.cluster import Cluster
 
 
 @dataclass(frozen=True)
-class Row:
+class NodeStatus:
     """One node's status.
 
     Args:
@@ -46,9 +46,9 @@ class Row:
     swarm: SwarmState = SwarmState.NONE
     role: Role | None = None
     consul: ContainerState = ContainerState.NONE
-    agent: Agent | None = None
+    agent: ConsulRole | None = None
     galera: GaleraState = GaleraState.ABSENT
-    component: Component | None = None
+    component: ClusterStatus | None = None
     writer_role: str = ""
     waiting: str = ""
     full: bool = False
@@ -61,7 +61,7 @@ class Row:
     @property
     def serves(self) -> bool:
         """Whether its member is serving, or the node should have no member."""
-        synced = (self.galera, self.component) == (GaleraState.SYNCED, Component.PRIMARY)
+        synced = (self.galera, self.component) == (GaleraState.SYNCED, ClusterStatus.PRIMARY)
         return synced or self.galera is GaleraState.NOT_WANTED
 
     @property
@@ -95,8 +95,8 @@ def _describe(state: object, detail: object, separator: str = " ") -> str:
     return str(state) if detail is None else f"{state}{separator}{detail}"
 
 
-def parse_node_status(name: str, facts: Facts) -> Row:
-    """Parse the facts of :func:`row_of` into a node's status, without its member."""
+def parse_node_status(name: str, facts: Facts) -> NodeStatus:
+    """Parse the facts of :func:`node_status_probe` into a node's status, without its member."""
 
     def split_fact(fact: str) -> tuple[str, str]:
         first, _, rest = "".join(facts.get(fact, ())).strip().partition(" ")
@@ -104,13 +104,13 @@ def parse_node_status(name: str, facts: Facts) -> Row:
 
     (engine, _), (swarm, role), (consul, service) = split_fact("engine"), split_fact("swarm"), split_fact("consul")
     state = SwarmState.read(swarm or "none")
-    return Row(
+    return NodeStatus(
         name,
         engine=EngineState.read(engine),
         swarm=state,
         role=Role(role) if role and state is SwarmState.ACTIVE else None,
         consul=ContainerState.read(consul or "none"),
-        agent=next((agent for agent in Agent if service == f"consul_{agent}"), None),
+        agent=next((agent for agent in ConsulRole if service == f"consul_{agent}"), None),
     )
 
 
@@ -123,29 +123,29 @@ _STATUS_SCRIPT = sh(
 )
 
 
-def row_of(name: str) -> Probe[Row]:
+def node_status_probe(name: str) -> Probe[NodeStatus]:
     """Return the probe for a node's status, without its member."""
     return Probe(_STATUS_SCRIPT, lambda facts: parse_node_status(name, facts))
 
 
-def _with_member(row: Row, member: Member) -> Row:
+def _with_member(row: NodeStatus, member: Member) -> NodeStatus:
     row = replace(row, waiting=member.waiting)
     if member.wsrep is None:
         return replace(row, galera=GaleraState.STARTING if member.running else GaleraState.ABSENT)
     return replace(
         row,
         galera=GaleraState.read(member.wsrep.state),
-        component=Component.read(member.wsrep.component),
+        component=ClusterStatus.read(member.wsrep.component),
     )
 
 
-def status(book: Book) -> list[Row]:
+def status(book: Book) -> list[NodeStatus]:
     """Query the status of every node in the inventory."""
     members = book.params.members()
 
-    def query(host: Host) -> Row:
+    def query(host: Host) -> NodeStatus:
         try:
-            row = host.ask(row_of(host.name), quiet=True)
+            row = host.ask(node_status_probe(host.name), quiet=True)
             if host.name not in members:
                 return replace(row, galera=GaleraState.NOT_WANTED)
             row = _with_member(row, host.ask(member_probe(book.params, host.name), quiet=True))
@@ -154,22 +154,22 @@ def status(book: Book) -> list[Row]:
                 return row
             return replace(row, writer_role=role_of(agent_status), full=agent_status.full, stall=agent_status.stall)
         except SwarmbookError as error:
-            return Row(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
+            return NodeStatus(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
 
     return list(book.fleet.each(query).values())
 
 
-def status_table(rows: list[Row]) -> Table:
+def status_table(rows: list[NodeStatus]) -> Table:
     """Render the rows as a table."""
     return Table(["node", "ssh", "engine", "swarm", "consul", "galera"], [row.cells() for row in rows])
 
 
-def outage(rows: list[Row]) -> str:
+def describe_outage(rows: list[NodeStatus]) -> str:
     """Explain why commits have stopped or the database is down, and what to do; empty if neither is so."""
     if stalls := [f"  {row.node}: {row.stall}" for row in rows if row.stall]:
         return "\n".join(["Commits have stopped.", *stalls, f"For help: swarmbook explain {Code.COMMITS_STALLED}"])
     waiting = [f"  {row.node}: {row.waiting}" for row in rows if row.waiting]
-    if not waiting or any(row.component is Component.PRIMARY for row in rows):
+    if not waiting or any(row.component is ClusterStatus.PRIMARY for row in rows):
         return ""
     return "\n".join(
         [

@@ -207,7 +207,7 @@ class Containers:
     def run(self, name: str, command: Sequence[str]) -> ExecResult:
         """Run a command in a running container."""
         with self._engine.request(f"docker exec {name}"):
-            code, output = run_in(self._api, name, command)
+            code, output = exec_in_container(self._api, name, command)
         return ExecResult(code, output.decode(errors="replace"))
 
     def logs(self, name: str) -> str:
@@ -276,7 +276,7 @@ class Containers:
             self._api.remove_volume(name, force=True)
 
 
-def run_in(api: Any, name: str, command: Sequence[str]) -> tuple[int, bytes]:
+def exec_in_container(api: Any, name: str, command: Sequence[str]) -> tuple[int, bytes]:
     """Run a command in a container through the SDK's low-level client, and return its exit code and combined output.
 
     docker-py's ``exec_start`` (7.2.0) reads the raw socket, and so loses any output that its HTTP client buffered with

@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from swarmbook.api import functions
 from swarmbook.api.selection import for_command
-from swarmbook.api.session import Session, planned
+from swarmbook.api.session import Session, plan_with_progress
 from swarmbook.base.errors import ConfirmationMissing, LockHeld, UsageError, WaitTimeout, WorldError
 from swarmbook.base.hints import with_file
 from swarmbook.book.book import Book
@@ -189,7 +189,7 @@ def _repair(book: Book, params: Params, say: Callable[[str], None], yes: bool) -
             if member.usable and member.position
         }
         chosen = params.model_copy(update={"recover_member": max(ranks, key=ranks.__getitem__, default="")})
-        digest = planned(chosen, [PhaseId.RECOVER], book.cluster).digest if yes else None
+        digest = plan_with_progress(chosen, [PhaseId.RECOVER], book.cluster).digest if yes else None
         if not Session(chosen, [PhaseId.RECOVER], "recover", approve=digest).run().ok:
             raise WorldError("the recovery failed", seen="see the error above", next="swarmbook rebuild PARAMS")
     with book.cluster.lock("challenge"):

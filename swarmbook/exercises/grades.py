@@ -7,7 +7,15 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from swarmbook.base.errors import UsageError
-from swarmbook.exercises.incidents import CHALLENGE, COMMITS_LOST, DEBRIEF_READ, HINTS, SERVICE_RESTORED, TIME, choose
+from swarmbook.exercises.incidents import (
+    CHALLENGE,
+    COMMITS_LOST,
+    DEBRIEF_READ,
+    HINTS,
+    SERVICE_RESTORED,
+    TIME,
+    challenge_for_seed,
+)
 from swarmbook.model import ledger, states
 from swarmbook.model.checks import Table
 from swarmbook.model.record import Record
@@ -71,7 +79,7 @@ def _results(record: Record) -> Iterator[list[str]]:
             if not checks[SERVICE_RESTORED].ok:
                 result = "not solved"
             yield [
-                choose(int(seed[1])) if seed else name,
+                challenge_for_seed(int(seed[1])) if seed else name,
                 result,
                 *(checks[each].seen for each in (TIME, HINTS, COMMITS_LOST)),
             ]

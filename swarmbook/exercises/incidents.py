@@ -59,7 +59,7 @@ def reset_steps(stage: str) -> Steps:
     return list(_load_challenges()["reset"][stage])
 
 
-def choose(seed: int) -> str:
+def challenge_for_seed(seed: int) -> str:
     """Return the name of the challenge that a seed selects, which is the same on every computer."""
     names = sorted(incidents())
     return names[int.from_bytes(hashlib.sha256(f"challenge {seed}".encode()).digest(), "big") % len(names)]
@@ -68,7 +68,7 @@ def choose(seed: int) -> str:
 def unsolved_seed(first: int, completed: Collection[str]) -> int:
     """Return the next seed from ``first`` on that selects an unsolved challenge, or ``first`` if all are solved."""
     unsolved = incidents().keys() - set(completed)
-    return next(seed for seed in itertools.count(first) if not unsolved or choose(seed) in unsolved)
+    return next(seed for seed in itertools.count(first) if not unsolved or challenge_for_seed(seed) in unsolved)
 
 
 def solved_challenges(folder: Path) -> list[str]:
@@ -130,7 +130,7 @@ class Attempt:
             )
         if name is None:
             seed = unsolved_seed(random.randrange(1_000_000), completed) if seed is None else seed
-            name = choose(seed)
+            name = challenge_for_seed(seed)
         return cls(name, seed, random.Random(seed).sample(list(members), len(members)), mtu, now)
 
     @classmethod

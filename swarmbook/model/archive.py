@@ -14,10 +14,10 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Any
 
-from swarmbook.model.snapshots import Snapshot, tagged
+from swarmbook.model.snapshots import Snapshot, snapshots_with_tag
 
 #: The tag of every segment.
-MARK = "swarmbook-binlog"
+SEGMENT_TAG = "swarmbook-binlog"
 #: The first and last value of a range.
 Span = tuple[int, int]
 #: For each transaction number, the first and last Unix second during which it was the cluster's latest commit. See
@@ -101,7 +101,7 @@ def tags_of(segment: Segment) -> list[str]:
         "merged": int(segment.merged),
         "scheduled": int(segment.scheduled),
     }
-    return [MARK, *(f"{key}={value}" for key, value in values.items() if value)]
+    return [SEGMENT_TAG, *(f"{key}={value}" for key, value in values.items() if value)]
 
 
 def read_segments(rows: Any) -> list[Segment]:
@@ -110,7 +110,7 @@ def read_segments(rows: Any) -> list[Segment]:
     Raises:
         ValueError: The list or a tag is malformed.
     """
-    found = [_parse_segment(*row) for row in tagged(rows, MARK)]
+    found = [_parse_segment(*row) for row in snapshots_with_tag(rows, SEGMENT_TAG)]
     return sorted(found, key=lambda segment: (segment.time, segment.id))
 
 
@@ -159,7 +159,7 @@ def missing_spans(segments: Iterable[Segment], after: int, through: int) -> list
     return found
 
 
-def superseded(segments: Sequence[Segment]) -> list[Segment]:
+def superseded_segments(segments: Sequence[Segment]) -> list[Segment]:
     """List the segments whose logs and index are repeated in a merged segment.
 
     ``segments`` must have one owner, and be sorted oldest first.
@@ -236,11 +236,11 @@ def describe_gtid_range(source: str, span: Span) -> str:
     return f"{source}-{first}" if first == last else f"{source}-{first} to {source}-{last}"
 
 
-def number_of(snapshot: Snapshot, source: str) -> int | None:
+def last_seqno_of(snapshot: Snapshot, source: str) -> int | None:
     """Return the number of the last transaction in a backup, or None if the backup has no such GTID.
 
     Example:
-        >>> number_of(Snapshot("", datetime(2030, 1, 1), gtid="0-1-3,7-7-812"), "7-7")
+        >>> last_seqno_of(Snapshot("", datetime(2030, 1, 1), gtid="0-1-3,7-7-812"), "7-7")
         812
     """
     domain = source.partition("-")[0]

@@ -36,11 +36,11 @@ def replicated_gtids(gtids: str, source: str) -> str:
     return ",".join(sorted(highest.values()))
 
 
-def ahead_of(gtids: str, known: str) -> str:
+def gtids_ahead_of(gtids: str, known: str) -> str:
     """Return the GTIDs of the first list that the second list has not reached.
 
     Example:
-        >>> ahead_of("8-8-2,9-9-4", "8-8-2,9-9-3")
+        >>> gtids_ahead_of("8-8-2,9-9-4", "8-8-2,9-9-3")
         '9-9-4'
     """
     return ",".join(each[0] for each in _GTID.finditer(gtids) if int(each[2]) > highest_seqno(known, int(each[1])))

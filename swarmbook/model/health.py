@@ -111,7 +111,7 @@ class ContainerState(_ReportedState):
     UNKNOWN = "unknown"
 
 
-class Agent(_StrEnum):
+class ConsulRole(_StrEnum):
     """The role of a node's Consul agent."""
 
     SERVER = "server"
@@ -144,7 +144,7 @@ class GaleraState(_ReportedState):
         return next((state for prefix, state in prefixes.items() if word.startswith(prefix)), cls.UNKNOWN)
 
 
-class Component(_ReportedState):
+class ClusterStatus(_ReportedState):
     """Whether a member is in the primary component (``wsrep_cluster_status``)."""
 
     PRIMARY = "Primary"

@@ -16,11 +16,11 @@ from swarmbook.model.archive import (
     clocks_disagree,
     describe_gtid_range,
     last_seqno_before,
+    last_seqno_of,
     missing_spans,
-    number_of,
     read_index,
 )
-from swarmbook.model.gtids import ahead_of
+from swarmbook.model.gtids import gtids_ahead_of
 from swarmbook.model.snapshots import Snapshot, retained_snapshots
 
 _TIME = (
@@ -92,7 +92,7 @@ def parse_target(text: str) -> RecoveryTarget:
 
 
 @dataclass(frozen=True)
-class Part:
+class ReplayRange:
     """The transactions to replay from one segment: the numbers from ``after + 1`` to ``through``."""
 
     piece: Segment
@@ -114,7 +114,7 @@ class RestorePlan:
 
     base: Snapshot
     source: str
-    parts: tuple[Part, ...]
+    parts: tuple[ReplayRange, ...]
     before: datetime | None = None
 
     @property
@@ -205,7 +205,7 @@ class Coverage:
 
     def lacks_replicated_gtids(self, followed: str) -> bool:
         """Tell whether the backup lacks some of these GTIDs, which the cluster received as a standby."""
-        return bool(followed and ahead_of(followed, self.base.known))
+        return bool(followed and gtids_ahead_of(followed, self.base.known))
 
     def to(self, number: int) -> RestorePlan | Refusal:
         """Plan a restore to a transaction number with the fewest segments."""
@@ -220,7 +220,7 @@ class Coverage:
             while waiting and waiting[-1][0][0] <= at + 1:
                 usable.append(waiting.pop())
             (_, last), segment = max(usable, key=lambda each: (each[0][1], each[1].time))
-            parts.append(Part(segment, at, min(last, number)))
+            parts.append(ReplayRange(segment, at, min(last, number)))
             at = last
         return RestorePlan(self.base, self.source, tuple(parts))
 
@@ -240,7 +240,7 @@ def coverage_of(snapshots: Sequence[Snapshot], segments: Sequence[Segment], owne
     for base in snapshots:
         own = [segment for segment in owned if segment.history == base.history]
         source = base.source or (own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2])
-        number = number_of(base, source) if source else None
+        number = last_seqno_of(base, source) if source else None
         if base.complete and base.owner == owner and base.history and number is not None:
             # An older segment has higher sequence numbers only if version 0.1.0 discarded those transactions and reused
             # their numbers.
@@ -325,7 +325,7 @@ def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> Rest
     return plan
 
 
-def expired(
+def expired_by_policy(
     snapshots: Sequence[Snapshot], segments: Sequence[Segment], owner: str, policy: str, start: datetime
 ) -> tuple[list[Snapshot], list[Segment]]:
     """List the backups and segments that retention removes. Every target since ``start`` remains restorable.

@@ -29,7 +29,7 @@ FILE = "plan.json"
 FORMAT = 2
 _FORMAT = Format("the plan", FORMAT, oldest=FORMAT, next="swarmbook plan PARAMS --out FILE")
 #: The prefix of a digest.
-DIGEST = "sha256:"
+DIGEST_PREFIX = "sha256:"
 
 
 @dataclass(frozen=True)
@@ -210,12 +210,12 @@ class Plan:
     @property
     def digest(self) -> str:
         """The SHA-256 digest that identifies the plan for approval."""
-        return DIGEST + hashlib.sha256(self.canonical()).hexdigest()
+        return DIGEST_PREFIX + hashlib.sha256(self.canonical()).hexdigest()
 
     def approved_by(self, digest: str) -> bool:
         """Tell whether a digest matches this plan. The first 16 characters are enough."""
-        typed = digest.strip().removeprefix(DIGEST).lower()
-        return len(typed) >= 16 and self.digest.removeprefix(DIGEST).startswith(typed)
+        typed = digest.strip().removeprefix(DIGEST_PREFIX).lower()
+        return len(typed) >= 16 and self.digest.removeprefix(DIGEST_PREFIX).startswith(typed)
 
     def approved_part(self) -> Plan:
         """Return a partial plan with only the steps that need approval, so that they do no more than was shown."""

@@ -10,7 +10,7 @@ from typing import Any
 from swarmbook.model import states
 from swarmbook.model.checks import Check
 from swarmbook.model.deployed import Material
-from swarmbook.model.results import ChapterRecord, StepRecord
+from swarmbook.model.results import NotebookRecord, StepRecord
 from swarmbook.model.transcript import Command
 
 __all__ = ["Approved", "Failure", "HeldPlan", "Link", "Record"]
@@ -128,7 +128,7 @@ class Record:
     exit_code: int | None = None
     began: float = 0.0
     seconds: float = 0.0
-    chapters: tuple[ChapterRecord, ...] = ()
+    chapters: tuple[NotebookRecord, ...] = ()
     commands: tuple[Command, ...] = ()
     parameters: Mapping[str, Any] = field(default_factory=dict)
     plan: HeldPlan | None = None
@@ -165,7 +165,7 @@ class Record:
         return tuple((step, check) for step in self.steps for check in step.checked)
 
     @property
-    def reached(self) -> tuple[ChapterRecord, ...]:
+    def reached(self) -> tuple[NotebookRecord, ...]:
         """The notebooks that were started."""
         return tuple(chapter for chapter in self.chapters if chapter.reached)
 

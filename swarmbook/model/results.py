@@ -45,7 +45,7 @@ class Counts:
 
 
 @dataclass(frozen=True)
-class Chapter:
+class NotebookJob:
     """One notebook to execute, with its parameters.
 
     Args:
@@ -67,7 +67,7 @@ class Chapter:
     checks_only: bool = False
 
     @classmethod
-    def of(cls, notebook: OwnNotebook, parameters: Mapping[str, Any]) -> Chapter:
+    def of(cls, notebook: OwnNotebook, parameters: Mapping[str, Any]) -> NotebookJob:
         """Return the chapter for a user's notebook."""
         stem = notebook.path.stem
         number, _, name = stem.partition("_") if notebook.reference.isdigit() else (stem, "", "")
@@ -202,7 +202,7 @@ def unknown_effects_flag(steps: Iterable[StepRecord]) -> dict[str, bool]:
 
 
 @dataclass(frozen=True)
-class ChapterRecord:
+class NotebookRecord:
     """The result of one notebook.
 
     Args:
@@ -248,7 +248,7 @@ class ChapterRecord:
         }
 
     @classmethod
-    def from_json(cls, data: Mapping[str, Any]) -> ChapterRecord:
+    def from_json(cls, data: Mapping[str, Any]) -> NotebookRecord:
         """Parse a notebook's entry in ``summary.json``."""
         error: Mapping[str, Any] | None = data.get("error")
         kernel, cells, imports = (float(data.get(f"{name}_seconds") or 0) for name in ("kernel", "cell", "import"))
@@ -276,7 +276,7 @@ class RunResult:
     status: str
     exit_code: int
     seconds: float
-    chapters: tuple[ChapterRecord, ...] = field(default=())
+    chapters: tuple[NotebookRecord, ...] = field(default=())
 
     @property
     def steps(self) -> Iterable[StepRecord]:

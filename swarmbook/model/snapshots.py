@@ -16,10 +16,10 @@ from typing import Any
 from swarmbook.base.sanitize import plain
 
 #: The tag of every backup and completion marker.
-MARK = "swarmbook-backup"
+BACKUP_TAG = "swarmbook-backup"
 #: The tag of backups from version 0.1.0. Later backups use another tag, because that version knows no completion
 #: markers and would delete those backups as incomplete.
-OLD_MARK = "swarmbook"
+LEGACY_BACKUP_TAG = "swarmbook"
 _ID = re.compile(r"[0-9a-f]{64}")
 _TIME = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d{1,6})\d*)?(?:Z|([+-])(\d\d):(\d\d))", re.ASCII)
 _POLICY_RULE = re.compile(r"([1-9][0-9]{0,3}) (last|hourly|daily|weekly|monthly|yearly)")
@@ -123,7 +123,7 @@ def tags_of(snapshot: Snapshot) -> list[str]:
         "source": snapshot.source,
         "followed": snapshot.followed.replace(",", ";"),
     }
-    return [MARK, *(f"{key}={value}" for key, value in values.items() if value != "")]
+    return [BACKUP_TAG, *(f"{key}={value}" for key, value in values.items() if value != "")]
 
 
 def read_snapshots(rows: Any) -> list[Snapshot]:
@@ -132,7 +132,9 @@ def read_snapshots(rows: Any) -> list[Snapshot]:
     Raises:
         ValueError: The data is not a list of snapshots.
     """
-    found = [_parse_snapshot(*row) for mark in (OLD_MARK, MARK) for row in tagged(rows, mark)]
+    found = [
+        _parse_snapshot(*row) for mark in (LEGACY_BACKUP_TAG, BACKUP_TAG) for row in snapshots_with_tag(rows, mark)
+    ]
     markers = {backup.token: backup for backup in found if backup.token and backup.complete}
     backups = [backup for backup in found if not (backup.token and backup.complete)]
     for at, backup in enumerate(backups):
@@ -143,7 +145,7 @@ def read_snapshots(rows: Any) -> list[Snapshot]:
     return sorted(backups, key=lambda backup: (backup.time, backup.id))
 
 
-def tagged(rows: Any, mark: str) -> Iterator[tuple[str, datetime, Mapping[str, str]]]:
+def snapshots_with_tag(rows: Any, mark: str) -> Iterator[tuple[str, datetime, Mapping[str, str]]]:
     """Yield the ID, time and tags of each snapshot in ``restic snapshots --json`` that has the tag ``mark``.
 
     Raises:

@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from swarmbook.params import Params
 
 
-ALL = "ALL"
+ALL_PRIVILEGES = "ALL"
 #: The privileges on a database that every supported MariaDB series has.
 PRIVILEGES = frozenset({
     "ALTER", "ALTER ROUTINE", "CREATE", "CREATE ROUTINE", "CREATE TEMPORARY TABLES", "CREATE VIEW", "DELETE",

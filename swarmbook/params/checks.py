@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 from swarmbook.base.text import many
 from swarmbook.model.pitr import parse_target
-from swarmbook.params.accounts import ALL, PRIVILEGES, databases_of, parse_grant, parse_user
+from swarmbook.params.accounts import ALL_PRIVILEGES, PRIVILEGES, databases_of, parse_grant, parse_user
 from swarmbook.params.flat import Mistake
-from swarmbook.params.server_settings import refusals
+from swarmbook.params.server_settings import refused_settings
 
 if TYPE_CHECKING:
     from swarmbook.params import Params
@@ -284,7 +284,7 @@ def _check_users_and_grants(p: Params, invalid: set[str]) -> Iterator[Mistake]:
             fix = "list each user once in mariadb_user, mariadb_admin and mariadb_users"
             yield Mistake(0, "mariadb_users", f"{name} is declared twice", fix)
     for user, database, privileges in map(parse_grant, p.mariadb_grants):
-        for name in sorted(privileges - PRIVILEGES - {ALL}):
+        for name in sorted(privileges - PRIVILEGES - {ALL_PRIVILEGES}):
             fix = f"use ALL, or some of {', '.join(sorted(PRIVILEGES))}"
             yield Mistake(0, "mariadb_grants", f"{name!r} is not a privilege on a database", fix)
         if user not in (p.mariadb_user, *users) and not invalid & {"mariadb_user", "mariadb_users"}:
@@ -397,7 +397,7 @@ def _check_settings(p: Params, invalid: set[str]) -> Iterator[Mistake]:
     if "mariadb_settings" in invalid:
         return
     names = [entry for entry in p.mariadb_settings if not entry.startswith("file:")]
-    for refused in refusals(names):
+    for refused in refused_settings(names):
         yield Mistake(0, "mariadb_settings", refused, "remove it")
 
 

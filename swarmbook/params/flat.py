@@ -28,7 +28,7 @@ class Mistake:
     fix: str
 
 
-def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]:
+def read_flat_yaml(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]:
     """Read a flat YAML mapping's values and line numbers, and report duplicate keys, which PyYAML ignores."""
     try:
         root = compose_yaml(text)

@@ -16,7 +16,7 @@ _PARAMETER_BY_METHOD = {
 }
 
 
-class Guarded:
+class PhaseView:
     """A view of the parameters that raises if a phase reads one that its notebook does not declare.
 
     Args:

@@ -22,7 +22,7 @@ from swarmbook.params.flat import Mistake, yaml_value
 from swarmbook.params.kinds import SecretReference
 from swarmbook.params.schema import Params
 
-PREFIX = "notebook."
+NOTEBOOK_KEY_PREFIX = "notebook."
 #: The built-in parameters that apply to a run of plain notebooks.
 RUN_SETTINGS = ("cluster", "wait_timeout", "on_finish", "on_failure", "runs_store")
 #: A runbook always gets the run's value of these parameters.
@@ -56,7 +56,7 @@ def own_notebook(reference: str) -> OwnNotebook:
 def storage_key(name: str) -> str:
     """Return the storage key for a notebook's parameter. The key never collides with a built-in name."""
     is_taken = name in Params.model_fields or name.startswith(("_", "model_")) or hasattr(Params, name)
-    return PREFIX + name if is_taken else name
+    return NOTEBOOK_KEY_PREFIX + name if is_taken else name
 
 
 def is_default(name: str, value: object) -> bool:
@@ -80,7 +80,7 @@ def stored_values(params: Params, notebooks: Sequence[OwnNotebook], *, defaults:
     for notebook in notebooks:
         for name in sorted(given & notebook.parameters.keys()):
             if is_default(name, values[name]) and (notebook.is_plain or name not in _SET_BY_THE_RUN):
-                values.setdefault(PREFIX + name, values[name])
+                values.setdefault(NOTEBOOK_KEY_PREFIX + name, values[name])
     if defaults:
         return values
     return {k: v for k, v in values.items() if (k in given if k == "cluster" else not is_default(k, v))}
@@ -89,7 +89,7 @@ def stored_values(params: Params, notebooks: Sequence[OwnNotebook], *, defaults:
 def notebook_values(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: str) -> dict[str, Any]:
     """Return the values that replace a notebook's defaults, from the result of :func:`stored_values`."""
     values = {k: v for k, v in stored.items() if k in notebook.parameters and not is_default(k, v)}
-    values |= {k.removeprefix(PREFIX): v for k, v in stored.items() if k not in Params.model_fields}
+    values |= {k.removeprefix(NOTEBOOK_KEY_PREFIX): v for k, v in stored.items() if k not in Params.model_fields}
     if notebook.is_plain:  # papermill also injects values that the notebook does not declare
         return values
     return {

@@ -18,14 +18,14 @@ from swarmbook.base.secrets import REFERENCE
 from swarmbook.base.text import many, shell_quoted, truncate
 from swarmbook.model.notebooks import NotebookSelection, OwnNotebook, reference, references
 from swarmbook.model.registry import PHASES
-from swarmbook.params.flat import RETIRED_PARAMETERS, Mistake, read_flat
+from swarmbook.params.flat import RETIRED_PARAMETERS, Mistake, read_flat_yaml
 from swarmbook.params.kinds import (
     DESCRIPTIONS,
     suggest_node_name,
 )  # fmt: skip
 from swarmbook.params.overrides import OVERRIDE_OPTION, parse_overrides
 from swarmbook.params.own import (
-    PREFIX,
+    NOTEBOOK_KEY_PREFIX,
     ExtendedParams,
     declared_parameter_errors,
     declared_parameters,
@@ -72,7 +72,7 @@ def load_params(
     own = [own_notebook(name) for name in names if name not in PHASES]
     only_own = bool(own) and len(own) == len(names)
     only_plain = only_own and all(each.is_plain for each in own)
-    values, lines, mistakes = read_flat(text)
+    values, lines, mistakes = read_flat_yaml(text)
     overrides, override_mistakes = parse_overrides(
         given, lambda name: only_plain and any(uses_parameter(n, name) for n in own)
     )
@@ -265,7 +265,8 @@ def differing(kept: Params, given: Params, named: Iterable[str] = ()) -> str:
     return "\n".join(
         f"{name}: was {old.get(name, 'the default')!r}, now {new.get(name, 'the default')!r}"
         for name in old | new
-        if old.get(name, old.get(name.removeprefix(PREFIX))) != new.get(name, new.get(name.removeprefix(PREFIX)))
+        if old.get(name, old.get(name.removeprefix(NOTEBOOK_KEY_PREFIX)))
+        != new.get(name, new.get(name.removeprefix(NOTEBOOK_KEY_PREFIX)))
     )
 
 
@@ -284,7 +285,9 @@ def _validate_all(
     only_plain = only_own and all(own_notebook(name).is_plain for name in names)
     unknown = values.keys() - Params.model_fields.keys() - RETIRED_PARAMETERS.keys()
     unchecked = {
-        k: v for k, v in values.items() if k in unknown and (k.startswith(PREFIX) or (only_plain and k.isidentifier()))
+        k: v
+        for k, v in values.items()
+        if k in unknown and (k.startswith(NOTEBOOK_KEY_PREFIX) or (only_plain and k.isidentifier()))
     }
     unknown -= unchecked.keys()
     declared = declared_parameters(names, unknown) if unknown else {}

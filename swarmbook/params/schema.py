@@ -12,7 +12,7 @@ from typing import Annotated, Any, Literal, cast
 from pydantic import BaseModel, ConfigDict, Field
 
 from swarmbook.model.registry import PHASES
-from swarmbook.params.guarded import Guarded
+from swarmbook.params.guarded import PhaseView
 
 # isort: off
 from swarmbook.params.kinds import (
@@ -576,7 +576,7 @@ class Params(BaseModel):
         For a built-in phase, reading a parameter that its notebook does not declare raises ``AttributeError``. Other
         phases can read all parameters. The view is typed as :class:`Params`, but is a proxy.
         """
-        return cast("Params", Guarded(self, phase, phase_params(phase) if phase in PHASES else Params.model_fields))
+        return cast("Params", PhaseView(self, phase, phase_params(phase) if phase in PHASES else Params.model_fields))
 
 
 def phase_params(phase: str) -> list[str]:

@@ -66,7 +66,7 @@ def canonical_name(name: str) -> str:
     return re.sub(r"^(loose|maximum|enable|disable)_", "", plain)
 
 
-def refusals(names: Iterable[str]) -> list[str]:
+def refused_settings(names: Iterable[str]) -> list[str]:
     """Explain each forbidden or duplicate setting among entries of the form ``NAME`` or ``NAME=VALUE``."""
     problems, seen = [], set[str]()
     for entry in names:

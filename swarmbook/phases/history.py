@@ -14,7 +14,7 @@ from swarmbook.model.checks import Table
 from swarmbook.model.ledger import FILE, BrokenChain, read_chain
 from swarmbook.model.rundir import RunFolder
 from swarmbook.record.reader import from_chain
-from swarmbook.render.drawing import HERE, busy, timeline, with_control_host
+from swarmbook.render.drawing import CONTROL_HOST_LANE, timeline, total_duration, with_control_host
 
 __all__ = ["course"]
 
@@ -34,10 +34,10 @@ def course(book: Book) -> Table:
         title = f"Timeline of {'this run' if folder else 'this notebook'}"
         show_picture(timeline(work, title), f"{title}: the table below")
     spans: dict[str, list[tuple[float, float]]] = {}
-    for host, begin, end in sorted(work, key=lambda item: (item[0] != HERE, natural_sort_key(item[0]))):
+    for host, begin, end in sorted(work, key=lambda item: (item[0] != CONTROL_HOST_LANE, natural_sort_key(item[0]))):
         spans.setdefault(host, []).append((begin, end))
     rows = [
-        [host, "" if host == HERE else str(len(host_spans)), f"{busy(host_spans):.1f}"]
+        [host, "" if host == CONTROL_HOST_LANE else str(len(host_spans)), f"{total_duration(host_spans):.1f}"]
         for host, host_spans in spans.items()
     ]
     return Table(["host", "commands", "busy seconds"], rows)

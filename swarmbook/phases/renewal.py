@@ -21,7 +21,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.consul.config import FOLDER as AGENT
-from swarmbook.components.engine.probe import tasks
+from swarmbook.components.engine.probe import TASKS
 from swarmbook.components.engine.restart import is_healthy
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo
@@ -101,7 +101,7 @@ class RenewCertificates(Step[Mapping[str, ExpiryDates], DesiredCertificates]):
             for host, holders in wanted.files.items()
             if any(host == each for each, _ in names)
         }
-        ran = book.fleet.each(lambda host: host.ask(tasks), files)
+        ran = book.fleet.each(lambda host: host.ask(TASKS), files)
         book.fleet.each(lambda host: _upload_renewed_files(host, files[host.name]), files)
         # Reload all at once: a single service with a new certificate would reject all of its peers.
         book.fleet.each(
@@ -251,7 +251,7 @@ def _reload_script(holder: CertificateHolder) -> Script:
 
 def _wait_until_healthy(book: Book, services: Mapping[str, Sequence[str]], timeout_s: float) -> None:
     def all_healthy() -> tuple[bool, str]:
-        found = book.fleet.each(lambda host: host.ask(tasks, quiet=True), services)
+        found = book.fleet.each(lambda host: host.ask(TASKS, quiet=True), services)
         unhealthy = [
             f"{host}: {each}: {found[host].get(each, 'not started')}"
             for host, names in services.items()

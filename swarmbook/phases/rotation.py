@@ -21,7 +21,7 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.model.phases import ROTATIONS
 from swarmbook.params.accounts import password_name
 from swarmbook.ssh.commands import sh
-from swarmbook.state.pki import CertificateAuthority, Purpose, Stage
+from swarmbook.state.pki import CertificateAuthority, Purpose, RotationStage
 
 __all__ = ["begin", "two_stages"]
 
@@ -104,7 +104,7 @@ def two_stages(book: Book) -> list[str]:
     actions = []
     if CertificateAuthority.exists(folder := book.cluster.pki_folder / Purpose.DATABASE.value):
         authority = CertificateAuthority(folder, "")
-        if authority.stage is Stage.INTRODUCED:
+        if authority.stage is RotationStage.INTRODUCED:
             actions.append(f"database: give the database clients the CA bundle in {authority.file}")
     for user in users_of(book.params):
         name = password_name(book.params, user)
@@ -192,7 +192,7 @@ def _rotate_ca(book: Book, name: str) -> bool:
             code=Code.CLUSTER_NOT_THERE,
         )
     authority = book.authority(purpose)
-    if purpose is Purpose.DATABASE and authority.stage is Stage.INTRODUCED:
+    if purpose is Purpose.DATABASE and authority.stage is RotationStage.INTRODUCED:
         return authority.advance()
     # The engines are reconfigured over SSH and only swarmbook connects to them, so they need no overlap.
     authority.replace(overlap=purpose is not Purpose.ENGINE)

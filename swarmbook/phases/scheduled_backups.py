@@ -24,7 +24,7 @@ from swarmbook.components.backup.repository import (
 from swarmbook.components.backup.scheduler import STATUS
 from swarmbook.components.backup.services import backup_stack, document, metrics_folder, node_repository
 from swarmbook.components.galera.members import docker_ps_command, member_name, service_name, sql_command
-from swarmbook.components.galera.users import NATIVE, Logins, logins_of, password_hash, run_sql_file_command
+from swarmbook.components.galera.users import NATIVE, Logins, logins_probe, password_hash, run_sql_file_command
 from swarmbook.components.images.delivery import (
     image_of,
 )
@@ -252,7 +252,7 @@ deploy = ScheduleBackups()
 
 def _account(book: Book, members: list[str]) -> Logins:
     for node in members:
-        if logins := book.fleet[node].ask(logins_of(service_name(book.params, node), [_LOGIN], _LOGIN), quiet=True):
+        if logins := book.fleet[node].ask(logins_probe(service_name(book.params, node), [_LOGIN], _LOGIN), quiet=True):
             return replace(logins, node=node)
     raise OutOfOrder("backups cannot be scheduled, because no member is serving", next="swarmbook run PARAMS --from 07")
 

@@ -12,7 +12,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
-from swarmbook.model.plan import DIGEST, FILE, Plan
+from swarmbook.model.plan import DIGEST_PREFIX, FILE, Plan
 from swarmbook.model.record import Record
 from swarmbook.record.mismatch import AuditMismatch
 from swarmbook.record.policy import Policy
@@ -103,7 +103,7 @@ def audit_approvals(record: Record, operator: Verdict, policy: Policy) -> tuple[
     """
     files = sorted(record.folder.glob(f"{FILE}.approval-*"))
     plan = (record.folder / FILE).read_bytes() if files else b""
-    if files and (record.plan is None or record.plan.digest != DIGEST + hashlib.sha256(plan).hexdigest()):
+    if files and (record.plan is None or record.plan.digest != DIGEST_PREFIX + hashlib.sha256(plan).hexdigest()):
         raise AuditMismatch(f"{FILE} is not the plan that the ledger names")
     began, lines, independent = datetime.fromtimestamp(record.began, timezone.utc), [], False
     for path in files:

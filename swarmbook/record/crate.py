@@ -19,7 +19,7 @@ from swarmbook.base.files import write_atomic
 from swarmbook.base.text import many
 from swarmbook.model import states
 from swarmbook.model.record import Record
-from swarmbook.model.results import ChapterRecord
+from swarmbook.model.results import NotebookRecord
 
 FILE = "ro-crate-metadata.json"
 _CONTEXT = ("https://w3id.org/ro/crate/1.1/context", "https://w3id.org/ro/terms/workflow-run/context")
@@ -114,7 +114,7 @@ def write(record: Record) -> None:
     write_atomic(record.folder / FILE, json.dumps(crate(record, files), indent=1) + "\n")
 
 
-def _notebook(record: Record, chapter: ChapterRecord, files: Mapping[str, int]) -> Iterator[Entity]:
+def _notebook(record: Record, chapter: NotebookRecord, files: Mapping[str, int]) -> Iterator[Entity]:
     """Yield the entities for a notebook's source and for its execution."""
     source = f"urn:swarmbook:notebook:{quote(chapter.notebook)}"
     digest = record.notebooks.get(chapter.notebook, "")
@@ -174,7 +174,7 @@ def _file(name: str, size: int | None) -> Entity:
     }
 
 
-def _describe_counts(part: Record | ChapterRecord) -> str:
+def _describe_counts(part: Record | NotebookRecord) -> str:
     checks = sum(step.checks for step in part.steps)
     failed = sum(step.failed for step in part.steps)
     return f"{many(len(part.steps), 'step')}, {many(part.changes, 'change')}, {many(checks, 'check')}, of which {failed} failed"

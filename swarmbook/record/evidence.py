@@ -35,7 +35,7 @@ from swarmbook.record.signing import Signing, Verdict
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
-    from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord
+    from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, StepRecord
 
 
 #: The prefix of the note in a record of an interactive notebook session.
@@ -167,7 +167,7 @@ class Evidence:
 
     # -- the run's events, in order ------------------------------------------------------------------------------------
 
-    def began(self, chapters: Sequence[Chapter], parameters: Mapping[str, Any]) -> None:
+    def began(self, chapters: Sequence[NotebookJob], parameters: Mapping[str, Any]) -> None:
         sources = [
             {
                 "number": c.number,
@@ -207,7 +207,7 @@ class Evidence:
         with contextlib.suppress(OSError):  # the ledger reports a folder that cannot be written
             write_atomic(self.folder / environment.FILE, environment.python_sbom())
 
-    def _copy_modules(self, chapter: Chapter) -> dict[str, Any]:
+    def _copy_modules(self, chapter: NotebookJob) -> dict[str, Any]:
         """Copy the modules of a user's notebook into the record, and return the notebook's path and their hashes."""
         if chapter.own is None:
             return {}
@@ -232,10 +232,10 @@ class Evidence:
         for approval in approvals:
             self._append("approval", **asdict(approval), **({"digest": plan.digest} if plan is not None else {}))
 
-    def notebook_began(self, chapter: Chapter) -> None:
+    def notebook_began(self, chapter: NotebookJob) -> None:
         self._append("chapter", number=chapter.number, name=chapter.name, status="running")
 
-    def step_began(self, chapter: Chapter, title: str, **caveats: Any) -> None:
+    def step_began(self, chapter: NotebookJob, title: str, **caveats: Any) -> None:
         self._append("step", number=chapter.number, chapter=chapter.name, title=title, status="running", **caveats)
 
     def step_ended(self, step: StepRecord) -> None:
@@ -251,7 +251,7 @@ class Evidence:
             **step.caveats,
         )
 
-    def notebook_ended(self, record: ChapterRecord) -> None:
+    def notebook_ended(self, record: NotebookRecord) -> None:
         new = self._changed_nodes()
         if record.error is not None and record.status != "interrupted":
             code = {"code": record.error["code"]} if "code" in record.error else {}

@@ -10,7 +10,7 @@ from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import many
 from swarmbook.model import states
-from swarmbook.model.results import ChapterRecord, count_changes, unknown_effects_flag
+from swarmbook.model.results import NotebookRecord, count_changes, unknown_effects_flag
 from swarmbook.record.page import framed, mark, note, table, verdict
 from swarmbook.record.reader import SUMMARY
 from swarmbook.record.runs import runs_in
@@ -53,7 +53,7 @@ def _row(folder: Path, prefix: str = "") -> tuple[str, list[object]]:
     """Render one run from its summary alone, because reading a thousand full records would be too slow."""
     try:
         summary = json.loads((folder / SUMMARY).read_text("utf-8"))
-        chapters = [chapter for c in summary["chapters"] if (chapter := ChapterRecord.from_json(c)).reached]
+        chapters = [chapter for c in summary["chapters"] if (chapter := NotebookRecord.from_json(c)).reached]
         status, seconds, changes = str(summary["status"]), float(summary["seconds"]), int(summary["changes"])
     except (OSError, ValueError, LookupError, TypeError, AttributeError):
         chapters, status, seconds, changes = [], states.RUNNING, 0.0, 0

@@ -14,7 +14,7 @@ from swarmbook.model import states
 from swarmbook.model.record import Record
 from swarmbook.model.results import StepRecord
 from swarmbook.record.page import muted, verdict
-from swarmbook.render.drawing import HERE, busy, merge_spans, without
+from swarmbook.render.drawing import CONTROL_HOST_LANE, merge_spans, subtract_spans, total_duration
 
 _WIDTH = 1000
 _NOT_FAILED = (states.COMPLETED, *states.UNREACHED)
@@ -74,12 +74,12 @@ def lanes(record: Record) -> Markup:
         )
         parts += [tag("h3", "Commands, host by host"), muted(caption)]
         steps = [(step.began - begin, step.began + step.seconds - begin) for step in timed]
-        local_work = without(steps, [span for spans in hosts.values() for span in spans])
+        local_work = subtract_spans(steps, [span for spans in hosts.values() for span in spans])
         work = [(*bar, "work", "") for bar in merge_spans(local_work, seconds / _WIDTH)]
-        parts.append(_lane(HERE, work, seconds, f"{busy(local_work):.1f} s"))
+        parts.append(_lane(CONTROL_HOST_LANE, work, seconds, f"{total_duration(local_work):.1f} s"))
     for host, spans in sorted(hosts.items(), key=lambda item: natural_sort_key(item[0])):
         work = [(*bar, "work", "") for bar in merge_spans(spans, seconds / _WIDTH)]
-        parts.append(_lane(f"{host}, {many(len(spans), 'command')}", work, seconds, f"{busy(spans):.1f} s"))
+        parts.append(_lane(f"{host}, {many(len(spans), 'command')}", work, seconds, f"{total_duration(spans):.1f} s"))
     ticks = tag("span", *(tag("span", f"{seconds * part / 4:.0f} s") for part in range(5)), class_="axis")
     parts.append(tag("div", tag("span", class_="name"), ticks, tag("span"), class_="lane", aria_hidden="true"))
     return joined(parts)

@@ -19,7 +19,7 @@ from swarmbook.model import ledger, states
 from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import BrokenChain, Chain, read_chain, read_run
 from swarmbook.model.record import Approved, Failure, HeldPlan, Link, Record
-from swarmbook.model.results import ChapterRecord, Counts, RecordedChange, StepRecord, read_check
+from swarmbook.model.results import Counts, NotebookRecord, RecordedChange, StepRecord, read_check
 from swarmbook.model.transcript import Command
 
 __all__ = ["SUMMARY", "from_chain", "read_record", "read_unbroken"]
@@ -157,7 +157,7 @@ class _RecordBuilder:
     def __init__(self, events: Iterable[Event]) -> None:
         self._run: Event = {}
         self._end: Event = {}
-        self._chapters: dict[str, ChapterRecord] = {}
+        self._chapters: dict[str, NotebookRecord] = {}
         self._steps: list[StepRecord] = []
         self._open: int | None = None  # the index of the current step
         self._checked: dict[int, list[Any]] = {}
@@ -232,7 +232,7 @@ class _RecordBuilder:
         for chapter in event.get("chapters") or ():
             number, name = str(chapter["number"]), str(chapter["name"])
             notebook = str(chapter.get("notebook") or f"{number}_{name}.ipynb")
-            self._chapters[number] = ChapterRecord(number, name, states.NOT_RUN, notebook=notebook)
+            self._chapters[number] = NotebookRecord(number, name, states.NOT_RUN, notebook=notebook)
 
     def _handle_nodes(self, event: Event) -> None:
         """Update the nodes' host keys and addresses, which run and notebook events include when they have changed."""
@@ -246,7 +246,7 @@ class _RecordBuilder:
 
     def _handle_chapter(self, event: Event) -> None:
         number, name = str(event.get("number")), str(event.get("name"))
-        known = self._chapters.get(number) or ChapterRecord(number, name, "", notebook=f"{number}_{name}.ipynb")
+        known = self._chapters.get(number) or NotebookRecord(number, name, "", notebook=f"{number}_{name}.ipynb")
         self._chapters[number] = replace(
             known,
             status=str(event.get("status") or states.RUNNING),
@@ -261,7 +261,7 @@ class _RecordBuilder:
         number, chapter = str(event.get("number")), str(event.get("chapter"))
         if number not in self._chapters:
             notebook = f"{number}_{chapter}.ipynb"
-            self._chapters[number] = ChapterRecord(number, chapter, states.RUNNING, notebook=notebook)
+            self._chapters[number] = NotebookRecord(number, chapter, states.RUNNING, notebook=notebook)
         when, seconds = _time(event.get("time")), float(event.get("seconds") or 0)
         current = self._steps[self._open] if self._open is not None else None
         if current is None or (current.number, current.title) != (number, title) or status == states.RUNNING:
@@ -329,7 +329,7 @@ def _texts(values: Mapping[str, Any]) -> dict[str, str]:
 def _with_summary(record: Record, summary: Mapping[str, Any]) -> Record:
     """Add the information that only the summary has. For a run without a ledger, that is everything."""
     known = {chapter.number: chapter for chapter in record.chapters}
-    reported = [ChapterRecord.from_json(chapter) for chapter in summary.get("chapters") or ()]
+    reported = [NotebookRecord.from_json(chapter) for chapter in summary.get("chapters") or ()]
     for chapter in reported:
         recorded = known.get(chapter.number, chapter)
         recorded = chapter if recorded.status in states.UNREACHED and chapter.reached else recorded
@@ -364,7 +364,7 @@ def _with_notebooks(record: Record) -> Record:
     """
     from swarmbook.record.notebooks import read_executed, recorded_steps
 
-    chapters: list[ChapterRecord] = []
+    chapters: list[NotebookRecord] = []
     parameters: dict[str, Any] = {}
     python = ""
     has_ledger = any(step.began for step in record.steps)

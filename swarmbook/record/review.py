@@ -10,7 +10,7 @@ from pathlib import Path
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.model.plan import FILE, Plan, read_plan
 from swarmbook.model.registry import PHASES
-from swarmbook.params.own import PREFIX, is_default
+from swarmbook.params.own import NOTEBOOK_KEY_PREFIX, is_default
 from swarmbook.record.approvals import signatures_of
 from swarmbook.record.audit import audit
 from swarmbook.record.runs import runs_in
@@ -19,8 +19,17 @@ from swarmbook.record.runs import runs_in
 def inputs_text(plan: Plan) -> str:
     """List the plan's notebooks, their parameters, and their cells with unknown effects."""
     lines = [f"Notebooks: {', '.join(plan.order)}"]
-    shown = {name for review in plan.reviews.values() for name in review.values if PREFIX + name not in plan.parameters}
-    given = {k: v for k, v in plan.parameters.items() if not (is_default(k, v) or k in shown or k.startswith(PREFIX))}
+    shown = {
+        name
+        for review in plan.reviews.values()
+        for name in review.values
+        if NOTEBOOK_KEY_PREFIX + name not in plan.parameters
+    }
+    given = {
+        k: v
+        for k, v in plan.parameters.items()
+        if not (is_default(k, v) or k in shown or k.startswith(NOTEBOOK_KEY_PREFIX))
+    }
     if given:
         lines += ["Parameters that differ from the defaults:", *(f"    {k} = {v!r}" for k, v in sorted(given.items()))]
     for name, review in plan.reviews.items():

@@ -279,7 +279,7 @@ def sentence(change: Change) -> str:
     return _SENTENCES[change.action](change)
 
 
-def grouped(changes: Iterable[Change]) -> dict[str, list[str]]:
+def hosts_by_change(changes: Iterable[Change]) -> dict[str, list[str]]:
     """Group the hosts by the description of their change."""
     hosts: dict[str, list[str]] = {}
     for change in changes:
@@ -351,7 +351,7 @@ def plan_text(plan: Plan, width: int = 0) -> str:
     return "\n\n".join(parts)
 
 
-def refuse(plan: Plan, phase: str, step: str, mismatch: Mismatch) -> None:
+def refuse_plan_mismatch(plan: Plan, phase: str, step: str, mismatch: Mismatch) -> None:
     """Raise :class:`PlanMismatch` if a step's changes differ from the plan. The step has not started yet."""
     if not mismatch:
         return

@@ -11,7 +11,7 @@ from swarmbook.base.markup import Markup, joined, tag
 from swarmbook.base.text import natural_sort_key, truncate
 
 #: The name of the control host's lane.
-HERE = "this computer"
+CONTROL_HOST_LANE = "this computer"
 STATUS_SYMBOLS: Mapping[str, str] = {"ok": "✔", "bad": "✘", "wait": "…", "none": "·"}
 
 #: Every rule starts with the class ``sb``, because an inline style applies to the whole page. On a phone a picture is
@@ -210,12 +210,14 @@ def merge_spans(spans: Iterable[tuple[float, float]], near: float) -> list[tuple
     return joined
 
 
-def busy(spans: Iterable[tuple[float, float]]) -> float:
+def total_duration(spans: Iterable[tuple[float, float]]) -> float:
     """Return the total length of the spans, counting overlaps once."""
     return sum(end - begin for begin, end in merge_spans(spans, 0.0))
 
 
-def without(spans: Iterable[tuple[float, float]], others: Iterable[tuple[float, float]]) -> list[tuple[float, float]]:
+def subtract_spans(
+    spans: Iterable[tuple[float, float]], others: Iterable[tuple[float, float]]
+) -> list[tuple[float, float]]:
     """Return the parts of ``spans`` that do not overlap ``others``."""
     taken, left = merge_spans(others, 0.0), []
     for begin, end in merge_spans(spans, 0.0):
@@ -238,12 +240,15 @@ def with_control_host(
         steps: The start and end of each step.
         work: The host, start and end of each command.
     """
-    return [*((HERE, *span) for span in without(steps, [(begin, end) for _, begin, end in work])), *work]
+    return [
+        *((CONTROL_HOST_LANE, *span) for span in subtract_spans(steps, [(begin, end) for _, begin, end in work])),
+        *work,
+    ]
 
 
 def timeline(work: Sequence[tuple[str, float, float]], title: str = "Timeline") -> str:
     """Draw a lane for each host. ``work`` has the host, start and end of each command, in elapsed seconds."""
-    hosts = sorted({host for host, _, _ in work}, key=lambda host: (host != HERE, natural_sort_key(host)))
+    hosts = sorted({host for host, _, _ in work}, key=lambda host: (host != CONTROL_HOST_LANE, natural_sort_key(host)))
     seconds = max((end for _, _, end in work), default=0.0) or 1.0
     height = 62 + 24 * len(hosts)
     elements = [text_at("ink name", 16, 26, title), *_axis(seconds, height)]
@@ -251,7 +256,7 @@ def timeline(work: Sequence[tuple[str, float, float]], title: str = "Timeline") 
     for lane, host in enumerate(hosts):
         y = 44 + 24 * lane
         spans = [(begin, end) for name, begin, end in work if name == host]
-        bars, worked = merge_spans(spans, seconds / _LANE_WIDTH), busy(spans)
+        bars, worked = merge_spans(spans, seconds / _LANE_WIDTH), total_duration(spans)
         elements.append(text_at("ink", 16, y + 13, truncate(host, 13)))
         elements.append(text_at("faint", _PAGE_WIDTH - 8, y + 13, f"{worked:.1f} s", "end"))
         elements += [

@@ -105,10 +105,10 @@ class ActivityLine:
 
     def _display(self, began: float) -> None:
         while not self._stopped.wait(self._every_s):
-            self._progress.show(line(time.monotonic() - began))
+            self._progress.show(progress_line(time.monotonic() - began))
 
 
-def line(seconds: float) -> str:
+def progress_line(seconds: float) -> str:
     """Describe the elapsed time and the current activity in one line."""
     return f"{seconds:.0f} s · {current_activity()}"
 

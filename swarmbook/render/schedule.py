@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 #: The intervals that both systemd and cron can express, in minutes.
-EVERY: Mapping[str, int] = {
+INTERVAL_MINUTES: Mapping[str, int] = {
     "1m": 1, "5m": 5, "10m": 10, "15m": 15, "30m": 30, "1h": 60, "2h": 120, "3h": 180, "4h": 240, "6h": 360, "8h": 480,
     "12h": 720, "1d": 1440,
 }  # fmt: skip
@@ -33,7 +33,7 @@ class Schedule:
         params: The absolute path of the parameter file.
         home: The absolute path of the project directory.
         program: The absolute path of the swarmbook command.
-        every: One of :data:`EVERY`.
+        every: One of :data:`INTERVAL_MINUTES`.
         what: One of :data:`COMMANDS`.
         env_file: A file of ``NAME=VALUE`` lines for the job's environment, absolute.
         path: The job's PATH; empty for the scheduler's default.
@@ -79,7 +79,7 @@ WorkingDirectory={str(schedule.home).replace("%", "%%")}
 Environment={_quote_for_unit(f"SWARMBOOK_HOME={schedule.home}")}
 {more}ExecStart={command}
 """
-    minutes = EVERY[schedule.every]
+    minutes = INTERVAL_MINUTES[schedule.every]
     pause = f"{minutes * 60 - _ARCHIVE_DURATION_S}s" if schedule.what == "archive" else f"{minutes}min"
     timer = f"""[Unit]
 Description=swarmbook {schedule.what} of the cluster {schedule.cluster}, every {schedule.every}
@@ -97,7 +97,7 @@ WantedBy=timers.target
 
 def cron_line(schedule: Schedule) -> str:
     """Return a crontab line. The start minute is derived from the cluster's name, to spread the load."""
-    minutes = EVERY[schedule.every]
+    minutes = INTERVAL_MINUTES[schedule.every]
     seed = int(hashlib.sha256(schedule.cluster.encode()).hexdigest(), 16)
     minute, hour = seed % min(minutes, 60), (seed // 60) % max(minutes // 60, 1)
     if minutes <= 60:

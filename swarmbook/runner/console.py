@@ -21,7 +21,7 @@ from swarmbook.model.registry import step_title
 from swarmbook.model.results import count_changes
 
 if TYPE_CHECKING:
-    from swarmbook.model.results import ChapterRecord, RunResult, StepRecord
+    from swarmbook.model.results import NotebookRecord, RunResult, StepRecord
 
 
 _TITLE_WIDTH = 38
@@ -106,7 +106,7 @@ class Console:
         if self._bar is not None:
             self._bar.update(1)
 
-    def notebook_failed(self, chapter: ChapterRecord, notebook: Path) -> None:
+    def notebook_failed(self, chapter: NotebookRecord, notebook: Path) -> None:
         """Print the error that stopped the run, and the path of the saved notebook."""
         error = chapter.error or {}
         self._close_bar()

@@ -11,23 +11,23 @@ import nbformat
 from swarmbook.base.errors import UsageError
 from swarmbook.base.secrets import mask
 from swarmbook.model import states
-from swarmbook.model.results import ChapterRecord
+from swarmbook.model.results import NotebookRecord
 from swarmbook.runner.console import Console
 from swarmbook.runner.execution import save_notebook
 from swarmbook.runner.kernels import log
 
 #: Takes the failed notebook's record and a function that reports a stop request. Returns the relevant log lines.
-LogCollector = Callable[[ChapterRecord, Callable[[], bool]], Sequence[str]]
+LogCollector = Callable[[NotebookRecord, Callable[[], bool]], Sequence[str]]
 
 
 def collect_failure_logs(
-    record: ChapterRecord,
+    record: NotebookRecord,
     exit_code: int,
     folder: Path,
     on_failure: LogCollector,
     stopped: Callable[[], bool],
     console: Console,
-) -> ChapterRecord:
+) -> NotebookRecord:
     """Collect the logs for a failed notebook, and return its record with the relevant lines.
 
     A failure to collect them is reported in one line, and does not change the run's result.

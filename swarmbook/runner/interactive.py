@@ -18,7 +18,7 @@ from swarmbook.base.translate import translate_errors
 from swarmbook.model import states
 from swarmbook.model.ledger import Ledger
 from swarmbook.model.registry import CUSTOM_CELL, step_title
-from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord
+from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
 from swarmbook.record.evidence import BY_HAND, Evidence
 from swarmbook.record.notebooks import mark_caveats, read_notebook, recorded_step, step_titles
@@ -64,7 +64,7 @@ class InteractiveRecord:
         interactive: Whether a person runs the cells. If not, the record ends at the first error or the last cell.
     """
 
-    def __init__(self, chapter: Chapter, cluster: Cluster, transcript: Transcript, *, interactive: bool) -> None:
+    def __init__(self, chapter: NotebookJob, cluster: Cluster, transcript: Transcript, *, interactive: bool) -> None:
         self.cluster, self.transcript = cluster, transcript
         self._chapter, self._interactive = chapter, interactive
         nb = read_notebook(chapter.path)
@@ -79,7 +79,7 @@ class InteractiveRecord:
         code = "\n".join(f"{name} = {value!r}" for name, value in values.items())
         self._nb = v4.new_notebook(metadata={"language_info": {"name": "python"}})
         self._nb.cells = [v4.new_code_cell(code, metadata={"tags": ["parameters"]})]
-        self._record = ChapterRecord(chapter.number, chapter.name, states.RUNNING, notebook=self._chapter.notebook)
+        self._record = NotebookRecord(chapter.number, chapter.name, states.RUNNING, notebook=self._chapter.notebook)
         self._evidence: Evidence | None = None
         self._began = time.monotonic()
         self._cell: Any = None

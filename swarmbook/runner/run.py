@@ -27,7 +27,7 @@ from swarmbook.model import states
 from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.notebooks import RUN_VARIABLE
 from swarmbook.model.plan import Approval, Plan
-from swarmbook.model.results import Chapter, ChapterRecord, RunResult, unknown_effects_flag
+from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, unknown_effects_flag
 from swarmbook.model.rundir import RunFolder
 from swarmbook.params.own import is_default, notebook_values
 from swarmbook.params.schema import phase_params
@@ -56,7 +56,7 @@ _LOGIN_ERRORS = frozenset(code.value for code in (Code.LOGIN_REFUSED, Code.HOST_
 class _StepListener:
     """Listens to one notebook's execution, and reports its steps to the ledger and the console."""
 
-    def __init__(self, chapter: Chapter, console: Console, evidence: Evidence, folder: RunFolder) -> None:
+    def __init__(self, chapter: NotebookJob, console: Console, evidence: Evidence, folder: RunFolder) -> None:
         self.chapter, self.console, self.evidence, self.folder = chapter, console, evidence, folder
         self.title = ""
         self.titles: list[str | None] = []
@@ -100,7 +100,7 @@ class _StepListener:
 
 
 def run_notebooks(
-    chapters: Sequence[Chapter],
+    chapters: Sequence[NotebookJob],
     folder: Path,
     *,
     env: Mapping[str, str] | None = None,
@@ -144,7 +144,7 @@ def run_notebooks(
         watch(cluster)
     evidence = evidence if evidence is not None else Evidence(folder)
     began = time.monotonic()
-    records = [ChapterRecord(c.number, c.name, states.PENDING, notebook=c.notebook) for c in chapters]
+    records = [NotebookRecord(c.number, c.name, states.PENDING, notebook=c.notebook) for c in chapters]
     status, exit_code = states.COMPLETED, 0
     register()
 
@@ -238,7 +238,7 @@ def write_summary(result: RunResult, console: Console) -> None:
         console.note(f"summary.json could not be written: {error}")
 
 
-def _injected_parameters(chapter: Chapter, cluster: str) -> dict[str, Any]:
+def _injected_parameters(chapter: NotebookJob, cluster: str) -> dict[str, Any]:
     """Return the variables that papermill sets after the notebook's parameters cell."""
     stored, own = chapter.parameters, chapter.own
     if own is None:
@@ -253,14 +253,14 @@ def _injected_parameters(chapter: Chapter, cluster: str) -> dict[str, Any]:
 
 
 def _execute(
-    chapter: Chapter,
+    chapter: NotebookJob,
     folder: Path,
     console: Console,
     pool: KernelPool,
     stop: StopSignals,
     cell_timeout_s: float | None,
     evidence: Evidence,
-) -> tuple[ChapterRecord, int]:
+) -> tuple[NotebookRecord, int]:
     from papermill import execute_notebook
     from papermill.exceptions import PapermillExecutionError
 
@@ -315,7 +315,7 @@ def _execute(
         translated = to_swarmbook_error(failure)
         error = {"ename": type(translated).__name__, "evalue": mask(str(translated)), "code": translated.code.value}
         status, exit_code = states.FAILED, translated.exit_code
-    record = ChapterRecord(chapter.number, chapter.name, status, notebook=chapter.notebook, error=error)
+    record = NotebookRecord(chapter.number, chapter.name, status, notebook=chapter.notebook, error=error)
     record = _complete_from_notebook(record, target, since)
     record = replace(record, seconds=round(time.monotonic() - began, 3))
     if chapter.before and record.status == states.COMPLETED and not unknown_effects_flag(record.steps):
@@ -325,7 +325,7 @@ def _execute(
     return record, exit_code
 
 
-def _complete_from_notebook(record: ChapterRecord, path: Path, since: float) -> ChapterRecord:
+def _complete_from_notebook(record: NotebookRecord, path: Path, since: float) -> NotebookRecord:
     """Complete a record from the saved notebook, so that the two cannot disagree."""
     try:
         if path.stat().st_mtime < since - 2:  # left by an earlier run; this run never saved

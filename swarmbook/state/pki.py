@@ -59,7 +59,7 @@ class KeyUsage(Enum):
     PEER = (ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH)
 
 
-class Stage(str, Enum):
+class RotationStage(str, Enum):
     """The stage of a CA rotation."""
 
     #: One generation, which signs and is trusted.
@@ -162,11 +162,11 @@ class CertificateAuthority:
         return tuple(self._trusted)
 
     @property
-    def stage(self) -> Stage:
+    def stage(self) -> RotationStage:
         """The current stage of its rotation."""
         if len(self._trusted) == 1:
-            return Stage.STEADY
-        return Stage.ISSUING if self._issuing == max(self._trusted) else Stage.INTRODUCED
+            return RotationStage.STEADY
+        return RotationStage.ISSUING if self._issuing == max(self._trusted) else RotationStage.INTRODUCED
 
     def replace(self, *, overlap: bool = True) -> None:
         """Begin a rotation by creating the next generation. Does nothing during a rotation.
@@ -175,7 +175,7 @@ class CertificateAuthority:
             overlap: Trust both generations, and continue with :meth:`advance`. Otherwise the new generation takes over
                 immediately, and the certificate holders must be reachable by other means.
         """
-        if self.stage is not Stage.STEADY:
+        if self.stage is not RotationStage.STEADY:
             return
         following = self._issuing + 1
         self._generate(following)
@@ -199,9 +199,9 @@ class CertificateAuthority:
             Whether the rotation advanced. If so, the caller must deploy the new bundle and certificates.
         """
         stage, newest = self.stage, max(self._trusted)
-        if stage is Stage.STEADY:
+        if stage is RotationStage.STEADY:
             return False
-        self._write_state(newest, self._trusted if stage is Stage.INTRODUCED else [newest])
+        self._write_state(newest, self._trusted if stage is RotationStage.INTRODUCED else [newest])
         self._load()
         self.tidy()
         return True
@@ -268,7 +268,7 @@ def remove_legacy_ca(pki: Path) -> None:
         file.unlink()
 
 
-def operator(engines: CertificateAuthority) -> Leaf:
+def issue_operator_certificate(engines: CertificateAuthority) -> Leaf:
     """Issue the operator's client certificate for the engines' API. It is valid for hours, and is not stored."""
     return engines.sign(_OPERATOR_NAME, [_OPERATOR_NAME], KeyUsage.CLIENT, _OPERATOR_VALIDITY)
 

@@ -81,7 +81,7 @@ def gaps(commits: Iterable[Commit], seconds: float, longer_s: float = MIN_GAP_S)
     return [(start, end) for start, end in itertools.pairwise(times) if end - start > longer_s]
 
 
-def writers(connections: Iterable[tuple[float, str]]) -> tuple[tuple[float, str], ...]:
+def writer_changes(connections: Iterable[tuple[float, str]]) -> tuple[tuple[float, str], ...]:
     """Reduce the (time, member) of each new writer connection to the first writer and each change."""
     changes: list[tuple[float, str]] = []
     for at, member in sorted(connections):
@@ -113,7 +113,7 @@ def figures(counters: Counters) -> Figures:
         len(counters.reads),
         sum(read.stale for read in counters.reads),
         sum(read.total != TOTAL for read in counters.reads),
-        writers(counters.writer_sessions),
+        writer_changes(counters.writer_sessions),
     )
 
 

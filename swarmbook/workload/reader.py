@@ -7,7 +7,7 @@ import itertools
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.workload.accounts import read_transfer_and_total
 from swarmbook.workload.session import Client
-from swarmbook.workload.tally import Read, Tally
+from swarmbook.workload.tally import ReadResult, Tally
 
 #: A new session first catches up with all earlier commits. After that it reads without waiting, like an application
 #: that does not use wsrep_sync_wait.
@@ -45,4 +45,4 @@ class Reader:
         except SwarmbookError:
             self._client.fail_over()
             return
-        self._tally.record_read(Read(self._tally.now(), not found, total))
+        self._tally.record_read(ReadResult(self._tally.now(), not found, total))

@@ -24,7 +24,7 @@ TIMEOUT_S = 15.0
 _CONNECT_TIMEOUT_S = 3
 
 
-class Failed(WorldError):
+class DatabaseError(WorldError):
     """A statement failed, or the connection was lost.
 
     ``number`` is the server's error number, or 0 if the connection was lost.
@@ -58,7 +58,7 @@ class Connector(Protocol):
 
 
 class Session:
-    """An open PyMySQL connection, whose errors are raised as :class:`Failed`. ``where`` names it in messages."""
+    """An open PyMySQL connection, whose errors are raised as :class:`DatabaseError`. ``where`` names it in messages."""
 
     def __init__(self, connection: Any, where: str) -> None:
         self._connection, self._where = connection, where
@@ -103,11 +103,11 @@ def _translate_error(error: Exception, what: str, where: str) -> Exception:
     number = error.args[0] if isinstance(error, pymysql.MySQLError) and error.args else 0
     # Numbers from 2000 to 2999 are client errors, which reveal nothing about what the server did.
     server = number if isinstance(number, int) and not 2000 <= number < 3000 else 0
-    return Failed(what, number=server, where=where, seen=describe_error(error), next="swarmbook status PARAMS")
+    return DatabaseError(what, number=server, where=where, seen=describe_error(error), next="swarmbook status PARAMS")
 
 
 def log_in(where: str, host: str, port: int, login: Login, context: ssl.SSLContext) -> Session:
-    """Log in over TLS, or raise :class:`Failed`. ``context`` verifies the server's certificate and name."""
+    """Log in over TLS, or raise :class:`DatabaseError`. ``context`` verifies the server's certificate and name."""
     try:
         connection = pymysql.connect(
             host=host,
@@ -186,7 +186,7 @@ class Client:
     def _open(self) -> Session:
         def attempt() -> tuple[bool, Session | str]:
             if self.stopping:
-                raise Failed(
+                raise DatabaseError(
                     "the application is shutting down", where="the application", seen="it was stopped", next="none"
                 )
             connector = self._connectors[self._index % len(self._connectors)]

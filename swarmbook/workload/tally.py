@@ -25,7 +25,7 @@ class Commit:
 
 
 @dataclass(frozen=True)
-class Read:
+class ReadResult:
     """The result of one read.
 
     Args:
@@ -52,7 +52,7 @@ class Counters:
 
     seconds: float
     commits: tuple[Commit, ...] = ()
-    reads: tuple[Read, ...] = ()
+    reads: tuple[ReadResult, ...] = ()
     writer_sessions: tuple[tuple[float, str], ...] = ()
     failed: int = 0
     unknown: int = 0
@@ -65,7 +65,7 @@ class Tally:
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock, self._started, self._lock = clock, clock(), threading.Lock()
         self._commits: list[Commit] = []
-        self._reads: list[Read] = []
+        self._reads: list[ReadResult] = []
         self._connections: list[tuple[float, str]] = []
         self._count = {"failed": 0, "unknown": 0, "undone": 0}
         self._latest: dict[int, int] = {}
@@ -86,7 +86,7 @@ class Tally:
             self._commits.append(commit)
             self._latest[writer] = number
 
-    def record_read(self, read: Read) -> None:
+    def record_read(self, read: ReadResult) -> None:
         """Count a read."""
         with self._lock:
             self._reads.append(read)

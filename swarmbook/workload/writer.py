@@ -7,7 +7,7 @@ import random
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.workload.accounts import ACCOUNTS, begin_transfer, transfer_exists
 from swarmbook.workload.journal import JournalWriter
-from swarmbook.workload.session import Client, Failed
+from swarmbook.workload.session import Client, DatabaseError
 from swarmbook.workload.tally import Commit, Tally
 
 #: COMMIT errors that guarantee a rollback: a conflict with another transaction, or a read-only member.
@@ -59,7 +59,7 @@ class Writer:
                 session.commit()
             except SwarmbookError as error:
                 self._client.fail_over()
-                error_number = error.number if isinstance(error, Failed) else 0
+                error_number = error.number if isinstance(error, DatabaseError) else 0
                 if unknown and error_number == _DUPLICATE_KEY:
                     self._record_acknowledged(number, started, is_retry)
                     return

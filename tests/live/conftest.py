@@ -38,7 +38,7 @@ import pytest
 import yaml
 
 import swarmbook
-from swarmbook.docker.containers import run_in
+from swarmbook.docker.containers import exec_in_container
 from swarmbook.providers.softlayer.simulator.service import lab_name
 
 # The tests use the installed package and the notebooks next to it.
@@ -224,7 +224,7 @@ class Machine:
 
     def try_sh(self, script: str) -> tuple[int, str]:
         """Run a script, and return its exit code and output."""
-        code, output = run_in(self._docker.api, self.container, ["sh", "-c", f"(\n{script}\n) 2>&1"])
+        code, output = exec_in_container(self._docker.api, self.container, ["sh", "-c", f"(\n{script}\n) 2>&1"])
         return code, output.decode(errors="replace").strip()
 
     def sh(self, script: str) -> str:

@@ -36,7 +36,7 @@ from swarmbook.phases.firewalls.step import Build, DesiredFirewalls
 from swarmbook.ssh import hosts
 from swarmbook.ssh.hosts import Host
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.pki import CertificateAuthority, Leaf, Purpose, operator
+from swarmbook.state.pki import CertificateAuthority, Leaf, Purpose, issue_operator_certificate
 from swarmbook.testing.errors import raises
 
 from .conftest import Done, Lab, until
@@ -246,7 +246,7 @@ def test_a_certificate_is_accepted_only_for_its_own_purpose(
 def test_the_engine_accepts_the_operators_certificate(lab: Lab, tmp_path: Path) -> None:
     """The positive control for the test of certificate purposes."""
     address = address_of(lab, "a1")
-    with chain(tmp_path, operator(CertificateAuthority(lab.folder / "pki" / "engine", ""))) as file:
+    with chain(tmp_path, issue_operator_certificate(CertificateAuthority(lab.folder / "pki" / "engine", ""))) as file:
         assert accepts(address, 2376, file, request=b"GET /info HTTP/1.0\r\n\r\n")
 
 

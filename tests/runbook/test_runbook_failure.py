@@ -15,7 +15,7 @@ import pytest
 
 from swarmbook.base import secrets
 from swarmbook.model.ledger import FILE, read_chain
-from swarmbook.model.results import Chapter, ChapterRecord, RunResult
+from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult
 from swarmbook.record.audit import audit
 from swarmbook.record.mismatch import UNTRUSTED
 from swarmbook.runner.console import Console
@@ -29,9 +29,9 @@ class Collector:
 
     def __init__(self, folder: Path, trouble: Exception | None = None) -> None:
         self.folder, self.trouble = folder, trouble
-        self.asked: list[ChapterRecord] = []
+        self.asked: list[NotebookRecord] = []
 
-    def __call__(self, record: ChapterRecord, stopped: Callable[[], bool]) -> Sequence[str]:
+    def __call__(self, record: NotebookRecord, stopped: Callable[[], bool]) -> Sequence[str]:
         self.asked.append(record)
         assert not stopped()
         (self.folder / "logs").mkdir()
@@ -45,7 +45,7 @@ def run(book: Any, folder: Path, cell: str, collector: Collector) -> tuple[RunRe
     path = book.notebook("bad", "# B", "## One", "1", "## Two", cell, "## Three", "3", traced=False)
     stream = io.StringIO()
     return run_notebooks(
-        [Chapter(path, {}, "07", "bad")], folder, env=book.env, console=Console(stream), on_failure=collector
+        [NotebookJob(path, {}, "07", "bad")], folder, env=book.env, console=Console(stream), on_failure=collector
     ), stream.getvalue()
 
 

@@ -15,7 +15,7 @@ import nbformat
 import pytest
 
 from swarmbook.model.phases import PHASES, Kind
-from swarmbook.model.results import Chapter
+from swarmbook.model.results import NotebookJob
 from swarmbook.runner.console import Console
 from swarmbook.runner.run import run_notebooks
 
@@ -81,7 +81,7 @@ class TracedRun:
             nbformat.write(nb, self.sources[number])
         stream = io.StringIO()
         env = {"FIRE_TRACE": str(self.trace.path), "PYTHONPATH": str(home)}
-        chapters = [Chapter(path, {}, number, path.stem[3:]) for number, path in self.sources.items()]
+        chapters = [NotebookJob(path, {}, number, path.stem[3:]) for number, path in self.sources.items()]
         self.code = run_notebooks(chapters, self.folder, env=env, console=Console(stream)).exit_code
         self.said = stream.getvalue()
 

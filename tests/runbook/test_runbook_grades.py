@@ -11,15 +11,15 @@ from jupyter_client.manager import start_new_kernel
 
 import swarmbook
 from swarmbook.cli import main
-from swarmbook.exercises.incidents import choose
+from swarmbook.exercises.incidents import challenge_for_seed
 
 OPEN = """from swarmbook import Check, look, open_book
-from swarmbook.exercises.incidents import Attempt, choose, result_checks
+from swarmbook.exercises.incidents import Attempt, challenge_for_seed, result_checks
 book = open_book("notebooks/exercises/{name}.ipynb", globals())"""
 
 
 def result(found: str, now: int) -> str:
-    attempt = "Attempt(choose(4), 4, [], 1500, 1, started=1, hints=2, orders=['a', 'b'])"
+    attempt = "Attempt(challenge_for_seed(4), 4, [], 1500, 1, started=1, hints=2, orders=['a', 'b'])"
     return f"look()(lambda book: result_checks({attempt}, [Check('', '', '', '', True)], [{found!r}], {now}))(book)"
 
 
@@ -67,9 +67,17 @@ def test_the_table_shows_first_solutions_and_rejects_edited_records(tmp_path, mo
     assert done.exit_code == 0, done.output
     assert sorted(list(row.values()) for row in json.loads(done.stdout)) == sorted(
         [
-            ["alice", choose(4), "solved", "1 min 5 s", "2 of 3", "0 of 2", "signer not verified"],
+            ["alice", challenge_for_seed(4), "solved", "1 min 5 s", "2 of 3", "0 of 2", "signer not verified"],
             ["alice", "quorum", "solved", "-", "-", "-", "signer not verified"],
-            ["bob", choose(4), "service back, commits lost", "0 min 30 s", "2 of 3", "1 of 2", "signer not verified"],
+            [
+                "bob",
+                challenge_for_seed(4),
+                "service back, commits lost",
+                "0 min 30 s",
+                "2 of 3",
+                "1 of 2",
+                "signer not verified",
+            ],
         ]
     )
 

@@ -12,7 +12,7 @@ from typing import Any
 import nbformat
 import pytest
 
-from swarmbook.model.results import Chapter
+from swarmbook.model.results import NotebookJob
 from swarmbook.runner.kernels import DEFAULT_KERNEL, KernelPool
 from swarmbook.runner.run import run_notebooks
 
@@ -140,7 +140,7 @@ def test_a_run_uses_its_own_interpreter_despite_other_kernelspecs(
     if provisioner:
         monkeypatch.setenv("JUPYTER_DEFAULT_PROVISIONER_NAME", provisioner)
     path = book.notebook("a", "# A", "import sys\nprint(sys.executable, sys.version.split()[0])", traced=False)
-    result = run_notebooks([Chapter(path, {}, "01", "a")], tmp_path / "run", env=book.env)
+    result = run_notebooks([NotebookJob(path, {}, "01", "a")], tmp_path / "run", env=book.env)
     assert result.status == "completed"
     nb = nbformat.read(tmp_path / "run" / "01_a.ipynb", as_version=4)
     version = ".".join(map(str, sys.version_info[:3]))

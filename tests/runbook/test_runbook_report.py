@@ -18,7 +18,7 @@ from swarmbook.book.result import StepResult
 from swarmbook.cli import main
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check, CheckTable
-from swarmbook.model.results import Chapter
+from swarmbook.model.results import NotebookJob
 from swarmbook.record import report as reports
 from swarmbook.record.index import index_html, write_index, write_overview
 from swarmbook.record.page import code
@@ -320,7 +320,7 @@ def test_the_report_command_writes_the_report_and_the_index(tmp_path: Path) -> N
 def test_a_run_writes_its_report_and_survives_a_report_failure(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    chapter = Chapter(book.notebook("a", "# A", "## Step", "1"), {}, "01", "a")
+    chapter = NotebookJob(book.notebook("a", "# A", "## Step", "1"), {}, "01", "a")
     folder = tmp_path / "lab" / "2026-11-23T16-00-00Z"
     assert run_notebooks([chapter], folder, env=book.env).status == "completed"
     assert "✔ Completed" in (folder / "report.html").read_text() and (tmp_path / "lab" / "index.html").exists()

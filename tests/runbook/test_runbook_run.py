@@ -14,7 +14,7 @@ import nbformat
 import pytest
 
 from swarmbook.model.ledger import FILE, read_chain
-from swarmbook.model.results import Chapter, RunResult, StepRecord
+from swarmbook.model.results import NotebookJob, RunResult, StepRecord
 from swarmbook.record.audit import audit
 from swarmbook.record.diff import compare_folders as compare
 from swarmbook.record.mismatch import UNTRUSTED
@@ -42,8 +42,8 @@ def test_a_successful_run_writes_its_records_and_output(book: Any, tmp_path: Pat
     )
     second = book.notebook("second", "# Second", "## Only", "print(os.getcwd()) if 'os' in dir() else print('fresh')")
     chapters = [
-        Chapter(first, {"nodes": ("a", "b"), "path": tmp_path, "unknown": 1}, "04", "first"),
-        Chapter(second, {"unknown": 1}, "05", "second"),
+        NotebookJob(first, {"nodes": ("a", "b"), "path": tmp_path, "unknown": 1}, "04", "first"),
+        NotebookJob(second, {"unknown": 1}, "05", "second"),
     ]
     stream = io.StringIO()
     folder = tmp_path / "runs" / "x{y}"
@@ -103,7 +103,7 @@ def test_the_first_failure_ends_the_run(
     bad = book.notebook("bad", "# B", "## Step one", "1", "## Step two", raised, "## Step three", "3")
     good = book.notebook("good", "# G", "## Step", "1")
     stream = io.StringIO()
-    chapters = [Chapter(bad, {}, "01", "bad"), Chapter(good, {}, "02", "good")]
+    chapters = [NotebookJob(bad, {}, "01", "bad"), NotebookJob(good, {}, "02", "good")]
     result = run_notebooks(chapters, tmp_path / "run", env=book.env, console=Console(stream))
     assert (result.status, result.exit_code) == (status, code)
     assert [c.status for c in result.chapters] == [status, "not-run"]
@@ -128,7 +128,7 @@ def test_continue_on_failure_runs_later_notebooks_and_reports_the_first_failure(
     imported = "from swarmbook.base.errors import CheckFailed"
     bad = book.notebook("bad", "# B", "## Step", f"{imported}; raise CheckFailed('two')")
     then = book.notebook("then", "# T", "## Step", f"{imported}; {ends}")
-    chapters = [Chapter(bad, {}, "05", "bad"), Chapter(then, {}, "08", "then")]
+    chapters = [NotebookJob(bad, {}, "05", "bad"), NotebookJob(then, {}, "08", "then")]
     result = run_notebooks(chapters, tmp_path / "run", env=book.env, continue_on_failure=True)
     last = "completed" if ends == "pass" else "failed"
     assert (result.status, result.exit_code) == ("failed", code)
@@ -144,7 +144,7 @@ def test_continue_on_failure_still_stops_after_a_refused_login(book: Any, tmp_pa
     imported = "from swarmbook.base.errors import LoginRefused"
     bad = book.notebook("bad", "# B", "## Step", f"{imported}; raise LoginRefused('n1 does not accept the key')")
     then = book.notebook("then", "# T", "## Step", "1")
-    chapters = [Chapter(bad, {}, "05", "bad"), Chapter(then, {}, "08", "then")]
+    chapters = [NotebookJob(bad, {}, "05", "bad"), NotebookJob(then, {}, "08", "then")]
     result = run_notebooks(chapters, tmp_path / "run", env=book.env, continue_on_failure=True)
     assert [c.status for c in result.chapters] == ["failed", "not-run"] and result.exit_code == 3
 
@@ -171,7 +171,7 @@ def test_runner_and_kernels_write_one_ledger(book: Any, tmp_path: Path) -> None:
     for name, seen in (("a", "yes"), ("b", "no")):
         notebook = book.notebook("x", "# X", "## Look", LOOK.replace("SEEN", seen), "## Again", "1")
         env = {**book.env, "SWARMBOOK_RUN_DIR": str(tmp_path / name), "SWARMBOOK_HOME": str(tmp_path)}
-        run_notebooks([Chapter(notebook, {"size": 1}, "02", "x")], tmp_path / name, env=env)
+        run_notebooks([NotebookJob(notebook, {"size": 1}, "02", "x")], tmp_path / name, env=env)
         runs.append(tmp_path / name)
         assert audit(tmp_path / name, tmp_path).exit_code == UNTRUSTED
     good, bad = (read_chain((run / FILE).read_bytes()).events for run in runs)
@@ -194,7 +194,7 @@ def test_an_invalid_notebook_fails_with_a_usage_error(tmp_path: Path, content: s
     path = tmp_path / "x.ipynb"
     if content is not None:
         path.write_text(content)
-    result = run_notebooks([Chapter(path, {}, "01", "x")], tmp_path / "run")
+    result = run_notebooks([NotebookJob(path, {}, "01", "x")], tmp_path / "run")
     assert (result.status, result.exit_code) == ("failed", 2)
     assert audit(tmp_path / "run", tmp_path).exit_code == UNTRUSTED, "the record is intact but unsigned"
     assert result.chapters[0].error is not None and str(path) in result.chapters[0].error["evalue"]
@@ -277,10 +277,10 @@ FULL = """
 import sys
 from pathlib import Path
 from swarmbook.runner.console import Console
-from swarmbook.model.results import Chapter
+from swarmbook.model.results import NotebookJob
 from swarmbook.runner.run import run_notebooks
 here = Path(sys.argv[1])
-sys.exit(run_notebooks([Chapter(here / "a.ipynb", {}, "01", "a")], here / "run", console=Console(sys.stdout)).exit_code)
+sys.exit(run_notebooks([NotebookJob(here / "a.ipynb", {}, "01", "a")], here / "run", console=Console(sys.stdout)).exit_code)
 """
 
 
@@ -311,8 +311,8 @@ def test_resumed_notebooks_are_marked_verified_or_drifted(book: Any, tmp_path: P
     drifted = book.notebook("drifted", "# B", "## Step", SHOW)
     left = book.notebook("left", "# C", "## Step", SHOW)
     broken = book.notebook("broken", "# D", "## Step", "1 / 0")
-    chapters = [Chapter(same, {}, "01", "same", True), Chapter(drifted, {}, "02", "drifted", True), Chapter(left, {}, "03", "left"),
-                Chapter(broken, {}, "04", "broken", True)]  # fmt: skip
+    chapters = [NotebookJob(same, {}, "01", "same", True), NotebookJob(drifted, {}, "02", "drifted", True), NotebookJob(left, {}, "03", "left"),
+                NotebookJob(broken, {}, "04", "broken", True)]  # fmt: skip
     stream = io.StringIO()
     result = run_notebooks(chapters, tmp_path / "run", env=book.env, console=Console(stream))
     assert [(c.status, c.proof) for c in result.chapters] == [

@@ -12,7 +12,7 @@ import pytest
 
 from swarmbook.base import secrets
 from swarmbook.model.names import exempt_names_from_masking
-from swarmbook.model.results import Chapter
+from swarmbook.model.results import NotebookJob
 from swarmbook.record.audit import audit
 from swarmbook.record.evidence import Evidence
 from swarmbook.record.signing import Signing
@@ -93,7 +93,7 @@ def test_no_leaked_secret_reaches_the_run_folder(
         leaks = LEAKS.replace(repr(LATE), "chr(34).join(['canary ', 'late', ' <42>'])")
         path = book.notebook("leak", "# L", "@parameters pw: str = ''\nother: str = ''", "## Leak", leaks, "## Widget", WIDGET,
                              "## Fail", FAILURE.replace("NUMBER", str(number)), traced=False)  # fmt: skip
-        chapter = Chapter(path, {"pw": "env:CANARY", "other": f"file:{tmp_path / 'by-file'}"}, "04", "leak")
+        chapter = NotebookJob(path, {"pw": "env:CANARY", "other": f"file:{tmp_path / 'by-file'}"}, "04", "leak")
         stream = (tmp_path / "terminal").open("w+", encoding="utf-8")
         with stream:
             result = run_notebooks([chapter], folder, env=env, console=Console(stream), cwd=tmp_path, cluster=cluster)
@@ -122,7 +122,7 @@ def test_masking_preserves_the_order_and_content_of_output(
     monkeypatch.setattr(secrets, "_known", {"hunter2hunter2"})
     cell = "import sys\nprint('one hunt'); print('two', end=' hun', flush=True); display(3); print('four', flush=True); print('five hunter', end='', flush=True)"
     result = run_notebooks(
-        [Chapter(book.notebook("a", "# A", cell, traced=False), {}, "01", "a")], tmp_path / "run", env=book.env
+        [NotebookJob(book.notebook("a", "# A", cell, traced=False), {}, "01", "a")], tmp_path / "run", env=book.env
     )
     assert result.status == "completed"
     outputs = json.loads((tmp_path / "run" / "01_a.ipynb").read_text())["cells"][1]["outputs"]
@@ -150,7 +150,7 @@ def test_a_record_stays_valid_if_an_old_secret_equals_a_built_in_name(
     monkeypatch.setenv("MY_PW", "Vo4ieghu8eeNgei")
     path = book.notebook("07_bootstrap_galera", "# 07", "@parameters pw: str = ''\nnodes: list = []", "## First", "print('a provision of Vo4ieghu8eeNgei: sw1-north')",
                          "## Second", "{'completed': 1, 'text': 'metadata'}", traced=False)  # fmt: skip
-    chapter = Chapter(path, {"pw": "env:MY_PW", "nodes": ["sw1-north"]}, "07", "bootstrap_galera")
+    chapter = NotebookJob(path, {"pw": "env:MY_PW", "nodes": ["sw1-north"]}, "07", "bootstrap_galera")
     folder = root / "runs" / "lab" / "2026-11-27T10-00-00Z"
     stream = io.StringIO()
     exempt_names_from_masking(["sw1-north"])

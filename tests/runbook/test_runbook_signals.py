@@ -23,11 +23,11 @@ signal.signal(signal.SIGINT, signal.default_int_handler)  # pytest may itself ru
 from swarmbook.base.codes import Code
 from swarmbook.runner.run import run_notebooks
 from swarmbook.base.codes import Code
-from swarmbook.model.results import Chapter
+from swarmbook.model.results import NotebookJob
 from swarmbook.base.codes import Code
 from swarmbook.runner.console import Console
 here = Path(sys.argv[1])
-chapters = [Chapter(here / f"{n}.ipynb", {}, "0" + str(i), n) for i, n in enumerate(("one", "two"), 1)]
+chapters = [NotebookJob(here / f"{n}.ipynb", {}, "0" + str(i), n) for i, n in enumerate(("one", "two"), 1)]
 sys.exit(run_notebooks(chapters, here / "run", console=Console(sys.stdout)).exit_code)
 """
 

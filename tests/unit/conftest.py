@@ -24,7 +24,7 @@ from swarmbook.model.ledger import Ledger
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import Plan
-from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord
+from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.phases import planner
@@ -161,14 +161,14 @@ def recorded(
     folder.mkdir(parents=True)
     evidence, ledger = Evidence(folder, cluster, signing), Ledger(folder)
     chapters = [
-        Chapter(cluster.root / "none.ipynb", {}, "02", "post_provision"),
-        Chapter(cluster.root / "none.ipynb", {}, "05", "verify_swarm"),
+        NotebookJob(cluster.root / "none.ipynb", {}, "02", "post_provision"),
+        NotebookJob(cluster.root / "none.ipynb", {}, "05", "verify_swarm"),
     ]
     evidence.began(chapters, parameters or {"nodes": ["sw1", "sw2"], "mariadb_password": "generate"})
     records = []
     for chapter in chapters:
         if records and status != "completed":
-            records.append(ChapterRecord(chapter.number, chapter.name, "not-run", notebook=chapter.notebook))
+            records.append(NotebookRecord(chapter.number, chapter.name, "not-run", notebook=chapter.notebook))
             continue
         evidence.notebook_began(chapter)
         done = []
@@ -189,7 +189,7 @@ def recorded(
         (folder / chapter.notebook).write_text(json.dumps(notebook))
         error = None if status == "completed" else {"ename": "CheckFailed", "evalue": "one of two"}
         records.append(
-            ChapterRecord(
+            NotebookRecord(
                 chapter.number, chapter.name, status, 1.0, notebook=chapter.notebook, steps=tuple(done), error=error
             )
         )

@@ -32,7 +32,14 @@ from swarmbook.base.translate import translate_errors
 from swarmbook.base.wait import wait_for
 from swarmbook.model import archive
 from swarmbook.model.archive import Segment, read_segments
-from swarmbook.model.snapshots import MARK, OLD_MARK, Snapshot, read_snapshots, tagged, tags_of
+from swarmbook.model.snapshots import (
+    BACKUP_TAG,
+    LEGACY_BACKUP_TAG,
+    Snapshot,
+    read_snapshots,
+    snapshots_with_tag,
+    tags_of,
+)
 
 T = TypeVar("T")
 
@@ -40,7 +47,7 @@ T = TypeVar("T")
 FILE, LOGS = "galera.mbstream", "binlogs.tar"
 #: The tag of the snapshot with which a scheduler records a successful test restore.
 TESTED_MARK = "swarmbook-tested"
-MARKS = (MARK, OLD_MARK, archive.MARK, TESTED_MARK)
+MARKS = (BACKUP_TAG, LEGACY_BACKUP_TAG, archive.SEGMENT_TAG, TESTED_MARK)
 #: Environment variables that would override the configured repository or password.
 _IGNORED_VARIABLES = (
     "RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE", "RESTIC_REPOSITORY", "RESTIC_REPOSITORY_FILE"
@@ -104,7 +111,9 @@ class Contents:
 
 def read_contents(rows: Any) -> Contents:
     """Parse the output of ``restic snapshots --json``."""
-    return Contents(read_snapshots(rows), read_segments(rows), sorted(time for _, time, _ in tagged(rows, TESTED_MARK)))
+    return Contents(
+        read_snapshots(rows), read_segments(rows), sorted(time for _, time, _ in snapshots_with_tag(rows, TESTED_MARK))
+    )
 
 
 class Restic:

@@ -21,7 +21,7 @@ from swarmbook.base.secrets import Secret
 from swarmbook.base.text import shell_quoted
 from swarmbook.components.backup.restic import MARKS, Contents, Restic, read_contents
 from swarmbook.model.archive import Segment
-from swarmbook.model.snapshots import tagged
+from swarmbook.model.snapshots import snapshots_with_tag
 
 SHARD_SEGMENTS = 1000
 #: The tag of every pointer.
@@ -39,7 +39,7 @@ class _Pointer:
 
 
 def _read_pointers(rows: Any) -> list[_Pointer]:
-    found = (_Pointer(time, id, tags.get("name", "")) for id, time, tags in tagged(rows, MARK))
+    found = (_Pointer(time, id, tags.get("name", "")) for id, time, tags in snapshots_with_tag(rows, MARK))
     return sorted(each for each in found if _NAME.fullmatch(each.name))
 
 

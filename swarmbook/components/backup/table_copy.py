@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from swarmbook.base.secrets import mask
-from swarmbook.components.galera.digests import QUOTED, ROWS_DIGEST, SESSION
+from swarmbook.components.galera.digests import QUOTED_IDENTIFIER, ROWS_DIGEST, SESSION_SETTINGS
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
@@ -18,7 +18,7 @@ _DUMP = (
     "--single-transaction", "--skip-add-locks", "--skip-no-autocommit", "--skip-triggers", "--hex-blob",
     "--dump-history", f"--max-allowed-packet={_MAX_PACKET}", "--default-character-set=utf8mb4",
 )  # fmt: skip
-_NAME = QUOTED.format("t.name")
+_NAME = QUOTED_IDENTIFIER.format("t.name")
 #: The variable @table names the table to copy. It is empty for all tables.
 _SELECTED = "TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY TABLE_NAME)"
 
@@ -26,14 +26,14 @@ _SELECTED = "TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY TABLE_NAME)"
 _ISOLATE = f"""FOR t IN (SELECT DISTINCT BINARY TABLE_NAME, TABLE_NAME AS name, CONSTRAINT_NAME AS id
   FROM information_schema.KEY_COLUMN_USAGE WHERE {_SELECTED} AND REFERENCED_TABLE_NAME IS NOT NULL
     AND NOT (BINARY REFERENCED_TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY REFERENCED_TABLE_NAME))) DO
-  EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_NAME}, ' DROP FOREIGN KEY ', {QUOTED.format("t.id")});
+  EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_NAME}, ' DROP FOREIGN KEY ', {QUOTED_IDENTIFIER.format("t.id")});
 END FOR//
 FOR t IN (SELECT TABLE_NAME AS name FROM information_schema.TABLES WHERE {_SELECTED} AND TABLE_TYPE = 'VIEW') DO
   EXECUTE IMMEDIATE CONCAT('DROP VIEW ', {_NAME});
 END FOR//"""  # noqa: S608 - constants
 
 # mariadb-dump prints six digits of a FLOAT, but all digits of a DOUBLE. The target rounds each back to the same FLOAT.
-_WIDEN = f"""FOR t IN (SELECT TABLE_NAME AS name, GROUP_CONCAT(' MODIFY ', {QUOTED.format("COLUMN_NAME")}, ' DOUBLE') AS changes
+_WIDEN = f"""FOR t IN (SELECT TABLE_NAME AS name, GROUP_CONCAT(' MODIFY ', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, ' DOUBLE') AS changes
   FROM information_schema.COLUMNS WHERE {_SELECTED} AND DATA_TYPE = 'float' AND IS_GENERATED = 'NEVER'
   GROUP BY BINARY TABLE_NAME) DO
   EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_NAME}, t.changes);
@@ -65,9 +65,7 @@ class Database:
 
     def query(self, sql: str, table: str = "") -> list[str]:
         """Run statements that end in ``//``, and return their rows."""
-        session = (
-            f"{SESSION}, system_versioning_alter_history = KEEP, foreign_key_checks = 0, check_constraint_checks = 0"
-        )
+        session = f"{SESSION_SETTINGS}, system_versioning_alter_history = KEEP, foreign_key_checks = 0, check_constraint_checks = 0"
         options = ["--batch", "--skip-column-names", "--default-character-set=utf8mb4", "--delimiter=//"]
         script = sh(
             "printf '%s' @{sql} | @!{client}",

@@ -19,7 +19,7 @@ from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts, Probe, name, number, word
 from swarmbook.ssh.probe import line as one_line
 
-__all__ = ["API_PORT", "DROP_IN", "ENGINE", "ROLLBACK_FOLDER", "Engine", "Tasks", "tasks"]
+__all__ = ["API_PORT", "DROP_IN", "ENGINE", "ROLLBACK_FOLDER", "TASKS", "EngineState", "Tasks"]
 
 #: Holds the previous settings until the engine has started with the new ones.
 ROLLBACK_FOLDER = "/etc/swarmbook/engine-undo"
@@ -27,7 +27,7 @@ _VERSION = re.compile(r"[0-9A-Za-z.+~:-]{0,60}")
 
 
 @dataclass(frozen=True)
-class Engine:
+class EngineState:
     """The observed state of a node's engine.
 
     Args:
@@ -110,7 +110,7 @@ printf '%s\\n' "$info" | as info""",
 )
 
 
-def _parse_engine(facts: Facts) -> Engine:
+def _parse_engine(facts: Facts) -> EngineState:
     def value(fact: str) -> str:
         return "".join(facts[fact]).strip()
 
@@ -125,7 +125,7 @@ def _parse_engine(facts: Facts) -> Engine:
     version = str(info["ServerVersion"]) if value("version") == "runs" else value("version")
     if not _VERSION.fullmatch(version):
         raise ValueError(f"invalid version: {version[:80]!r}")
-    return Engine(
+    return EngineState(
         version=version,
         active=value("active") == "active",
         enabled=value("enabled") == "enabled",
@@ -148,7 +148,7 @@ def _parse_engine(facts: Facts) -> Engine:
 
 
 #: Probes a node's engine, without contacting its API.
-ENGINE: Probe[Engine] = Probe(lines(OS_RELEASE, RESOLV_CONF, _SCRIPT, DRIVER_FACTS), _parse_engine)
+ENGINE: Probe[EngineState] = Probe(lines(OS_RELEASE, RESOLV_CONF, _SCRIPT, DRIVER_FACTS), _parse_engine)
 
 #: Probes the API port in swarmbook's drop-in; None if there is no drop-in yet.
 API_PORT: Probe[int | None] = Probe(
@@ -166,7 +166,7 @@ def _parse_tasks(facts: Facts) -> Tasks:
     return {name(service): one_line(status) for service, status in pairs}
 
 
-tasks: Probe[Tasks] = Probe(
+TASKS: Probe[Tasks] = Probe(
     sh(
         "docker ps --filter label=com.docker.swarm.service.name "
         """--format '[{{json (.Label "com.docker.swarm.service.name")}},{{json .Status}}]' | as tasks"""

@@ -9,27 +9,27 @@ from swarmbook.base.errors import EngineUnavailable
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.engine.api import ping_api
-from swarmbook.components.engine.probe import Engine, tasks
+from swarmbook.components.engine.probe import TASKS, EngineState
 from swarmbook.components.engine.rollback import DISCARD_SAVED_SETTINGS, RESTORE_SETTINGS
 from swarmbook.components.swarm.autolock import unlock_manager
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 
 
-def restart(book: Book, host: Host, engine: Engine, progress: Callable[[], str] | None = None) -> None:
+def restart(book: Book, host: Host, engine: EngineState, progress: Callable[[], str] | None = None) -> None:
     """Restart an engine, and wait until every task that was healthy on it is healthy again.
 
     Tasks that were already unhealthy, such as a member waiting for its peers, are not awaited, because a restart does
     not fix them. ``engine`` is the state before the restart.
     """
-    healthy_before = {name: status for name, status in host.ask(tasks).items() if is_healthy(status)}
+    healthy_before = {name: status for name, status in host.ask(TASKS).items() if is_healthy(status)}
     # Stop each container with its own grace period. A stopping engine would kill them after 15 s.
     stop = sh("docker ps -q --filter label=com.docker.swarm.service.name | xargs -r docker stop >/dev/null")
     host.run(stop, check=False, timeout_s=book.params.wait_timeout)
     start_engine(book, host, engine)
 
     def tasks_recovered() -> tuple[bool, str]:
-        current = host.ask(tasks, quiet=True)
+        current = host.ask(TASKS, quiet=True)
         pending = [
             f"{name}: {current.get(name, 'not started')}"
             for name in sorted(healthy_before)
@@ -52,7 +52,7 @@ def is_healthy(status: str) -> bool:
     return status.startswith("Up") and "starting" not in status and "unhealthy" not in status
 
 
-def start_engine(book: Book, host: Host, before: Engine) -> None:
+def start_engine(book: Book, host: Host, before: EngineState) -> None:
     """Start or restart an engine with the new settings.
 
     If it fails to start, the settings are rolled back, and an engine that was running ``before`` is started again.
@@ -75,7 +75,7 @@ def start_engine(book: Book, host: Host, before: Engine) -> None:
                 if retry.ok
                 else ", and Docker does not start with its previous configuration either"
             )
-        raise start_failure(host, after.lstrip(", "), log)
+        raise start_error(host, after.lstrip(", "), log)
     host.run(DISCARD_SAVED_SETTINGS)
     wait_for(
         f"the Docker API on {host.name} responds",
@@ -94,7 +94,7 @@ _RESTART = sh(
 )
 
 
-def start_failure(host: Host, after: str, log: str) -> EngineUnavailable:
+def start_error(host: Host, after: str, log: str) -> EngineUnavailable:
     """Build the error for an engine that does not start. ``after`` describes the rollback, if there was one."""
     return EngineUnavailable(
         f"the Docker Engine on {host.name} does not start{f'; {after}' if after else ''}",

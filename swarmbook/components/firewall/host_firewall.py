@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from swarmbook.base.sanitize import plain
-from swarmbook.components.firewall.ports import Port, Users
+from swarmbook.components.firewall.ports import AllowedSources, Port
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.probe import Facts, word
 
@@ -30,7 +30,7 @@ _FIREWALLD_STORES = {
 _PORTS_PER_RULE = 15
 
 #: Prints the name of the active firewall manager, if there is one.
-ACTIVE = sh(
+ACTIVE_FIREWALL = sh(
     """if command -v firewall-cmd >/dev/null && systemctl is-active -q firewalld; then echo firewalld
 elif command -v ufw >/dev/null && grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf; then echo ufw; fi"""
 )
@@ -51,7 +51,7 @@ elif command -v firewall-offline-cmd >/dev/null; then
   firewall-offline-cmd --list-all-zones | zone_rules offline
 fi
 ! command -v ufw >/dev/null || LC_ALL=C ufw show added | grep '^ufw '; } | as host_rules""",
-    active=ACTIVE,
+    active=ACTIVE_FIREWALL,
 )
 
 
@@ -102,7 +102,7 @@ def required_rules(firewall: HostFirewall, own: str, peers: Sequence[str], ports
         own: The node's private address.
         peers: The addresses that may use the cluster's ports.
     """
-    node_ports = [port for port in ports if Users.NODES in port.users]
+    node_ports = [port for port in ports if AllowedSources.NODES in port.users]
     if firewall.manager == "firewalld":  # Docker puts its bridges into a zone that accepts everything
         allowed = [
             *(f'port port="{port.number}" protocol="{port.protocol}"' for port in node_ports),
@@ -116,7 +116,7 @@ def required_rules(firewall: HostFirewall, own: str, peers: Sequence[str], ports
             for match in allowed
         )
     if firewall.manager == "ufw":
-        local = [port for port in ports if Users.CONTAINERS in port.users]
+        local = [port for port in ports if AllowedSources.CONTAINERS in port.users]
         rules = [
             f"from {peer} {to}" for peer in peers for to in (*_ufw_targets(own, node_ports), f"to {own} proto esp")
         ]

@@ -13,22 +13,22 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from swarmbook.components.firewall.host_firewall import HOST_FIREWALL, HostFirewall, read_host_firewall
-from swarmbook.components.firewall.ports import Port, Users
+from swarmbook.components.firewall.ports import AllowedSources, Port
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line, network, number
 
 #: A host belongs to one cluster, so one table is enough. A table left by an earlier cluster is replaced.
 TABLE = "swarmbook"
 FOLDER = "/etc/swarmbook-wall"
-RULES = f"{FOLDER}/rules.nft"
+RULES_FILE = f"{FOLDER}/rules.nft"
 #: The hash of the kernel's listing of the table when it was confirmed. Later runs use it to detect changes.
-LOADED = f"{FOLDER}/loaded.sha256"
+CONFIRMED_HASH_FILE = f"{FOLDER}/loaded.sha256"
 UNIT = "swarmbook-wall.service"
 UNIT_FILE = f"/etc/systemd/system/{UNIT}"
 #: The files that phase 90 removes along with the table.
 FILES = (FOLDER, UNIT_FILE)
 #: The systemd timer that rolls back firewall rules unless they are confirmed.
-UNDO = "swarmbook-wall-undo"
+ROLLBACK_UNIT = "swarmbook-wall-undo"
 
 #: Prints the hash of the kernel's listing of the table, without counters.
 TABLE_HASH = sh("nft -s list table inet @{table} | sha256sum | cut -c1-64", table=TABLE)
@@ -44,7 +44,7 @@ systemctl daemon-reload
 systemctl reset-failed @{unit} 2>/dev/null || true
 nft list tables 2>/dev/null | grep -qx @{line} || exit 0
 nft delete table inet @{table}""",
-    timer=f"{UNDO}.timer",
+    timer=f"{ROLLBACK_UNIT}.timer",
     unit=UNIT,
     files=FILES,
     table=TABLE,
@@ -74,7 +74,7 @@ def rules_for(
         clients: The networks that may use each client port, by port number.
     """
 
-    def numbers(users: Users, protocol: str) -> str:
+    def numbers(users: AllowedSources, protocol: str) -> str:
         return ", ".join(str(port.number) for port in ports if port.users & users and port.protocol == protocol)
 
     def address_set(name: str, kind: str, elements: Iterable[str]) -> list[str]:
@@ -84,17 +84,17 @@ def rules_for(
 
     accepted = []
     for protocol in ("tcp", "udp"):
-        if allowed := numbers(Users.NODES, protocol):
+        if allowed := numbers(AllowedSources.NODES, protocol):
             # The reverse path check rejects a packet that spoofs a node's address on another interface.
             accepted.append(f"ip saddr @nodes fib saddr . iif oif exists {protocol} dport {{ {allowed} }} accept")
-        if allowed := numbers(Users.CONTAINERS, protocol):
+        if allowed := numbers(AllowedSources.CONTAINERS, protocol):
             accepted += [
                 f'iifname "{bridge}" fib saddr . iif oif exists {protocol} dport {{ {allowed} }} accept'
                 for bridge in _BRIDGES
             ]
     accepted += [f"ip saddr @clients_{port} tcp dport {port} accept" for port in clients]
     # The user's own DNS server may listen on another address of the node.
-    local = [port.number for port in ports if port.users == Users.CONTAINERS]
+    local = [port.number for port in ports if port.users == AllowedSources.CONTAINERS]
     exempt = ", ".join(str(number) for number in sorted(set(local)))
     dropped = []
     for protocol in ("tcp", "udp"):
@@ -219,8 +219,8 @@ true""",
         table=TABLE,
         listed=TABLE_HASH,
         admits=ADMITTED_NODES,
-        loaded=LOADED,
-        rules=RULES,
+        loaded=CONFIRMED_HASH_FILE,
+        rules=RULES_FILE,
         unit=UNIT,
         files=FILES,
     ),

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
-from swarmbook.components.firewall.ports import Port, Users, cluster_ports
+from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_ports
 from swarmbook.model.checks import Check
 from swarmbook.model.node import Node
 from swarmbook.params import Params
@@ -102,7 +102,9 @@ def check_ports(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *,
     def is_exposed(attempt: tuple[Node, Port]) -> bool:
         node, port = attempt
         source = _try_connect(node.public_address, port.number)
-        return bool(source) and not (Users.CLIENTS in port.users and _is_client(source, node, params.mariadb_clients))
+        return bool(source) and not (
+            AllowedSources.CLIENTS in port.users and _is_client(source, node, params.mariadb_clients)
+        )
 
     opened = [attempts[name] for name, is_open in fan_out(is_exposed, attempts, _CONCURRENCY).items() if is_open]
     return [

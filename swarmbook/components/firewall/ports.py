@@ -9,7 +9,7 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 
 
-class Users(Flag):
+class AllowedSources(Flag):
     """The parties that may connect to a node's port, apart from the node itself."""
 
     NODES = auto()
@@ -18,7 +18,7 @@ class Users(Flag):
 
 
 #: The users of a service that both nodes and local containers need.
-SERVED = Users.NODES | Users.CONTAINERS
+NODES_AND_CONTAINERS = AllowedSources.NODES | AllowedSources.CONTAINERS
 
 
 @dataclass(frozen=True)
@@ -28,7 +28,7 @@ class Port:
     protocol: str
     number: int
     what: str
-    users: Users = Users.NODES
+    users: AllowedSources = AllowedSources.NODES
 
     def __str__(self) -> str:
         return f"{self.number}/{self.protocol}"
@@ -37,9 +37,17 @@ class Port:
 def cluster_ports(params: Params) -> list[Port]:
     """List every port that the nodes use among themselves or publish to clients."""
     both = ("tcp", "udp")
-    mariadb = [Port("tcp", params.mariadb_port, "MariaDB", SERVED | Users.CLIENTS)] if params.mariadb_port else []
+    mariadb = (
+        [Port("tcp", params.mariadb_port, "MariaDB", NODES_AND_CONTAINERS | AllowedSources.CLIENTS)]
+        if params.mariadb_port
+        else []
+    )
     endpoints = {"the writer": params.endpoint_writer_port, "the readers": params.endpoint_reader_port}
-    mariadb += [Port("tcp", port, what, SERVED | Users.CLIENTS) for what, port in endpoints.items() if port]
+    mariadb += [
+        Port("tcp", port, what, NODES_AND_CONTAINERS | AllowedSources.CLIENTS)
+        for what, port in endpoints.items()
+        if port
+    ]
     return [
         Port("tcp", params.docker_api_port, "the engine's API"),
         Port("tcp", 2377, "swarm"),
@@ -47,8 +55,10 @@ def cluster_ports(params: Params) -> list[Port]:
         Port("udp", 4789, "VXLAN"),
         Port("tcp", 8300, "Consul"),
         *(Port(p, port, "Consul gossip") for port in (8301, 8302) for p in both),
-        Port("tcp", params.consul_https_port, "Consul's API", SERVED),
-        *(Port(p, 53, "Consul's DNS", Users.CONTAINERS) for p in both),  # a container queries its own node's agent
+        Port("tcp", params.consul_https_port, "Consul's API", NODES_AND_CONTAINERS),
+        *(
+            Port(p, 53, "Consul's DNS", AllowedSources.CONTAINERS) for p in both
+        ),  # a container queries its own node's agent
         *mariadb,
     ]
 

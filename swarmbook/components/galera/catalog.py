@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from swarmbook.components.galera.members import rows_of
+from swarmbook.components.galera.members import query_probe
 from swarmbook.ssh.probe import Probe, line
 
 #: A privilege on this nonexistent database marks the accounts of ``mariadb_users``. Unlike a list in the cluster's
@@ -78,13 +78,13 @@ class Catalog:
     following: bool = False
 
 
-def catalog_of(service: str, users: Sequence[str]) -> Probe[Catalog | None]:
+def catalog_probe(service: str, users: Sequence[str]) -> Probe[Catalog | None]:
     """Build a probe for a member's catalog, with the grants of ``users``. It gives None if the member is down."""
     query = _QUERY.format(
         users=", ".join(f"'{user}'" for user in users) or "NULL",
         grantees=", ".join(f"'''{user}''@''%'''" for user in users) or "NULL",
     )
-    rows = rows_of(service, f"SET SESSION sql_mode = ''; {query}", lambda *row: row)
+    rows = query_probe(service, f"SET SESSION sql_mode = ''; {query}", lambda *row: row)
     return Probe(rows.script, lambda facts: None if (parsed := rows.read(facts)) is None else _parse_catalog(parsed))
 
 

@@ -7,11 +7,11 @@ from swarmbook.ssh.commands import Script, sh
 
 #: A file in a data folder outside Docker's volumes. It holds the cluster's name, and shows that swarmbook may remove
 #: the folder.
-MARK = ".swarmbook"
+OWNER_FILE = ".swarmbook"
 #: A file in the data folder that holds a restore's snapshot and position, until a member starts on the restored data.
-RESTORED = "restored"
+RESTORED_FILE = "restored"
 #: A file in the data folder that holds the restored data's last GTIDs, after which a standby starts replicating.
-ORIGIN = "restored.origin"
+RESTORED_GTIDS_FILE = "restored.origin"
 
 
 def volume_name(params: Params) -> str:
@@ -36,6 +36,6 @@ def create_folder_command(params: Params, label: str) -> Script:
             "mkdir -p @{folder} && echo @{cluster} > @{mark}",
             folder=folder,
             cluster=label.partition("=")[2],
-            mark=f"{folder}/{MARK}",
+            mark=f"{folder}/{OWNER_FILE}",
         )
     return sh("docker volume create --label @{label} @{volume} >/dev/null", label=label, volume=volume_name(params))

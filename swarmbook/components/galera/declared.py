@@ -13,7 +13,7 @@ from swarmbook.components.galera.users import Login, password_hash
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.params.accounts import ALL, PRIVILEGES, databases_of, parse_grant, parse_user, password_name
+from swarmbook.params.accounts import ALL_PRIVILEGES, PRIVILEGES, databases_of, parse_grant, parse_user, password_name
 
 #: The actions that :func:`plan_declared` plans, in the order in which they are applied.
 ACTIONS = (
@@ -32,7 +32,7 @@ _MAX_LISTED = 20
 
 
 @dataclass(frozen=True)
-class Declared:
+class Declarations:
     """The databases, users and grants that the parameters declare.
 
     Args:
@@ -57,7 +57,7 @@ def users_of(params: Params) -> dict[str, str]:
     return application | dict(map(parse_user, params.mariadb_users))
 
 
-def declared_by(book: Book, catalog: Catalog) -> Declared:
+def read_declarations(book: Book, catalog: Catalog) -> Declarations:
     """Read the declarations, and hash the passwords."""
     params, plugin = book.params, book.params.mariadb_password_plugin
     # The parameter stays set after a takeover. A standby that was just restored has its source's record of a takeover.
@@ -81,13 +81,13 @@ def declared_by(book: Book, catalog: Catalog) -> Declared:
     grants: dict[str, dict[str, frozenset[str]]] = {user: {} for user in users_of(params)}
     for user, database, privileges in map(parse_grant, params.mariadb_grants):
         privileges |= grants[user].get(stored(database), frozenset())
-        grants[user][stored(database)] = frozenset({ALL}) if ALL in privileges else privileges
+        grants[user][stored(database)] = frozenset({ALL_PRIVILEGES}) if ALL_PRIVILEGES in privileges else privileges
     if params.mariadb_user:
         database = stored(params.mariadb_database)
         narrowed = None if params.mariadb_grants else _remaining_privileges(params.mariadb_user, database, catalog)
-        grants[params.mariadb_user].setdefault(database, frozenset({ALL}) if narrowed is None else narrowed)
+        grants[params.mariadb_user].setdefault(database, frozenset({ALL_PRIVILEGES}) if narrowed is None else narrowed)
     databases = tuple(dict.fromkeys(map(stored, databases_of(params))))
-    return Declared(databases, logins, grants, params.mariadb_user, params.mariadb_admin, standby)
+    return Declarations(databases, logins, grants, params.mariadb_user, params.mariadb_admin, standby)
 
 
 def _remaining_privileges(user: str, database: str, catalog: Catalog) -> frozenset[str] | None:
@@ -101,7 +101,7 @@ def _remaining_privileges(user: str, database: str, catalog: Catalog) -> frozens
     return None if granted >= PRIVILEGES else granted
 
 
-def plan_declared(declared: Declared, catalog: Catalog, logins: Mapping[str, Login]) -> list[Change]:
+def plan_declared(declared: Declarations, catalog: Catalog, logins: Mapping[str, Login]) -> list[Change]:
     """Plan all changes except passwords. ``logins`` holds the declared accounts that already exist.
 
     Raises:
@@ -136,7 +136,9 @@ def _change(action: Action, *details: str) -> Change:
     return Change("cluster", action, details)
 
 
-def _actual_privileges(user: str, declared: Declared, catalog: Catalog) -> tuple[dict[str, frozenset[str]], list[str]]:
+def _actual_privileges(
+    user: str, declared: Declarations, catalog: Catalog
+) -> tuple[dict[str, frozenset[str]], list[str]]:
     """Return a user's managed privileges by database, and the other kinds of privileges that it must not have."""
     grants = dict(catalog.grants.get(user, {}))
     if user == declared.application:
@@ -144,13 +146,13 @@ def _actual_privileges(user: str, declared: Declared, catalog: Catalog) -> tuple
     return grants, sorted(catalog.other_privileges.get(user, ()))
 
 
-def _plan_grants(user: str, declared: Declared, catalog: Catalog) -> list[Change]:
+def _plan_grants(user: str, declared: Declarations, catalog: Catalog) -> list[Change]:
     actual, other = _actual_privileges(user, declared, catalog)
     changes = [_change(Action.RESET_GRANTS, user, *other)] if other else []
     actual = {} if other else actual
     for database in sorted({*declared.grants[user], *actual}):
         expected, current = declared.grants[user].get(database, frozenset()), actual.get(database, frozenset())
-        if ALL in expected:  # later series have more privileges than PRIVILEGES lists
+        if ALL_PRIVILEGES in expected:  # later series have more privileges than PRIVILEGES lists
             current = expected if current >= PRIVILEGES else frozenset()
         for action, privileges in ((Action.GRANT, expected - current), (Action.REVOKE, current - expected)):
             if privileges:
@@ -158,7 +160,7 @@ def _plan_grants(user: str, declared: Declared, catalog: Catalog) -> list[Change
     return changes
 
 
-def _undeclared_accounts(declared: Declared, catalog: Catalog) -> list[Account]:
+def _undeclared_accounts(declared: Declarations, catalog: Catalog) -> list[Account]:
     """List the accounts that are no longer declared, and still have to be dropped or locked."""
     return [
         account
@@ -190,7 +192,7 @@ def _grant_target(database: str) -> str:
     return "`" + database.replace("_", "\\_") + "`.*"
 
 
-def declared_checks(declared: Declared, catalog: Catalog) -> list[Check]:
+def declared_checks(declared: Declarations, catalog: Catalog) -> list[Check]:
     """Report drift in everything except passwords, and list the accounts and databases that are not declared."""
     if declared.standby:
         return [Check("cluster", "declared databases, users and grants", "-", "managed by the standby's source", True)]
@@ -221,7 +223,7 @@ def declared_checks(declared: Declared, catalog: Catalog) -> list[Check]:
 
 def _describe_grants(grants: Mapping[str, frozenset[str]], other: Sequence[str] = ()) -> str:
     parts = [
-        f"{ALL if privileges >= PRIVILEGES else ', '.join(sorted(privileges))} on {database}"
+        f"{ALL_PRIVILEGES if privileges >= PRIVILEGES else ', '.join(sorted(privileges))} on {database}"
         for database, privileges in sorted(grants.items())
         if privileges
     ]

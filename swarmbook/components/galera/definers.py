@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.members import rows_of
+from swarmbook.components.galera.members import query_probe
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line
 
@@ -50,7 +50,7 @@ SELECT JSON_ARRAY(problem, CONVERT(CONCAT(kind, ' ', db, '.', name, ' (', define
 
 def unsafe_definers_probe(service: str) -> Probe[tuple[tuple[str, str], ...] | None]:
     """Build a probe for pairs of a problem and an object. It gives None if the member does not serve."""
-    return rows_of(service, _QUERY, lambda problem, name: (line(str(problem)), line(str(name))))
+    return query_probe(service, _QUERY, lambda problem, name: (line(str(problem)), line(str(name))))
 
 
 def definer_checks(found: Sequence[tuple[str, str]] | None, *, has_read_only_member: bool) -> list[Check]:

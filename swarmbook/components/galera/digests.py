@@ -37,7 +37,7 @@ sql() {
 _STATEMENTS_SCRIPT = "printf '%s' @{statements} | sql"
 
 # Independent of mariadb_settings. A lock wait is short, because the caller retries.
-SESSION = (
+SESSION_SETTINGS = (
     "SET SESSION sql_mode = '', time_zone = '+00:00', max_statement_time = 0, sql_big_selects = 1, group_concat_max_len = 1048576, "
     "sql_select_limit = 18446744073709551615, lock_wait_timeout = 10, wsrep_sync_wait = 0, completion_type = 'NO_CHAIN'"
 )
@@ -100,12 +100,12 @@ _DEFINITION_SOURCES = (
 
 #: A 64-bit hash. The sum of these hashes does not depend on the order of the rows.
 _HASH_64 = "CAST(CONV(LEFT(MD5({0}), 16), 16, 10) AS UNSIGNED)"
-QUOTED = "CONCAT('`', REPLACE({0}, '`', '``'), '`')"
-_QUOTED_TABLE = f"CONCAT({QUOTED.format('t.db')}, '.', {QUOTED.format('t.name')})"
+QUOTED_IDENTIFIER = "CONCAT('`', REPLACE({0}, '`', '``'), '`')"
+_QUOTED_TABLE = f"CONCAT({QUOTED_IDENTIFIER.format('t.db')}, '.', {QUOTED_IDENTIFIER.format('t.name')})"
 
 #: Sets @digest to an aggregate expression for the count and the hash of the rows of the table t.db, t.name. A FLOAT is
 #: widened because its text has only six digits.
-ROWS_DIGEST = f"""SELECT GROUP_CONCAT('IFNULL(MD5(', {QUOTED.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '), ''-'')'
+ROWS_DIGEST = f"""SELECT GROUP_CONCAT('IFNULL(MD5(', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '), ''-'')'
                         ORDER BY ORDINAL_POSITION) INTO @columns
       FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND IS_GENERATED = 'NEVER';
     SET @digest = CONCAT('CONCAT(COUNT(*), '':'', IFNULL(SUM({_HASH_64.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))')"""  # noqa: S608 - constants
@@ -232,7 +232,7 @@ def parse_digests(output: Output, node: str) -> MemberDigests:
 
 def _run(book: Book, node: str, work: Script, timeout_s: float) -> Output:
     running = docker_ps_command(service_name(book.params, node))
-    script = sh(_CLIENT_SCRIPT, running=running, seconds=f"{timeout_s:.0f}", session=SESSION, work=work)
+    script = sh(_CLIENT_SCRIPT, running=running, seconds=f"{timeout_s:.0f}", session=SESSION_SETTINGS, work=work)
     return book.fleet[node].run(script, check=False, timeout_s=timeout_s)
 
 

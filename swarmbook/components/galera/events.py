@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.members import rows_of
+from swarmbook.components.galera.members import query_probe
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line, word
 
@@ -14,9 +14,9 @@ Events = tuple[tuple[str, str, bool], ...]
 _QUERY = "SELECT JSON_ARRAY(CONCAT(db, '.', name), status, @@event_scheduler = 'ON') FROM mysql.event"
 
 
-def events_of(service: str) -> Probe[Events | None]:
+def events_probe(service: str) -> Probe[Events | None]:
     """Build a probe for a member's events. It gives None if the member does not serve."""
-    return rows_of(service, _QUERY, lambda name, status, on: (line(str(name)), word(str(status)), bool(on)))
+    return query_probe(service, _QUERY, lambda name, status, on: (line(str(name)), word(str(status)), bool(on)))
 
 
 def check_events(by_node: Mapping[str, Events | None]) -> list[Check]:

@@ -76,7 +76,7 @@ _QUERY_SCRIPT = """c=$(@!{running} -q | head -n 1)
 docker exec "$c" mariadb --batch --raw --skip-column-names --default-character-set=utf8mb4 -e @{query} 2>/dev/null | as rows"""
 
 
-def rows_of(service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Row, ...] | None]:
+def query_probe(service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Row, ...] | None]:
     """Build a probe that runs a query on a member as root. It gives None if the member is down or the query fails.
 
     The query must select a single JSON array per row. ``row`` converts the elements of each array.

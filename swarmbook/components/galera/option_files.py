@@ -11,7 +11,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.inputs import BadInput, listed, read_input
 from swarmbook.base.translate import translate_errors
 from swarmbook.params import Params
-from swarmbook.params.server_settings import canonical_name, refusals
+from swarmbook.params.server_settings import canonical_name, refused_settings
 from swarmbook.ssh.commands import Script, sh
 
 _FILE_PREFIX = "file:"
@@ -42,7 +42,7 @@ def custom_settings(params: Params) -> dict[str, str]:
     for entry in params.mariadb_settings:
         if entry.startswith(_FILE_PREFIX):
             options = _read_option_file(Path(entry[len(_FILE_PREFIX) :]).expanduser(), params)
-        elif refused := refusals([entry]):
+        elif refused := refused_settings([entry]):
             raise _settings_error("mariadb_settings", refused)
         else:
             name, _, value = (part.strip() for part in entry.partition("="))
@@ -126,7 +126,7 @@ def _refusal_reason(name: str, option: str) -> str:
         return f"{name}: the value is not UTF-8; save the file as UTF-8"
     if len(option.encode()) > _MAX_LINE_BYTES:
         return f"{name}: the line is longer than the {_MAX_LINE_BYTES:,} bytes that MariaDB reads"
-    return "".join(refusals([option]))
+    return "".join(refused_settings([option]))
 
 
 def _settings_error(where: str, refused: list[str]) -> UsageError:

@@ -17,7 +17,7 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.scripts import Progress
 from swarmbook.components.galera.sizing import Machine
-from swarmbook.model.health import Component, GaleraState
+from swarmbook.model.health import ClusterStatus, GaleraState
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line, number, word
@@ -57,8 +57,8 @@ class Wsrep:
     @property
     def serves(self) -> bool:
         """Whether the member is Synced and ready in a primary component."""
-        state, component = GaleraState.read(self.state), Component.read(self.component)
-        return (state, component, self.ready) == (GaleraState.SYNCED, Component.PRIMARY, True)
+        state, component = GaleraState.read(self.state), ClusterStatus.read(self.component)
+        return (state, component, self.ready) == (GaleraState.SYNCED, ClusterStatus.PRIMARY, True)
 
 
 @dataclass(frozen=True)

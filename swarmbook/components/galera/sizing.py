@@ -75,7 +75,7 @@ df -Pk "$d" | awk 'NR == 2 { print $2 }' | as disk
 [ ! -e /usr/local/sbin/lab-machine ] || echo yes | as shared"""
 
 
-def machine_of(params: Params) -> Probe[Machine]:
+def machine_probe(params: Params) -> Probe[Machine]:
     """Build a probe for a node's resources. The data directory does not have to exist yet."""
 
     def read(facts: Facts) -> Machine:

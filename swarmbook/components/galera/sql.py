@@ -26,7 +26,7 @@ from swarmbook.model.phases import PhaseId
 from swarmbook.net.tls import NamedContext
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line
-from swarmbook.state.pki import Purpose, operator
+from swarmbook.state.pki import Purpose, issue_operator_certificate
 
 #: The account that swarmbook uses for verification, and the only schema that it may write to.
 VERIFIER, VERIFY_SCHEMA = "swarmbook", "swarmbook_verify"
@@ -51,7 +51,7 @@ def connect(
     server_name = endpoint_name(book.params, endpoint) if endpoint else member_name(book.params, name)
     address = at or address_of(book, name, endpoint)  # raises before a CA is created if phase 07 has not run
     ca = book.authority(Purpose.DATABASE)
-    context = NamedContext.of(server_name, ca.bundle, operator(ca)) if tls else None
+    context = NamedContext.of(server_name, ca.bundle, issue_operator_certificate(ca)) if tls else None
     with book.fleet[name].forward(address, 3306) as port:
         try:
             connection = pymysql.connect(

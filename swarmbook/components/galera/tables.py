@@ -6,12 +6,12 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.members import rows_of
+from swarmbook.components.galera.members import query_probe
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line
 
 #: During a conversion, the InnoDB table and the original have these suffixes. The original keeps its suffix afterwards.
-NEW, KEPT = "__swarmbook", "__unreplicated"
+CONVERTED_SUFFIX, ORIGINAL_SUFFIX = "__swarmbook", "__unreplicated"
 #: Reported as the engine of a table whose conversion has not finished.
 CONVERTING = "conversion not finished"
 #: The maximum numbers of tables to read, and to list in a check.
@@ -21,8 +21,8 @@ _QUERY = f"""SELECT JSON_ARRAY(t.TABLE_SCHEMA, t.TABLE_NAME, COALESCE(t.ENGINE, 
 FROM information_schema.TABLES t LEFT JOIN information_schema.TABLE_CONSTRAINTS k
   ON BINARY k.TABLE_SCHEMA = t.TABLE_SCHEMA AND BINARY k.TABLE_NAME = t.TABLE_NAME AND k.CONSTRAINT_TYPE = 'PRIMARY KEY'
 WHERE t.TABLE_TYPE NOT IN ('VIEW', 'SEQUENCE') AND t.TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys')
-  AND (COALESCE(t.ENGINE, '') <> 'InnoDB' OR k.CONSTRAINT_NAME IS NULL OR t.TABLE_NAME RLIKE '{NEW}$')
-ORDER BY t.TABLE_NAME NOT RLIKE '{NEW}$', t.ENGINE <=> 'InnoDB' OR t.TABLE_NAME RLIKE '{KEPT}$', 1 LIMIT {_MAX_TABLES}"""  # noqa: S608 - constants
+  AND (COALESCE(t.ENGINE, '') <> 'InnoDB' OR k.CONSTRAINT_NAME IS NULL OR t.TABLE_NAME RLIKE '{CONVERTED_SUFFIX}$')
+ORDER BY t.TABLE_NAME NOT RLIKE '{CONVERTED_SUFFIX}$', t.ENGINE <=> 'InnoDB' OR t.TABLE_NAME RLIKE '{ORIGINAL_SUFFIX}$', 1 LIMIT {_MAX_TABLES}"""  # noqa: S608 - constants
 
 
 @dataclass(frozen=True)
@@ -45,20 +45,20 @@ class Table:
 
     @property
     def problem(self) -> str:
-        if self.table.endswith(KEPT):
+        if self.table.endswith(ORIGINAL_SUFFIX):
             return "original of a converted table"
         return "no primary key" if self.engine == "InnoDB" else self.engine
 
 
-def tables_of(service: str) -> Probe[tuple[Table, ...] | None]:
+def unsafe_tables_probe(service: str) -> Probe[tuple[Table, ...] | None]:
     """Build a probe for unreplicated tables and tables without a primary key. It gives None if the member is down."""
-    return rows_of(service, _QUERY, _parse_table)
+    return query_probe(service, _QUERY, _parse_table)
 
 
 def _parse_table(database: object, table: object, engine: object, plain: object) -> Table:
     schema, name = line(str(database)), line(str(table))
-    if name.endswith(NEW):
-        return Table(schema, name.removesuffix(NEW), CONVERTING)
+    if name.endswith(CONVERTED_SUFFIX):
+        return Table(schema, name.removesuffix(CONVERTED_SUFFIX), CONVERTING)
     return Table(schema, name, line(str(engine)), bool(plain))
 
 
@@ -71,7 +71,7 @@ def check_replicated(tables: tuple[Table, ...] | None, accepted: Collection[str]
     """Check that every table is replicated safely.
 
     Args:
-        tables: The result of :func:`tables_of`.
+        tables: The result of :func:`unsafe_tables_probe`.
         accepted: The tables in ``mariadb_unreplicated``.
         one_writer: Whether at most one member accepts writes. A table without a primary key then passes with a note.
     """
@@ -79,7 +79,11 @@ def check_replicated(tables: tuple[Table, ...] | None, accepted: Collection[str]
     title = "tables that are not replicated, or lack a primary key"
     if tables is None:
         return Check("cluster", title, expected, "no member answered", False)
-    safe = [t for t in tables if t.name in accepted or t.table.endswith(KEPT) or (one_writer and t.engine == "InnoDB")]
+    safe = [
+        t
+        for t in tables
+        if t.name in accepted or t.table.endswith(ORIGINAL_SUFFIX) or (one_writer and t.engine == "InnoDB")
+    ]
     bad = [table for table in tables if table not in safe]
     more = " or more" if len(tables) == _MAX_TABLES else ""
     actual = (_format_list(bad, more) or "none") + (f"; accepted: {_format_list(safe, more)}" if safe else "")

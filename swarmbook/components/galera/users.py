@@ -107,7 +107,7 @@ echo "$c" | as container
 docker exec "$c" mariadb --batch --raw --skip-column-names -e @{query} 2>/dev/null | as logins"""
 
 
-def logins_of(service: str, names: Iterable[str], subject: str) -> Probe[Logins | None]:
+def logins_probe(service: str, names: Iterable[str], subject: str) -> Probe[Logins | None]:
     """Build a probe for the accounts with these names, and those whose certificate subject starts with ``subject``.
 
     It gives None if the member does not serve.
@@ -117,7 +117,7 @@ def logins_of(service: str, names: Iterable[str], subject: str) -> Probe[Logins 
 
 
 def read_logins(facts: Facts) -> Logins | None:
-    """Parse the output of :func:`logins_of`, or raise ValueError if it is malformed."""
+    """Parse the output of :func:`logins_probe`, or raise ValueError if it is malformed."""
     lines = [each for each in facts.get("logins", ()) if each]
     if lines[-1:] != ["whole"]:
         return None

@@ -168,7 +168,7 @@ def _is_device(path: str) -> bool:
 
 def _choose_disk(parsed: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], common: Disk, *, in_use: bool) -> Disk:
     """Choose the disk with a swarmbook layout, or else the only empty disk. Otherwise list the candidates."""
-    managed = [disk for disk in parsed.values() if layouts.matching(disk.content)]
+    managed = [disk for disk in parsed.values() if layouts.matching_layouts(disk.content)]
     fixed = {disk["name"] for disk in raw if not disk["ro"] and not disk["rm"] and disk["type"] != "loop"}
     empty = [
         disk
@@ -266,7 +266,7 @@ def _disk_content(output: _ProbeOutput, tree: Mapping[str, Any]) -> _Content:
     names = [output.signatures.get(part["name"], {}).get("PART_ENTRY_NAME", "") for part in parts]
     if values.get("PTTYPE") == "gpt" and names == [layouts.PARTITION_NAME]:
         content, top, unfinished = _device_content(output, parts[0])
-        return (layouts.TABLE, *content), top, unfinished
+        return (layouts.PARTITION_TABLE, *content), top, unfinished
     inside = [
         " ".join(filter(None, map(output.signatures.get(part["name"], {}).get, ("TYPE", "LABEL")))) for part in parts
     ]
@@ -304,9 +304,9 @@ def _lvm_content(output: _ProbeOutput, node: Mapping[str, Any]) -> _Content:
     name = node["name"]
     group = next((group for pv, group in output.rows("pvs") if pv == name), "")
     if not group:
-        return (layouts.PHYSICAL,), name, False
+        return (layouts.PHYSICAL_VOLUME,), name, False
     volumes = [(lv, kind, active) for vg, lv, kind, active in output.rows("lvs") if vg == group]
-    below = (layouts.PHYSICAL, f"vg:{group}")
+    below = (layouts.PHYSICAL_VOLUME, f"vg:{group}")
     if not volumes:
         return below, name, False
     known_volumes = {"data": layouts.DATA_VOLUME, "thinpool": layouts.THIN_POOL}

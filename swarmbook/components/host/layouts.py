@@ -14,8 +14,8 @@ from swarmbook.ssh.commands import Script, lines, sh
 
 #: The name of the only partition. It is written with the partition table, so the first write identifies the disk.
 PARTITION_NAME = "swarmbook-docker"
-TABLE = f"gpt:{PARTITION_NAME}"
-PHYSICAL = "LVM2_member"
+PARTITION_TABLE = f"gpt:{PARTITION_NAME}"
+PHYSICAL_VOLUME = "LVM2_member"
 VOLUME_GROUP = "vg:docker"
 DATA_VOLUME = "lv:data"
 THIN_POOL = "lv:thinpool"
@@ -69,9 +69,9 @@ class Layout:
         return self.layers[1:] if bare else self.layers
 
 
-_LVM_LAYERS = (TABLE, PHYSICAL, VOLUME_GROUP)
+_LVM_LAYERS = (PARTITION_TABLE, PHYSICAL_VOLUME, VOLUME_GROUP)
 
-#: The layouts by name. ``auto`` selects the first in :data:`AUTO` that the kernel supports.
+#: The layouts by name. ``auto`` selects the first in :data:`AUTO_LAYOUTS` that the kernel supports.
 LAYOUTS: Mapping[str, Layout] = {
     layout.name: layout
     for layout in (
@@ -89,11 +89,11 @@ LAYOUTS: Mapping[str, Layout] = {
             ("partitions", "lvm", "xfs"),
             "noatime,prjquota",
         ),
-        Layout("btrfs", (TABLE, BTRFS), frozenset({"btrfs"}), ("partitions", "btrfs"), "noatime"),
+        Layout("btrfs", (PARTITION_TABLE, BTRFS), frozenset({"btrfs"}), ("partitions", "btrfs"), "noatime"),
         Layout("lvm-thin", (*_LVM_LAYERS, THIN_POOL), frozenset({"dm", "thin"}), ("partitions", "lvm", "thin"), ""),
     )
 }
-AUTO = ("lvm-btrfs", "lvm-xfs", "btrfs")
+AUTO_LAYOUTS = ("lvm-btrfs", "lvm-xfs", "btrfs")
 
 
 def complete_layers(content: Sequence[str], unfinished: bool = False) -> tuple[str, ...]:
@@ -101,7 +101,7 @@ def complete_layers(content: Sequence[str], unfinished: bool = False) -> tuple[s
     return tuple(content[:-1] if unfinished else content)
 
 
-def matching(content: Sequence[str]) -> list[Layout]:
+def matching_layouts(content: Sequence[str]) -> list[Layout]:
     """List the layouts that begin with these layers. An empty or foreign disk matches none."""
     if not content:
         return []
@@ -123,8 +123,8 @@ def choose(requested: str, kernel: Sequence[str], content: Sequence[str], unfini
     """
     if requested != "auto":
         return LAYOUTS[requested]
-    started = matching(content)
-    supported = [layout for layout in map(LAYOUTS.__getitem__, AUTO) if layout.kernel_features <= set(kernel)]
+    started = matching_layouts(content)
+    supported = [layout for layout in map(LAYOUTS.__getitem__, AUTO_LAYOUTS) if layout.kernel_features <= set(kernel)]
     complete = [
         layout for layout in started if complete_layers(content, unfinished) in (layout.layers, layout.layers[1:])
     ]
@@ -179,15 +179,15 @@ lvchange -q -y --metadataprofile docker-thinpool docker/thinpool"""
 def make_commands(layout: Layout, disk: str, layers: Sequence[str], bare: bool) -> list[Script]:
     """List one idempotent command for each of the missing ``layers``, from the bottom up."""
     device = filesystem_device(layout, disk, bare)
-    kind = "lvm" if PHYSICAL in layout.layers else "linux"
+    kind = "lvm" if PHYSICAL_VOLUME in layout.layers else "linux"
     commands = {
-        TABLE: sh(
+        PARTITION_TABLE: sh(
             "echo @{table} | sfdisk -q --label gpt --wipe always --wipe-partitions always @!{disk} && @!{settle}",
             table=f"type={kind}, name={PARTITION_NAME}",
             disk=_resolved_device(disk),
             settle=_UDEV_SETTLE,
         ),
-        PHYSICAL: sh("pvcreate -q -y @!{partition}", partition=_partition(disk)),
+        PHYSICAL_VOLUME: sh("pvcreate -q -y @!{partition}", partition=_partition(disk)),
         VOLUME_GROUP: sh("vgcreate -q -y docker @!{partition}", partition=_partition(disk)),
         DATA_VOLUME: sh(
             "if lvs docker/data >/dev/null 2>&1; then lvchange -q -ay docker/data; "

@@ -12,7 +12,7 @@ from swarmbook.ssh.probe import Facts, Probe, line, number
 
 #: Lists the processes that have an apt, dpkg or rpm lock file open. /proc/locks is not used because it reports
 #: different inodes for files on an overlay file system.
-USERS_SCRIPT = sh("""find /proc/[0-9]*/fd -maxdepth 1 \\( -lname /var/lib/dpkg/lock -o -lname /var/lib/dpkg/lock-frontend -o -lname /var/lib/apt/lists/lock \\
+LOCK_HOLDERS_SCRIPT = sh("""find /proc/[0-9]*/fd -maxdepth 1 \\( -lname /var/lib/dpkg/lock -o -lname /var/lib/dpkg/lock-frontend -o -lname /var/lib/apt/lists/lock \\
   -o -lname /var/cache/apt/archives/lock -o -lname /var/lib/rpm/.rpm.lock -o -lname /usr/lib/sysimage/rpm/.rpm.lock \\) 2>/dev/null |
 cut -d / -f 3 | sort -un | while read -r pid; do [ ! -e /proc/$pid/comm ] || echo "$pid $(cat /proc/$pid/comm 2>/dev/null)"; done""")
 
@@ -23,7 +23,9 @@ def _describe_lock_holders(facts: Facts) -> str:
 
 
 #: Describes the processes that are using the package manager; empty if there are none.
-PACKAGE_MANAGER_USERS: Probe[str] = Probe(sh("{ @!{users}; } | as users", users=USERS_SCRIPT), _describe_lock_holders)
+PACKAGE_LOCK_HOLDERS: Probe[str] = Probe(
+    sh("{ @!{users}; } | as users", users=LOCK_HOLDERS_SCRIPT), _describe_lock_holders
+)
 
 #: Prints cloud-init's progress unless it has finished. It creates users, mounts disks and may reboot the machine.
 _CLOUD_INIT_SCRIPT = """[ -e /run/cloud-init/enabled ] || [ -e /run/cloud-init/status.json ] || exit 0
@@ -63,7 +65,7 @@ def run_package_command(host: Host, command: Script, timeout_s: float) -> None:
     """
 
     def attempt() -> tuple[bool, str]:
-        if users := host.ask(PACKAGE_MANAGER_USERS, quiet=True):
+        if users := host.ask(PACKAGE_LOCK_HOLDERS, quiet=True):
             return False, f"in use by {users}"
         try:
             host.run(command, timeout_s=timeout_s)

@@ -120,7 +120,7 @@ def architecture_to_emulate(book: Book, builder: Engine) -> str:
     return foreign_architecture(builder.info(), next(iter(book.fleet)).ask(_ARCHITECTURE, quiet=True))
 
 
-def _sources(book: Book, names: Iterable[str], engines: Mapping[str, Engine]) -> dict[str, tuple[str, Engine]]:
+def _find_or_build(book: Book, names: Iterable[str], engines: Mapping[str, Engine]) -> dict[str, tuple[str, Engine]]:
     """Find or build each image, and return its tag and an engine that has it.
 
     An image that the cluster already runs is not rebuilt, because a rebuild would differ. Workers are searched last.
@@ -163,7 +163,7 @@ def ensure_images(book: Book, required: Mapping[str, Iterable[str]]) -> None:
     if not names:
         return
     engines = book.engines()
-    sources = _sources(book, names, engines)
+    sources = _find_or_build(book, names, engines)
     tags = {name: tag for name, (tag, _) in sources.items()}
     lacking = missing_images(engines, {node: [tags[name] for name in images] for node, images in required.items()})
     workers = [engine for node, engine in engines.items() if node not in book.params.managers()]
@@ -181,7 +181,7 @@ def ensure_images(book: Book, required: Mapping[str, Iterable[str]]) -> None:
             remaining = _relay_through_manager(book, source, remaining, engines)
         for archive, nodes in _group_by_archive(remaining).items():
             _send(book, source, archive, nodes, engines, packed=not all_local)
-    _sync(book, [node for node, tags in lacking.items() if tags])
+    _sync_to_disk(book, [node for node, tags in lacking.items() if tags])
     still_missing = {node: tags for node, tags in missing_images(engines, lacking).items() if tags}
     if still_missing:
         seen = "; ".join(f"{node}: {' '.join(tags)}" for node, tags in still_missing.items())
@@ -193,7 +193,7 @@ def ensure_images(book: Book, required: Mapping[str, Iterable[str]]) -> None:
         )
 
 
-def _sync(book: Book, nodes: Sequence[str]) -> None:
+def _sync_to_disk(book: Book, nodes: Sequence[str]) -> None:
     """Flush the loaded images to disk.
 
     An engine syncs its list of layers but not their files. After a power cut, it would list images with empty files.

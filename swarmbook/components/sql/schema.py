@@ -23,7 +23,7 @@ _COLUMNS = """SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE = 'YES', COLUMN_DEFAU
 
 
 @dataclass(frozen=True, order=True)
-class Object:
+class SchemaObject:
     """A table, view or other object of a database. ``kind`` is one of ``KINDS``."""
 
     database: str
@@ -64,29 +64,29 @@ def user_databases(server: Server) -> list[str]:
     return sorted(name for name in names if name not in SYSTEM_DATABASES and not name.startswith("#mysql50#"))
 
 
-def objects_of(server: Server, databases: Iterable[str]) -> list[Object]:
+def objects_of(server: Server, databases: Iterable[str]) -> list[SchemaObject]:
     """List the objects in some databases. The triggers of a table are in the order in which they fire."""
     return [
-        Object(database, name, kind)
+        SchemaObject(database, name, kind)
         for database in databases
         for query in _OBJECTS
         for kind, name in server.rows(f"SELECT {query}", database)
     ]
 
 
-def definition_of(server: Server, item: Object) -> Definition:
+def definition_of(server: Server, item: SchemaObject) -> Definition:
     """Read an object's definition. Its text is empty if the session may not see it."""
     row = server.record(f"SHOW CREATE {item.kind} {item.quoted}")
     sql = next(text for name, text in row.items() if name.startswith(("Create ", "SQL Original")))
     return Definition(sql or "", row.get("sql_mode", ""), row.get("time_zone", "+00:00"))
 
 
-def columns_of(server: Server, table: Object) -> dict[str, Column]:
+def columns_of(server: Server, table: SchemaObject) -> dict[str, Column]:
     """Read a table's columns, by name in lower case."""
     return {name.lower(): Column(*rest) for name, *rest in server.rows(_COLUMNS, table.database, table.name)}
 
 
-def in_creation_order(definitions: Mapping[Object, Definition]) -> Sequence[Object]:
+def in_creation_order(definitions: Mapping[SchemaObject, Definition]) -> Sequence[SchemaObject]:
     """Order objects by kind, and each view after the views that it selects from."""
     views = {item: definition.sql for item, definition in definitions.items() if item.kind == "VIEW"}
     # The server writes "from `db`.`name`" or "join `db`.`name`", without the database if it is the default.
@@ -95,7 +95,9 @@ def in_creation_order(definitions: Mapping[Object, Definition]) -> Sequence[Obje
         words = [*names_in(sql), "", ""]
         starts = [index + 1 for index, word in enumerate(words) if word in ("from", "join", "straight_join")]
         named = [
-            Object(*name, "VIEW") for i in starts for name in ((words[i], words[i + 1]), (view.database, words[i]))
+            SchemaObject(*name, "VIEW")
+            for i in starts
+            for name in ((words[i], words[i + 1]), (view.database, words[i]))
         ]
         sources[view] = [each for each in named if each in views and each != view]
     ordered = [*(item for item in definitions if item not in views), *TopologicalSorter(sources).static_order()]

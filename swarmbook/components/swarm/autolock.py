@@ -30,7 +30,7 @@ def _key_file_exists(book: Book) -> bool:
     return (book.cluster.secrets_folder / UNLOCK_KEY_NAME).exists()
 
 
-def lock(book: Book, manager: str, on: bool) -> None:
+def configure_autolock(book: Book, manager: str, on: bool) -> None:
     """Turn autolock on or off, and store or delete the unlock key."""
     engine = book.engine(manager)
     set_autolock(engine, on)

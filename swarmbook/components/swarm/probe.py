@@ -83,7 +83,7 @@ def _parse_local(facts: Facts) -> LocalSwarmState:
 
 
 #: A node's own view of its swarm membership.
-LOCAL: Probe[LocalSwarmState] = Probe(
+LOCAL_SWARM_STATE: Probe[LocalSwarmState] = Probe(
     sh(
         "docker info --format '{{json .Swarm}}' 2>&1 | as swarm; "
         "systemctl show -p LoadState -p ActiveState docker.service 2>/dev/null | as unit; "
@@ -103,6 +103,6 @@ def _parse_nodes(facts: Facts) -> tuple[SwarmNode, ...] | str:
 
 
 #: Run on a manager. Returns the swarm's nodes, or the engine's error message if it cannot list them.
-LISTING: Probe[tuple[SwarmNode, ...] | str] = Probe(
+SWARM_NODES: Probe[tuple[SwarmNode, ...] | str] = Probe(
     sh("docker node inspect $(docker node ls -q) 2>&1 | as nodes"), _parse_nodes
 )

@@ -61,7 +61,7 @@ def with_spec_labels(cluster: str, service: Mapping[str, Any]) -> dict[str, Any]
     return {**service, "deploy": deploy}
 
 
-def file(cluster: str, name: str, document: Mapping[str, Any]) -> str:
+def render_file(cluster: str, name: str, document: Mapping[str, Any]) -> str:
     """Render the file of the stack ``name`` for ``docker stack deploy``."""
     command = f"docker stack deploy --resolve-image never -c stack-{name}.yaml {name}"
     head = f"# Stack {name} of cluster {cluster}; deploy: {command}\n"
@@ -80,14 +80,14 @@ def deploy(
 
     The whole ``document`` is saved in the cluster's folder. If ``part`` is given, only that part is deployed.
     """
-    write_atomic(saved_file(book.cluster, name), file(book.cluster.name, name, document))
+    write_atomic(saved_file(book.cluster, name), render_file(book.cluster.name, name, document))
     host = book.fleet[manager]
     path = f"{_FOLDER}/{name}.yaml"
     host.put(path, _to_yaml(part or document))
     host.run(sh("docker stack deploy --resolve-image never -c @{path} @{name}", path=path, name=name))
 
 
-def specs(engine: Engine, stack: str) -> dict[str, str]:
+def spec_hashes(engine: Engine, stack: str) -> dict[str, str]:
     """Return the definition hash of each service in a stack, by name without the stack prefix.
 
     The hash of a service that was scaled to zero is empty, so that the service is deployed again.

@@ -14,7 +14,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.shared_probes import ask_cached
 from swarmbook.components.preconditions import no_leader_error, trusted_manager
 from swarmbook.components.swarm.autolock import is_unlock_key_saved
-from swarmbook.components.swarm.probe import LISTING, LOCAL, NOT_INSTALLED, LocalSwarmState
+from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE, NOT_INSTALLED, SWARM_NODES, LocalSwarmState
 from swarmbook.docker.types import SwarmNode
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
@@ -26,7 +26,7 @@ NEW_JOIN_TOKENS = sh(
 )
 
 #: The states of a manager that participates in Raft.
-IN_RAFT = ("leader", "reachable")
+RAFT_MEMBER_STATES = ("leader", "reachable")
 #: Timeout for a leader election, in seconds. Managers notice a lost leader after 10 to 20 s, and the new leader marks a
 #: node as down after two missed heartbeats.
 _ELECTION_TIMEOUT_S = 40
@@ -67,10 +67,12 @@ def observe(book: Book, *, fresh: bool = False) -> Swarm:
         ForeignData: A node belongs to another swarm.
         WorldError: The swarm has no leader, or an engine is locked or has an expired certificate.
     """
-    local = book.fleet.each(lambda host: host.ask(LOCAL) if fresh else ask_cached(book, host, LOCAL))
+    local = book.fleet.each(
+        lambda host: host.ask(LOCAL_SWARM_STATE) if fresh else ask_cached(book, host, LOCAL_SWARM_STATE)
+    )
     if any(not view.responds for view in local.values()):
         raise _unresponsive_error(local)
-    return read(book, local)
+    return read_swarm(book, local)
 
 
 def _unresponsive_error(local: Mapping[str, LocalSwarmState]) -> OutOfOrder:
@@ -89,7 +91,7 @@ def _unresponsive_error(local: Mapping[str, LocalSwarmState]) -> OutOfOrder:
     )
 
 
-def read(book: Book, local: Mapping[str, LocalSwarmState]) -> Swarm:
+def read_swarm(book: Book, local: Mapping[str, LocalSwarmState]) -> Swarm:
     """Combine the nodes' own views with a manager's list of nodes. All engines in ``local`` must have responded.
 
     Raises:
@@ -137,7 +139,7 @@ def _state_after_election(book: Book, manager: str) -> LocalSwarmState:
 
     def knows_swarm() -> tuple[bool, str]:
         nonlocal view
-        view = book.fleet[manager].ask(LOCAL)
+        view = book.fleet[manager].ask(LOCAL_SWARM_STATE)
         return bool(view.swarm), view.error
 
     wait_for(
@@ -163,7 +165,7 @@ def list_nodes(book: Book, manager: str) -> tuple[SwarmNode, ...]:
 
     def all_known() -> tuple[bool, str]:
         nonlocal found
-        found = book.fleet[manager].ask(LISTING)
+        found = book.fleet[manager].ask(SWARM_NODES)
         if isinstance(found, str):
             return False, found
         unknown = [node.name for node in found if node.state == "unknown" and node.name in book.ready()]
@@ -209,7 +211,7 @@ def _describe_states(names: list[str], local: Mapping[str, LocalSwarmState]) -> 
 
 def is_not_ready(node: SwarmNode) -> bool:
     """Tell whether a node is not ready, or is a manager that does not participate in Raft."""
-    return node.state != "ready" or (node.role is Role.MANAGER and node.manager not in IN_RAFT)
+    return node.state != "ready" or (node.role is Role.MANAGER and node.manager not in RAFT_MEMBER_STATES)
 
 
 def is_excluded(params: Params, node: SwarmNode) -> bool:

@@ -16,7 +16,7 @@ from swarmbook.model.node import Endpoint
 from swarmbook.net.tls import NamedContext
 from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import Purpose
-from swarmbook.workload.session import Failed, Login, Session, log_in
+from swarmbook.workload.session import DatabaseError, Login, Session, log_in
 
 _LOOKUP_TIMEOUT_S = 10.0
 
@@ -68,7 +68,7 @@ class SshConnector:
         """Open a session through the tunnel. After a failure, the next call looks up the container again."""
         try:
             return log_in(f"{self.name} through SSH", "127.0.0.1", self._local_port(), self._login, self._context)
-        except Failed:
+        except DatabaseError:
             with self._lock:
                 self._close_tunnel()
             raise
@@ -81,7 +81,7 @@ class SshConnector:
     def _local_port(self) -> int:
         # The node may be down, so only one thread waits for the lookup and the others fail at once.
         if not self._lock.acquire(blocking=False):
-            raise Failed(
+            raise DatabaseError(
                 "another connection is already looking up the container",
                 where=self.name,
                 seen="lookup in progress",
@@ -93,7 +93,7 @@ class SshConnector:
                     container_address_probe(self._service), timeout_s=_LOOKUP_TIMEOUT_S, quiet=True
                 )
                 if not container.address:
-                    raise Failed(
+                    raise DatabaseError(
                         f"no container of {self._service} is running on {self.name}",
                         where=self.name,
                         seen=container.ended or "none",

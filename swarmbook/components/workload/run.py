@@ -22,7 +22,7 @@ from swarmbook.render.load import draw_load, milliseconds
 from swarmbook.workload import accounts
 from swarmbook.workload.accounts import TOTAL
 from swarmbook.workload.application import Application
-from swarmbook.workload.figures import Figures, figures, gaps, split_into_intervals, writers
+from swarmbook.workload.figures import Figures, figures, gaps, split_into_intervals, writer_changes
 from swarmbook.workload.journal import Journal, read_journals
 from swarmbook.workload.oracle import Verdict, compare_with_journals
 from swarmbook.workload.session import Client, Connector, Session
@@ -116,7 +116,7 @@ def draw_workload(counters: Counters, last_s: float = 0.0, title: str = "Commits
     begin = max(0.0, counters.seconds - last_s) if last_s else 0.0
     width, intervals = split_into_intervals(counters.commits, begin, counters.seconds)
     points = [(each.begin, each.per_second, each.median_s, each.slowest_s) for each in intervals]
-    changes = list(writers(counters.writer_sessions))
+    changes = list(writer_changes(counters.writer_sessions))
     shown = [
         (max(at, begin), member)
         for number, (at, member) in enumerate(changes)
@@ -163,7 +163,7 @@ def verify_journals(book: Book, folder: Path) -> CheckTable:
         ),
     ]
     for node, verdict in verdicts.items():
-        rows += _rows(member_name(book.params, node), acknowledged, verdict)
+        rows += _member_checks(member_name(book.params, node), acknowledged, verdict)
     return CheckTable(rows)
 
 
@@ -179,7 +179,7 @@ def _verify_member(connector: Connector, all_journals: Sequence[Journal]) -> Ver
         return error.seen or error.what
 
 
-def _rows(member: str, acknowledged: int, verdict: Verdict | str) -> list[Check]:
+def _member_checks(member: str, acknowledged: int, verdict: Verdict | str) -> list[Check]:
     expected = f"{acknowledged}, each once"
     if isinstance(verdict, str):
         return [equal(member, "commits acknowledged, and there", expected, f"no answer: {verdict}")]

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from swarmbook.components.backup.fetch import SMALL_ADDRESS_SPACE
 from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.components.images.delivery import deployed_image
-from swarmbook.components.sql.schema import Definition, Object, columns_of, in_creation_order, user_databases
+from swarmbook.components.sql.schema import Definition, SchemaObject, columns_of, in_creation_order, user_databases
 from swarmbook.components.sql.server import Server, SqlFailed, piped_server
 from swarmbook.components.sql.statements import TABLE, qualified, quote, unquoted_code
 from swarmbook.components.sql.target import Target
@@ -67,7 +67,7 @@ class Analysis:
 
 
 @contextlib.contextmanager
-def _scratch_server(target: Target, definitions: Mapping[Object, Definition]) -> Iterator[Server]:
+def _scratch_server(target: Target, definitions: Mapping[SchemaObject, Definition]) -> Iterator[Server]:
     book = target.book
     options = [
         "--datadir=/tmp/data", "--socket=/tmp/socket", "--pid-file=/tmp/pid", "--skip-networking", "--event-scheduler=OFF",
@@ -99,7 +99,7 @@ def _scratch_server(target: Target, definitions: Mapping[Object, Definition]) ->
         yield server
 
 
-def _shape(server: Server, table: Object) -> Shape:
+def _shape(server: Server, table: SchemaObject) -> Shape:
     keys: dict[str, tuple[tuple[str, int | None], ...]] = {}
     for key, column, length in server.rows(_UNIQUE_KEYS, table.database, table.name):
         keys[key] = (*keys.get(key, ()), (column, length))
@@ -117,7 +117,7 @@ def _run_fastest(server: Server, item: Item) -> str:
     return ""
 
 
-def _analyze(server: Server, item: Item, sizes: dict[Object, int]) -> Analysis:
+def _analyze(server: Server, item: Item, sizes: dict[SchemaObject, int]) -> Analysis:
     before, code = (
         named_definitions(server, [item]),
         unquoted_code(item.statement.text if item.changes_rows else item.statement.code),
@@ -129,7 +129,9 @@ def _analyze(server: Server, item: Item, sizes: dict[Object, int]) -> Analysis:
         old, triggers, referenced = _shape(server, table), triggers_of(server, table), table in children_of(server)
         algorithm = _run_fastest(server, item)
         renamed = re.search(rf"\bRENAME\s+(?:TO\s+|AS\s+)?(?!(?:COLUMN|INDEX|KEY)\b)({TABLE})", item.clauses, re.I)
-        new = _shape(server, Object(*qualified(renamed[1], server.value("SELECT DATABASE()"))) if renamed else table)
+        new = _shape(
+            server, SchemaObject(*qualified(renamed[1], server.value("SELECT DATABASE()"))) if renamed else table
+        )
         lost += losses(old, new, item.clauses)
         obstacles = {
             "the table has triggers": bool(triggers),
@@ -150,7 +152,7 @@ def _analyze(server: Server, item: Item, sizes: dict[Object, int]) -> Analysis:
     return Analysis(item, algorithm, size, reads_rows, tuple(lost), obstacle, fingerprint(before), fingerprint(after))
 
 
-def analyze(target: Target, items: Sequence[Item], definitions: Mapping[Object, Definition]) -> list[Analysis]:
+def analyze(target: Target, items: Sequence[Item], definitions: Mapping[SchemaObject, Definition]) -> list[Analysis]:
     """Analyze statements in order, or raise UsageError for the first invalid one. The cluster is only read."""
     sizes = {each: int(target.server.value(_SIZE, each.database, each.name) or 0) for each in definitions}
     found = []

@@ -12,7 +12,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.secrets import Secret, password
 from swarmbook.components.galera.users import NATIVE, password_hash
 from swarmbook.components.images.delivery import ensure_images, image_of
-from swarmbook.components.sql.schema import Object, columns_of
+from swarmbook.components.sql.schema import SchemaObject, columns_of
 from swarmbook.components.sql.server import Server, without_values
 from swarmbook.components.sql.statements import quote
 from swarmbook.components.sql.target import Target
@@ -29,16 +29,16 @@ _OPTIONS = (
 )  # fmt: skip
 
 
-def leftovers_of(server: Server, table: Object) -> list[Object]:
+def leftovers_of(server: Server, table: SchemaObject) -> list[SchemaObject]:
     """List the triggers and tables that an unfinished copy of a table has left, in the order in which to drop them."""
-    tables = [Object(table.database, f"_{table.name}_{suffix}") for suffix in ("new", "old")]
+    tables = [SchemaObject(table.database, f"_{table.name}_{suffix}") for suffix in ("new", "old")]
     triggers = [
         each for owner in (table, *tables) for each in triggers_of(server, owner) if each.name.startswith("pt_osc_")
     ]
     return [*triggers, *(each for each in tables if columns_of(server, each))]
 
 
-def remove_leftovers(server: Server, table: Object) -> None:
+def remove_leftovers(server: Server, table: SchemaObject) -> None:
     """Stop an unfinished copy, and remove what it has left."""
     server.rows(f"ALTER USER IF EXISTS {_USER}@localhost ACCOUNT LOCK")
     server.rows(f"KILL USER {_USER}")
@@ -47,7 +47,7 @@ def remove_leftovers(server: Server, table: Object) -> None:
     server.rows(f"DROP USER IF EXISTS {_USER}@localhost")
 
 
-def change_through_copy(target: Target, table: Object, clauses: str) -> None:
+def change_through_copy(target: Target, table: SchemaObject, clauses: str) -> None:
     """Copy the table with the change, and swap the two tables. The caller removes the leftovers."""
     book, secret = target.book, Secret("copy", password())
     ensure_images(book, {target.node: ["toolkit"]})

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from swarmbook.components.sql.schema import Definition, Object
+from swarmbook.components.sql.schema import Definition, SchemaObject
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.online import leftovers_of
 from swarmbook.phases.alter.script import Item, fingerprint, involved_definitions, named_definitions, read_items
@@ -25,8 +25,8 @@ class Remaining:
 
     applied: list[Item]
     items: list[Item]
-    definitions: Mapping[Object, Definition]
-    unfinished_copies: Mapping[str, Object]
+    definitions: Mapping[SchemaObject, Definition]
+    unfinished_copies: Mapping[str, SchemaObject]
 
 
 def _is_applied(target: Target, item: Item, entry: Mapping[str, Any], *, last: bool) -> bool:
@@ -45,7 +45,7 @@ def remaining(target: Target) -> Remaining:
     count = items.index(started[-1]) if started else 0
     if started and _is_applied(target, started[-1], journal[started[-1].id], last=len(items) == 1):
         count += 1
-    copies = {id: Object(*entry["copying"]) for id, entry in journal.items() if entry.get("copying")}
+    copies = {id: SchemaObject(*entry["copying"]) for id, entry in journal.items() if entry.get("copying")}
     leftovers = {each for table in copies.values() for each in leftovers_of(target.server, table)}
     definitions = involved_definitions(target.server, items[count:]) if items[count:] else {}
     kept = {each: definition for each, definition in definitions.items() if each not in leftovers}

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.components.sql.schema import Definition, Object, definition_of, objects_of, user_databases
+from swarmbook.components.sql.schema import Definition, SchemaObject, definition_of, objects_of, user_databases
 from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.statements import (
     NAME,
@@ -56,7 +56,7 @@ class Item:
     id: str
     statement: Statement
     session: tuple[str, ...]
-    table: Object | None = None
+    table: SchemaObject | None = None
     clauses: str = ""
 
     @property
@@ -80,7 +80,7 @@ def refusal(where: str, seen: str, next: str = "correct the SQL, and repeat the 
     )
 
 
-def table_change(statement: Statement, database: str) -> tuple[Object | None, str]:
+def table_change(statement: Statement, database: str) -> tuple[SchemaObject | None, str]:
     """Return the table that a statement alters and the clauses, without ALGORITHM and LOCK.
 
     Example:
@@ -93,7 +93,9 @@ def table_change(statement: Statement, database: str) -> tuple[Object | None, st
         clauses = f"{'DROP' if found[1].upper() == 'DROP' else 'ADD'} {found[2]}{found[4]}"
     else:
         return None, ""
-    return Object(*qualified(found["table"], database)), substitute(rf",?\s*{_HINT}", "", clauses).strip(", \t\r\n")
+    return SchemaObject(*qualified(found["table"], database)), substitute(rf",?\s*{_HINT}", "", clauses).strip(
+        ", \t\r\n"
+    )
 
 
 def _statements(target: Target) -> Iterator[Statement]:
@@ -146,25 +148,27 @@ def read_items(target: Target) -> list[Item]:
     return items
 
 
-def triggers_of(server: Server, table: Object) -> list[Object]:
+def triggers_of(server: Server, table: SchemaObject) -> list[SchemaObject]:
     """List a table's triggers."""
-    return [Object(table.database, name, "TRIGGER") for (name,) in server.rows(_TRIGGERS, table.database, table.name)]
+    return [
+        SchemaObject(table.database, name, "TRIGGER") for (name,) in server.rows(_TRIGGERS, table.database, table.name)
+    ]
 
 
-def children_of(server: Server) -> dict[Object, list[Object]]:
+def children_of(server: Server) -> dict[SchemaObject, list[SchemaObject]]:
     """Return the tables that have a foreign key, by the table that the key refers to."""
-    found: dict[Object, list[Object]] = {}
+    found: dict[SchemaObject, list[SchemaObject]] = {}
     for row in server.rows(_CHILDREN):
-        found.setdefault(Object(*row[2:]), []).append(Object(*row[:2]))
+        found.setdefault(SchemaObject(*row[2:]), []).append(SchemaObject(*row[:2]))
     return found
 
 
-def _named(objects: Iterable[Object], sql: str) -> list[Object]:
+def _named(objects: Iterable[SchemaObject], sql: str) -> list[SchemaObject]:
     names = {name.lower() for name in names_in(sql)}
     return [each for each in objects if each.name.lower() in names]
 
 
-def named_definitions(server: Server, items: Iterable[Item]) -> dict[Object, Definition]:
+def named_definitions(server: Server, items: Iterable[Item]) -> dict[SchemaObject, Definition]:
     """Read the definitions of all objects whose names occur in the statements."""
     server.rows("USE mysql")  # a view's definition omits the name of the default database
     objects = objects_of(server, user_databases(server))
@@ -173,7 +177,7 @@ def named_definitions(server: Server, items: Iterable[Item]) -> dict[Object, Def
     }
 
 
-def involved_definitions(server: Server, items: Iterable[Item]) -> dict[Object, Definition]:
+def involved_definitions(server: Server, items: Iterable[Item]) -> dict[SchemaObject, Definition]:
     """Read the named objects, their triggers and child tables, and everything that those depend on."""
     found, children = named_definitions(server, items), children_of(server)
     objects = objects_of(server, user_databases(server))
@@ -186,7 +190,7 @@ def involved_definitions(server: Server, items: Iterable[Item]) -> dict[Object, 
     return found
 
 
-def fingerprint(definitions: Mapping[Object, Definition]) -> str:
+def fingerprint(definitions: Mapping[SchemaObject, Definition]) -> str:
     """Hash definitions, ignoring counters, and the underscores that a copy adds to the names of constraints."""
     texts = (f"{each} {definitions[each].sql}" for each in sorted(definitions))
     return hashlib.sha256(re.sub(r" AUTO_INCREMENT=\d+|(?<=CONSTRAINT `)_+", "", "\n".join(texts)).encode()).hexdigest()

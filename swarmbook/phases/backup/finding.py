@@ -14,7 +14,7 @@ from swarmbook.base.text import truncate
 from swarmbook.components.backup.binlog import Reader, Statement
 from swarmbook.components.backup.fetch import read_segment
 from swarmbook.components.backup.restic import Restic
-from swarmbook.model.archive import Segment, missing_spans, superseded
+from swarmbook.model.archive import Segment, missing_spans, superseded_segments
 from swarmbook.model.pitr import RecoveryTarget
 
 _MAX_STATEMENT_CHARS = 300
@@ -56,7 +56,7 @@ def find_statements(
     Raises:
         WorldError: A segment is damaged.
     """
-    skipped, searched = set(superseded(pieces)), list[Segment]()
+    skipped, searched = set(superseded_segments(pieces)), list[Segment]()
     for segment in reversed(pieces):
         if most <= 0 or (since and segment.time < since):
             return

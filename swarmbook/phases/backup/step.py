@@ -31,10 +31,10 @@ from swarmbook.components.backup.source import choose_backup_source, first_caugh
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
-from swarmbook.model.archive import Segment, superseded
+from swarmbook.model.archive import Segment, superseded_segments
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.pitr import expired, expired_by_age
+from swarmbook.model.pitr import expired_by_age, expired_by_policy
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.ssh.channel import Flow
@@ -48,7 +48,7 @@ _MAX_OUTPUT_CHARS = 2000
 
 
 @dataclass(frozen=True)
-class Backups:
+class RepositoryState:
     """The state of the repository, and the member to back up.
 
     Args:
@@ -80,7 +80,7 @@ class Backups:
     @property
     def repeated(self) -> list[Segment]:
         """This cluster's segments that are superseded by a merged segment."""
-        return superseded([each for each in self.pieces if each.owner == self.owner])
+        return superseded_segments([each for each in self.pieces if each.owner == self.owner])
 
     @property
     def own_backups(self) -> list[Snapshot]:
@@ -109,7 +109,7 @@ def snapshots(book: Book) -> Table:
     return snapshots_table((contents_of(book, days=0) or Contents()).snapshots)
 
 
-class TakeBackup(Step[Backups, Params]):
+class TakeBackup(Step[RepositoryState, Params]):
     """Take a backup, remove expired backups, and run ``restic check``.
 
     Raises:
@@ -123,11 +123,11 @@ class TakeBackup(Step[Backups, Params]):
     def hosts(self, book: Book) -> int:
         return 1
 
-    def observe(self, book: Book) -> Backups:
+    def observe(self, book: Book) -> RepositoryState:
         params, existing = book.params, contents_of(book, required=book.params.backup_maintain)
         contents = existing or Contents()
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
-        seen = Backups(
+        seen = RepositoryState(
             repository_address(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.pieces),
             owner=owner_of(book), takes_backup=not params.backup_maintain,
         )  # fmt: skip
@@ -143,10 +143,10 @@ class TakeBackup(Step[Backups, Params]):
         source = choose_backup_source(agents, len(params.members()), writer_among(params, agents))
         return replace(seen, source=source, container=agents[source].container)
 
-    def want(self, book: Book, seen: Backups) -> Params:
+    def want(self, book: Book, seen: RepositoryState) -> Params:
         return book.params
 
-    def plan(self, wanted: Params, seen: Backups) -> list[Change]:
+    def plan(self, wanted: Params, seen: RepositoryState) -> list[Change]:
         changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (seen.repository,))]
         if seen.takes_backup and seen.taken is None:
             changes.append(Change(seen.source, Action.BACKUP, (seen.repository,)))
@@ -164,7 +164,7 @@ class TakeBackup(Step[Backups, Params]):
         incomplete = tuple(each.short for each in seen.own_backups if not each.complete)
         return changes + ([Change("here", Action.REMOVE_BROKEN, incomplete)] if incomplete else [])
 
-    def apply(self, book: Book, wanted: Params, seen: Backups, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: Params, seen: RepositoryState, changes: list[Change]) -> None:
         restic = repository_of(book)
         with Todo(changes) as todo:
             if todo.take(Action.MAKE_REPOSITORY):
@@ -179,14 +179,16 @@ class TakeBackup(Step[Backups, Params]):
             elif todo.take(Action.FORGET_BACKUPS):
                 contents = contents_of(book) or Contents()
                 start = datetime.now(timezone.utc) - timedelta(days=wanted.archive_days)
-                backups, pieces = expired(contents.snapshots, contents.pieces, seen.owner, wanted.backup_keep, start)
+                backups, pieces = expired_by_policy(
+                    contents.snapshots, contents.pieces, seen.owner, wanted.backup_keep, start
+                )
                 restic.forget(list(dict.fromkeys([*ids, *_ids(backups, pieces)])))
             else:
                 # Without a policy the repository may be append-only. The checks report what could not be removed.
                 with contextlib.suppress(WorldError):
                     restic.forget(ids)
 
-    def verify(self, wanted: Params, seen: Backups) -> list[Check]:
+    def verify(self, wanted: Params, seen: RepositoryState) -> list[Check]:
         taken = seen.taken
         rows = [
             Check("here", "the backup", "complete", describe_snapshot(taken) if taken else "none", taken is not None)

@@ -15,7 +15,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.shared_probes import ask_cached
 from swarmbook.book.step import Step
-from swarmbook.components.ca_rotation import advance, replacements
+from swarmbook.components.ca_rotation import advance, plan_ca_replacements
 from swarmbook.components.consul import gossip
 from swarmbook.components.consul.acl import bootstrap_acl, token_accepted
 from swarmbook.components.consul.agents import wait_for_agents, wait_for_container, wait_for_updates
@@ -117,7 +117,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
         engine_with_image = next((engine for name, engine in engines.items() if name not in without_image), None)
         return ConsulState(
             nodes,
-            stack.specs(engines[manager], STACK),
+            stack.spec_hashes(engines[manager], STACK),
             engines[manager].secrets(),
             leader,
             accepted,
@@ -175,7 +175,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
                 changes.append(Change("cluster", Action.REMOVE_TOKEN, (name,)))
         if old := stack.replaced_secrets(seen.secrets, wanted.secrets):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
-        return changes + replacements(wanted.rotating_cas)
+        return changes + plan_ca_replacements(wanted.rotating_cas)
 
     def apply(self, book: Book, wanted: DesiredConsul, seen: ConsulState, changes: list[Change]) -> None:
         manager = require_swarm(book)
@@ -263,7 +263,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
         return advance(book, Purpose.CONSUL)
 
     def files(self, book: Book, wanted: DesiredConsul) -> Mapping[str, str]:
-        return {f"stack-{STACK}.yaml": stack.file(wanted.cluster, STACK, wanted.document)}
+        return {f"stack-{STACK}.yaml": stack.render_file(wanted.cluster, STACK, wanted.document)}
 
     def assume(self, ahead: Forecast, params: Params, seen: ConsulState | None) -> ConsulState:
         # Notebook 03 will have sent the image to nodes that do not exist yet.

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 
 from swarmbook.components.firewall.host_firewall import HOST_FIREWALL, read_host_firewall
 from swarmbook.components.firewall.nftables import IS_INSTALLED as WALL_THERE
-from swarmbook.components.galera.data import MARK
+from swarmbook.components.galera.data import OWNER_FILE
 from swarmbook.components.host.engine_data import MOUNT_POINT
-from swarmbook.components.host.ownership import DROP_IN, OWNER, SWARM_OWNERSHIP
+from swarmbook.components.host.ownership import DROP_IN, PRINT_CLUSTER_NAME, SWARM_OWNERSHIP
 from swarmbook.images.labels import PREFIX
 from swarmbook.model.health import OriginalEngineState, SwarmState
 from swarmbook.ssh.commands import sh
@@ -123,11 +123,11 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         marked=f'"swarmbook.cluster":"{cluster}"',
         engine=MOUNT_POINT,
         data=data,
-        mark=f"{data}/{MARK}",
+        mark=f"{data}/{OWNER_FILE}",
         files=ENGINE_FILES,
         wall=WALL_THERE,
         ownership=SWARM_OWNERSHIP,
-        owner=OWNER,
+        owner=PRINT_CLUSTER_NAME,
         host_firewall=HOST_FIREWALL,
     )
 

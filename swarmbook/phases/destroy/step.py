@@ -65,8 +65,8 @@ def _with_disk(book: Book, host: Host, installation: Installation) -> Installati
         disk = host.ask(second_disk(named))
         # A partition is recognized by its name. A whole-disk file system has only a generic label, so it needs more
         # evidence.
-        if layouts.matching(disk.content) and (
-            disk.content[0] == layouts.TABLE or disk.ignores_partitions or disk.has_mount_dependency
+        if layouts.matching_layouts(disk.content) and (
+            disk.content[0] == layouts.PARTITION_TABLE or disk.ignores_partitions or disk.has_mount_dependency
         ):
             refuse_foreign_mount(host.name, disk)
             return replace(installation, disk=disk.device, layers=tuple(disk.content))

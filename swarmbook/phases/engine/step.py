@@ -15,8 +15,8 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.engine.api import api_address, api_names, describe_api_access
-from swarmbook.components.engine.probe import DROP_IN, ENGINE, Engine
-from swarmbook.components.engine.restart import restart, start_engine, start_failure
+from swarmbook.components.engine.probe import DROP_IN, ENGINE, EngineState
+from swarmbook.components.engine.restart import restart, start_engine, start_error
 from swarmbook.components.engine.rollback import INVALID_SETTINGS, RESTORE_SETTINGS, VALIDATE, save_settings
 from swarmbook.components.engine.settings import (
     FOLDER,
@@ -81,23 +81,23 @@ class DesiredEngines:
     targets: Mapping[str, DesiredEngine]
 
 
-class ConfigureEngines(Step[Mapping[str, Engine], DesiredEngines]):
+class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
     """Install the engine if it is missing, merge its settings, protect its API with mutual TLS, and start it."""
 
     name = "Docker Engine"
 
-    def observe(self, book: Book) -> Mapping[str, Engine]:
+    def observe(self, book: Book) -> Mapping[str, EngineState]:
         # Read the nodes first, so that the inventory raises the error if this step runs too early.
         has_ca = bool(book.nodes) and CertificateAuthority.exists(book.cluster.pki_folder / Purpose.ENGINE.value)
 
-        def observe_host(host: Host) -> Engine:
+        def observe_host(host: Host) -> EngineState:
             engine = host.ask(ENGINE)
             ready = has_ca and engine.active and engine.certificate
             return replace(engine, api=describe_api_access(book, host.node)) if ready else engine
 
         return book.fleet.each(observe_host)
 
-    def want(self, book: Book, seen: Mapping[str, Engine]) -> DesiredEngines:
+    def want(self, book: Book, seen: Mapping[str, EngineState]) -> DesiredEngines:
         authority = book.authority(Purpose.ENGINE)
         nodes = {node.name: node for node in book.nodes}
 
@@ -111,7 +111,7 @@ class ConfigureEngines(Step[Mapping[str, Engine], DesiredEngines]):
         return DesiredEngines(book.params, authority.certificate, authority.bundle, targets)
 
     @staticmethod
-    def _desired_engine(params: Params, node: Node, engine: Engine, leaf: Leaf) -> DesiredEngine:
+    def _desired_engine(params: Params, node: Node, engine: EngineState, leaf: Leaf) -> DesiredEngine:
         _refuse_foreign_swarm(node.name, engine)
         if engine.swarm is SwarmState.LOCKED:
             refuse_key_to_worker(params, node.name)
@@ -128,7 +128,7 @@ class ConfigureEngines(Step[Mapping[str, Engine], DesiredEngines]):
             () if engine.version else tuple(install_engine(node.name, release, params.docker_source)),
         )
 
-    def plan(self, wanted: DesiredEngines, seen: Mapping[str, Engine]) -> list[Change]:
+    def plan(self, wanted: DesiredEngines, seen: Mapping[str, EngineState]) -> list[Change]:
         changes = []
         for name, engine in seen.items():
             host_changes = _plan_node(wanted, wanted.targets[name], engine)
@@ -142,7 +142,7 @@ class ConfigureEngines(Step[Mapping[str, Engine], DesiredEngines]):
             changes += host_changes
         return changes
 
-    def apply(self, book: Book, wanted: DesiredEngines, seen: Mapping[str, Engine], changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredEngines, seen: Mapping[str, EngineState], changes: list[Change]) -> None:
         hosts = by_host(changes)
         refuse_unknown([change for host_changes in hosts.values() for change in host_changes], _ACTION_HANDLERS)
 
@@ -171,7 +171,7 @@ class ConfigureEngines(Step[Mapping[str, Engine], DesiredEngines]):
                 book.fleet.each(lambda host: host.run(RESTORE_SETTINGS), hosts)
             raise
 
-    def verify(self, wanted: DesiredEngines, seen: Mapping[str, Engine]) -> list[Check]:
+    def verify(self, wanted: DesiredEngines, seen: Mapping[str, EngineState]) -> list[Check]:
         params = wanted.params
         labels = {f"dc={params.datacenter}", f"instance_type={params.instance_type}"}
         rows = []
@@ -194,14 +194,16 @@ class ConfigureEngines(Step[Mapping[str, Engine], DesiredEngines]):
             ]
         return rows
 
-    def materials(self, book: Book, wanted: DesiredEngines, seen: Mapping[str, Engine]) -> list[Material]:
+    def materials(self, book: Book, wanted: DesiredEngines, seen: Mapping[str, EngineState]) -> list[Material]:
         return [parse_deployed_software(name, Kind.SERVER, "docker", engine.version) for name, engine in seen.items()]
 
-    def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Engine] | None) -> Mapping[str, Engine]:
+    def assume(
+        self, ahead: Forecast, params: Params, seen: Mapping[str, EngineState] | None
+    ) -> Mapping[str, EngineState]:
         # Ignore the current data file system: notebook 02 may not have mounted the second disk yet.
-        return {name: replace((seen or {}).get(name) or Engine(), data_filesystem=()) for name in params.nodes}
+        return {name: replace((seen or {}).get(name) or EngineState(), data_filesystem=()) for name in params.nodes}
 
-    def forecast(self, ahead: Forecast, seen: Mapping[str, Engine], changes: list[Change]) -> None:
+    def forecast(self, ahead: Forecast, seen: Mapping[str, EngineState], changes: list[Change]) -> None:
         # An engine that swarmbook never configured contains none of its objects. The contents of a configured but
         # unreachable engine are unknown.
         ahead.absent |= {name for name, engine in seen.items() if not engine.drop_in}
@@ -218,7 +220,7 @@ class ConfigureEngines(Step[Mapping[str, Engine], DesiredEngines]):
 configure = ConfigureEngines()
 
 
-def _refuse_foreign_swarm(name: str, engine: Engine) -> None:
+def _refuse_foreign_swarm(name: str, engine: EngineState) -> None:
     """Refuse to configure an engine that is in its owner's swarm, even if the engine is stopped."""
     if engine.drop_in or (engine.swarm in (SwarmState.INACTIVE, SwarmState.NONE) and not engine.foreign_swarm):
         return
@@ -232,7 +234,7 @@ def _refuse_foreign_swarm(name: str, engine: Engine) -> None:
     )
 
 
-def _plan_node(desired: DesiredEngines, target: DesiredEngine, engine: Engine) -> list[Change]:
+def _plan_node(desired: DesiredEngines, target: DesiredEngine, engine: EngineState) -> list[Change]:
     name, params = target.node.name, desired.params
     changes = []
     if not engine.version:
@@ -268,12 +270,12 @@ def _drop_in_text(params: Params, node: Node, start_line: str) -> str:
 # -- apply -------------------------------------------------------------------------------------------------------------
 
 
-def _install_engine(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _install_engine(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
     for command in desired.targets[host.name].install_commands:
         run_package_command(host, command, book.params.wait_timeout)
 
 
-def _put_certificate(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _put_certificate(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
     leaf = desired.targets[host.name].api_certificate
     put_all(
         host,
@@ -285,18 +287,18 @@ def _put_certificate(book: Book, host: Host, desired: DesiredEngines, engine: En
     )
 
 
-def _put_settings(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _put_settings(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
     host.run(save_settings())
     host.put(SETTINGS, desired.targets[host.name].settings)
     # Validate while the engine still runs with the old settings. An error found at startup would leave it down.
     if engine.active and (validation := host.run(VALIDATE, check=False)).exit == INVALID_SETTINGS:
         host.run(RESTORE_SETTINGS)
-        raise start_failure(
+        raise start_error(
             host, "the new configuration failed validation and was rolled back before the restart", validation.stdout
         )
 
 
-def _record_original_state(engine: Engine) -> Script:
+def _record_original_state(engine: EngineState) -> Script:
     """Record Docker's original state and save its settings, so that notebook 90 can restore both."""
     was = OriginalEngineState.STOPPED if engine.version else OriginalEngineState.ABSENT
     return sh(
@@ -318,31 +320,31 @@ was=@{was}
     )
 
 
-def _put_drop_in(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _put_drop_in(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
     # The start command of a newly installed engine has not been probed yet.
     line = engine.start_line or host.ask(ENGINE).start_line
     host.run(save_settings())
     host.put(DROP_IN, _drop_in_text(desired.params, host.node, line))
 
 
-def _enable_at_boot(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _enable_at_boot(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
     # This only creates a link for the next boot, so systemd does not need to reload.
     host.run(sh("systemctl enable -q --no-reload docker.service"))
 
 
-def _start_engine(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _start_engine(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
     start_engine(book, host, engine)
 
 
-def _unlock_swarm(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _unlock_swarm(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
     unlock_manager(book, host.name)
 
 
-def _defer_restart(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+def _defer_restart(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
     """Do nothing: restarts run one at a time, after every node has been prepared."""
 
 
-_ACTION_HANDLERS: Mapping[Action, Callable[[Book, Host, DesiredEngines, Engine], None]] = {
+_ACTION_HANDLERS: Mapping[Action, Callable[[Book, Host, DesiredEngines, EngineState], None]] = {
     Action.INSTALL_ENGINE: _install_engine,
     Action.CERTIFICATE: _put_certificate,
     Action.SETTINGS: _put_settings,

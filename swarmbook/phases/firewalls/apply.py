@@ -9,17 +9,17 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostUnreachable, SwarmbookError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.firewall.nftables import (
+    CONFIRMED_HASH_FILE,
     FOLDER,
-    LOADED,
     REMOVE_FIREWALL,
-    RULES,
+    ROLLBACK_UNIT,
+    RULES_FILE,
     TABLE,
     TABLE_HASH,
-    UNDO,
     UNIT,
     UNIT_FILE,
 )
-from swarmbook.components.firewall.ports import Port, Users
+from swarmbook.components.firewall.ports import AllowedSources, Port
 from swarmbook.model.node import Node
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
@@ -28,7 +28,7 @@ from swarmbook.ssh.probe import Facts, Probe, name, number
 
 #: Timeout for the first attempt at a connection between two nodes. A blocked port always takes this long.
 _CONNECT_TIMEOUT_S = 2
-_NEW_RULES_FILE = f"{RULES}.new"
+_NEW_RULES_FILE = f"{RULES_FILE}.new"
 
 #: Loads the rules before the network is up and before any service listens. Restarting Debian's nftables.service flushes
 #: all tables, so this unit restarts with it.
@@ -45,7 +45,7 @@ RequiresMountsFor={FOLDER}
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-ExecStart=/usr/sbin/nft -f {RULES}
+ExecStart=/usr/sbin/nft -f {RULES_FILE}
 
 [Install]
 WantedBy=sysinit.target
@@ -56,7 +56,7 @@ _ROLLBACK_SCRIPT = sh(
     "rm -f @{new}; nft delete table inet @{table}; [ ! -e @{rules} ] || nft -f @{rules}",
     new=_NEW_RULES_FILE,
     table=TABLE,
-    rules=RULES,
+    rules=RULES_FILE,
 )
 
 
@@ -78,12 +78,12 @@ def load_rules(host: Host, rules: str) -> None:
             sh(
                 """if systemctl is-active -q @{timer}; then systemctl start @{service} || true; systemctl stop @{timer}; fi
 systemctl reset-failed @{timer} @{service} 2>/dev/null || true""",
-                timer=f"{UNDO}.timer",
-                service=f"{UNDO}.service",
+                timer=f"{ROLLBACK_UNIT}.timer",
+                service=f"{ROLLBACK_UNIT}.service",
             ),
             sh(
                 "systemd-run --quiet --collect --unit=@{undo} --on-active=@{seconds} --timer-property=AccuracySec=1s /bin/sh -c @{fall}",
-                undo=UNDO,
+                undo=ROLLBACK_UNIT,
                 seconds=int(host.timeout_s),
                 fall=_ROLLBACK_SCRIPT,
             ),
@@ -98,8 +98,8 @@ def roll_back(host: Host) -> None:
         host.run(
             sh(
                 "if systemctl is-active -q @{timer}; then systemctl start @{service} || true; systemctl stop @{timer}; fi; rm -f @{new}",
-                timer=f"{UNDO}.timer",
-                service=f"{UNDO}.service",
+                timer=f"{ROLLBACK_UNIT}.timer",
+                service=f"{ROLLBACK_UNIT}.service",
                 new=_NEW_RULES_FILE,
             ),
             timeout_s=10,
@@ -115,7 +115,7 @@ def confirm_rules(book: Book, names: Sequence[str]) -> None:
 
     def confirm(host: Host) -> None:
         host.put(UNIT_FILE, _SYSTEMD_UNIT)
-        if not host.run(sh("systemctl is-active -q @{timer}", timer=f"{UNDO}.timer"), check=False).ok:
+        if not host.run(sh("systemctl is-active -q @{timer}", timer=f"{ROLLBACK_UNIT}.timer"), check=False).ok:
             raise _rolled_back_error(
                 host.name,
                 f"the new rules are confirmed within {host.timeout_s:g} s",
@@ -126,14 +126,14 @@ def confirm_rules(book: Book, names: Sequence[str]) -> None:
                 sh("set -e"),
                 sh(
                     'systemctl is-active -q @{timer} || { echo "the rollback timer expired: the rules were not confirmed within "@{seconds}" s" >&2; exit 1; }',
-                    timer=f"{UNDO}.timer",
+                    timer=f"{ROLLBACK_UNIT}.timer",
                     seconds=int(host.timeout_s),
                 ),
-                sh("mv -f @{new} @{rules}", new=_NEW_RULES_FILE, rules=RULES),
-                sh("@!{listed} > @{loaded}", listed=TABLE_HASH, loaded=LOADED),
+                sh("mv -f @{new} @{rules}", new=_NEW_RULES_FILE, rules=RULES_FILE),
+                sh("@!{listed} > @{loaded}", listed=TABLE_HASH, loaded=CONFIRMED_HASH_FILE),
                 sh("systemctl daemon-reload && systemctl enable -q @{unit}", unit=UNIT),
                 sh("systemctl restart @{unit}", unit=UNIT),
-                sh("systemctl stop @{timer}", timer=f"{UNDO}.timer"),
+                sh("systemctl stop @{timer}", timer=f"{ROLLBACK_UNIT}.timer"),
             )
         )
 
@@ -177,7 +177,7 @@ def timed_out_ports(
 ) -> dict[str, frozenset[tuple[str, int]]]:
     """Return, for each node, the other nodes' ports that time out."""
     nodes = book.nodes
-    inter_node_ports = [port for port in ports if Users.NODES in port.users]
+    inter_node_ports = [port for port in ports if AllowedSources.NODES in port.users]
 
     def probe_host(host: Host) -> frozenset[tuple[str, int]]:
         return host.ask(

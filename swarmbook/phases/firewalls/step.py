@@ -12,7 +12,7 @@ from swarmbook.book.step import Step, look
 from swarmbook.components.firewall.host_firewall import add_rules, remove_rules, required_rules
 from swarmbook.components.firewall.nftables import FILES, FIREWALL, TABLE, FirewallState, rules_for, rules_hash
 from swarmbook.components.firewall.outside import outside_checks
-from swarmbook.components.firewall.ports import SERVED, Port, Users, cluster_ports
+from swarmbook.components.firewall.ports import NODES_AND_CONTAINERS, AllowedSources, Port, cluster_ports
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.node import Node
@@ -50,9 +50,9 @@ class DesiredFirewalls:
 
     def describe_sources(self, port: Port) -> str:
         """Describe the sources that may connect to a port."""
-        words = {Users.NODES: "the nodes", Users.CONTAINERS: "their own containers"}
+        words = {AllowedSources.NODES: "the nodes", AllowedSources.CONTAINERS: "their own containers"}
         found = [word for users, word in words.items() if users in port.users]
-        return ", ".join([*found, *(self.clients[port.number] if Users.CLIENTS in port.users else ())])
+        return ", ".join([*found, *(self.clients[port.number] if AllowedSources.CLIENTS in port.users else ())])
 
 
 def desired_firewalls(params: Params, nodes: Sequence[Node], states: Mapping[str, FirewallState]) -> DesiredFirewalls:
@@ -68,8 +68,10 @@ def desired_firewalls(params: Params, nodes: Sequence[Node], states: Mapping[str
         for port, clients in firewall.databases.items()
         if port not in own_ports
     }
-    own_clients = {port.number: tuple(params.mariadb_clients) for port in ports if Users.CLIENTS in port.users}
-    ports += [Port("tcp", port, "another database", SERVED | Users.CLIENTS) for port in sorted(others)]
+    own_clients = {port.number: tuple(params.mariadb_clients) for port in ports if AllowedSources.CLIENTS in port.users}
+    ports += [
+        Port("tcp", port, "another database", NODES_AND_CONTAINERS | AllowedSources.CLIENTS) for port in sorted(others)
+    ]
     clients = dict(sorted({**others, **own_clients}.items()))
     addresses, near = [node.private_address for node in nodes], sorted({node.near for node in nodes if node.near})
     rules = {node.name: rules_for(node.private_address, addresses, near, clients, ports) for node in nodes}

@@ -9,19 +9,19 @@ from swarmbook.base.errors import OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.galera.catalog import catalog_of
+from swarmbook.components.galera.catalog import catalog_probe
 from swarmbook.components.galera.declared import (
     ACTIONS,
-    Declared,
-    declared_by,
+    Declarations,
     declared_checks,
     plan_declared,
+    read_declarations,
     sql_of,
     users_of,
 )
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.sql import VERIFIER, VERIFY_SCHEMA
-from swarmbook.components.galera.users import Login, Logins, account_statements, logins_of, run_sql_file_command
+from swarmbook.components.galera.users import Login, Logins, account_statements, logins_probe, run_sql_file_command
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
@@ -46,7 +46,7 @@ class DesiredAccounts:
     logins: Mapping[str, Login] = field(repr=False)
     admin_subject_prefix: str
     new_admin_certificate: str = ""
-    declared: Declared = field(default_factory=Declared)
+    declared: Declarations = field(default_factory=Declarations)
 
 
 class SetUpAccounts(Step[Logins, DesiredAccounts]):
@@ -70,8 +70,8 @@ class SetUpAccounts(Step[Logins, DesiredAccounts]):
         names = [*_account_names(book.params), *_RETIRED_ACCOUNTS]
         for node in book.ready(book.params.members()):
             host, service = book.fleet[node], service_name(book.params, node)
-            logins = host.ask(logins_of(service, names, _admin_subject_prefix(book.params)))
-            if logins is not None and (catalog := host.ask(catalog_of(service, list(users_of(book.params))))):
+            logins = host.ask(logins_probe(service, names, _admin_subject_prefix(book.params)))
+            if logins is not None and (catalog := host.ask(catalog_probe(service, list(users_of(book.params))))):
                 return replace(logins, node=node, catalog=catalog)
         raise OutOfOrder(
             "the database accounts cannot be read, because no member is serving",
@@ -83,7 +83,7 @@ class SetUpAccounts(Step[Logins, DesiredAccounts]):
     def want(self, book: Book, seen: Logins) -> DesiredAccounts:
         params = book.params
         logins = {VERIFIER: Login(subject="/CN=operator", schema=VERIFY_SCHEMA)}
-        declared = declared_by(book, seen.catalog)
+        declared = read_declarations(book, seen.catalog)
         logins |= declared.logins
         issued = ""
         if params.mariadb_admin:
@@ -156,7 +156,7 @@ def account_drift_checks(book: Book) -> list[Check]:
     """Compare the declared databases, users and grants with the server's, without generating a password."""
     seen = accounts.observe(book)
     with book.cluster.read_only():
-        declared = declared_by(book, seen.catalog)
+        declared = read_declarations(book, seen.catalog)
     return [*_login_checks({} if declared.standby else declared.logins, seen), *declared_checks(declared, seen.catalog)]
 
 

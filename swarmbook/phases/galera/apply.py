@@ -11,7 +11,7 @@ from swarmbook.base.errors import SwarmbookError, WaitTimeout, WorldError
 from swarmbook.base.text import join_with_verb
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.galera.data import RESTORED, create_folder_command, data_folder
+from swarmbook.components.galera.data import RESTORED_FILE, create_folder_command, data_folder
 from swarmbook.components.galera.exit_log import FAILED_LOG, save_log
 from swarmbook.components.galera.liveness import members_stable
 from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
@@ -111,7 +111,7 @@ class MemberOperations:
             "cd @{folder} && read -r snapshot position < @{mark} && echo $position $(($(date +%s) + @{limit})) > recover.new "
             "&& sync recover.new && mv -T recover.new recover",
             folder=folder,
-            mark=RESTORED,
+            mark=RESTORED_FILE,
             limit=self._params.wait_timeout,
         )
         host.run(write_order)
@@ -128,15 +128,15 @@ class MemberOperations:
             sh(
                 "cd @{folder} && { [ -e bootstrapped ] || date -u +%FT%TZ > bootstrapped; } && mv -T @{mark} @{used} && sync .",
                 folder=folder,
-                mark=RESTORED,
-                used=f"{RESTORED}.used",
+                mark=RESTORED_FILE,
+                used=f"{RESTORED_FILE}.used",
             )
         )
         self.synced.clear()  # its marker files have changed
 
     def remove_markers(self, name: str, folder: str) -> None:
         """Remove a node's unconsumed bootstrap and restore markers."""
-        markers = [f"{folder}/{mark}" for mark in ("bootstrap", "together", RESTORED)]
+        markers = [f"{folder}/{mark}" for mark in ("bootstrap", "together", RESTORED_FILE)]
         self._book.fleet[name].run(sh("rm -f @{marks}", marks=markers))
 
     def write_member_lists(self, lists: Mapping[str, Sequence[str]]) -> None:

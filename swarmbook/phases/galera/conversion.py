@@ -9,14 +9,14 @@ from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.galera.members import docker_ps_command, rows_of, service_name
-from swarmbook.components.galera.tables import CONVERTING, KEPT, NEW, Table, tables_of
+from swarmbook.components.galera.members import docker_ps_command, query_probe, service_name
+from swarmbook.components.galera.tables import CONVERTED_SUFFIX, CONVERTING, ORIGINAL_SUFFIX, Table, unsafe_tables_probe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 
-_MAX_NAME_LENGTH = 64 - len(KEPT)
+_MAX_NAME_LENGTH = 64 - len(ORIGINAL_SUFFIX)
 # ALTER TABLE would convert each member's own rows, which differ. So one member's rows are copied into a new table.
 # The table has no name during the copy, so that the application gets an error instead of losing a write.
 # An interrupted conversion continues at the copy. A failed copy gives the original its name back.
@@ -24,7 +24,7 @@ _CONVERT_SQL = f"""SET NAMES utf8mb4, sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALU
   max_statement_time = 0, group_concat_max_len = 1048576//
 SET @db = _utf8mb4 x'{{database}}', @name = _utf8mb4 x'{{table}}'//
 SET @table = CONCAT('`', REPLACE(@db, '`', '``'), '`.`', REPLACE(@name, '`', '``'))//
-SET @new = CONCAT(@table, '{NEW}`'), @kept = CONCAT(@table, '{KEPT}`'), @table = CONCAT(@table, '`')//
+SET @new = CONCAT(@table, '{CONVERTED_SUFFIX}`'), @kept = CONCAT(@table, '{ORIGINAL_SUFFIX}`'), @table = CONCAT(@table, '`')//
 BEGIN NOT ATOMIC
   IF EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = @db AND TABLE_NAME = @name) THEN BEGIN
     DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN EXECUTE IMMEDIATE CONCAT('DROP TABLE IF EXISTS ', @new); RESIGNAL; END;
@@ -39,12 +39,12 @@ BEGIN NOT ATOMIC
       RESIGNAL;
     END;
     SELECT GROUP_CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`') INTO @columns FROM information_schema.COLUMNS
-      WHERE TABLE_SCHEMA = @db AND TABLE_NAME = CONCAT(@name, '{KEPT}') AND IS_GENERATED = 'NEVER';
+      WHERE TABLE_SCHEMA = @db AND TABLE_NAME = CONCAT(@name, '{ORIGINAL_SUFFIX}') AND IS_GENERATED = 'NEVER';
     EXECUTE IMMEDIATE CONCAT('TRUNCATE ', @new);
     SET wsrep_trx_fragment_unit = 'bytes', wsrep_trx_fragment_size = 16777216;
     EXECUTE IMMEDIATE CONCAT('INSERT INTO ', @new, ' (', @columns, ') SELECT ', @columns, ' FROM ', @kept);
     SELECT GREATEST({{counter}}, IFNULL(MAX(AUTO_INCREMENT), 0)) INTO @counter FROM information_schema.TABLES
-      WHERE TABLE_SCHEMA = @db AND TABLE_NAME = CONCAT(@name, '{KEPT}');
+      WHERE TABLE_SCHEMA = @db AND TABLE_NAME = CONCAT(@name, '{ORIGINAL_SUFFIX}');
     IF @counter > 1 THEN EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', @new, ' AUTO_INCREMENT = ', @counter); END IF;
   END;
   EXECUTE IMMEDIATE CONCAT('RENAME TABLE ', @new, ' TO ', @table);
@@ -62,13 +62,13 @@ class Unconverted:
 
 def _highest_auto_increment(book: Book, table: Table) -> int:
     """Return the table's highest AUTO_INCREMENT counter on any member, because each member has issued its own IDs."""
-    names = ", ".join(f"_utf8mb4 x'{name.encode().hex()}'" for name in (table.table, table.table + KEPT))
+    names = ", ".join(f"_utf8mb4 x'{name.encode().hex()}'" for name in (table.table, table.table + ORIGINAL_SUFFIX))
     query = (
         "SELECT JSON_ARRAY(IFNULL(AUTO_INCREMENT, 0)) FROM information_schema.TABLES "  # noqa: S608 - hexadecimal
         f"WHERE TABLE_SCHEMA = _utf8mb4 x'{table.database.encode().hex()}' AND TABLE_NAME IN ({names})"
     )
     counters = book.fleet.each(
-        lambda host: host.ask(rows_of(service_name(book.params, host.name), query, int)) or (),
+        lambda host: host.ask(query_probe(service_name(book.params, host.name), query, int)) or (),
         book.ready(book.params.members()),
     )
     return max((counter for each in counters.values() for counter in each), default=0)
@@ -105,11 +105,13 @@ class ConvertTables(Step[Unconverted, Params]):
             return Unconverted({})
         for node in book.ready(params.members()):
             host, service = book.fleet[node], service_name(params, node)
-            if host.ask(rows_of(service, "SELECT JSON_ARRAY(@@read_only IN ('0', 'OFF'))", bool)) != (True,):
+            if host.ask(query_probe(service, "SELECT JSON_ARRAY(@@read_only IN ('0', 'OFF'))", bool)) != (True,):
                 continue
-            if (candidates := host.ask(tables_of(service))) is not None:
+            if (candidates := host.ask(unsafe_tables_probe(service))) is not None:
                 tables = (
-                    t for t in candidates if t.engine in ("MyISAM", "Aria", CONVERTING) and not t.table.endswith(KEPT)
+                    t
+                    for t in candidates
+                    if t.engine in ("MyISAM", "Aria", CONVERTING) and not t.table.endswith(ORIGINAL_SUFFIX)
                 )
                 return Unconverted({t.name: t for t in tables if t.name not in params.mariadb_unreplicated}, node)
         raise OutOfOrder(

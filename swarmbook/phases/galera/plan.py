@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.text import join_with_verb
-from swarmbook.components.ca_rotation import replacements
+from swarmbook.components.ca_rotation import plan_ca_replacements
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import member_name
 from swarmbook.components.galera.probe import Galera, Member, no_serving_member_error
@@ -116,7 +116,7 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
     old = stack.replaced_secrets(observed.secrets, desired.secrets, retired_secrets(params.mariadb_cluster_name))
     if old and not observed.left_out:  # an excluded node's service may still use them
         changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
-    return changes + replacements(desired.rotating_cas)
+    return changes + plan_ca_replacements(desired.rotating_cas)
 
 
 def _refuse_downgrade(params: Params, members: Mapping[str, Member]) -> None:

@@ -23,7 +23,7 @@ from swarmbook.components.galera.positions import load_positions
 from swarmbook.components.galera.probe import Galera, Member, Wsrep, member_probe
 from swarmbook.components.galera.scripts import initial_scripts
 from swarmbook.components.galera.settings import validate_settings
-from swarmbook.components.galera.sizing import machine_of
+from swarmbook.components.galera.sizing import machine_probe
 from swarmbook.components.galera.stack import GaleraStack, build_stack, document
 from swarmbook.components.galera.states import show_state_timeline
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
@@ -68,7 +68,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
         engines = book.engines(params.members())
         without_image = nodes_without_image(engines, image_of(book, "galera"))
         client = book.engine(manager)
-        specs = stack.specs(client, params.mariadb_cluster_name)
+        specs = stack.spec_hashes(client, params.mariadb_cluster_name)
         probes = {
             name: member_probe(params, name, image=name not in without_image, spec=specs.get(name, ""))
             for name in book.ready(params.members())
@@ -87,7 +87,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             tuple(sorted(set(specs) - {*params.members(), *params.without})),
             tuple(sorted(set(specs) & set(params.without))),
             bool(load_positions(book.cluster, params.mariadb_cluster_name)),
-            book.fleet.each(lambda host: host.ask(machine_of(params)), probes)
+            book.fleet.each(lambda host: host.ask(machine_probe(params)), probes)
             if params.mariadb_sizing == "auto"
             else {},
         )
@@ -193,7 +193,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
 
     def files(self, book: Book, wanted: GaleraStack) -> Mapping[str, str]:
         cluster = wanted.params.mariadb_cluster_name
-        return {f"stack-{cluster}.yaml": stack.file(wanted.cluster, cluster, document(wanted))}
+        return {f"stack-{cluster}.yaml": stack.render_file(wanted.cluster, cluster, document(wanted))}
 
     def assume(self, ahead: Forecast, params: Params, seen: Galera | None) -> Galera:
         # Phase 03 will have sent the image to the new nodes.

@@ -18,12 +18,12 @@ from swarmbook.components.galera.comparison import compare_contents, compare_sch
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.definers import definer_checks, unsafe_definers_probe
 from swarmbook.components.galera.diverged import diverged_datadir_checks, diverged_datadirs_probe
-from swarmbook.components.galera.events import check_events, events_of
+from swarmbook.components.galera.events import check_events, events_probe
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.galera.replication_source import replication_source_probe
 from swarmbook.components.galera.sql import VERIFY_SCHEMA, address_of, connect
-from swarmbook.components.galera.tables import check_replicated, tables_of
+from swarmbook.components.galera.tables import check_replicated, unsafe_tables_probe
 from swarmbook.components.swarm.connectivity import overlay_checks
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.deployed import Kind, parse_deployed_software
@@ -129,13 +129,13 @@ def state(book: Book) -> CheckTable:
         rows += compare_schemas(book)
         if book.params.verify_deep:
             rows += compare_contents(book)
-    tables = book.fleet[members[0]].ask(tables_of(service_name(book.params, members[0])))
+    tables = book.fleet[members[0]].ask(unsafe_tables_probe(service_name(book.params, members[0])))
     writers = [name for name, report in reports.items() if report.writable]
     rows.append(check_replicated(tables, book.params.mariadb_unreplicated, one_writer=len(writers) <= 1))
     definers = book.fleet[members[0]].ask(unsafe_definers_probe(service_name(book.params, members[0])), quiet=True)
     rows += definer_checks(definers, has_read_only_member=len(writers) < min(len(members), 2))
     rows += check_events(
-        book.fleet.each(lambda host: host.ask(events_of(service_name(book.params, host.name))), writers)
+        book.fleet.each(lambda host: host.ask(events_probe(service_name(book.params, host.name))), writers)
     )
     if any(report.status["wsrep_ready"] == "ON" for report in reports.values()):
         rows += account_drift_checks(book)

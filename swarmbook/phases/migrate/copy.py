@@ -16,7 +16,14 @@ import pymysql
 from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.components.sql.schema import Definition, Object, columns_of, definition_of, in_creation_order, objects_of
+from swarmbook.components.sql.schema import (
+    Definition,
+    SchemaObject,
+    columns_of,
+    definition_of,
+    in_creation_order,
+    objects_of,
+)
 from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.statements import Statement, quote
 from swarmbook.components.sql.target import Target
@@ -34,7 +41,7 @@ def _sql(database: str, *texts: str) -> Statements:
     return ((database, Statement(text.encode())) for text in texts)
 
 
-def _exact_values(server: Server, table: Object) -> dict[str, str]:
+def _exact_values(server: Server, table: SchemaObject) -> dict[str, str]:
     """Return an expression for the exact bytes of each stored column, by its quoted name."""
     return {
         quote(name): f"CAST({quote(name)}{' + 0e0' * column.type.startswith(('float', 'double'))} AS BINARY)"
@@ -43,7 +50,7 @@ def _exact_values(server: Server, table: Object) -> dict[str, str]:
     }
 
 
-def _inserts(server: Server, table: Object) -> Statements:
+def _inserts(server: Server, table: SchemaObject) -> Statements:
     values = _exact_values(server, table)
     head = f"INSERT INTO {table.quoted} ({', '.join(values)}) VALUES ".encode()  # noqa: S608 - quoted
     # MySQL 8 would convert a binary string to UTF-8. In latin1, every byte is valid.
@@ -64,12 +71,12 @@ def _inserts(server: Server, table: Object) -> Statements:
         yield "", Statement(head + batch[:-1])
 
 
-def definitions_of(source: Source) -> dict[Object, Definition]:
+def definitions_of(source: Source) -> dict[SchemaObject, Definition]:
     """Read the definitions of all objects to migrate."""
     return {item: definition_of(source.server, item) for item in objects_of(source.server, source.databases)}
 
 
-def _create(source: Source, definitions: Mapping[Object, Definition], *kinds: str) -> Statements:
+def _create(source: Source, definitions: Mapping[SchemaObject, Definition], *kinds: str) -> Statements:
     for item in in_creation_order(definitions):
         if item.kind in kinds:
             definition = definitions[item]
@@ -77,7 +84,7 @@ def _create(source: Source, definitions: Mapping[Object, Definition], *kinds: st
             yield from _sql(item.database, f"SET NAMES utf8mb4, sql_mode = {mode}, time_zone = {zone}", definition.sql)
 
 
-def copy(source: Source, target: Target, replaced: Iterable[Object], *, live: bool) -> str:
+def copy(source: Source, target: Target, replaced: Iterable[SchemaObject], *, live: bool) -> str:
     """Copy everything except the events. Return the GTID position of the copy if ``live``."""
     server, size, definitions = source.server, source.size, definitions_of(source)
     position = ""
@@ -129,9 +136,9 @@ def copy_events(source: Source, target: Target, earlier_statuses: Mapping[str, b
         load(target, itertools.chain(drop_statements(events), _create(source, definitions, "EVENT")), 0)
 
 
-def checksums(tables: Iterable[tuple[Server, Object]]) -> dict[Object, object]:
+def checksums(tables: Iterable[tuple[Server, SchemaObject]]) -> dict[SchemaObject, object]:
     """Return the columns, the number of rows and a checksum for each table, or None if the table does not exist."""
-    found: dict[Object, object] = {}
+    found: dict[SchemaObject, object] = {}
     for server, table in tables:
         values = _exact_values(server, table)
         row = ", ".join(f"IFNULL(MD5({value}), '-')" for value in values.values())
@@ -143,7 +150,7 @@ def checksums(tables: Iterable[tuple[Server, Object]]) -> dict[Object, object]:
     return found
 
 
-def require_equal(expected: Mapping[Object, object], target: Target, next: str) -> None:
+def require_equal(expected: Mapping[SchemaObject, object], target: Target, next: str) -> None:
     """Raise WorldError unless the cluster's tables have the source's checksums."""
     target.server.rows(SESSION)
     actual = checksums((target.server, table) for table in expected)

@@ -11,7 +11,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
-from swarmbook.components.sql.schema import Object, objects_of
+from swarmbook.components.sql.schema import SchemaObject, objects_of
 from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
@@ -28,11 +28,11 @@ class _Import:
     database: str
     contents: Contents
     id: str
-    existing: list[Object]
+    existing: list[SchemaObject]
     complete: bool
 
 
-def _existing(target: Target, contents: Contents) -> list[Object]:
+def _existing(target: Target, contents: Contents) -> list[SchemaObject]:
     fold = str.lower if target.server.value("SELECT @@lower_case_table_names") else str
     changed = {(fold(database), fold(name)) for database, name in contents.changed}
     found = objects_of(target.server, {database for database, _ in changed})

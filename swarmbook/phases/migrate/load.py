@@ -12,7 +12,7 @@ from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.text import describe_progress
-from swarmbook.components.sql.schema import Object
+from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.server import SqlFailed, without_values
 from swarmbook.components.sql.statements import Statement, for_galera, quote
 from swarmbook.components.sql.target import Target
@@ -75,7 +75,7 @@ def load(target: Target, statements: Iterable[tuple[str, Statement]], size: int)
     )
 
 
-def drop_statements(objects: Iterable[Object]) -> Iterator[tuple[str, Statement]]:
+def drop_statements(objects: Iterable[SchemaObject]) -> Iterator[tuple[str, Statement]]:
     """Yield the statements that drop objects, in any order."""
     yield "", Statement(b"SET foreign_key_checks = 0")
     for item in objects:

@@ -15,7 +15,7 @@ from swarmbook.agent.replica import highest_gtids
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.sql.schema import Object, user_databases
+from swarmbook.components.sql.schema import SchemaObject, user_databases
 from swarmbook.components.sql.server import Server, SqlFailed
 
 #: Rows are copied and compared as text, which must not depend on the server's settings.
@@ -88,10 +88,10 @@ class Source:
     def encrypted(self) -> bool:
         return bool(self.server.rows("SHOW SESSION STATUS LIKE 'Ssl_cipher'")[0][1])
 
-    def tables(self, condition: str) -> list[Object]:
+    def tables(self, condition: str) -> list[SchemaObject]:
         """List the tables that meet a condition on information_schema.TABLES."""
         query = "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA IN %s AND "
-        return sorted(Object(*row) for row in self.server.rows(query + condition, self.databases))
+        return sorted(SchemaObject(*row) for row in self.server.rows(query + condition, self.databases))
 
     @property
     def size(self) -> int:
@@ -150,7 +150,7 @@ def open_source(book: Book) -> Iterator[Source]:
 
 
 @contextlib.contextmanager
-def snapshot(source: Source, *, live: bool) -> Iterator[tuple[str, Iterator[tuple[Server, Object]]]]:
+def snapshot(source: Source, *, live: bool) -> Iterator[tuple[str, Iterator[tuple[Server, SchemaObject]]]]:
     """Open a consistent snapshot. Yield its GTID position if ``live``, and each table with the session that reads it.
 
     Only InnoDB has snapshots. On a live source, the other tables come first, and are locked until they have been read.
@@ -168,7 +168,7 @@ def snapshot(source: Source, *, live: bool) -> Iterator[tuple[str, Iterator[tupl
             at = status["Binlog_snapshot_file"], int(status["Binlog_snapshot_position"])
             position = highest_gtids(server.value("SELECT BINLOG_GTID_POS(%s, %s)", *at))
 
-        def tables() -> Iterator[tuple[Server, Object]]:
+        def tables() -> Iterator[tuple[Server, SchemaObject]]:
             yield from ((locker, table) for table in locked)
             locks.close()
             yield from ((server, table) for table in others)

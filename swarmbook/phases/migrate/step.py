@@ -10,7 +10,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
-from swarmbook.components.sql.schema import Object, objects_of, user_databases
+from swarmbook.components.sql.schema import SchemaObject, objects_of, user_databases
 from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, equal
@@ -26,7 +26,7 @@ _ID = "migration"
 
 
 @dataclass(frozen=True)
-class Progress:
+class MigrationProgress:
     """The journal's entry for the latest migration.
 
     Args:
@@ -51,11 +51,11 @@ class Progress:
 
 
 @dataclass(frozen=True)
-class Migration:
+class MigrationState:
     """The progress, the objects that a copy would replace, the obstacle to a way back, and the current checks."""
 
-    progress: Progress = field(default_factory=Progress)
-    replaced: tuple[Object, ...] = ()
+    progress: MigrationProgress = field(default_factory=MigrationProgress)
+    replaced: tuple[SchemaObject, ...] = ()
     obstacle: str = ""
     checks: tuple[Check, ...] = ()
 
@@ -69,11 +69,11 @@ def _is_part_of(source: str, recorded: str) -> bool:
     return databases == same and set(addresses.split()) <= set(known.split())
 
 
-def _needs_copy(stage: str, progress: Progress) -> bool:
+def _needs_copy(stage: str, progress: MigrationProgress) -> bool:
     return progress.stage not in (stage, "cutover") and stage != "cutover"
 
 
-def _prepare_copy(source: Source, target: Target, *, live: bool) -> tuple[Object, ...]:
+def _prepare_copy(source: Source, target: Target, *, live: bool) -> tuple[SchemaObject, ...]:
     """Check everything that can be checked before a copy, and return the cluster's objects that it replaces."""
     require_migratable(source, Blocks.LIVE if live else Blocks.COPY)
     if not (live and target.agent.follows.startswith(PREFIX)):
@@ -97,7 +97,7 @@ def _prepare_copy(source: Source, target: Target, *, live: bool) -> tuple[Object
     return tuple(sorted(item for item in existing if item in definitions))
 
 
-def _current_checks(source: Source, target: Target, progress: Progress) -> list[Check]:
+def _current_checks(source: Source, target: Target, progress: MigrationProgress) -> list[Check]:
     if progress.stage == "replicate":
         replica = target.agent.replica
         lag = f"{replica.seconds} s" if replica and replica.seconds is not None else "unknown"
@@ -127,12 +127,12 @@ def _current_checks(source: Source, target: Target, progress: Progress) -> list[
     return rows
 
 
-def _save(target: Target, progress: Progress) -> Progress:
+def _save(target: Target, progress: MigrationProgress) -> MigrationProgress:
     target.note(_ID, **asdict(progress))
     return progress
 
 
-def _open_cluster(target: Target, progress: Progress) -> None:
+def _open_cluster(target: Target, progress: MigrationProgress) -> None:
     """Stop following the source and record that, in one transaction."""
     target.server.rows("BEGIN")
     _save(target, progress)
@@ -141,7 +141,7 @@ def _open_cluster(target: Target, progress: Progress) -> None:
     replication.wait_for_mode(target, read_only=False)
 
 
-class Move(Step[Migration, Params]):
+class Migrate(Step[MigrationState, Params]):
     """Copy a server's databases, replicate from it, or cut over. Each stage can be repeated after an interruption."""
 
     name = "migration"
@@ -150,7 +150,7 @@ class Move(Step[Migration, Params]):
     def hosts(self, book: Book) -> int:
         return 0 if book.params.migrate_stage == "assess" else len(book.params.members())
 
-    def observe(self, book: Book) -> Migration:
+    def observe(self, book: Book) -> MigrationState:
         params, stage = book.params, book.params.migrate_stage
         if not (params.migrate_from or params.migrate_dump or stage == "abandon"):
             raise _refuse(
@@ -158,12 +158,12 @@ class Move(Step[Migration, Params]):
                 "swarmbook migrate PARAMS --from USER@HOST; or: swarmbook migrate PARAMS --dump FILE",
             )
         if stage == "assess" or params.migrate_dump:
-            return Migration()
+            return MigrationState()
         with open_target(book) as target:
-            progress = Progress(**target.journal().get(_ID, {}))
+            progress = MigrationProgress(**target.journal().get(_ID, {}))
             following = target.agent.follows.startswith(PREFIX)
             if stage == "abandon":  # the source may be gone
-                return Migration(progress if following else Progress())
+                return MigrationState(progress if following else MigrationProgress())
             with open_source(book) as source:
                 name = f"{', '.join(source.databases)} from {' '.join(sorted(map(str, addresses_of(book))))}"
                 if _is_part_of(name, progress.source):  # a Galera source may have lost a member
@@ -172,7 +172,7 @@ class Move(Step[Migration, Params]):
                     raise _refuse(
                         f"the cluster is migrating {progress.source}", "finish that migration, or use --stage abandon"
                     )
-                progress = progress if progress.source == name else Progress(name)
+                progress = progress if progress.source == name else MigrationProgress(name)
                 if stage == "cutover" and progress.stage != stage:
                     if progress.stage != "replicate":
                         raise _refuse("the cluster does not replicate from this source", "first use --stage replicate")
@@ -181,9 +181,9 @@ class Move(Step[Migration, Params]):
                 live = stage != "copy"
                 replaced = _prepare_copy(source, target, live=live) if _needs_copy(stage, progress) else ()
                 obstacle = cutover.obstacle_to_way_back(source) if live else "this is an offline copy"
-                return Migration(progress, replaced, obstacle, tuple(_current_checks(source, target, progress)))
+                return MigrationState(progress, replaced, obstacle, tuple(_current_checks(source, target, progress)))
 
-    def plan(self, wanted: Params, seen: Migration) -> list[Change]:
+    def plan(self, wanted: Params, seen: MigrationState) -> list[Change]:
         stage, progress = wanted.migrate_stage, seen.progress
         if not progress.source:
             return []
@@ -206,10 +206,10 @@ class Move(Step[Migration, Params]):
             changes.append(Change("cluster", Action.CUT_OVER, (progress.source, way_back), Word.PROMOTE))
         return changes
 
-    def apply(self, book: Book, wanted: Params, seen: Migration, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: Params, seen: MigrationState, changes: list[Change]) -> None:
         with Todo(changes) as todo, open_target(book) as target:
             if todo.take(Action.ABANDON_MIGRATION):
-                _open_cluster(target, Progress())
+                _open_cluster(target, MigrationProgress())
                 replication.remove_login(target)
                 return
             with open_source(book) as source:
@@ -223,7 +223,7 @@ class Move(Step[Migration, Params]):
                 if todo.take(Action.CUT_OVER):
                     _cut_over(source, target, seen)
 
-    def verify(self, wanted: Params, seen: Migration) -> list[Check]:
+    def verify(self, wanted: Params, seen: MigrationState) -> list[Check]:
         if not seen.progress.source:
             return []
         compared = seen.progress.compared
@@ -234,11 +234,11 @@ class Move(Step[Migration, Params]):
         ]
 
 
-move = Move()
+move = Migrate()
 
 
-def _copy(source: Source, target: Target, seen: Migration, *, live: bool) -> Progress:
-    progress = _save(target, Progress(seen.progress.source))
+def _copy(source: Source, target: Target, seen: MigrationState, *, live: bool) -> MigrationProgress:
+    progress = _save(target, MigrationProgress(seen.progress.source))
     if live:
         replication.set_source(target, source, None)
         position = copy(source, target, seen.replaced, live=True)
@@ -253,7 +253,7 @@ def _copy(source: Source, target: Target, seen: Migration, *, live: bool) -> Pro
     return _save(target, replace(progress, stage="copy", compared=len(expected)))
 
 
-def _cut_over(source: Source, target: Target, seen: Migration) -> None:
+def _cut_over(source: Source, target: Target, seen: MigrationState) -> None:
     progress = seen.progress
     if progress.stage != "cutover":
         compared = replication.compare_live(source, target)
@@ -261,7 +261,7 @@ def _cut_over(source: Source, target: Target, seen: Migration) -> None:
         copy_events(source, target, progress.event_statuses)
         stopped_at, final = cutover.fence_source(target.book, target)
         # From here on, a failure leaves the source read-only, because the cluster may already accept writes.
-        progress = Progress(
+        progress = MigrationProgress(
             progress.source, "cutover", compared, final, target.server.value("SELECT @@gtid_binlog_pos")
         )
         _open_cluster(target, progress)

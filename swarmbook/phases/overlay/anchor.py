@@ -90,7 +90,7 @@ class DeployAnchor(Step[AnchorState, DesiredAnchor]):
 
     def observe(self, book: Book) -> AnchorState:
         engine, name = book.engine(require_swarm(book)), anchor_stack(book.params.overlay_network)
-        return AnchorState(stack.specs(engine, name).get(_SERVICE_NAME, ""), labelled_nodes(engine, name))
+        return AnchorState(stack.spec_hashes(engine, name).get(_SERVICE_NAME, ""), labelled_nodes(engine, name))
 
     def want(self, book: Book, seen: AnchorState) -> DesiredAnchor:
         return desired_anchor(book.params, book.cluster.name, image_of(book, "consul"))
@@ -130,7 +130,7 @@ class DeployAnchor(Step[AnchorState, DesiredAnchor]):
         ]
 
     def files(self, book: Book, wanted: DesiredAnchor) -> Mapping[str, str]:
-        return {f"stack-{wanted.stack}.yaml": stack.file(book.cluster.name, wanted.stack, wanted.document)}
+        return {f"stack-{wanted.stack}.yaml": stack.render_file(book.cluster.name, wanted.stack, wanted.document)}
 
     def assume(self, ahead: Forecast, params: Params, seen: AnchorState | None) -> AnchorState:
         return replace(seen or AnchorState(), labelled_nodes=(seen or AnchorState()).labelled_nodes - ahead.absent)

@@ -42,7 +42,7 @@ def reach(book: Book) -> CheckTable:
     manager = require_swarm(book)
     found = find_network(book, manager)
     engine = book.engine(manager)
-    if found is None or not stack.specs(engine, anchor_stack(found.name)):
+    if found is None or not stack.spec_hashes(engine, anchor_stack(found.name)):
         problem = (
             f"the network {found.name} has no anchor service"
             if found

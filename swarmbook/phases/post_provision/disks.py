@@ -16,7 +16,7 @@ from swarmbook.book.step import Step
 from swarmbook.components.host import layouts
 from swarmbook.components.host.disk_probe import Disk, second_disk
 from swarmbook.components.host.engine_data import MOUNT_POINT
-from swarmbook.components.host.layouts import LAYOUTS, PHYSICAL, Layout
+from swarmbook.components.host.layouts import LAYOUTS, PHYSICAL_VOLUME, Layout
 from swarmbook.model.change import Action, Change, Word, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
@@ -149,11 +149,11 @@ def _desired_disk(params: Params, name: str, disk: Disk) -> Target:
     _require_second_disk(name, disk)
     layout = _choose_layout(params, name, disk)
     whole_disk, content, unfinished = disk.ignores_partitions, disk.content, disk.unfinished
-    wipe = bool(content) and layout not in layouts.matching(content)
+    wipe = bool(content) and layout not in layouts.matching_layouts(content)
     if wipe:
         _require_wipe_allowed(params, name, disk)
         content, unfinished = (), False
-    elif content and content[0] != layouts.TABLE:  # keep a layout that was created without partition support
+    elif content and content[0] != layouts.PARTITION_TABLE:  # keep a layout that was created without partition support
         whole_disk = True
     missing = layout.on(whole_disk)[len(layouts.complete_layers(content, unfinished)) :]
     if missing:
@@ -332,7 +332,7 @@ def _require_layout_support(params: Params, name: str, disk: Disk, layout: Layou
     kernel = layout.kernel_features if disk.kernel is None else frozenset(disk.kernel)
     if lacks := layout.kernel_features - kernel:
         descriptions = {"dm": "device-mapper", "thin": "thin pools (dm_thin_pool)", "btrfs": "btrfs", "xfs": "xfs"}
-        fits = [other for other in layouts.AUTO if LAYOUTS[other].kernel_features <= kernel]
+        fits = [other for other in layouts.AUTO_LAYOUTS if LAYOUTS[other].kernel_features <= kernel]
         raise WorldError(
             f"the kernel of {name} does not support the layout {layout.name}",
             where=name,
@@ -341,7 +341,7 @@ def _require_layout_support(params: Params, name: str, disk: Disk, layout: Layou
             next=f"storage_layout: {fits[0] if fits else 'existing'}"
             + (", or auto" if fits else f", with a file system at {MOUNT_POINT}"),
         )
-    if whole_disk and PHYSICAL in layout.layers:
+    if whole_disk and PHYSICAL_VOLUME in layout.layers:
         raise WorldError(
             f"the kernel of {name} cannot read partitions on {disk.device}, and the layout {layout.name} requires a partition",
             where=f"{name}: {disk.device}",
@@ -361,7 +361,7 @@ def _require_wipe_allowed(params: Params, name: str, disk: Disk) -> None:
     if name in params.wipe_disks:
         return
     mounted = f", mounted at {', '.join(disk.mounts)}" if disk.mounts else ""
-    known_layouts = [layout.name for layout in layouts.matching(disk.content)]
+    known_layouts = [layout.name for layout in layouts.matching_layouts(disk.content)]
     if known_layouts:
         raise ForeignData(
             f"the second disk of {name} already has a swarmbook layout other than {params.storage_layout}; nothing was changed",

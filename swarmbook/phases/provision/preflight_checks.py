@@ -12,7 +12,7 @@ from swarmbook.base.text import gib, many
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.firewall.outside import outside_checks
-from swarmbook.components.firewall.ports import Port, Users, cluster_ports
+from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_ports
 from swarmbook.components.host.distros import family_of, lacks_engine_package
 from swarmbook.components.host.engine_data import OLDEST_ENGINE, engine_too_old
 from swarmbook.components.host.readiness import wait_for_first_boot
@@ -147,7 +147,7 @@ def _engine_version_and_fix(params: Params, facts: NodeFacts) -> tuple[str, str]
 
 
 def _inter_node_ports(params: Params) -> list[Port]:
-    return [port for port in cluster_ports(params) if Users.NODES in port.users]
+    return [port for port in cluster_ports(params) if AllowedSources.NODES in port.users]
 
 
 def _check_with_fix(
@@ -390,7 +390,7 @@ def _link_checks(
         if link_results.closed_ports.get(name)
     }
     split = [name for name in others if link_results.full_size_arrived.get(name) is False]
-    for_containers = [port for port in cluster_ports(params) if Users.CONTAINERS in port.users]
+    for_containers = [port for port in cluster_ports(params) if AllowedSources.CONTAINERS in port.users]
     all_ports = len(_inter_node_ports(params)) * len(others)
     tried = sum(link_results.ports_tested.get(name, 0) for name in others)
     # Do not report untested ports as reached.

@@ -7,13 +7,13 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from swarmbook.components.firewall.host_firewall import ACTIVE
+from swarmbook.components.firewall.host_firewall import ACTIVE_FIREWALL
 from swarmbook.components.firewall.nftables import ADMITTED_NODES
 from swarmbook.components.host.distros import ENGINE_PACKAGES, OS_RELEASE, read_os_release
 from swarmbook.components.host.engine_data import INSTALLED_VERSION, candidate_version
 from swarmbook.components.host.esp import HAS_ESP
-from swarmbook.components.host.ownership import OWNER
-from swarmbook.components.host.readiness import PACKAGE_MANAGER_USERS, USERS_SCRIPT
+from swarmbook.components.host.ownership import PRINT_CLUSTER_NAME
+from swarmbook.components.host.readiness import LOCK_HOLDERS_SCRIPT, PACKAGE_LOCK_HOLDERS
 from swarmbook.components.host.resolver import RESOLV_CONF, nameservers
 from swarmbook.components.host.routes import ROUTES, read_routes
 from swarmbook.docker.types import docker_architecture
@@ -158,7 +158,7 @@ def read_facts(output: Answer, sent_at: float, received_at: float) -> NodeFacts:
         clock_offset=(_parse_timestamp(value_of("now")) - (sent_at + received_at) / 2, (received_at - sent_at) / 2),
         resolved_names={word(name): address(found) for name, found in pairs_of("names") if found != "-"},
         timed_out_names=tuple(sorted(word(name) for name, found in pairs_of("names") if found == "-")),
-        package_manager_user=PACKAGE_MANAGER_USERS.read(output),
+        package_manager_user=PACKAGE_LOCK_HOLDERS.read(output),
         allowed_addresses=frozenset(address(found) for found in output["admits"] if found),
         missing_netfilter_features=frozenset(word(line) for line in output["netfilter"]),
         architecture=docker_architecture(word(value_of("architecture"))),
@@ -191,9 +191,9 @@ def node_facts_probe(others: Sequence[str], clock: Callable[[], float] = time.ti
             netfilter=NETFILTER_SCRIPT,
             installed=INSTALLED_VERSION,
             candidate=candidate_version(ENGINE_PACKAGES["system"]),
-            owner=OWNER,
-            host_firewall=ACTIVE,
-            packages=USERS_SCRIPT,
+            owner=PRINT_CLUSTER_NAME,
+            host_firewall=ACTIVE_FIREWALL,
+            packages=LOCK_HOLDERS_SCRIPT,
         ),
         OS_RELEASE,
         ROUTES,

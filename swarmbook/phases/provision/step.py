@@ -24,7 +24,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
 from swarmbook.components.backup.repository import PASSWORD, repositories_used_by
-from swarmbook.components.firewall.ports import Users, cluster_ports
+from swarmbook.components.firewall.ports import AllowedSources, cluster_ports
 from swarmbook.components.host.distros import guess_release, lacks_engine_package
 from swarmbook.components.host.engine_data import OLDEST_ENGINE
 from swarmbook.components.images.delivery import build_and_test, check_lab_images, images_to_build
@@ -277,7 +277,7 @@ machines = ProvideMachines()
 def _traffic_between_nodes(params: Params) -> list[tuple[str, int]]:
     if len(params.nodes) == 1:
         return []
-    ports = [(port.protocol, port.number) for port in cluster_ports(params) if Users.NODES in port.users]
+    ports = [(port.protocol, port.number) for port in cluster_ports(params) if AllowedSources.NODES in port.users]
     return ports if params.overlay_encrypted == "never" else [*ports, (_ESP_PROTOCOL, 0)]
 
 

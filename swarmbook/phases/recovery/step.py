@@ -266,7 +266,7 @@ def _rejoin(book: Book, names: list[str], stuck: tuple[str, ...]) -> None:
 def _require_services(book: Book, names: list[str]) -> None:
     """Refuse to wait for members that the swarm will not start."""
     try:
-        specs = stack.specs(book.engine(require_swarm(book)), book.params.mariadb_cluster_name)
+        specs = stack.spec_hashes(book.engine(require_swarm(book)), book.params.mariadb_cluster_name)
     except SwarmbookError:  # running members can rejoin while the swarm has no leader
         return
     if stopped := [service_name(book.params, name) for name in names if not specs.get(name)]:

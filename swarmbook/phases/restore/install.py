@@ -6,7 +6,7 @@ import uuid
 
 from swarmbook.book.book import Book
 from swarmbook.components.backup.fetch import MYSQL
-from swarmbook.components.galera.data import ORIGIN, RESTORED, data_folder
+from swarmbook.components.galera.data import RESTORED_FILE, RESTORED_GTIDS_FILE, data_folder
 from swarmbook.model.pitr import parse_target
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import sh
@@ -51,7 +51,7 @@ mv -T @{new} data && echo @{mark} > restored.new && sync -f restored.new && mv -
             reached=reached,
             to=REPLAYED_TO_FILE,
             gtid=gtid,
-            origin=ORIGIN,
-            restored=RESTORED,
+            origin=RESTORED_GTIDS_FILE,
+            restored=RESTORED_FILE,
         )
     )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from swarmbook.components.galera.data import RESTORED, data_folder
+from swarmbook.components.galera.data import RESTORED_FILE, data_folder
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.params import Params
 from swarmbook.phases.restore.install import REPLAYED_TO_FILE
@@ -62,7 +62,7 @@ def data_directory_probe(params: Params, node: str) -> Probe[DataDirectory]:
     """Build a probe for the data folder on a node."""
     running = docker_ps_command(service_name(params, node))
     return Probe(
-        sh(_SCRIPT, folder=data_folder(params), mark=RESTORED, to=REPLAYED_TO_FILE, running=running),
+        sh(_SCRIPT, folder=data_folder(params), mark=RESTORED_FILE, to=REPLAYED_TO_FILE, running=running),
         parse_data_directory,
     )
 

@@ -24,9 +24,9 @@ from swarmbook.components.backup.fetch import (
 from swarmbook.components.backup.last_transaction import last_transaction
 from swarmbook.components.backup.restic import Restic
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
-from swarmbook.model.archive import number_of
-from swarmbook.model.gtids import ahead_of, highest_seqno
-from swarmbook.model.pitr import Obstacle, Part, RestorePlan, format_time
+from swarmbook.model.archive import last_seqno_of
+from swarmbook.model.gtids import gtids_ahead_of, highest_seqno
+from swarmbook.model.pitr import Obstacle, ReplayRange, RestorePlan, format_time
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import DECOMPRESS
@@ -128,7 +128,7 @@ def _check_backup_position(params: Params, host: Host, plan: RestorePlan, image:
 
     That number is above the backup's GTID if the last statements before the backup logged nothing.
     """
-    tagged = number_of(plan.base, plan.source) or 0
+    tagged = last_seqno_of(plan.base, plan.source) or 0
     actual = host.ask(restored_position_probe(params, name, folder, image), timeout_s=_SERVER_TIMEOUT_S)
     position, _, gtid = actual.partition(",")
     used = highest_seqno(gtid, int(plan.source.partition("-")[0]))
@@ -202,13 +202,15 @@ def extract_command(folder: str) -> Script:
     return sh("@!{unpack} | tar --extract --ignore-zeros --file=- --directory=@{to}", unpack=DECOMPRESS, to=folder)
 
 
-def _require_continuity(plan: RestorePlan, part: Part, contents: StreamContents, latest: datetime | None) -> None:
+def _require_continuity(
+    plan: RestorePlan, part: ReplayRange, contents: StreamContents, latest: datetime | None
+) -> None:
     """Refuse a segment that does not continue the history restored so far.
 
     ``latest`` is the latest possible start time of the transaction before ``part``. Version 0.1.0 reused sequence
     numbers after a forced recovery, so a later start reveals a different transaction with the same number.
     """
-    if ahead := ahead_of(contents.followed, plan.base.known):
+    if ahead := gtids_ahead_of(contents.followed, plan.base.known):
         actual = f"{Obstacle.STANDBY.value} (GTID {ahead})"
     elif latest and contents.preceding_start and contents.preceding_start > latest:
         actual = f"GTID {plan.source}-{part.after} identifies two different transactions, because a recovery discarded commits"

@@ -145,7 +145,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
                 "none of the nodes in galera_nodes responds", where="galera_nodes", next="swarmbook status PARAMS"
             )
         directories = book.fleet.each(lambda host: host.ask(data_directory_probe(params, host.name)), members)
-        specs = stack.specs(book.engine(manager), params.mariadb_cluster_name)
+        specs = stack.spec_hashes(book.engine(manager), params.mariadb_cluster_name)
         without_image = nodes_without_image(book.engines(members), image_of(book, "galera"))
         return RestoreState(
             directories,

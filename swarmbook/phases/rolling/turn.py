@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from swarmbook.base.errors import HostUnreachable, WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.engine.probe import ENGINE, tasks
+from swarmbook.components.engine.probe import ENGINE, TASKS
 from swarmbook.components.engine.restart import is_healthy, restart
 from swarmbook.components.galera.liveness import liveness_probe
 from swarmbook.components.galera.members import service_name
@@ -78,12 +78,12 @@ def update_and_reboot(book: Book, name: str) -> None:
     family = family_of(name, host.ask(_OS_RELEASE_PROBE, quiet=True))
     run_package_command(host, family.refresh, book.params.wait_timeout)
     _refuse_incompatible_engine(book, host, family)
-    healthy_before = {task: status for task, status in host.ask(tasks, quiet=True).items() if is_healthy(status)}
+    healthy_before = {task: status for task, status in host.ask(TASKS, quiet=True).items() if is_healthy(status)}
     _set_availability(book, name, "drain")
     _wait(
         book,
         f"{name} is drained",
-        lambda: (not (left := host.ask(tasks, quiet=True)), "; ".join(left)),
+        lambda: (not (left := host.ask(TASKS, quiet=True)), "; ".join(left)),
         name,
         f"swarmbook ssh {name} docker ps",
     )
@@ -92,7 +92,7 @@ def update_and_reboot(book: Book, name: str) -> None:
     reactivate(book, name)
 
     def tasks_healthy() -> tuple[bool, str]:
-        now = host.ask(tasks, quiet=True)
+        now = host.ask(TASKS, quiet=True)
         unhealthy = [task for task in sorted(healthy_before) if not is_healthy(now.get(task, ""))]
         return not unhealthy, "; ".join(f"{task}: {now.get(task, 'not started')}" for task in unhealthy)
 

@@ -93,7 +93,7 @@ def observe_topology(book: Book) -> Topology:
         manager = require_swarm(book)
         swarm = nodes_by_name(book, manager)
         cluster = book.params.mariadb_cluster_name
-        specs = stack.specs(book.engine(manager), cluster)
+        specs = stack.spec_hashes(book.engine(manager), cluster)
         reachable = [name for name in specs if name in all_nodes.params.nodes]
         members = all_nodes.fleet.each(
             lambda host: host.ask(member_probe(book.params, host.name, spec=specs[host.name], port=False)), reachable

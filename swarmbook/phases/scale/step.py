@@ -12,10 +12,10 @@ from swarmbook.book.step import Step
 from swarmbook.components.consul.api import ConsulApi, ConsulBusy, api, retry_while_busy
 from swarmbook.components.galera.liveness import members_stable
 from swarmbook.components.galera.members import running_containers_probe
-from swarmbook.components.host.ownership import RELEASE
+from swarmbook.components.host.ownership import RELEASE_NODE
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.probe import LOCAL
+from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
 from swarmbook.model.health import Role, SwarmState
@@ -227,11 +227,11 @@ class _Removal:
 
     def _leave_swarm(self, name: str) -> None:
         host = self._all_nodes.fleet[name]
-        local = host.ask(LOCAL, quiet=True)
+        local = host.ask(LOCAL_SWARM_STATE, quiet=True)
         # A node with a different ID has joined another swarm, which is not ours to change.
         if local.state is SwarmState.ACTIVE and local.id == self._topology.swarm[name].id:
             host.run(sh("docker swarm leave >/dev/null"), timeout_s=self._params.wait_timeout)
-            host.run(RELEASE)
+            host.run(RELEASE_NODE)
 
     def _forget(self, id: str) -> None:
         """Remove a node's entry from the swarm.

@@ -15,7 +15,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, writer_among
 from swarmbook.components.galera.members import service_name, sql_command
 from swarmbook.components.galera.replication_source import Source, gtid_number, replication_login, source_of
-from swarmbook.components.galera.users import Login, logins_of
+from swarmbook.components.galera.users import Login, logins_probe
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
 from swarmbook.phases.standby.probe import MemberReplication, SourceRow, standby_member_probe
@@ -185,7 +185,8 @@ def observe_pair(book: Book) -> ReplicationPair:
         if upstream.members:
             name, _ = replication_login(book.params)
             logins = source_side.fleet[next(iter(upstream.members))].ask(
-                logins_of(service_name(source_side.params, next(iter(upstream.members))), [name], "/CN=-"), quiet=True
+                logins_probe(service_name(source_side.params, next(iter(upstream.members))), [name], "/CN=-"),
+                quiet=True,
             )
             login = logins.by_name.get(name) if logins is not None else None
     return ReplicationPair(source, standby, upstream if upstream.members else None, login, why)

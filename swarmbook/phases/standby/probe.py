@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from swarmbook.agent.replica import UUID, highest_gtids
-from swarmbook.components.galera.data import ORIGIN, data_folder
+from swarmbook.components.galera.data import RESTORED_GTIDS_FILE, data_folder
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
@@ -86,7 +86,7 @@ def standby_member_probe(params: Params, node: str) -> Probe[MemberReplication |
         running=docker_ps_command(service_name(params, node)),
         query=_GTID_QUERY,
         row=_SOURCE_ROW_QUERY,
-        origin=f"{data_folder(params)}/{ORIGIN}",
+        origin=f"{data_folder(params)}/{RESTORED_GTIDS_FILE}",
     )
     return Probe(script, read_member)
 

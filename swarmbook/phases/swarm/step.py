@@ -16,8 +16,8 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.host.ownership import claim, record_new_swarm
-from swarmbook.components.swarm.autolock import lock
-from swarmbook.components.swarm.probe import LOCAL, LocalSwarmState
+from swarmbook.components.swarm.autolock import configure_autolock
+from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE, LocalSwarmState
 from swarmbook.components.swarm.state import NEW_JOIN_TOKENS, Swarm, is_excluded, is_not_ready, observe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
@@ -126,7 +126,7 @@ class Form(Step[Swarm, Params]):
                 book.fleet[leader].run(lines(sh("set -e"), *removals))
             joins = todo.take(Action.JOIN_SWARM)
             if claimed := [change.host for change in (*todo.take(Action.RECORD_SWARM), *joins)]:
-                record = claim(book.cluster.name, seen.id or book.fleet[leader].ask(LOCAL).swarm)
+                record = claim(book.cluster.name, seen.id or book.fleet[leader].ask(LOCAL_SWARM_STATE).swarm)
                 book.fleet.each(lambda host: host.run(record), claimed)
             if joins:
                 _join_all(book, joins, address, leader)
@@ -135,7 +135,9 @@ class Form(Step[Swarm, Params]):
                 if joins[-1].role == Role.MANAGER.value:
                     _wait_for_heartbeat(book, joins[-1].host)
             ids = {name: local.id for name, local in seen.local.items()}
-            ids |= {name: local.id for name, local in book.fleet.each(lambda host: host.ask(LOCAL), new).items()}
+            ids |= {
+                name: local.id for name, local in book.fleet.each(lambda host: host.ask(LOCAL_SWARM_STATE), new).items()
+            }
             script: list[Script] = [sh("set -e")]
             for change in todo.take(Action.PROMOTE):
                 script.append(sh("docker node promote @{id}", id=ids[change.host]))
@@ -170,7 +172,7 @@ class Form(Step[Swarm, Params]):
                 book.fleet[leader].run(lines(*script))
             todo.take(Action.AWAIT_NODE)
             for change in todo.take(Action.AUTOLOCK):
-                lock(book, leader, change.state == "on")
+                configure_autolock(book, leader, change.state == "on")
         return _wait_until_ready(book)
 
     def verify(self, wanted: Params, seen: Swarm) -> list[Check]:

@@ -11,8 +11,8 @@ from swarmbook.book.shared_probes import ask_cached
 from swarmbook.book.step import look
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.connectivity import port_checks
-from swarmbook.components.swarm.probe import LOCAL, LocalSwarmState
-from swarmbook.components.swarm.state import IN_RAFT, Swarm, is_excluded, read
+from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE, LocalSwarmState
+from swarmbook.components.swarm.state import RAFT_MEMBER_STATES, Swarm, is_excluded, read_swarm
 from swarmbook.docker.types import SwarmNode
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.health import Role
@@ -35,7 +35,7 @@ def swarm_checks(params: Params, swarm: Swarm) -> list[Check]:
             equal(name, "state", "ready, active", f"{node.state}, {node.availability}"),
         ]
         if role == "manager":
-            healthy = node.manager in IN_RAFT
+            healthy = node.manager in RAFT_MEMBER_STATES
             rows.append(Check(name, "manager status", "leader or reachable", node.manager, healthy))
     leaders = [node.name for node in swarm.nodes.values() if node.manager == "leader"]
     rows.append(equal("cluster", "leaders", 1, len(leaders)))
@@ -50,7 +50,7 @@ def swarm_checks(params: Params, swarm: Swarm) -> list[Check]:
 def _node_card(name: str, node: SwarmNode | None) -> Card:
     if node is None:
         return Card(name, (Part("swarm", "not joined", "bad"),))
-    healthy = node.manager in IN_RAFT or node.role is Role.WORKER
+    healthy = node.manager in RAFT_MEMBER_STATES or node.role is Role.WORKER
     return Card(
         name,
         (
@@ -87,7 +87,7 @@ def nodes_table(book: Book) -> CheckTable:
     If any engine does not respond, show only the engines' states. If a port is blocked, show only the ports.
     """
     require_swarm(book)
-    local = book.fleet.each(lambda host: ask_cached(book, host, LOCAL))
+    local = book.fleet.each(lambda host: ask_cached(book, host, LOCAL_SWARM_STATE))
     engines_up = engine_checks(local)
     if not all(check.ok for check in engines_up):
         cards = [Card(c.host, (Part("engine", c.seen, "ok" if c.ok else "bad"),)) for c in engines_up]
@@ -96,7 +96,7 @@ def nodes_table(book: Book) -> CheckTable:
     ports = port_checks(book)
     if not all(check.ok for check in ports):
         return CheckTable(ports, next="open these ports between the nodes; then: swarmbook verify PARAMS")
-    swarm = read(book, local)
+    swarm = read_swarm(book, local)
     rows = swarm_checks(book.params, swarm) + ports
     engines = sorted({node.engine for node in swarm.nodes.values()})
     cards = [_node_card(name, swarm.node(name)) for name in book.params.nodes]

@@ -54,7 +54,7 @@ from swarmbook.images import releases
 from swarmbook.model.checks import Check
 from swarmbook.model.node import Endpoint
 from swarmbook.notebook import open_book as open_in_notebook
-from swarmbook.params.flat import read_flat
+from swarmbook.params.flat import read_flat_yaml
 from swarmbook.providers.ec2 import api as ec2_api
 from swarmbook.providers.ec2 import types as ec2_types
 from swarmbook.providers.softlayer import api as softlayer_api
@@ -63,7 +63,7 @@ from swarmbook.ssh import identities, keys, lease
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import Fleet, fan_out
 from swarmbook.ssh.probe import Probe
-from swarmbook.state.pki import operator
+from swarmbook.state.pki import issue_operator_certificate
 from swarmbook.testing.errors import raises
 from swarmbook.workload.session import Login, Session, log_in
 from tests.unit.sshd import Server
@@ -433,7 +433,7 @@ def _connect(error: Exception, patch: pytest.MonkeyPatch, book: Book) -> Any:
     purpose = importlib.import_module("swarmbook.state.pki").Purpose.ENGINE
     authority = book.authority(purpose)
     patch.setattr("docker.DockerClient", Broken(error))
-    return api.connect("sw1", Endpoint("127.0.0.1", 9), authority.file, operator(authority))
+    return api.connect("sw1", Endpoint("127.0.0.1", 9), authority.file, issue_operator_certificate(authority))
 
 
 def _login(error: Exception, patch: pytest.MonkeyPatch, book: Book) -> Any:
@@ -673,7 +673,7 @@ def test_an_invalid_docker_config_is_reported_as_such(
     purpose = importlib.import_module("swarmbook.state.pki").Purpose.ENGINE
     authority = open_book("03").authority(purpose)
     with raises(Code.ENGINE_SETTINGS_NOT_READ, "config.json"):
-        api.connect("sw1", Endpoint("127.0.0.1", 9), authority.file, operator(authority))
+        api.connect("sw1", Endpoint("127.0.0.1", 9), authority.file, issue_operator_certificate(authority))
 
 
 @pytest.mark.parametrize(
@@ -722,5 +722,5 @@ def test_an_internal_error_names_a_shadowing_file(tmp_path: Path, monkeypatch: p
 
 def test_malformed_yaml_is_reported_without_an_exception() -> None:
     for text in ("a: [", "a: *b", "a: !!python/object:os.system x", "\x00", "a: &x [*x]", "? [a]\n: b", "- a"):
-        values, _, mistakes = read_flat(text)
+        values, _, mistakes = read_flat_yaml(text)
         assert mistakes or values, text

@@ -10,7 +10,7 @@ from benchmarks.costs import Measurements, Work, critical_path, profile, svg, te
 from benchmarks.sampler import Sample, cpu_file, read_cpu, read_sent, read_usage
 from swarmbook.base.calls import Call, Kind
 from swarmbook.model.record import Record
-from swarmbook.model.results import ChapterRecord, StepRecord
+from swarmbook.model.results import NotebookRecord, StepRecord
 
 STAT = "cpu  100 10 50 900 30 5 5 0 0 0\ncpu0 50 5 25 450 15 2 3 0 0 0\n"
 DEV = """Inter-|   Receive                                                |  Transmit
@@ -31,7 +31,7 @@ def sample_run() -> Record:
     send = StepRecord("03", "build_swarm", "Send", "completed", seconds=4.0, began=101.0)
     check = StepRecord("05", "verify_swarm", "Look from outside", "completed", seconds=2.0, began=106.0)
     chapters = tuple(
-        ChapterRecord(step.number, step.chapter, "completed", seconds=step.seconds, steps=(step,))
+        NotebookRecord(step.number, step.chapter, "completed", seconds=step.seconds, steps=(step,))
         for step in (send, check)
     )
     return Record(Path("run"), began=100.0, seconds=10.0, chapters=chapters)

@@ -12,7 +12,7 @@ from swarmbook import SwarmbookError, load_params, open_book
 from swarmbook.cli import main
 from swarmbook.inventory import read_hosts
 from swarmbook.params import Params
-from swarmbook.params.flat import read_flat
+from swarmbook.params.flat import read_flat_yaml
 
 
 @pytest.fixture(autouse=True)
@@ -83,7 +83,7 @@ def test_empty_values_words_and_dates_need_no_quotes(text, expected):
     [("cluster: a\nmariadb_settings:\n\tx: 5\n", 3, "tab"), ("a: 1\ncluster:\xa0shop\nb: 2\n", 2, "no-break space")],
 )
 def test_an_invisible_character_is_named_with_its_line(text, line, character):
-    (mistake,) = read_flat(text)[2]
+    (mistake,) = read_flat_yaml(text)[2]
     assert mistake.line == line and character in mistake.what
 
 

@@ -16,7 +16,7 @@ from click.testing import CliRunner
 from swarmbook.cli import main
 from swarmbook.model.checks import Check
 from swarmbook.record.outcome import outcome_changed
-from swarmbook.render.schedule import EVERY, Schedule, cron_line, units
+from swarmbook.render.schedule import INTERVAL_MINUTES, Schedule, cron_line, units
 from swarmbook.state.cluster import Cluster
 
 GOOD = Check("sw1", "mounted", "yes", "yes", True)
@@ -36,14 +36,14 @@ def times(field: str, count: int) -> list[int]:
     return list(range(int(begin), int(end) + 1, int(step))) if end else [int(begin)]
 
 
-@pytest.mark.parametrize("every", EVERY)
+@pytest.mark.parametrize("every", INTERVAL_MINUTES)
 @pytest.mark.parametrize("cluster", ["lab", "prod", "a1", "zz"])
 def test_cron_runs_at_even_intervals(every: str, cluster: str) -> None:
     minute, hour, *rest = cron_line(make_schedule(every, cluster=cluster)).split(" ")[:5]
     assert rest == ["*", "*", "*"]
     day = sorted(h * 60 + m for h in times(hour, 24) for m in times(minute, 60))
     intervals = {b - a for a, b in zip(day, [*day[1:], day[0] + 1440])}
-    assert intervals == {EVERY[every]}
+    assert intervals == {INTERVAL_MINUTES[every]}
 
 
 def test_the_cron_command_is_quoted_correctly(tmp_path: Path) -> None:

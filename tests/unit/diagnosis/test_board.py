@@ -11,27 +11,27 @@ from pathlib import Path
 import pytest
 
 from swarmbook.diagnosis import board, shared_poll
-from swarmbook.diagnosis.board import Board, build_cards, watch
+from swarmbook.diagnosis.board import Board, build_cards, show_board
 from swarmbook.diagnosis.shared_poll import RenderedPage, SharedPoll
-from swarmbook.diagnosis.status import Row, row_of, status_table
-from swarmbook.model.health import Agent, Component, ContainerState, EngineState, GaleraState, Role, SwarmState
+from swarmbook.diagnosis.status import NodeStatus, node_status_probe, status_table
+from swarmbook.model.health import ClusterStatus, ConsulRole, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 
-HEALTHY = Row(
+HEALTHY = NodeStatus(
     "sw1",
     engine=EngineState.ACTIVE,
     swarm=SwarmState.ACTIVE,
     role=Role.MANAGER,
     consul=ContainerState.RUNNING,
-    agent=Agent.SERVER,
+    agent=ConsulRole.SERVER,
     galera=GaleraState.SYNCED,
-    component=Component.PRIMARY,
+    component=ClusterStatus.PRIMARY,
 )
-BARE = Row("sw1", engine=EngineState.INACTIVE)
+BARE = NodeStatus("sw1", engine=EngineState.INACTIVE)
 
 
-def labels(row: Row | None, was_healthy: set[tuple[str, str]] | None = None) -> list[str]:
+def labels(row: NodeStatus | None, was_healthy: set[tuple[str, str]] | None = None) -> list[str]:
     (card,) = build_cards(["sw1"], [row] if row else [], set() if was_healthy is None else was_healthy)
     return [str(part) for part in card.parts]
 
@@ -60,7 +60,7 @@ def test_labels_describe_each_node_state_from_missing_to_healthy() -> None:
     ]
     assert labels(HEALTHY) == ["✔ answers", "✔ active", "✔ manager", "✔ server", "✔ Synced"]
     assert labels(
-        replace(HEALTHY, role=Role.WORKER, agent=Agent.CLIENT, galera=GaleraState.NOT_WANTED, component=None)
+        replace(HEALTHY, role=Role.WORKER, agent=ConsulRole.CLIENT, galera=GaleraState.NOT_WANTED, component=None)
     )[2:] == [
         "✔ worker",
         "✔ client",
@@ -68,27 +68,27 @@ def test_labels_describe_each_node_state_from_missing_to_healthy() -> None:
     ]
 
 
-def parse_row(answer: str) -> Row:
+def parse_row(answer: str) -> NodeStatus:
     """Parse a row from probe output that is written as one fact per line."""
     facts = "".join(f"{head}\n {rest}\n" for head, _, rest in (line.partition(" ") for line in answer.splitlines()))
-    return row_of("sw1").answer(facts, "sw1")
+    return node_status_probe("sw1").answer(facts, "sw1")
 
 
 def test_probe_output_is_parsed_into_a_row_and_rendered_in_the_table() -> None:
     row = parse_row("engine active\nswarm active manager\nconsul running consul_server")
-    assert replace(row, galera=GaleraState.SYNCED, component=Component.PRIMARY) == HEALTHY
+    assert replace(row, galera=GaleraState.SYNCED, component=ClusterStatus.PRIMARY) == HEALTHY
     assert parse_row("engine inactive\nswarm \nconsul ") == BARE
     assert parse_row("engine active\nswarm inactive worker\nconsul ").role is None
     assert parse_row("engine dancing\nswarm ?").engine is EngineState.UNKNOWN
     assert parse_row("").swarm is SwarmState.NONE
-    silent = Row("sw2", "HostUnreachable: timed out")
+    silent = NodeStatus("sw2", "HostUnreachable: timed out")
     assert status_table([HEALTHY, BARE, silent]).rows == [
         ["sw1", "ok", "active", "active manager", "running consul_server", "Synced, Primary"],
         ["sw1", "ok", "inactive", "none", "none", "no member"],
         ["sw2", "HostUnreachable: timed out", "", "", "", ""],
     ]
     assert HEALTHY.healthy and not BARE.healthy and not silent.reachable and not silent.healthy
-    assert not replace(HEALTHY, component=Component.NON_PRIMARY).healthy
+    assert not replace(HEALTHY, component=ClusterStatus.NON_PRIMARY).healthy
 
 
 @pytest.mark.parametrize(
@@ -110,7 +110,7 @@ def test_galera_states_are_parsed(text: str, state: GaleraState) -> None:
 def test_a_component_that_was_healthy_before_is_shown_as_broken() -> None:
     was_healthy: set[tuple[str, str]] = set()
     labels(HEALTHY, was_healthy)
-    assert labels(Row("sw1", "HostUnreachable: timed out"), was_healthy) == ["✘ no answer", *["✘ unknown"] * 4]
+    assert labels(NodeStatus("sw1", "HostUnreachable: timed out"), was_healthy) == ["✘ no answer", *["✘ unknown"] * 4]
     assert labels(BARE, was_healthy) == [
         "✔ answers",
         "✘ inactive",
@@ -119,17 +119,17 @@ def test_a_component_that_was_healthy_before_is_shown_as_broken() -> None:
         "✘ no member",
     ]
     assert labels(HEALTHY, was_healthy)[4] == "✔ Synced"
-    assert labels(Row("sw1", "HostUnreachable: timed out"))[0] == "… no answer", (
+    assert labels(NodeStatus("sw1", "HostUnreachable: timed out"))[0] == "… no answer", (
         "a node that never answered may be booting"
     )
 
 
 def test_the_board_polls_survives_errors_and_stops(home: Path, tmp_path: Path) -> None:
     shown: list[tuple[str, str]] = []
-    answers: list[Sequence[Row] | Exception] = [[], RuntimeError("no"), [HEALTHY], [HEALTHY]]
+    answers: list[Sequence[NodeStatus] | Exception] = [[], RuntimeError("no"), [HEALTHY], [HEALTHY]]
     done = threading.Event()
 
-    def ask() -> Sequence[Row]:
+    def ask() -> Sequence[NodeStatus]:
         if not answers:
             done.set()
             return [HEALTHY]
@@ -239,9 +239,9 @@ def test_there_are_no_rows_without_an_inventory(home: Path) -> None:
 
 
 def test_no_board_is_shown_outside_a_notebook_or_during_a_run(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    watch(Params(), Cluster("lab"))
+    show_board(Params(), Cluster("lab"))
     assert board._boards == []
     monkeypatch.setattr(board, "is_interactive_kernel", lambda: True)
     monkeypatch.setenv("SWARMBOOK_BOARD", "off")
-    watch(Params(), Cluster("lab"))
+    show_board(Params(), Cluster("lab"))
     assert board._boards == []

@@ -133,7 +133,7 @@ def sections(book: Book, tools: Path) -> Sequence[Section]:
         ["sh", "-c", script], capture_output=True, text=True, timeout=60, check=False, env={"PATH": str(tools)}
     )
     assert done.returncode == 0, done.stderr
-    return logs._sections(done.stdout, "@@mark")
+    return logs._split_sections(done.stdout, "@@mark")
 
 
 def test_only_galera_members_are_queried_for_their_status(book: Book, tmp_path: Path) -> None:

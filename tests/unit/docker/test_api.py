@@ -15,7 +15,7 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
 from swarmbook.docker.api import Engine, Task
-from swarmbook.docker.containers import run_in
+from swarmbook.docker.containers import exec_in_container
 from swarmbook.docker.transfer import send_images
 from swarmbook.model.health import Role
 from swarmbook.ssh.probe import Refused
@@ -217,7 +217,7 @@ def test_exec_output_that_arrives_with_the_response_header_is_not_lost(make: Mak
             "GET /exec/e/json": (200, {"ExitCode": 3}),
         }
     )
-    assert run_in(engine.client.api, "c", ["ls"]) == (3, b"one\n" * 2000 + b"two\n" + "drei äöü".encode())
+    assert exec_in_container(engine.client.api, "c", ["ls"]) == (3, b"one\n" * 2000 + b"two\n" + "drei äöü".encode())
     assert json.loads(dict(daemon.requests)["POST /exec/e/start"]) == {"Tty": False, "Detach": False}
 
 
@@ -231,7 +231,7 @@ def test_exec_waits_for_the_exit_code(make: Make) -> None:
     )
     late = threading.Timer(0.2, lambda: daemon.answers.update({"GET /exec/e/json": (200, {"ExitCode": 0})}))
     late.start()
-    assert run_in(engine.client.api, "c", ["true"]) == (0, b"")
+    assert exec_in_container(engine.client.api, "c", ["true"]) == (0, b"")
 
 
 def test_running_and_pending_tasks_are_parsed(make: Make) -> None:

@@ -20,7 +20,7 @@ from swarmbook.exercises import challenge, challenge_lab
 from swarmbook.exercises.challenge_lab import Lab, describe_failures
 from swarmbook.exercises.incidents import (
     Attempt,
-    choose,
+    challenge_for_seed,
     incidents,
     node_checks,
     reset_steps,
@@ -51,10 +51,12 @@ def book(node) -> Book:
 
 def test_seeds_reach_all_ten_challenges_and_select_the_same_nodes_each_time() -> None:
     assert len(incidents()) == 10
-    assert {choose(seed) for seed in range(100)} == set(incidents())
+    assert {challenge_for_seed(seed) for seed in range(100)} == set(incidents())
     assert Attempt.new(None, 0, NODES, 1500, 1.0) == Attempt.new(None, 0, NODES, 1500, 1.0)
     unnamed = Attempt.new(None, None, NODES, 1500, 1.0)
-    assert unnamed.seed is not None and unnamed.name == choose(unnamed.seed) and sorted(unnamed.nodes) == NODES
+    assert (
+        unnamed.seed is not None and unnamed.name == challenge_for_seed(unnamed.seed) and sorted(unnamed.nodes) == NODES
+    )
 
 
 @pytest.mark.parametrize(("name", "seed"), [("fire", None), ("full-disk", 1)])
@@ -105,11 +107,11 @@ def test_a_challenge_is_solved_only_if_the_service_is_back_and_no_commit_is_lost
 
 
 def test_the_first_solution_stops_the_clock_and_reveals_the_name() -> None:
-    attempt = started(choose(4), 4)
+    attempt = started(challenge_for_seed(4), 4)
     assert by_name(result_checks(attempt, DOWN, [], 110.0))["challenge"][0] == "seed 4"
     result_checks(attempt, UP, [set("abc")], 225.0)
     later = by_name(result_checks(attempt, UP, [set("abc")], 999.0))
-    assert (later["challenge"][0], later["time taken"][0]) == (choose(4), "2 min 5 s")
+    assert (later["challenge"][0], later["time taken"][0]) == (challenge_for_seed(4), "2 min 5 s")
 
 
 def test_hints_come_one_at_a_time_and_an_early_debrief_is_recorded(book: Book) -> None:

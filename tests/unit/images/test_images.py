@@ -143,7 +143,7 @@ def test_a_cluster_keeps_its_image_until_the_recipe_changes(tmp_path: Path) -> N
 def synced(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """Record the nodes that are told to sync their images."""
     nodes: list[str] = []
-    monkeypatch.setattr(delivery, "_sync", lambda _, names: nodes.extend(names))
+    monkeypatch.setattr(delivery, "_sync_to_disk", lambda _, names: nodes.extend(names))
     return nodes
 
 
@@ -262,7 +262,9 @@ def test_an_image_is_uploaded_at_most_once(
         params=Params(swarm_managers=1),
         transcript=Transcript(),
     )
-    monkeypatch.setattr(delivery, "_sources", lambda *_: {"galera": (tag, FakeEngine("this computer", {tag: CONTENT}))})
+    monkeypatch.setattr(
+        delivery, "_find_or_build", lambda *_: {"galera": (tag, FakeEngine("this computer", {tag: CONTENT}))}
+    )
     monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
     monkeypatch.setattr(delivery, "relay", relay_to_all)
     ensure_images(book, {name: ["galera"] for name in lacking})

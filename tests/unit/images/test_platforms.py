@@ -10,7 +10,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.components.engine.settings import driver_for, merge_settings, settings_for
 from swarmbook.components.firewall.host_firewall import HostFirewall, read_host_firewall, remove_rules, required_rules
-from swarmbook.components.firewall.ports import Port, Users
+from swarmbook.components.firewall.ports import AllowedSources, Port
 from swarmbook.components.host.esp import incompatible_engines
 from swarmbook.docker import host_engine
 from swarmbook.docker.api import Info
@@ -69,7 +69,7 @@ def test_the_containerd_image_store_is_kept_even_if_the_engine_is_stopped(node):
     assert json.loads(written)["storage-driver"] == driver_for("overlay2", "", written) == "overlayfs"
 
 
-PORTS = [Port("tcp", 2377, "swarm"), Port("udp", 53, "DNS", Users.CONTAINERS)]
+PORTS = [Port("tcp", 2377, "swarm"), Port("udp", 53, "DNS", AllowedSources.CONTAINERS)]
 
 
 def test_a_ufw_rule_of_the_user_is_neither_replaced_nor_removed():

@@ -19,7 +19,7 @@ from swarmbook.components.images.delivery import image_materials
 from swarmbook.model.checks import Check
 from swarmbook.model.deployed import Kind, Material, parse_deployed_software
 from swarmbook.model.ledger import FILE, read_chain
-from swarmbook.model.results import Chapter, ChapterRecord, RunResult
+from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult
 from swarmbook.model.rundir import RunFolder
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
@@ -133,7 +133,7 @@ def test_a_step_records_its_materials_only_if_its_checks_pass(
     cluster: Cluster, folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     evidence = Evidence(folder, cluster, Signing(cluster))
-    chapter = Chapter(cluster.root / "none.ipynb", {}, "03", "build_swarm")
+    chapter = NotebookJob(cluster.root / "none.ipynb", {}, "03", "build_swarm")
     evidence.began([chapter], {"nodes": ["sw1", "sw2"]})
     evidence.notebook_began(chapter)
 
@@ -155,7 +155,7 @@ def test_a_step_records_its_materials_only_if_its_checks_pass(
     step_with(True, "26.1")(book)
     with pytest.raises(CheckFailed):
         step_with(False, "27")(book)  # a failed step records no materials
-    record = ChapterRecord("03", "build_swarm", "completed", notebook=chapter.notebook)
+    record = NotebookRecord("03", "build_swarm", "completed", notebook=chapter.notebook)
     (folder / "summary.json").write_text("{}")
     evidence.notebook_ended(record)
     evidence.ended(RunResult(folder, "completed", 0, 1.0, (record,)))

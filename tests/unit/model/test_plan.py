@@ -17,7 +17,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import PlanMismatch, UsageError
 from swarmbook.model.change import WAITS, Action, Change, Todo, Word, by_host, refuse_unknown
 from swarmbook.model.plan import FORMAT, Cost, Plan, PlannedStep, read_plan
-from swarmbook.render.changes import _SENTENCES, plan_text, refuse, sentence
+from swarmbook.render.changes import _SENTENCES, plan_text, refuse_plan_mismatch, sentence
 from swarmbook.testing.errors import raises
 
 OBSERVED = PlannedStep(
@@ -85,7 +85,7 @@ def test_a_digest_or_a_prefix_of_16_characters_approves_the_plan() -> None:
 
 def enforce(plan: Plan, phase: str, step: str, changes: Any) -> None:
     """Check changes against a plan, as a step does."""
-    refuse(plan, phase, step, plan.mismatch(phase, step, list(changes)))
+    refuse_plan_mismatch(plan, phase, step, plan.mismatch(phase, step, list(changes)))
 
 
 def test_a_partial_plan_covers_only_the_steps_that_need_approval() -> None:

@@ -16,7 +16,7 @@ from swarmbook.model.phases import PHASES
 from swarmbook.model.record import Record
 from swarmbook.model.registry import plan_title, step_id, step_title
 from swarmbook.model.released_checks import PLACEHOLDER, Section, title_of, titles
-from swarmbook.model.results import ChapterRecord, StepRecord
+from swarmbook.model.results import NotebookRecord, StepRecord
 from swarmbook.phases.planner import steps_of
 from swarmbook.record.diff import compare
 from swarmbook.record.notebooks import step_titles
@@ -88,7 +88,7 @@ def test_a_table_displays_titles_and_keeps_ids_for_programs() -> None:
 def test_diff_and_report_display_titles(tmp_path: Path) -> None:
     def run(second: Check) -> Record:
         step = StepRecord("03", "build_swarm", "Put up the walls", "completed", checked=(WALL, second))
-        return Record(tmp_path, chapters=(ChapterRecord("03", "build_swarm", "completed", steps=(step,)),))
+        return Record(tmp_path, chapters=(NotebookRecord("03", "build_swarm", "completed", steps=(step,)),))
 
     before, after = run(replace(WALL, seen="stands", ok=True)), run(WALL)
     comparison = compare(before, after)

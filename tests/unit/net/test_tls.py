@@ -17,7 +17,7 @@ import requests
 from swarmbook.docker.api import connect
 from swarmbook.model.node import Endpoint
 from swarmbook.net.tls import NamedAdapter, NamedContext
-from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, operator
+from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, issue_operator_certificate
 
 DAY = timedelta(days=1)
 #: The key usage of each purpose's certificates.
@@ -119,7 +119,7 @@ def test_no_node_certificate_authenticates_to_an_engine(
     """Even the engines' own certificates fail, because they are valid only for servers."""
     engines = authorities[Purpose.ENGINE]
     with serve(leaves[Purpose.ENGINE], clients=engines.bundle) as port:
-        assert get(port, "sw1", engines, operator(engines)) == "ok"
+        assert get(port, "sw1", engines, issue_operator_certificate(engines)) == "ok"
         with pytest.raises(requests.exceptions.ConnectionError):
             get(port, "sw1", engines, leaves[shown])
 
@@ -142,6 +142,6 @@ def test_a_certificate_is_rejected_for_another_purpose(
 def test_the_engines_api_version_is_negotiated(serve, authorities, leaves, offered, used):
     authority = authorities[Purpose.ENGINE]
     with serve(leaves[Purpose.ENGINE], headers=b"Api-Version: %b\r\n" % offered) as port:
-        engine = connect("sw1", Endpoint("127.0.0.1", port), authority.file, operator(authority))
+        engine = connect("sw1", Endpoint("127.0.0.1", port), authority.file, issue_operator_certificate(authority))
         assert engine.client.api.api_version == used
         engine.close()

@@ -10,7 +10,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import ParameterError
 from swarmbook.components.galera.settings import settings_of
 from swarmbook.params import Params, load_params
-from swarmbook.params.server_settings import refusals
+from swarmbook.params.server_settings import refused_settings
 from swarmbook.testing.errors import raises
 
 GALERA_CNF = """# as people have it
@@ -71,7 +71,7 @@ def test_only_the_server_sections_of_an_option_file_are_read(tmp_path: Path) -> 
     ],
 )  # fmt: skip
 def test_settings_that_would_break_the_cluster_are_refused(name: str, tmp_path: Path) -> None:
-    assert len(refusals([f"{name}=0"])) == 1
+    assert len(refused_settings([f"{name}=0"])) == 1
     file = tmp_path / "lab.yaml"
     file.write_text(f"cluster: lab\nmariadb_settings:\n  {name}: 0\n")
     with pytest.raises(ParameterError, match="mariadb_settings") as caught:
@@ -93,12 +93,12 @@ def test_settings_that_would_break_the_cluster_are_refused(name: str, tmp_path: 
     ],
 )  # fmt: skip
 def test_safe_settings_are_accepted(name: str) -> None:
-    assert refusals([name]) == []
+    assert refused_settings([name]) == []
 
 
 @pytest.mark.parametrize("option", ["pc.ignore_sb=true", "gcs.fc_limit=1;socket.ssl=no", "gcache.recover=no"])
 def test_unsafe_provider_options_are_refused(option):
-    (refused,) = refusals([f"wsrep_provider_options={option}"])
+    (refused,) = refused_settings([f"wsrep_provider_options={option}"])
     assert refused.startswith("wsrep_provider_options:") and "gcache.size" in refused
 
 
@@ -117,8 +117,8 @@ def test_the_later_setting_wins_regardless_of_spelling(tmp_path: Path) -> None:
 
 
 def test_a_duplicate_setting_is_refused() -> None:
-    assert refusals(["max-connections"]) == []
-    (refused,) = refusals(["max_connections", "max-connections"])
+    assert refused_settings(["max-connections"]) == []
+    (refused,) = refused_settings(["max_connections", "max-connections"])
     assert refused.startswith("max-connections:")
 
 

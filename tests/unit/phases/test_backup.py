@@ -36,11 +36,11 @@ from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.model.archive import Segment
 from swarmbook.model.archive import tags_of as segment_tags
 from swarmbook.model.change import Action, Change, Word
-from swarmbook.model.pitr import Obstacle, Part, Refusal, RestorePlan
+from swarmbook.model.pitr import Obstacle, Refusal, ReplayRange, RestorePlan
 from swarmbook.model.snapshots import Snapshot, read_snapshots, retained_snapshots, select_snapshot, tags_of
 from swarmbook.params import Params
 from swarmbook.phases.backup.restore_test import compare_checksums
-from swarmbook.phases.backup.step import Backups, TakeBackup
+from swarmbook.phases.backup.step import RepositoryState, TakeBackup
 from swarmbook.phases.provision.step import _describe_folder
 from swarmbook.phases.restore.install import restore_marker
 from swarmbook.phases.restore.probe import DataDirectory
@@ -279,8 +279,8 @@ def test_the_backup_source_is_the_last_synced_member_that_is_not_the_writer() ->
         choose_backup_source({"sw1": reader, "sw2": joiner}, 2, "sw1")
 
 
-def backups(*snapshots: Snapshot, **other: Any) -> Backups:
-    return Backups(
+def backups(*snapshots: Snapshot, **other: Any) -> RepositoryState:
+    return RepositoryState(
         "/b", opened=NOW, snapshots=snapshots, owner="lab/galera", **{"exists": True, "source": "sw3", **other}
     )
 
@@ -302,7 +302,7 @@ def test_the_backup_plan_creates_backs_up_and_cleans_up_as_needed() -> None:
 
 
 def test_verify_reports_a_missing_backup_a_damaged_repository_and_incomplete_snapshots() -> None:
-    def failed(seen: Backups) -> list[str]:
+    def failed(seen: RepositoryState) -> list[str]:
         return [check.name for check in TakeBackup().verify(Params(), seen) if not check.ok]
 
     assert failed(backups(snapshot(1))) == []
@@ -435,7 +435,7 @@ def test_restore_refuses_an_unusable_snapshot_or_a_full_disk() -> None:
 def test_logs_are_replayed_before_any_member_is_stopped() -> None:
     base = snapshot(7, gtid="7-7-10")
     segment = Segment("f" * 64, NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 1 << 20)
-    replay_plan = RestorePlan(base, "7-7", (Part(segment, 10, 15),))
+    replay_plan = RestorePlan(base, "7-7", (ReplayRange(segment, 10, 15),))
     seen = RestoreState(
         {"sw1": replace(DATA, bootstrapped=True), "sw2": EMPTY}, base, 1, ("galera_sw1",), replay_plan=replay_plan
     )

@@ -12,11 +12,11 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from swarmbook.api.selection import selected
+from swarmbook.api.selection import selected_notebooks
 from swarmbook.base.codes import Code
 from swarmbook.components.endpoint import switch
 from swarmbook.components.endpoint.haproxy import haproxy_cfg
-from swarmbook.components.firewall.ports import Users, cluster_ports
+from swarmbook.components.firewall.ports import AllowedSources, cluster_ports
 from swarmbook.components.galera.agents import AgentStatus, parse_agent_status, writer_among
 from swarmbook.diagnosis.endpoint import role_of
 from swarmbook.model.phases import PHASES
@@ -103,8 +103,8 @@ def test_the_endpoint_has_one_service_per_role_and_publishes_ports_on_request() 
 def test_the_firewall_opens_published_endpoint_ports_to_clients() -> None:
     ports = SHOP.model_copy(update={"endpoint_writer_port": 3307, "endpoint_reader_port": 3308})
     by_number = {port.number: port for port in cluster_ports(ports)}
-    assert Users.CLIENTS in by_number[3307].users
-    assert Users.CLIENTS in by_number[3308].users
+    assert AllowedSources.CLIENTS in by_number[3307].users
+    assert AllowedSources.CLIENTS in by_number[3308].users
     assert {3307, 3308}.isdisjoint(port.number for port in cluster_ports(SHOP))
 
 
@@ -118,11 +118,11 @@ def test_the_writer_is_taken_from_the_highest_election_term() -> None:
 
 def test_a_run_ends_with_phase_20_if_the_endpoint_is_enabled() -> None:
     wanted = Params(with_endpoint=True)
-    assert selected(Params(), None, None, None)[-1] == "08"
-    assert selected(wanted, None, None, None)[-2:] == ["08", "20"]
-    assert selected(wanted, "07", None, None) == ["07", "08", "20"]
-    assert selected(wanted, None, "08", None)[-1] == "08"
-    assert selected(Params(), None, None, "20") == ["20"]
+    assert selected_notebooks(Params(), None, None, None)[-1] == "08"
+    assert selected_notebooks(wanted, None, None, None)[-2:] == ["08", "20"]
+    assert selected_notebooks(wanted, "07", None, None) == ["07", "08", "20"]
+    assert selected_notebooks(wanted, None, "08", None)[-1] == "08"
+    assert selected_notebooks(Params(), None, None, "20") == ["20"]
     assert "20" in PHASES["90"].undoes
 
 

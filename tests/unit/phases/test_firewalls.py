@@ -11,7 +11,7 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.components.firewall import outside
 from swarmbook.components.firewall.nftables import FirewallState, rules_for, rules_hash
-from swarmbook.components.firewall.ports import Port, Users, cluster_ports
+from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_ports
 from swarmbook.model.node import Endpoint, Jump, Node
 from swarmbook.params import Params
 from swarmbook.phases.firewalls.step import desired_firewalls, firewall_check
@@ -160,4 +160,4 @@ def test_a_source_in_the_client_networks_counts_as_a_client(
 
 
 def test_every_cluster_port_declares_who_may_connect() -> None:
-    assert all(port.users in (Users.NODES, Users.CONTAINERS) or Users.NODES | Users.CONTAINERS in port.users for port in cluster_ports(PARAMS.view("03")))  # fmt: skip
+    assert all(port.users in (AllowedSources.NODES, AllowedSources.CONTAINERS) or AllowedSources.NODES | AllowedSources.CONTAINERS in port.users for port in cluster_ports(PARAMS.view("03")))  # fmt: skip

@@ -15,15 +15,15 @@ import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
 from swarmbook.agent.status import Status, metrics
-from swarmbook.api.selection import selected
+from swarmbook.api.selection import selected_notebooks
 from swarmbook.base.codes import Code
 from swarmbook.components.ca_rotation import expiry_alert_days
 from swarmbook.components.monitoring.api import _alert, _series
 from swarmbook.components.monitoring.config import node_targets, prometheus_yml, rules_yaml
 from swarmbook.components.monitoring.services import document
 from swarmbook.diagnosis.metrics import exposition, row_metrics
-from swarmbook.diagnosis.status import Row
-from swarmbook.model.health import Component, ContainerState, EngineState, GaleraState, Role, SwarmState
+from swarmbook.diagnosis.status import NodeStatus
+from swarmbook.model.health import ClusterStatus, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params
 from swarmbook.phases.monitoring.access import AccessState, AccountState, DesiredAccess, admit, create_account_sql
@@ -157,9 +157,9 @@ def test_services_that_are_not_running_are_listed() -> None:
 
 
 def test_with_watch_adds_notebook_24_to_a_run() -> None:
-    assert selected(Params(with_watch=True), None, None, None)[-2:] == ["08", "24"]
-    assert selected(Params(with_watch=True, with_endpoint=True), "07", None, None) == ["07", "08", "20", "24"]
-    assert selected(Params(), None, None, "24") == ["24"]
+    assert selected_notebooks(Params(with_watch=True), None, None, None)[-2:] == ["08", "24"]
+    assert selected_notebooks(Params(with_watch=True, with_endpoint=True), "07", None, None) == ["07", "08", "20", "24"]
+    assert selected_notebooks(Params(), None, None, "24") == ["24"]
     assert {"24"} <= set(PHASES["90"].undoes) & set(PHASES["91"].undoes)
 
 
@@ -210,19 +210,19 @@ def test_the_agent_exports_its_status_as_metrics(tmp_path: Path, monkeypatch: py
     )
 
 
-def row(node: str, **more: Any) -> Row:
+def row(node: str, **more: Any) -> NodeStatus:
     fine: dict[str, Any] = {
         "engine": EngineState.ACTIVE, "swarm": SwarmState.ACTIVE, "role": Role.MANAGER, "consul": ContainerState.RUNNING,
-        "galera": GaleraState.SYNCED, "component": Component.PRIMARY,
+        "galera": GaleraState.SYNCED, "component": ClusterStatus.PRIMARY,
     }  # fmt: skip
-    return Row(node, **{**fine, **more})
+    return NodeStatus(node, **{**fine, **more})
 
 
 def test_the_prometheus_client_parses_the_status_metrics(tmp_path: Path) -> None:
     rows = [
         row("n1", writer_role="writer"),
         row("n2", galera=GaleraState.NOT_WANTED),
-        Row("n3", 'no answer: "x"\\'),
+        NodeStatus("n3", 'no answer: "x"\\'),
         row("n4", writer_role="fenced"),
     ]
     text = exposition(row_metrics(SHOP, rows), 'a"b\\c')

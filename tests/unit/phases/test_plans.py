@@ -23,7 +23,7 @@ from swarmbook.components.consul.gossip import key_fingerprint
 from swarmbook.components.consul.probe import Listener, NodeState
 from swarmbook.components.consul.tokens import Token
 from swarmbook.components.engine.api import api_names
-from swarmbook.components.engine.probe import Engine
+from swarmbook.components.engine.probe import EngineState
 from swarmbook.components.engine.settings import drop_in_for, merge_settings, settings_for
 from swarmbook.components.firewall.nftables import FILES, FirewallState, rules_hash
 from swarmbook.components.galera.agents import AgentStatus
@@ -238,7 +238,7 @@ def test_engine_plans_match_their_cases(
             }
             changed |= {key: raw[key] for key in ("authority", "key") if key in raw}
             changed["swarm"] = SwarmState.read(raw.get("swarm", "active" if raw.get("drop_in") else "inactive"))
-            state_by_node[name] = Engine(**{**raw, **changed})
+            state_by_node[name] = EngineState(**{**raw, **changed})
 
         def plan() -> list[Change]:
             targets = {

@@ -18,7 +18,7 @@ from swarmbook.model.phases import ROTATIONS, rotation_phases
 from swarmbook.params import Params, params_from_namespace
 from swarmbook.params.without import without_nodes
 from swarmbook.phases.rotation import begin, two_stages
-from swarmbook.state.pki import Purpose, Stage
+from swarmbook.state.pki import Purpose, RotationStage
 from swarmbook.testing.errors import raises
 
 
@@ -111,13 +111,13 @@ def test_old_and_new_cas_overlap_except_for_the_engine_ca(open_cluster: Callable
     book = open_cluster("engine", "consul", "replication", "database")
     assert [name for _, name in planned(book)] == ["engine", "consul", "replication", "database"]
     stages = {purpose: book.authority(purpose).stage for purpose in Purpose}
-    assert stages.pop(Purpose.ENGINE) is Stage.STEADY and set(stages.values()) == {Stage.INTRODUCED}
+    assert stages.pop(Purpose.ENGINE) is RotationStage.STEADY and set(stages.values()) == {RotationStage.INTRODUCED}
     assert book.authority(Purpose.ENGINE).generations == (2,)
     assert [line.partition(":")[0] for line in two_stages(book)] == ["database"]
     again = {name: action for action, name in planned(book)}
     assert again["database"] is Action.END_OVERLAP and again["consul"] is Action.ROTATE
-    assert book.authority(Purpose.DATABASE).stage is Stage.ISSUING
-    assert book.authority(Purpose.CONSUL).stage is Stage.INTRODUCED, "a rotation in progress continues"
+    assert book.authority(Purpose.DATABASE).stage is RotationStage.ISSUING
+    assert book.authority(Purpose.CONSUL).stage is RotationStage.INTRODUCED, "a rotation in progress continues"
 
 
 def test_observing_again_does_not_rotate_again(open_cluster: Callable[..., Book]) -> None:

@@ -10,7 +10,7 @@ import pymysql
 import pytest
 from click.testing import CliRunner
 
-from swarmbook.api.selection import BUILD, selected
+from swarmbook.api.selection import BUILD_NOTEBOOKS, selected_notebooks
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.cli import main
@@ -23,20 +23,20 @@ from swarmbook.components.workload.folder import (
     save_figures,
     workload_lock,
 )
-from swarmbook.components.workload.run import _rows, draw_workload, figures_table
+from swarmbook.components.workload.run import _member_checks, draw_workload, figures_table
 from swarmbook.model.phases import PHASES, Kind
 from swarmbook.params import Params
 from swarmbook.phases.workload.step import _member_and_tls
 from swarmbook.testing.errors import raises
 from swarmbook.workload.accounts import TOTAL
 from swarmbook.workload.oracle import Verdict
-from swarmbook.workload.session import Failed, Session
-from swarmbook.workload.tally import Commit, Counters, Read
+from swarmbook.workload.session import DatabaseError, Session
+from swarmbook.workload.tally import Commit, Counters, ReadResult
 
 COUNTERS = Counters(
     10.0,
     tuple(Commit(at / 10, 0.02, at == 50) for at in [*range(20), *range(50, 100)]),
-    (Read(1.0, True, TOTAL), Read(2.0, False, TOTAL)),
+    (ReadResult(1.0, True, TOTAL), ReadResult(2.0, False, TOTAL)),
     ((0.0, "galera-sw1"), (5.0, "galera-sw2")),
     failed=4,
 )
@@ -45,8 +45,8 @@ PASSING = Verdict(70, (), (), (), (), TOTAL, 1, 2)
 
 def test_the_workload_phase_runs_only_on_request() -> None:
     assert PHASES["09"].kind is Kind.CARE
-    assert "09" not in BUILD and "09" not in selected(Params(with_endpoint=True), None, None, None)
-    assert selected(Params(), None, None, "09") == ["09"]
+    assert "09" not in BUILD_NOTEBOOKS and "09" not in selected_notebooks(Params(with_endpoint=True), None, None, None)
+    assert selected_notebooks(Params(), None, None, "09") == ["09"]
     assert "swarmbook use params/lab.yaml" in CliRunner().invoke(main, ["use", "--help"]).output
 
 
@@ -97,10 +97,10 @@ def test_the_statistics_table_and_the_chart_show_the_same_outage() -> None:
     ],
 )
 def test_each_violation_gives_a_failing_check(verdict: Verdict | str, expected: str) -> None:
-    rows = _rows("galera-sw1", 70, verdict)
+    rows = _member_checks("galera-sw1", 70, verdict)
     assert [row for row in rows if not row.ok and expected in row.seen], rows
-    assert all(row.ok for row in _rows("galera-sw1", 70, PASSING))
-    assert "3: 1 present, 2 absent" in {row.seen for row in _rows("galera-sw1", 70, PASSING)}
+    assert all(row.ok for row in _member_checks("galera-sw1", 70, PASSING))
+    assert "3: 1 present, 2 absent" in {row.seen for row in _member_checks("galera-sw1", 70, PASSING)}
 
 
 def test_only_one_workload_runs_at_a_time(home: Path) -> None:
@@ -174,7 +174,7 @@ class _FlakyConnector:
     def open(self) -> Session:
         self.opened += 1
         if self.opened == 1:
-            raise Failed("it does not let the application in", where=self.name, seen="Lost connection")
+            raise DatabaseError("it does not let the application in", where=self.name, seen="Lost connection")
         return Session(_Connection(lost=self.opened == 2), self.name)
 
 

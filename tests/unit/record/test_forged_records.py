@@ -338,12 +338,12 @@ def test_the_allowed_signers_outlive_the_cluster(runs: Path, cluster: Cluster) -
 
 def kill(cluster: Cluster, name: str) -> Path:
     """Start a run and leave it unfinished."""
-    from swarmbook.model.results import Chapter
+    from swarmbook.model.results import NotebookJob
 
     folder = cluster.root / "runs" / cluster.name / name
     folder.mkdir(parents=True)
     evidence = Evidence(folder, cluster, Signing(cluster))
-    evidence.began([Chapter(cluster.root / "none.ipynb", {}, "02", "post_provision")], PARAMETERS)
+    evidence.began([NotebookJob(cluster.root / "none.ipynb", {}, "02", "post_provision")], PARAMETERS)
     return folder
 
 

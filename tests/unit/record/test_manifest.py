@@ -15,7 +15,7 @@ import pytest
 from swarmbook import __version__
 from swarmbook.base.codes import Code
 from swarmbook.model.ledger import FILE, read_chain
-from swarmbook.model.results import ChapterRecord
+from swarmbook.model.results import NotebookRecord
 from swarmbook.record import signing as signing_module
 from swarmbook.record.evidence import Evidence, run_context
 from swarmbook.record.manifest import SIGNER, files_of, hash_of, seal
@@ -99,8 +99,8 @@ def test_host_keys_are_recorded_once_they_are_known(home: Path, cluster: Cluster
     evidence = Evidence(folder, fresh)
     evidence.began([], {})
     fresh.save_nodes(cluster.nodes, "lab")
-    evidence.notebook_ended(ChapterRecord("01", "provision", "completed"))
-    evidence.notebook_ended(ChapterRecord("02", "post_provision", "completed"))
+    evidence.notebook_ended(NotebookRecord("01", "provision", "completed"))
+    evidence.notebook_ended(NotebookRecord("02", "post_provision", "completed"))
     one, two = (event for event in read_chain((folder / FILE).read_bytes()).events if event["event"] == "chapter")
     assert "host_keys" not in two and "addresses" not in two
     record = read_record(folder)

@@ -16,7 +16,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.cli import main
 from swarmbook.model.ledger import FILE, Ledger, read_chain
 from swarmbook.model.record import Link
-from swarmbook.model.results import Chapter, ChapterRecord
+from swarmbook.model.results import NotebookJob, NotebookRecord
 from swarmbook.params import Params
 from swarmbook.record.evidence import Evidence
 from swarmbook.record.resume import Parent, read_parent
@@ -35,13 +35,13 @@ def killed(cluster: Cluster, home: Path) -> Callable[..., Path]:
         folder = home / "runs" / "lab" / name
         folder.mkdir(parents=True)
         evidence = Evidence(folder, cluster)
-        chapters = [Chapter(home / "none.ipynb", {}, number, f"n{number}") for number in numbers]
+        chapters = [NotebookJob(home / "none.ipynb", {}, number, f"n{number}") for number in numbers]
         evidence.began(chapters, parameters or PARAMETERS)
         for chapter in chapters:
             evidence.notebook_began(chapter)
             if chapter.number not in completed:
                 break
-            evidence.notebook_ended(ChapterRecord(chapter.number, chapter.name, "completed"))
+            evidence.notebook_ended(NotebookRecord(chapter.number, chapter.name, "completed"))
         return folder
 
     return make
@@ -158,8 +158,8 @@ def test_the_new_run_links_to_the_resumed_one(killed: Callable[..., Path], clust
     folder = home / "runs" / "lab" / "again"
     folder.mkdir()
     evidence = Evidence(folder, cluster, None, parent)
-    evidence.began([Chapter(home / "none.ipynb", {}, "01", "a", before=True)], PARAMETERS)
-    evidence.notebook_ended(ChapterRecord("01", "a", "completed", proof="drifted"))
+    evidence.began([NotebookJob(home / "none.ipynb", {}, "01", "a", before=True)], PARAMETERS)
+    evidence.notebook_ended(NotebookRecord("01", "a", "completed", proof="drifted"))
     run, chapter = read_chain((folder / FILE).read_bytes()).events
     assert run["parent"] == asdict(parent.link())
     assert (chapter["status"], chapter["proof"]) == ("completed", "drifted")

@@ -16,10 +16,10 @@ from swarmbook.render.drawing import (
     Card,
     Part,
     as_image,
-    busy,
     draw_member_states,
     timeline,
     topology,
+    total_duration,
     with_control_host,
 )
 from swarmbook.render.load import draw_load
@@ -109,7 +109,7 @@ def test_spans_closer_than_a_pixel_are_merged_into_one_bar() -> None:
 
 
 def test_overlapping_spans_count_once() -> None:
-    assert busy([(0, 2), (1, 3), (5, 6)]) == 4 and busy([]) == 0
+    assert total_duration([(0, 2), (1, 3), (5, 6)]) == 4 and total_duration([]) == 0
     assert "sw1 4.0 s, of 6.0 s" in timeline([("sw1", 0, 2), ("sw1", 1, 3), ("sw1", 5, 6)])
 
 

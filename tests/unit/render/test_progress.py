@@ -16,7 +16,7 @@ from swarmbook.base import secrets
 from swarmbook.base.activity import doing
 from swarmbook.base.wait import wait_for
 from swarmbook.render import progress
-from swarmbook.render.progress import ActivityLine, Progress, line
+from swarmbook.render.progress import ActivityLine, Progress, progress_line
 
 
 class Cell:
@@ -114,17 +114,17 @@ def test_a_wait_reports_its_last_observed_state(interactive: Cell) -> None:
     answers = iter([(False, "b2: starting"), (False, 7), (True, "")])
 
     def sleep(_: float) -> None:
-        reported.append(line(3.2))
+        reported.append(progress_line(3.2))
 
     reported: list[str] = []
     wait_for("every member is Synced", lambda: next(answers), timeout_s=9, sleep=sleep)
     assert reported == ["3 s · waiting for: every member is Synced (now b2: starting)"] * 2
-    assert line(0) == "0 s · working", "a finished wait is not shown"
+    assert progress_line(0) == "0 s · working", "a finished wait is not shown"
 
 
 def test_a_long_activity_is_truncated(interactive: Cell) -> None:
     with doing("sw1", "x" * 500):
-        assert len(line(1)) < 160 and line(1).endswith("…")
+        assert len(progress_line(1)) < 160 and progress_line(1).endswith("…")
 
 
 def until(holds: Callable[[], object]) -> None:

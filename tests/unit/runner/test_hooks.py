@@ -20,7 +20,7 @@ import urllib3
 from swarmbook.base.errors import ParameterError, UsageError
 from swarmbook.base.secrets import MASK, Secret
 from swarmbook.model.checks import Check
-from swarmbook.model.results import ChapterRecord, RunResult, StepRecord
+from swarmbook.model.results import NotebookRecord, RunResult, StepRecord
 from swarmbook.params import Params, load_params
 from swarmbook.runner.hooks import call_hooks, hook_summary, hooks_of
 from swarmbook.runner.repeated import report_if_changed
@@ -68,8 +68,8 @@ def result(home: Path, exit_code: int = 1, seen: str = "Donor") -> RunResult:
     step = StepRecord("08", "verify_galera", "State", "failed", 3, 0, 2, 1, checked=checks)
     error = {"ename": "CheckFailed", "evalue": "1 of 2", "code": "check-failed"}
     chapters = (
-        ChapterRecord("05", "verify_swarm", "completed"),
-        ChapterRecord("08", "verify_galera", "failed" if exit_code else "completed", steps=(step,), error=error),
+        NotebookRecord("05", "verify_swarm", "completed"),
+        NotebookRecord("08", "verify_galera", "failed" if exit_code else "completed", steps=(step,), error=error),
     )
     folder = home / "runs" / "lab" / "2026-01-01T00-00-00Z"
     folder.mkdir(parents=True, exist_ok=True)

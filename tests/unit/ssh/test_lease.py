@@ -141,7 +141,7 @@ def test_a_run_waits_for_a_stale_lease_from_its_own_folder(
     hosts, cluster = fleet(), Cluster("lab")
     lost = take("me: 03: wall", folder=held._folder_id(cluster))
     threading.Timer(0.7, lost._channel.get_transport().close).start()
-    with held.leased(fake_book(hosts, cluster), "03"):
+    with held.lock_nodes(fake_book(hosts, cluster), "03"):
         assert take("another").holder is not None
     assert acquire_when_free(take).holder is None
 
@@ -152,7 +152,7 @@ def test_a_lease_held_from_another_project_copy_is_refused_immediately(
     here, copy = Cluster("lab"), Cluster("lab", tmp_path / "copy")
     copy.folder.mkdir(parents=True)
     take("me@laptop: 07", folder=held._folder_id(copy))
-    with raises(Code.LOCK_HELD, "sw1", "me@laptop: 07"), held.leased(fake_book(fleet(), here), "03"):
+    with raises(Code.LOCK_HELD, "sw1", "me@laptop: 07"), held.lock_nodes(fake_book(fleet(), here), "03"):
         pass
 
 
@@ -161,9 +161,9 @@ def test_waiting_for_a_stale_lease_times_out(
 ) -> None:
     hosts, cluster = fleet(), Cluster("lab")
     monkeypatch.setattr(held, "LEASE_TIMEOUT_S", 0.3)
-    monkeypatch.setattr(held, "_MARGIN_S", 0)
+    monkeypatch.setattr(held, "_EXPIRY_MARGIN_S", 0)
     take("me: 03: wall", folder=held._folder_id(cluster))
-    with raises(Code.LOCK_HELD, "sw1", "me: 03: wall"), held.leased(fake_book(hosts, cluster), "03"):
+    with raises(Code.LOCK_HELD, "sw1", "me: 03: wall"), held.lock_nodes(fake_book(hosts, cluster), "03"):
         pass
 
 

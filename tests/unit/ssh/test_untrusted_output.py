@@ -30,8 +30,8 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.sanitize import plain
 from swarmbook.components.firewall.ports import Port
 from swarmbook.components.host.distros import FAMILIES
-from swarmbook.components.swarm.probe import LOCAL
-from swarmbook.diagnosis.logs import _sections
+from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE
+from swarmbook.diagnosis.logs import _split_sections
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
@@ -59,8 +59,8 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.sql.target:_free_space_probe": [("/srv/mariadb",)],
     "swarmbook.components.swarm.connectivity:_failures_probe": [({("sw2", 2377): sh("true")},)],
     "swarmbook.components.swarm.connectivity:_interface_probe": [(sh("docker ps"), "10.200.0.0/24", "10.0.0.1")],
-    "swarmbook.diagnosis.status:row_of": [("sw1",)],
-    "swarmbook.book.shared_probes:_capturing": [(LOCAL, [])],
+    "swarmbook.diagnosis.status:node_status_probe": [("sw1",)],
+    "swarmbook.book.shared_probes:_with_captured_output": [(LOCAL_SWARM_STATE, [])],
     "swarmbook.components.monitoring.alertmanager:deliveries": [("galera-watch_prometheus",)],
     "swarmbook.phases.scheduled_backups:report_of": [("galera_backup_sw1",)],
     "swarmbook.components.consul.probe:node_probe": [()],
@@ -70,16 +70,16 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.endpoint.verify:resolve_names_probe": [(Params(),)],
     "swarmbook.phases.endpoint.step:_containers_probe": [(Params(),), (Params(endpoint_writer_port=3307),)],
     "swarmbook.components.galera.diverged:diverged_datadirs_probe": [("/srv/mariadb/galera",)],
-    "swarmbook.components.galera.users:logins_of": [("galera_sw1", ("swarmbook", "app"), "/CN=galera.")],
-    "swarmbook.components.galera.catalog:catalog_of": [("galera_sw1", ("app",))],
-    "swarmbook.components.galera.sizing:machine_of": [(Params(),)],
+    "swarmbook.components.galera.users:logins_probe": [("galera_sw1", ("swarmbook", "app"), "/CN=galera.")],
+    "swarmbook.components.galera.catalog:catalog_probe": [("galera_sw1", ("app",))],
+    "swarmbook.components.galera.sizing:machine_probe": [(Params(),)],
     "swarmbook.components.galera.probe:member_probe": [(Params(), "sw1"), (Params(mariadb_port=3306), "sw1")],
     "swarmbook.components.galera.states:_state_changes_probe": [("galera_sw1", 60.0)],
     "swarmbook.phases.galera.step:_network_exists_probe": [("backend",)],
     "swarmbook.components.galera.sql:container_address_probe": [("galera_sw1",)],
     "swarmbook.components.galera.liveness:liveness_probe": [("galera_sw1",)],
     "swarmbook.phases.renewal:_expiry_probe": [("",), ("/srv/mariadb",)],
-    "swarmbook.components.galera.members:rows_of": [("galera_sw1", "SELECT JSON_ARRAY(1)", lambda *row: len(row))],
+    "swarmbook.components.galera.members:query_probe": [("galera_sw1", "SELECT JSON_ARRAY(1)", lambda *row: len(row))],
     "swarmbook.components.galera.members:running_containers_probe": [("galera_sw1",)],
     "swarmbook.phases.recovery.innodb:innodb_position_probe": [(Params(), "sw1", "swarmbook/galera:1")],
     "swarmbook.phases.recovery.probe:member_state_probe": [(Params(), "sw1")],
@@ -95,7 +95,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.backup.temporary_server:readiness_probe": [("swarmbook-trial",)],
     "swarmbook.components.galera.sql:_service_exists_probe": [("galera_sw1",)],
     "swarmbook.phases.rolling.turn:_engine_upgrade_probe": [(FAMILIES["debian"],)],
-    "swarmbook.components.health_gate:_incomplete_services": [("lab",)],
+    "swarmbook.components.health_gate:_incomplete_services_probe": [("lab",)],
     "swarmbook.phases.restore.probe:data_directory_probe": [(Params(), "sw1")],
     "swarmbook.components.galera.replication_source:replication_source_probe": [("galera_sw1",)],
     "swarmbook.phases.standby.probe:standby_member_probe": [(Params(), "sw1")],
@@ -386,9 +386,9 @@ def test_endless_slow_output_times_out(host: Host, malicious_server: Server, mon
 def test_log_sections_and_lines_are_limited() -> None:
     """A host knows the script's marker, so it can send endless sections, or lines that stall a regular expression."""
     mark = "@@0123456789abcdef"
-    many = _sections("".join(f"{mark} engine: {n}\tx\ny\n" for n in range(5000)), mark)
+    many = _split_sections("".join(f"{mark} engine: {n}\tx\ny\n" for n in range(5000)), mark)
     assert len(many) == 300
-    (one,) = _sections(f"{mark} {'n' * 5000}\tcmd\tmore\n{' module=x' * 50_000}!\n\x1b]0;t\x07end\n", mark)
+    (one,) = _split_sections(f"{mark} {'n' * 5000}\tcmd\tmore\n{' module=x' * 50_000}!\n\x1b]0;t\x07end\n", mark)
     assert len(one.name) == 200 and one.command == "cmd\n  more"
     assert one.text == "[a line of 450001 characters omitted]\n\\x1b]0;t\\x07end"
 

@@ -29,7 +29,7 @@ def cell(root: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
     """The variables of 08's parameters cell, in a kernel that a notebook server has started."""
     monkeypatch.chdir(root / "notebooks")
     monkeypatch.setenv("JPY_SESSION_NAME", "notebooks/08_verify_galera.ipynb")
-    monkeypatch.setattr("swarmbook.diagnosis.board.watch", lambda *_: None)
+    monkeypatch.setattr("swarmbook.diagnosis.board.show_board", lambda *_: None)
     shipped = Params()
     return {name: getattr(shipped, name) for name in phase_params("08")}
 

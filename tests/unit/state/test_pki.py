@@ -20,10 +20,10 @@ from swarmbook.state.pki import (
     KeyUsage,
     Leaf,
     Purpose,
-    Stage,
+    RotationStage,
     alternative_names,
     days_left,
-    operator,
+    issue_operator_certificate,
     reason_to_renew,
     remove_legacy_ca,
 )
@@ -274,7 +274,7 @@ def test_a_leaf_has_the_requested_extended_key_usage(authority: CertificateAutho
 
 def test_the_operators_certificate_is_short_lived_and_not_stored(authority: CertificateAuthority) -> None:
     before = sorted(authority.folder.iterdir())
-    ours = parsed(operator(authority).certificate)
+    ours = parsed(issue_operator_certificate(authority).certificate)
     assert tuple(ours.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value) == KeyUsage.CLIENT.value
     assert ours.not_valid_after_utc - datetime.now(timezone.utc) <= timedelta(hours=12)
     assert sorted(authority.folder.iterdir()) == before
@@ -291,12 +291,12 @@ def test_a_leaf_does_not_outlive_its_ca(authority: CertificateAuthority) -> None
 def test_a_ca_is_rotated_in_stages(authority: CertificateAuthority) -> None:
     first = authority.certificate
     leaf = leaf_of(authority, "a", ["a"], days=9, renew_days=0)
-    assert (authority.stage, authority.bundle, authority.advance()) == (Stage.STEADY, first, False)
+    assert (authority.stage, authority.bundle, authority.advance()) == (RotationStage.STEADY, first, False)
 
     authority.replace()
     authority.replace()  # does nothing during a rotation
     introduced = CertificateAuthority(authority.folder, "x")
-    assert introduced.stage is Stage.INTRODUCED and introduced.certificate == first
+    assert introduced.stage is RotationStage.INTRODUCED and introduced.certificate == first
     assert introduced.bundle.startswith(first) and introduced.bundle.count(b"BEGIN CERT") == 2
     assert introduced.file.read_bytes() == introduced.bundle
     assert leaf_of(introduced, "a", ["a"], days=9, renew_days=0) == leaf, "the new generation does not sign yet"
@@ -304,13 +304,13 @@ def test_a_ca_is_rotated_in_stages(authority: CertificateAuthority) -> None:
     assert introduced.advance()
     issuing = CertificateAuthority(authority.folder, "x")
     second = issuing.certificate
-    assert issuing.stage is Stage.ISSUING and second != first and issuing.bundle == introduced.bundle
+    assert issuing.stage is RotationStage.ISSUING and second != first and issuing.bundle == introduced.bundle
     renewed = leaf_of(issuing, "a", ["a"], days=9, renew_days=0)
     parsed(renewed.certificate).verify_directly_issued_by(parsed(second))
 
     assert issuing.advance()
     steady = CertificateAuthority(authority.folder, "x")
-    assert (steady.stage, steady.certificate, steady.bundle) == (Stage.STEADY, second, second)
+    assert (steady.stage, steady.certificate, steady.bundle) == (RotationStage.STEADY, second, second)
     assert {file.name for file in authority.folder.glob("ca*")} == {"ca.pem", "ca-2.pem", "ca-2.key"}
     assert leaf_of(steady, "a", ["a"], days=9, renew_days=0) == renewed
     assert not steady.advance()
@@ -322,7 +322,7 @@ def test_a_rotation_without_overlap_is_immediate(
     first = authority.certificate
     authority.replace(overlap=False)
     again = CertificateAuthority(authority.folder, "x")
-    assert again.stage is Stage.STEADY and again.certificate != first and again.bundle == again.certificate
+    assert again.stage is RotationStage.STEADY and again.certificate != first and again.bundle == again.certificate
     assert {file.name for file in authority.folder.glob("ca*")} == {"ca.pem", "ca-2.pem", "ca-2.key"}
 
 
@@ -332,9 +332,9 @@ def test_a_legacy_single_ca_is_migrated(tmp_path: Path) -> None:
     (tmp_path / "ca.pem").write_bytes(old.certificate)
     (tmp_path / "ca.key").write_bytes((old.folder / "ca-1.key").read_bytes())
     ours = CertificateAuthority(tmp_path / "consul", "swarmbook lab consul CA", tmp_path)
-    assert ours.stage is Stage.INTRODUCED and ours.certificate == old.certificate
+    assert ours.stage is RotationStage.INTRODUCED and ours.certificate == old.certificate
     assert ours.advance() and ours.advance() and ours.bundle != old.certificate
-    assert CertificateAuthority(tmp_path / "consul", "", tmp_path).stage is Stage.STEADY, (
+    assert CertificateAuthority(tmp_path / "consul", "", tmp_path).stage is RotationStage.STEADY, (
         "the migration is not repeated"
     )
 

@@ -29,12 +29,12 @@ from swarmbook.workload.accounts import (
     read_bank,
 )
 from swarmbook.workload.application import Application
-from swarmbook.workload.figures import figures, gaps, percentile, split_into_intervals, writers
+from swarmbook.workload.figures import figures, gaps, percentile, split_into_intervals, writer_changes
 from swarmbook.workload.journal import Journal, JournalWriter, journal_path, parse_journal, read_journals
 from swarmbook.workload.oracle import compare_with_journals
 from swarmbook.workload.reader import Reader
-from swarmbook.workload.session import Client, Failed, Session
-from swarmbook.workload.tally import Commit, Counters, Read, Tally
+from swarmbook.workload.session import Client, DatabaseError, Session
+from swarmbook.workload.tally import Commit, Counters, ReadResult, Tally
 from swarmbook.workload.writer import Writer
 
 #: Faults for a statement and for a COMMIT: none, a connection lost before or after it takes effect, or a server error.
@@ -67,8 +67,8 @@ class FakeDatabase:
         return Bank(dict(self.balances), tuple((w, n, transfer) for (w, n), transfer in self.transfers.items()))
 
 
-def lost(number: int = 0) -> Failed:
-    return Failed("no", number=number, where="memory", seen="lost", next="none")
+def lost(number: int = 0) -> DatabaseError:
+    return DatabaseError("no", number=number, where="memory", seen="lost", next="none")
 
 
 class FakeSession(Session):
@@ -397,8 +397,12 @@ def test_a_percentile_is_always_one_of_the_values(values: list[float], percent: 
 
 
 def test_each_change_of_writer_is_listed() -> None:
-    assert writers([(5.0, "b"), (1.0, "a"), (1.1, "a"), (5.2, "b"), (9.0, "a")]) == ((1.0, "a"), (5.0, "b"), (9.0, "a"))
-    assert Read(1.0, False, TOTAL).total == TOTAL
+    assert writer_changes([(5.0, "b"), (1.0, "a"), (1.1, "a"), (5.2, "b"), (9.0, "a")]) == (
+        (1.0, "a"),
+        (5.0, "b"),
+        (9.0, "a"),
+    )
+    assert ReadResult(1.0, False, TOTAL).total == TOTAL
 
 
 def test_a_client_fails_over_to_the_next_connector_and_gives_up_when_stopping() -> None:
@@ -412,7 +416,7 @@ def test_a_client_fails_over_to_the_next_connector_and_gives_up_when_stopping() 
     assert met == ["galera-memory"]
     stopping = threading.Event()
     stopping.set()
-    with pytest.raises(Failed):
+    with pytest.raises(DatabaseError):
         Client([Unreachable()], 0, stopping, met.append).session()
 
 

@@ -52,7 +52,7 @@ def _shared_simulator(home: Path, base_image: str) -> Simulator:
     return rehearse(home, base_image).__enter__()
 
 
-def set_up(
+def configure_account(
     home: Path, *, up_s: float | None = None, faults: Iterable[Fault] = (), behave: bool = False
 ) -> tuple[float, list[str]]:
     """Configure the simulated account for all processes.

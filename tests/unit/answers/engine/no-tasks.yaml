@@ -1,5 +1,5 @@
 case: no running tasks
-probe: swarmbook.components.engine.probe:tasks
+probe: swarmbook.components.engine.probe:TASKS
 answer: |
   tasks
 gives: {}

@@ -1,5 +1,5 @@
 case: the running tasks; recorded
-probe: swarmbook.components.engine.probe:tasks
+probe: swarmbook.components.engine.probe:TASKS
 answer: |
   tasks
    ["galera_sw1","Up 7 minutes (healthy)"]

@@ -1,5 +1,5 @@
 case: the certificate does not load; the engine's message is kept
-probe: swarmbook.components.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL_SWARM_STATE
 answer: |
   swarm
    {"NodeID": "", "NodeAddr": "172.18.0.10", "LocalNodeState": "error", "ControlAvailable": false, "Error": "error while loading TLS certificate: certificate has expired", "RemoteManagers": null, "Cluster": null}

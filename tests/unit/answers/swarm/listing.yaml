@@ -1,5 +1,5 @@
 case: two nodes
-probe: swarmbook.components.swarm.probe:LISTING
+probe: swarmbook.components.swarm.probe:SWARM_NODES
 answer: |
   nodes
    [

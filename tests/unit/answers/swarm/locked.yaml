@@ -1,5 +1,5 @@
 case: a locked swarm
-probe: swarmbook.components.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL_SWARM_STATE
 answer: |
   swarm
    {"NodeID": "", "NodeAddr": "172.18.0.10", "LocalNodeState": "locked", "ControlAvailable": false, "Error": "", "RemoteManagers": null, "Cluster": null}

@@ -1,5 +1,5 @@
 case: no engine is installed
-probe: swarmbook.components.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL_SWARM_STATE
 answer: |
   swarm
    bash: line 1: docker: command not found

@@ -1,5 +1,5 @@
 case: the engine is stopped
-probe: swarmbook.components.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL_SWARM_STATE
 answer: |
   swarm
    Cannot connect to the Docker daemon at unix:///var/run/docker.sock.

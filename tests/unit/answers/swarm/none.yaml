@@ -1,5 +1,5 @@
 case: a node outside any swarm
-probe: swarmbook.components.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL_SWARM_STATE
 answer: |
   swarm
    {"NodeID": "", "LocalNodeState": "inactive", "ControlAvailable": false, "Error": "", "RemoteManagers": null}

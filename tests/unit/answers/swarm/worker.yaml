@@ -1,5 +1,5 @@
 case: a worker
-probe: swarmbook.components.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL_SWARM_STATE
 answer: |
   swarm
    {"NodeID": "67kxvp457371euvw81uhbc5t6", "NodeAddr": "172.18.0.10", "LocalNodeState": "active", "ControlAvailable": false, "Error": "", "RemoteManagers": null, "Cluster": null}

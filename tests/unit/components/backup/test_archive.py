@@ -26,20 +26,20 @@ from swarmbook.model.archive import (
     Segment,
     Span,
     index_text,
+    last_seqno_of,
     missing_spans,
-    number_of,
     read_segments,
-    superseded,
+    superseded_segments,
     tags_of,
 )
 from swarmbook.model.pitr import (
     Coverage,
     Obstacle,
-    Part,
     RecoveryTarget,
     Refusal,
+    ReplayRange,
     RestorePlan,
-    expired,
+    expired_by_policy,
     parse_target,
     plan_restore,
 )
@@ -296,12 +296,12 @@ def test_a_merged_segment_supersedes_only_the_segments_that_it_covers() -> None:
     small = [segment((1, 2), 5, since=at(0)), segment((3, 4), 10, since=at(0)), segment(None, 20, since=at(10))]
     others = [segment((5, 6), 21), segment((5, 6), 22, since=at(-9)), segment((5, 6), 23, since=NOW, history=OTHER)]
     merged, later = segment((3, 9), 30, since=at(0), merged=True), segment((9, 9), 40, since=at(20))
-    assert superseded([*small, *others, merged, later]) == small[1:]
+    assert superseded_segments([*small, *others, merged, later]) == small[1:]
 
 
 def test_a_backups_sequence_number_comes_from_the_matching_gtid_domain() -> None:
-    assert number_of(base(8), "7-7") == 8 and number_of(base(8), "7-1") == 8
-    assert number_of(base(8, gtid=""), "7-7") is None and number_of(base(8, gtid="17-7-5"), "7-7") is None
+    assert last_seqno_of(base(8), "7-7") == 8 and last_seqno_of(base(8), "7-1") == 8
+    assert last_seqno_of(base(8, gtid=""), "7-7") is None and last_seqno_of(base(8, gtid="17-7-5"), "7-7") is None
 
 
 # -- recovery targets ----------------------------------------------------------------------------------------------------
@@ -476,7 +476,7 @@ def test_a_period_as_a_standby_is_refused_until_the_next_backup() -> None:
     assert parts(plan_to(20, bases, segments, index=INDEX)) == [(10, 12)]
     assert obstacle(plan_to(60, bases, segments, index=INDEX)) is Obstacle.STANDBY
     assert parts(plan_to(110, bases, segments, index=INDEX)) == []
-    part, logs = Part(segments[1], 12, 25), StreamContents(0, (), followed="9-9-80")
+    part, logs = ReplayRange(segments[1], 12, 25), StreamContents(0, (), followed="9-9-80")
     _require_continuity(RestorePlan(bases[1], "7-7", ()), part, logs, None)
     with raises(Code.MOMENT_BEHIND_GAP, "standby", "9-9-80"):
         _require_continuity(RestorePlan(bases[0], "7-7", ()), part, logs, None)
@@ -488,9 +488,9 @@ def test_numbers_reused_by_version_0_1_0_are_not_spliced_together() -> None:
     plan = plan_to(gtid(30), [base(10), base(26, 200)], [abandoned, real])
     assert isinstance(plan, RestorePlan) and [part.piece for part in plan.parts] == [real]
     logs = parse(tar_of(binlog_000002=log(transaction(33, 400), transaction(34, 401))), after=33)
-    _require_continuity(plan, Part(real, 33, 54), logs, logs.preceding_start)
+    _require_continuity(plan, ReplayRange(real, 33, 54), logs, logs.preceding_start)
     with raises(Code.MOMENT_BEHIND_GAP, "GTID 7-7-33"):
-        _require_continuity(plan, Part(real, 33, 54), logs, datetime.fromtimestamp(40, timezone.utc))
+        _require_continuity(plan, ReplayRange(real, 33, 54), logs, datetime.fromtimestamp(40, timezone.utc))
 
 
 DAY = 86400
@@ -501,9 +501,9 @@ def test_retention_keeps_the_archives_base_backup_despite_newer_backups() -> Non
         [base(10), base(12, 60), base(12, 120), base(12, 180)],
         [segment((11, 12), 70), segment(None, 190)],
     )
-    assert expired(bases, segments, "lab/galera", "2 last", at(-DAY)) == ([bases[1]], [])
-    assert expired(bases, [], "lab/galera", "2 last", at(-DAY)) == (bases[:2], []), "without an archive"
-    assert expired(bases, segments, "other/galera", "1 last", at(DAY)) == ([], [])
+    assert expired_by_policy(bases, segments, "lab/galera", "2 last", at(-DAY)) == ([bases[1]], [])
+    assert expired_by_policy(bases, [], "lab/galera", "2 last", at(-DAY)) == (bases[:2], []), "without an archive"
+    assert expired_by_policy(bases, segments, "other/galera", "1 last", at(DAY)) == ([], [])
 
 
 def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None:
@@ -513,7 +513,9 @@ def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None
         segments.append(segment((hour, hour), hour * 3600))
         if hour % 5 == 0:
             bases.append(base(hour, hour * 3600 + 1))
-            old_bases, old_pieces = expired(bases, segments, "lab/galera", "1 last", at(hour * 3600 - 3 * DAY))
+            old_bases, old_pieces = expired_by_policy(
+                bases, segments, "lab/galera", "1 last", at(hour * 3600 - 3 * DAY)
+            )
             bases, segments = [b for b in bases if b not in old_bases], [p for p in segments if p not in old_pieces]
             assert len(bases) <= 6 and len(segments) <= 24 * 5
             assert all(
@@ -536,7 +538,7 @@ def test_every_plan_is_contiguous_and_no_restorable_target_is_refused(
     archived = {number for first, more in spans for number in range(first, first + more + 1)}
     plan = plan_to(gtid(target) if isinstance(target, int) else target, snapshots, segments)
     if isinstance(plan, RestorePlan):
-        reached = start = number_of(plan.base, "7-7") or 0
+        reached = start = last_seqno_of(plan.base, "7-7") or 0
         for part in plan.parts:
             assert part.after == reached and part.through > reached
             assert part.piece.span and part.piece.span[0] <= reached + 1 and part.through <= part.piece.span[1]

@@ -19,7 +19,7 @@ from swarmbook.model.change import Action
 from swarmbook.model.pitr import coverage_of, expired_by_age
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
-from swarmbook.phases.backup.step import Backups, TakeBackup
+from swarmbook.phases.backup.step import RepositoryState, TakeBackup
 from swarmbook.phases.restore.recovery_report import gap_warning
 
 NOW = datetime(2030, 3, 1, tzinfo=timezone.utc)
@@ -63,7 +63,7 @@ def test_forged_snapshots_do_not_make_real_backups_expire():
     pieces = (segment("1", 10), segment("2", 8), replace(segment("3", 0), merged=True))
     params = Params(with_backups=True, backup_maintain=True)
     for snapshots in (real, real + forged):
-        seen = Backups("repository", True, NOW, snapshots, pieces, owner="lab/galera", takes_backup=False)
+        seen = RepositoryState("repository", True, NOW, snapshots, pieces, owner="lab/galera", takes_backup=False)
         (change,) = TakeBackup().plan(params, seen)
         assert (change.action, change.things) == (Action.EXPIRE_BACKUPS, ("1", "aaaaaaaa"))
 

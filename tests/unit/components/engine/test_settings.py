@@ -16,7 +16,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.components.engine import restart
 from swarmbook.components.engine.api import api_address, api_names
-from swarmbook.components.engine.probe import Engine
+from swarmbook.components.engine.probe import EngineState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
 from swarmbook.phases.engine import step
@@ -140,18 +140,18 @@ def test_the_engine_listens_on_the_private_address_or_loopback(node: MakeNode) -
 @pytest.mark.parametrize(
     ("engine", "file", "state"),
     [
-        (Engine(), "", "absent"),
-        (Engine(version="26.1"), "", "stopped"),
-        (Engine(version="26.1"), "image/overlay2/repositories.json", "stopped"),
-        (Engine(version="26.1"), "volumes/metadata.db", "stopped"),
-        (Engine(version="26.1"), "volumes/theirs/_data/x", "held"),
-        (Engine(version="26.1"), "containers/abc/config.v2.json", "held"),
-        (Engine(version="26.1"), "image/overlay2/imagedb/content/sha256/abc", "held"),
-        (Engine(version="26.1", active=True), "volumes/theirs/_data/x", "running"),
+        (EngineState(), "", "absent"),
+        (EngineState(version="26.1"), "", "stopped"),
+        (EngineState(version="26.1"), "image/overlay2/repositories.json", "stopped"),
+        (EngineState(version="26.1"), "volumes/metadata.db", "stopped"),
+        (EngineState(version="26.1"), "volumes/theirs/_data/x", "held"),
+        (EngineState(version="26.1"), "containers/abc/config.v2.json", "held"),
+        (EngineState(version="26.1"), "image/overlay2/imagedb/content/sha256/abc", "held"),
+        (EngineState(version="26.1", active=True), "volumes/theirs/_data/x", "running"),
     ],
 )
 def test_the_original_engine_state_is_recorded_once(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, engine: Engine, file: str, state: str
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, engine: EngineState, file: str, state: str
 ) -> None:
     record = tmp_path / "etc" / "engine-before"
     for name, path in {
@@ -166,7 +166,7 @@ def test_the_original_engine_state_is_recorded_once(
     assert record.read_text().strip() == state and (tmp_path / "before").read_text() == "theirs"
     # A second run finds the engine that swarmbook set up, and must keep the first record.
     (tmp_path / "daemon.json").write_text("ours")
-    subprocess.run(["sh", "-c", step._record_original_state(Engine(version="26.1", active=True))], check=True)
+    subprocess.run(["sh", "-c", step._record_original_state(EngineState(version="26.1", active=True))], check=True)
     assert record.read_text().strip() == state and (tmp_path / "before").read_text() == "theirs"
 
 

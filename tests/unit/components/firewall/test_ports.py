@@ -13,7 +13,7 @@ import pytest
 from swarmbook.components.firewall.ports import port_owner
 from swarmbook.components.galera.probe import member_probe
 from swarmbook.params import Params
-from swarmbook.params.guarded import Guarded
+from swarmbook.params.guarded import PhaseView
 
 PROXY = 'LISTEN 0 4096 0.0.0.0:3306 0.0.0.0:* users:(("docker-proxy",pid=18743,fd=4))'
 SERVER = 'LISTEN 0 80 0.0.0.0:3306 0.0.0.0:* users:(("mysqld",pid=9,fd=4))'
@@ -68,7 +68,7 @@ def test_the_proxy_is_reported_as_owner_if_the_engine_does_not_respond(tmp_path:
 
 def test_a_member_can_be_probed_without_the_port_parameter() -> None:
     declared = set(Params.model_fields) - {"mariadb_port"}
-    params = cast(Params, Guarded(Params(), "21", declared))
+    params = cast(Params, PhaseView(Params(), "21", declared))
     assert "docker-proxy" not in str(member_probe(params, "sw1", port=False).script)
     with pytest.raises(AttributeError, match="mariadb_port"):
         member_probe(params, "sw1")

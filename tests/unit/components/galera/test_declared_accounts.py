@@ -13,8 +13,8 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import PlannedBook, plan_step
-from swarmbook.components.galera.catalog import Account, Catalog, catalog_of
-from swarmbook.components.galera.declared import Declared, declared_by, declared_checks, plan_declared, sql_of
+from swarmbook.components.galera.catalog import Account, Catalog, catalog_probe
+from swarmbook.components.galera.declared import Declarations, declared_checks, plan_declared, read_declarations, sql_of
 from swarmbook.components.galera.users import ED25519, Login
 from swarmbook.model.change import Action
 from swarmbook.params import Params, load_params, mistakes_in
@@ -33,23 +33,23 @@ UP_TO_DATE = Catalog(
     (Account("app"), Account("report", managed=True), Account("root", "localhost"), Account("swarmbook_watch")),
     {"app": {"app": PRIVILEGES | {"SHOW CREATE ROUTINE"}}, "report": {"my_shop": SELECT}},
 )
-Declare = Callable[..., Declared]
+Declare = Callable[..., Declarations]
 
 
 @pytest.fixture
 def declare(open_book: Callable[..., Book]) -> Declare:
-    return lambda catalog=UP_TO_DATE, **params: declared_by(open_book("07", **(PARAMS | params)), catalog)
+    return lambda catalog=UP_TO_DATE, **params: read_declarations(open_book("07", **(PARAMS | params)), catalog)
 
 
-def sql(declared: Declared, catalog: Catalog, logins: Mapping[str, Login] | None = None) -> list[str]:
+def sql(declared: Declarations, catalog: Catalog, logins: Mapping[str, Login] | None = None) -> list[str]:
     return "".join(map(sql_of, plan_declared(declared, catalog, logins or {}))).splitlines()
 
 
-def failed(declared: Declared, catalog: Catalog) -> dict[str, str]:
+def failed(declared: Declarations, catalog: Catalog) -> dict[str, str]:
     return {check.name: check.seen for check in declared_checks(declared, catalog) if not check.ok}
 
 
-def listed(declared: Declared, catalog: Catalog) -> list[str]:
+def listed(declared: Declarations, catalog: Catalog) -> list[str]:
     return [check.seen for check in declared_checks(declared, catalog) if check.name.startswith("undeclared")]
 
 
@@ -172,7 +172,7 @@ def test_names_follow_a_server_that_stores_them_in_lowercase(declare: Declare) -
 
 def read(*rows: list[Any]) -> Catalog | None:
     lines = [*map(json.dumps, [["lowercase", False], ["database", "app"], *rows]), "whole"]
-    return catalog_of("galera_sw1", ["etl"]).answer("rows\n" + "".join(f" {line}\n" for line in lines), "sw1")
+    return catalog_probe("galera_sw1", ["etl"]).answer("rows\n" + "".join(f" {line}\n" for line in lines), "sw1")
 
 
 def test_the_catalog_is_parsed() -> None:

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.book.book import Book
-from swarmbook.components.galera.sizing import Machine, Sizes, machine_of, sizes_for
+from swarmbook.components.galera.sizing import Machine, Sizes, machine_probe, sizes_for
 from swarmbook.components.galera.stack import GaleraStack, build_stack, document
 from swarmbook.params import Params
 
@@ -47,8 +47,8 @@ def test_a_slightly_different_memory_size_changes_nothing() -> None:
 
 def test_the_probe_reports_mebibytes() -> None:
     answer = "memory\n 2048000\ncores\n 2\ndisk\n 10240000\n"
-    assert machine_of(Params()).answer(answer, "sw1") == Machine(2000, 2, 10_000)
-    assert machine_of(Params()).answer(answer + "shared\n yes\n", "sw1").shared
+    assert machine_probe(Params()).answer(answer, "sw1") == Machine(2000, 2, 10_000)
+    assert machine_probe(Params()).answer(answer + "shared\n yes\n", "sw1").shared
 
 
 def settings(galera_stack: GaleraStack, node: str) -> dict[str, str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.tables import CONVERTING, Table, check_replicated, tables_of
+from swarmbook.components.galera.tables import CONVERTING, Table, check_replicated, unsafe_tables_probe
 from swarmbook.params import Params
 from swarmbook.phases.galera.conversion import Unconverted, convert
 from swarmbook.testing.errors import raises
@@ -34,7 +34,7 @@ def test_unreplicated_tables_fail_the_check_unless_accepted(tables, accepted, on
 
 
 def test_an_interrupted_conversion_fails_the_check():
-    tables = tables_of("galera_sw1").answer('rows\n ["app", "m__swarmbook", "InnoDB", true]\n whole\n', "sw1")
+    tables = unsafe_tables_probe("galera_sw1").answer('rows\n ["app", "m__swarmbook", "InnoDB", true]\n whole\n', "sw1")
     check = check_replicated(tables, [], one_writer=True)
     assert (check.ok, check.seen) == (False, f"app.m ({CONVERTING})")
 

@@ -19,7 +19,7 @@ from swarmbook.components.galera.users import (
     Login,
     Logins,
     account_statements,
-    logins_of,
+    logins_probe,
     password_hash,
 )
 from swarmbook.model.change import Action
@@ -71,21 +71,21 @@ OPEN = '{"name": "app", "priv": {"access":0,"plugin":"mysql_native_password","au
     ],
 )
 def test_accounts_are_parsed_from_global_priv(row: str, name: str, login: Login, description: str) -> None:
-    result = logins_of("galera_sw1", [name], "/CN=galera.").answer(answer(row), "sw1")
+    result = logins_probe("galera_sw1", [name], "/CN=galera.").answer(answer(row), "sw1")
     assert result is not None and result.by_name == {name: login} and result.container == CONTAINER
     assert description in result.by_name[name].description
 
 
 @pytest.mark.parametrize("output", ["", f"container\n {CONTAINER}\nlogins\n", answer(TWO_PASSWORDS, end="")])
 def test_incomplete_output_gives_no_accounts(output: str) -> None:
-    assert logins_of("galera_sw1", ["app"], "/CN=galera.").answer(output, "sw1") is None
+    assert logins_probe("galera_sw1", ["app"], "/CN=galera.").answer(output, "sw1") is None
 
 
 @pytest.mark.parametrize("name", ["x'@'%'; DROP DATABASE app; -- ", "a b", "", "Å", "x\\ny", "A" * 40])
 def test_an_invalid_account_name_from_the_server_is_rejected(name: str) -> None:
     row = json.dumps({"name": name, "priv": {"ssl_type": 3, "x509_subject": "/CN=galera.x"}})
     with raises(Code.ANSWER_REFUSED, "sw1"):
-        logins_of("galera_sw1", ["app"], "/CN=galera.").answer(answer(row), "sw1")
+        logins_probe("galera_sw1", ["app"], "/CN=galera.").answer(answer(row), "sw1")
 
 
 def serving(logins: Mapping[str, Login]) -> Logins:

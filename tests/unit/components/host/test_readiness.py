@@ -16,8 +16,8 @@ from swarmbook.base.errors import CommandFailed
 from swarmbook.components.host import readiness
 from swarmbook.components.host.readiness import (
     FIRST_BOOT_PROGRESS,
-    PACKAGE_MANAGER_USERS,
-    USERS_SCRIPT,
+    LOCK_HOLDERS_SCRIPT,
+    PACKAGE_LOCK_HOLDERS,
     run_package_command,
     wait_for_first_boot,
 )
@@ -99,20 +99,20 @@ def test_cloud_init_is_awaited_and_named_on_timeout() -> None:
 
 
 def test_probe_output_is_parsed_and_validated() -> None:
-    assert PACKAGE_MANAGER_USERS.answer("users\n 431 unattended-upgr\n 500 my dpkg\n", "sw1") == (
+    assert PACKAGE_LOCK_HOLDERS.answer("users\n 431 unattended-upgr\n 500 my dpkg\n", "sw1") == (
         "unattended-upgr (process 431), my dpkg (process 500)"
     )
-    assert PACKAGE_MANAGER_USERS.answer("users\n", "sw1") == FIRST_BOOT_PROGRESS.answer("starting\n", "sw1") == ""
+    assert PACKAGE_LOCK_HOLDERS.answer("users\n", "sw1") == FIRST_BOOT_PROGRESS.answer("starting\n", "sw1") == ""
     assert (
         FIRST_BOOT_PROGRESS.answer("starting\n cloud-init is at work:   50 %\n", "sw1") == "cloud-init is at work: 50 %"
     )
     with pytest.raises(Refused):
-        PACKAGE_MANAGER_USERS.answer("users\n $(reboot) dpkg\n", "sw1")
+        PACKAGE_LOCK_HOLDERS.answer("users\n $(reboot) dpkg\n", "sw1")
 
 
 def test_the_script_finds_the_process_that_holds_a_lock(tmp_path: Any) -> None:
     lock = tmp_path / "lock"
-    script = USERS_SCRIPT.replace("/var/lib/dpkg/lock ", f"{lock} ")
+    script = LOCK_HOLDERS_SCRIPT.replace("/var/lib/dpkg/lock ", f"{lock} ")
     assert str(lock) in script
 
     def users() -> set[str]:  # someone may be installing packages on this computer just now

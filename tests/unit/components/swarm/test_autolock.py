@@ -64,25 +64,25 @@ def book(open_book: Callable[..., Book], swarm: Swarm, monkeypatch: pytest.Monke
 def test_toggling_autolock_changes_no_other_setting(book: Book, swarm: Swarm) -> None:
     before = swarm.spec["Orchestration"]
     assert not autolock.is_unlock_key_saved(book, "sw1")
-    autolock.lock(book, "sw1", True)
+    autolock.configure_autolock(book, "sw1", True)
     assert swarm.spec == {"Orchestration": before, "EncryptionConfig": {"AutoLockManagers": True}}
     assert autolock.is_unlock_key_saved(book, "sw1") and book.cluster.secret(autolock.UNLOCK_KEY_NAME).reveal() == OLD
-    autolock.lock(book, "sw1", False)
+    autolock.configure_autolock(book, "sw1", False)
     assert swarm.spec["EncryptionConfig"] == {"AutoLockManagers": False}
     assert list(book.cluster.secrets_folder.iterdir()) == []
 
 
 def test_a_stale_key_is_detected_and_replaced(book: Book, swarm: Swarm) -> None:
     """A rotation was killed before it saved the new key, or the user rotated the key manually."""
-    autolock.lock(book, "sw1", True)
+    autolock.configure_autolock(book, "sw1", True)
     swarm.key = NEW
     assert not autolock.is_unlock_key_saved(book, "sw1")
-    autolock.lock(book, "sw1", True)
+    autolock.configure_autolock(book, "sw1", True)
     assert autolock.is_unlock_key_saved(book, "sw1")
 
 
 def test_a_manager_is_unlocked_by_the_current_or_previous_key(book: Book, swarm: Swarm) -> None:
-    autolock.lock(book, "sw1", True)
+    autolock.configure_autolock(book, "sw1", True)
     autolock.rotate_unlock_key(book, "sw1")
     assert book.cluster.secret(autolock.UNLOCK_KEY_NAME).reveal() == NEW
     for key in (NEW, OLD):  # OLD: a manager that has not received the new key yet
@@ -106,7 +106,7 @@ def test_a_worker_that_reports_being_locked_never_receives_the_key(
 ) -> None:
     book = open_book("03", swarm_autolock=True, swarm_managers=1)
     monkeypatch.setattr(book, "engine", lambda name: Engine(SimpleNamespace(api=swarm), name))
-    autolock.lock(book, "sw1", True)
+    autolock.configure_autolock(book, "sw1", True)
     swarm.locked = True
     with raises(Code.UNEXPECTED, "sw2", "swarm_managers"):
         autolock.unlock_manager(book, "sw2")

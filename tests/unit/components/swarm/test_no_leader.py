@@ -10,7 +10,7 @@ import pytest
 
 from swarmbook.base.errors import OutOfOrder, WaitTimeout, WorldError
 from swarmbook.components.galera import sql
-from swarmbook.components.health_gate import _incomplete_services
+from swarmbook.components.health_gate import _incomplete_services_probe
 from swarmbook.params import Params
 from swarmbook.phases.overlay import step as overlay
 from swarmbook.phases.scale import step as scale
@@ -57,8 +57,8 @@ def test_a_network_is_found_once_the_election_has_ended(monkeypatch: pytest.Monk
 
 
 def test_the_health_gate_fails_without_a_leader() -> None:
-    assert Manager(leader=True).ask(_incomplete_services("lab")) == []
-    assert len(Manager(leader=False).ask(_incomplete_services("lab"))) == 1
+    assert Manager(leader=True).ask(_incomplete_services_probe("lab")) == []
+    assert len(Manager(leader=False).ask(_incomplete_services_probe("lab"))) == 1
 
 
 def test_node_removal_is_not_confirmed_without_a_leader(monkeypatch: pytest.MonkeyPatch) -> None:

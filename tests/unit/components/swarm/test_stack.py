@@ -25,7 +25,7 @@ NAMES = ["sw1", "sw2", "sw3", "sw4"]
 
 def assert_valid_stack(document: dict[str, Any]) -> None:
     """Assert that `docker stack deploy` would accept the document: names are declared and types are right."""
-    again = yaml.safe_load(stack.file("lab", "x", document))
+    again = yaml.safe_load(stack.render_file("lab", "x", document))
     assert again == document
     assert re.fullmatch(r"3\.\d+", document["version"])
     assert set(document) <= {"version", "services", "networks", "secrets", "configs", "volumes"}
@@ -220,12 +220,12 @@ _GO_NUMBER = re.compile(
 def test_a_string_that_docker_would_parse_as_a_number_is_quoted(text: str) -> None:
     """In one build in a thousand, a label of digits and one `e` became a float, so a rerun changed a member."""
     assert _GO_NUMBER.fullmatch(text)
-    assert f"'{text}'" in stack.file("lab", "x", {"labels": {"swarmbook.spec": text}})
+    assert f"'{text}'" in stack.render_file("lab", "x", {"labels": {"swarmbook.spec": text}})
 
 
 @given(st.text("0123456789abcdef", min_size=1, max_size=16))
 def test_a_hash_is_never_written_as_a_number(text: str) -> None:
-    (line,) = stack.file("lab", "x", {"spec": text}).splitlines()[1:]
+    (line,) = stack.render_file("lab", "x", {"spec": text}).splitlines()[1:]
     written = line.removeprefix("spec: ")
     assert yaml.safe_load(line) == {"spec": text}
     assert written == f"'{text}'" or not _GO_NUMBER.fullmatch(written)

@@ -80,7 +80,7 @@ def test_a_swarm_in_an_election_is_not_initialized_again() -> None:
         fleet=Fleet(sw1=Host("sw1", (node("sw1"),), electing, elected)), params=Params(), ready=lambda: ["sw1"]
     )
     fake_book.params = Params(nodes=["sw1"], swarm_managers=1)
-    assert form.plan(fake_book.params, state.read(fake_book, {"sw1": electing})) == []
+    assert form.plan(fake_book.params, state.read_swarm(fake_book, {"sw1": electing})) == []
 
 
 def test_an_election_timeout_reports_that_there_is_no_leader(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -137,4 +137,4 @@ def test_a_new_machine_does_not_join_the_swarm_of_a_worker() -> None:
     fleet = Fleet(sw2=Host("sw2", (node("sw2"),)))
     fake_book: Any = SimpleNamespace(fleet=fleet, params=Params(nodes=["sw1", "sw2"], swarm_managers=1), ready=list)
     with raises(Code.UNEXPECTED, "sw2", "swarm_managers"):
-        state.read(fake_book, {"sw1": LocalSwarmState(), "sw2": impostor})
+        state.read_swarm(fake_book, {"sw1": LocalSwarmState(), "sw2": impostor})

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.firewall.ports import Port, Users, cluster_ports
+from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_ports
 from swarmbook.model.checks import Check
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.subnets import Networks
@@ -28,7 +28,7 @@ HEALTHY = NodeFacts(
 )  # fmt: skip
 FACTS = {node.name: replace(HEALTHY, hostname=node.name, addresses={node.private_address: "eth0"}) for node in NODES}
 PARAMS = Params(nodes=["s1", "s2"], swarm_managers=1)
-PORT_COUNT = sum(Users.NODES in port.users for port in cluster_ports(PARAMS.view("01")))
+PORT_COUNT = sum(AllowedSources.NODES in port.users for port in cluster_ports(PARAMS.view("01")))
 LINKS = {
     node.name: LinkResults(
         {},

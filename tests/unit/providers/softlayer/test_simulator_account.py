@@ -59,14 +59,14 @@ def test_provisioning_takes_the_configured_time_even_if_the_machine_is_ready(tmp
 
 def test_fault_counters_are_shared_between_processes(tmp_path: Path) -> None:
     path = tmp_path / "rehearsal" / "account.json"
-    assert rehearsal.set_up(tmp_path, up_s=5, faults=[Fault.parse("quota,on=Virtual_Guest::createObject,times=2")]) == (
+    assert rehearsal.configure_account(tmp_path, up_s=5, faults=[Fault.parse("quota,on=Virtual_Guest::createObject,times=2")]) == (
         5, ["quota on Virtual_Guest::createObject, 2 more times"],
     )  # fmt: skip
     for left in ("1 more times", ""):
         with pytest.raises(ServiceError, match="limit of virtual servers"):
             call_api(Cloud(MemoryMachines(), file=AccountFile(path, 20)), "Virtual_Guest::createObject", ORDER)
-        assert left in "".join(rehearsal.set_up(tmp_path)[1])
-    assert rehearsal.set_up(tmp_path, up_s=20) == (20, [])
+        assert left in "".join(rehearsal.configure_account(tmp_path)[1])
+    assert rehearsal.configure_account(tmp_path, up_s=20) == (20, [])
     assert not path.exists()
 
 
