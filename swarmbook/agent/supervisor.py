@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import resource
 import signal
 import subprocess
 import sys
@@ -25,7 +24,6 @@ _HIDDEN_S = 3.0
 _FAST_POLL_S = 30.0
 #: Consecutive timeouts after which the agent is restarted. Counting them, instead of seconds, ignores a frozen container.
 MAX_AGENT_TIMEOUTS = 3
-_MAX_OPEN_FILES = 1 << 20
 _DISK_FULL = "No space left on the data disk, or the disk is read-only"
 
 
@@ -314,9 +312,6 @@ def _wait_for_disk_space(processes: Processes) -> None:
 def main() -> None:
     """Run the member of this container."""
     os.umask(0o027)
-    # Docker 29's soft limit is 1,024 files. The server keeps that limit if the hard limit is lower than it requests.
-    hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard_limit, _MAX_OPEN_FILES), hard_limit))
     processes, failed = Processes(), False
     try:
         datadir.prepare()

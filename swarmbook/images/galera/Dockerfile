@@ -124,4 +124,5 @@ EXPOSE 3306 4444 4567 4568
 # because a restart does not fix a stalled disk.
 HEALTHCHECK --interval=2s --timeout=60s --start-period=24h --retries=2 CMD ["galera-health"]
 STOPSIGNAL SIGTERM
-ENTRYPOINT ["galera-entrypoint"]
+# Docker 29's soft limit is 1,024 open files. The server keeps that limit if the hard limit is lower than it requests.
+ENTRYPOINT ["sh", "-c", "ulimit -Sn \"$(ulimit -Hn)\"; exec galera-entrypoint"]
