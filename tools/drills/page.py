@@ -6,7 +6,7 @@ import statistics
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from swarmbook.phases.drill.faults import FAULTS, NOT_HERE, Fault
+from swarmbook.phases.drill.faults import FAULTS, UNCOVERED_FAULTS, Fault
 from swarmbook.phases.drill.run import Result
 
 _HEAD = """<!-- Written by tools/drills from docs/drills.json: make drills. Do not edit. -->
@@ -99,7 +99,7 @@ def page(results: Sequence[Result], machine: Mapping[str, Any], date: str) -> st
         faults="".join(
             _section(fault, [run for run in results if run.fault == name]) for name, fault in FAULTS.items()
         ),
-        not_here="\n".join(f"- {what}. {why}" for what, why in NOT_HERE.items()),
+        not_here="\n".join(f"- {what}. {why}" for what, why in UNCOVERED_FAULTS.items()),
         not_yet="".join(f"\n- {what}. Not yet measured." for what in unmeasured),
     )
 

@@ -14,16 +14,23 @@ from swarmbook.components.sql.schema import Definition, SchemaObject, columns_of
 from swarmbook.components.sql.server import Server, SqlFailed, piped_server
 from swarmbook.components.sql.statements import TABLE, qualified, quote, unquoted_code
 from swarmbook.components.sql.target import Target
-from swarmbook.phases.alter.safety import Shape, losses, obstacle_to_copy
-from swarmbook.phases.alter.script import Item, children_of, fingerprint, named_definitions, refusal, triggers_of
+from swarmbook.phases.alter.safety import TableLayout, losses, obstacle_to_copy
+from swarmbook.phases.alter.script import (
+    ScriptStatement,
+    children_of,
+    fingerprint,
+    named_definitions,
+    refusal_error,
+    triggers_of,
+)
 from swarmbook.ssh.commands import sh
 
 #: The container has no network and no disk. It exits when the session closes, so nothing has to be cleaned up.
-_SCRATCH = """mariadb-install-db --no-defaults --datadir=/tmp/data --skip-test-db --force --auth-root-socket-user=mysql @{options} >&2 < /dev/null
+_START_SCRATCH_SERVER = """mariadb-install-db --no-defaults --datadir=/tmp/data --skip-test-db --force --auth-root-socket-user=mysql @{options} >&2 < /dev/null
 rm -f /tmp/data/ib* /tmp/data/undo*
 (@!{server}) > /dev/null 2>&1 &
 exec socat - UNIX-CONNECT:/tmp/socket,retry=@{tries},interval=0.1"""
-_SMALL = (
+_SMALL_SERVER_OPTIONS = (
     "--innodb-log-file-size=8M",
     "--innodb-buffer-pool-size=32M",
     SMALL_ADDRESS_SPACE,
@@ -32,10 +39,10 @@ _SMALL = (
 _UNIQUE_KEYS = """SELECT INDEX_NAME, LOWER(COLUMN_NAME), SUB_PART FROM information_schema.STATISTICS
 WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s AND NOT NON_UNIQUE ORDER BY SEQ_IN_INDEX"""
 #: The statistics can be far too low after a load, so the file's size counts too.
-_SIZE = """SELECT GREATEST(DATA_LENGTH + INDEX_LENGTH, IFNULL((SELECT SUM(FILE_SIZE) FROM information_schema.INNODB_SYS_TABLESPACES
+_SIZE_QUERY = """SELECT GREATEST(DATA_LENGTH + INDEX_LENGTH, IFNULL((SELECT SUM(FILE_SIZE) FROM information_schema.INNODB_SYS_TABLESPACES
   WHERE BINARY SUBSTRING_INDEX(NAME, '#', 1) = BINARY CONCAT(TABLE_SCHEMA, '/', TABLE_NAME)), 0))
 FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s"""
-_DELETES = (
+_DELETES_DATA = (
     r"^(DROP\s+(TABLE|SEQUENCE)|TRUNCATE|DELETE|ALTER\s+(\w+\s+)?IGNORE|ALTER\s+TABLE\s+IF|CREATE\s+OR\s+REPLACE\s+TABLE)"
     r"|^ALTER\b.*\b((DROP|TRUNCATE)\s+(PARTITION|SYSTEM)|DISCARD\s+TABLESPACE|BLACKHOLE)\b"
 )
@@ -56,7 +63,7 @@ class Analysis:
         after: Their fingerprint after the statement.
     """
 
-    item: Item
+    item: ScriptStatement
     algorithm: str
     size: int
     reads_rows: bool
@@ -71,11 +78,11 @@ def _scratch_server(target: Target, definitions: Mapping[SchemaObject, Definitio
     book = target.book
     options = [
         "--datadir=/tmp/data", "--socket=/tmp/socket", "--pid-file=/tmp/pid", "--skip-networking", "--event-scheduler=OFF",
-        "--default-time-zone=SYSTEM", "--innodb-stats-persistent=OFF", *_SMALL,
+        "--default-time-zone=SYSTEM", "--innodb-stats-persistent=OFF", *_SMALL_SERVER_OPTIONS,
     ]  # fmt: skip
     script = sh(
-        _SCRATCH,
-        options=_SMALL,
+        _START_SCRATCH_SERVER,
+        options=_SMALL_SERVER_OPTIONS,
         server=temporary_server_script(book.params, options),
         tries=10 * book.params.wait_timeout,
     )
@@ -99,14 +106,14 @@ def _scratch_server(target: Target, definitions: Mapping[SchemaObject, Definitio
         yield server
 
 
-def _shape(server: Server, table: SchemaObject) -> Shape:
+def _table_layout(server: Server, table: SchemaObject) -> TableLayout:
     keys: dict[str, tuple[tuple[str, int | None], ...]] = {}
     for key, column, length in server.rows(_UNIQUE_KEYS, table.database, table.name):
         keys[key] = (*keys.get(key, ()), (column, length))
-    return Shape(columns_of(server, table), keys)
+    return TableLayout(columns_of(server, table), keys)
 
 
-def _run_fastest(server: Server, item: Item) -> str:
+def _run_with_fastest_algorithm(server: Server, item: ScriptStatement) -> str:
     """Run a change to a table, and return the algorithm with which it changes only metadata, if any."""
     only_drops_indexes = re.fullmatch(r"(DROP\s+(INDEX|KEY)\b[^,]*,?\s*)+", unquoted_code(item.clauses), re.I)
     algorithm = "NOCOPY" if only_drops_indexes else "INSTANT"
@@ -117,19 +124,23 @@ def _run_fastest(server: Server, item: Item) -> str:
     return ""
 
 
-def _analyze(server: Server, item: Item, sizes: dict[SchemaObject, int]) -> Analysis:
+def _analyze(server: Server, item: ScriptStatement, sizes: dict[SchemaObject, int]) -> Analysis:
     before, code = (
         named_definitions(server, [item]),
         unquoted_code(item.statement.text if item.changes_rows else item.statement.code),
     )
     size = sizes.get(item.table, 0) if item.table else sum(sizes.get(each, 0) for each in before)
-    lost = ["deletes a table or its rows"] if before and re.search(_DELETES, code, re.I | re.S) else []
+    lost = ["deletes a table or its rows"] if before and re.search(_DELETES_DATA, code, re.I | re.S) else []
     algorithm, obstacle = "", "only ALTER TABLE can run on a copy"
     if table := item.table:
-        old, triggers, referenced = _shape(server, table), triggers_of(server, table), table in children_of(server)
-        algorithm = _run_fastest(server, item)
+        old, triggers, referenced = (
+            _table_layout(server, table),
+            triggers_of(server, table),
+            table in children_of(server),
+        )
+        algorithm = _run_with_fastest_algorithm(server, item)
         renamed = re.search(rf"\bRENAME\s+(?:TO\s+|AS\s+)?(?!(?:COLUMN|INDEX|KEY)\b)({TABLE})", item.clauses, re.I)
-        new = _shape(
+        new = _table_layout(
             server, SchemaObject(*qualified(renamed[1], server.value("SELECT DATABASE()"))) if renamed else table
         )
         lost += losses(old, new, item.clauses)
@@ -152,14 +163,16 @@ def _analyze(server: Server, item: Item, sizes: dict[SchemaObject, int]) -> Anal
     return Analysis(item, algorithm, size, reads_rows, tuple(lost), obstacle, fingerprint(before), fingerprint(after))
 
 
-def analyze(target: Target, items: Sequence[Item], definitions: Mapping[SchemaObject, Definition]) -> list[Analysis]:
+def analyze(
+    target: Target, items: Sequence[ScriptStatement], definitions: Mapping[SchemaObject, Definition]
+) -> list[Analysis]:
     """Analyze statements in order, or raise UsageError for the first invalid one. The cluster is only read."""
-    sizes = {each: int(target.server.value(_SIZE, each.database, each.name) or 0) for each in definitions}
+    sizes = {each: int(target.server.value(_SIZE_QUERY, each.database, each.name) or 0) for each in definitions}
     found = []
     with _scratch_server(target, definitions) as server:
         for item in items:
             try:
                 found.append(_analyze(server, item, sizes))
             except SqlFailed as error:
-                raise refusal(f"statement {item.number}", error.seen or "") from None
+                raise refusal_error(f"statement {item.number}", error.seen or "") from None
     return found

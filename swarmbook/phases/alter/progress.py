@@ -9,11 +9,17 @@ from typing import Any
 from swarmbook.components.sql.schema import Definition, SchemaObject
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.online import leftovers_of
-from swarmbook.phases.alter.script import Item, fingerprint, involved_definitions, named_definitions, read_items
+from swarmbook.phases.alter.script import (
+    ScriptStatement,
+    fingerprint,
+    involved_definitions,
+    named_definitions,
+    read_script,
+)
 
 
 @dataclass(frozen=True)
-class Remaining:
+class PendingWork:
     """The state of a schema change.
 
     Args:
@@ -23,13 +29,13 @@ class Remaining:
         unfinished_copies: The tables whose copy was interrupted, by the ID in the journal.
     """
 
-    applied: list[Item]
-    items: list[Item]
+    applied: list[ScriptStatement]
+    items: list[ScriptStatement]
     definitions: Mapping[SchemaObject, Definition]
     unfinished_copies: Mapping[str, SchemaObject]
 
 
-def _is_applied(target: Target, item: Item, entry: Mapping[str, Any], *, last: bool) -> bool:
+def _is_applied(target: Target, item: ScriptStatement, entry: Mapping[str, Any], *, last: bool) -> bool:
     # A file runs only once. A statement on the command line runs again if its table has changed since.
     if not entry or (entry["done"] and (target.book.params.alter_file or item.changes_rows or not last)):
         return bool(entry)
@@ -37,9 +43,9 @@ def _is_applied(target: Target, item: Item, entry: Mapping[str, Any], *, last: b
     return bool(now == entry["after"] and (entry["done"] or now != entry["before"]))
 
 
-def remaining(target: Target) -> Remaining:
+def pending_work(target: Target) -> PendingWork:
     """Read the statements, and compare them with the journal."""
-    items, journal = read_items(target), target.journal()
+    items, journal = read_script(target), target.journal()
     started = [item for item in items if item.id in journal]
     # Statements run in order, so only the last one that was started can be unfinished.
     count = items.index(started[-1]) if started else 0
@@ -49,4 +55,4 @@ def remaining(target: Target) -> Remaining:
     leftovers = {each for table in copies.values() for each in leftovers_of(target.server, table)}
     definitions = involved_definitions(target.server, items[count:]) if items[count:] else {}
     kept = {each: definition for each, definition in definitions.items() if each not in leftovers}
-    return Remaining(items[:count], items[count:], kept, copies)
+    return PendingWork(items[:count], items[count:], kept, copies)

@@ -9,15 +9,15 @@ from dataclasses import dataclass
 from swarmbook.components.sql.schema import Column
 from swarmbook.components.sql.statements import NAME, names_in, unquoted_code
 
-_BITS = {"tinyint": 8, "smallint": 16, "mediumint": 24, "int": 32, "bigint": 64}
-_BYTES = {"tiny": 255, "": 65_535, "medium": 2**24 - 1, "long": 2**32 - 1}
-_RENAMED = rf"(?:CHANGE(?:\s+COLUMN)?|RENAME\s+COLUMN)\s+(?:IF\s+EXISTS\s+)?({NAME})\s+(?:TO\s+)?({NAME})"
+_INTEGER_BITS = {"tinyint": 8, "smallint": 16, "mediumint": 24, "int": 32, "bigint": 64}
+_TEXT_BYTES = {"tiny": 255, "": 65_535, "medium": 2**24 - 1, "long": 2**32 - 1}
+_RENAMED_COLUMN = rf"(?:CHANGE(?:\s+COLUMN)?|RENAME\s+COLUMN)\s+(?:IF\s+EXISTS\s+)?({NAME})\s+(?:TO\s+)?({NAME})"
 #: pt-online-schema-change skips the rows that violate a new constraint, and cannot follow the other changes.
-_NOT_COPIED = r"\b(RENAME|CHECK|JSON|CONSTRAINT|FOREIGN|REFERENCES|PARTITION|PARTITIONING|VERSIONING|TABLESPACE|ENGINE(?!\W*InnoDB))\b"
+_CLAUSES_UNSAFE_TO_COPY = r"\b(RENAME|CHECK|JSON|CONSTRAINT|FOREIGN|REFERENCES|PARTITION|PARTITIONING|VERSIONING|TABLESPACE|ENGINE(?!\W*InnoDB))\b"
 
 
 @dataclass(frozen=True)
-class Shape:
+class TableLayout:
     """A table's columns by name, and the columns and prefix lengths of each unique key by the key's name."""
 
     columns: Mapping[str, Column]
@@ -28,8 +28,8 @@ def _capacity(column_type: str, bytes_per_character: int) -> tuple[str, tuple[in
     """Return a type's family and its limits. A type holds all values of another if no limit is lower."""
     name, numbers = re.split(r"\W", column_type)[0], tuple(map(int, re.findall(r"\d+", column_type)))
     signed = "unsigned" not in column_type
-    if name in _BITS:
-        return "integer", (_BITS[name] - signed, signed)
+    if name in _INTEGER_BITS:
+        return "integer", (_INTEGER_BITS[name] - signed, signed)
     if name == "decimal":
         return name, (numbers[0] - numbers[1], numbers[1], signed)
     if name in ("float", "double") and not numbers:
@@ -37,7 +37,7 @@ def _capacity(column_type: str, bytes_per_character: int) -> tuple[str, tuple[in
     if name in ("char", "varchar"):  # CHAR removes trailing spaces
         return "text", (numbers[0], name == "varchar")
     if name.endswith(("text", "blob")):
-        return name[-4:], (_BYTES[name[:-4]] // (bytes_per_character if name.endswith("text") else 1), True)
+        return name[-4:], (_TEXT_BYTES[name[:-4]] // (bytes_per_character if name.endswith("text") else 1), True)
     if name == "varbinary":
         return "blob", (numbers[0], True)
     if name in ("date", "datetime"):
@@ -61,14 +61,14 @@ def narrows(old: Column, new: Column) -> bool:
     return family != new_family or any(after < before for before, after in zip(limits, new_limits))
 
 
-def _new_names(clauses: str) -> dict[str, str]:
-    pairs = ([names_in(name)[0].lower() for name in pair] for pair in re.findall(_RENAMED, clauses, re.I))
+def _renamed_columns(clauses: str) -> dict[str, str]:
+    pairs = ([names_in(name)[0].lower() for name in pair] for pair in re.findall(_RENAMED_COLUMN, clauses, re.I))
     return {old: new for old, new in pairs if old != new}
 
 
-def losses(before: Shape, after: Shape, clauses: str) -> list[str]:
+def losses(before: TableLayout, after: TableLayout, clauses: str) -> list[str]:
     """Describe the columns that a change drops or narrows."""
-    renamed, found = _new_names(clauses), []
+    renamed, found = _renamed_columns(clauses), []
     # A column may be dropped and added again in one statement.
     dropped = {
         names_in(each)[0].lower()
@@ -82,9 +82,9 @@ def losses(before: Shape, after: Shape, clauses: str) -> list[str]:
     return found
 
 
-def obstacle_to_copy(before: Shape, after: Shape, clauses: str) -> str:
+def obstacle_to_copy(before: TableLayout, after: TableLayout, clauses: str) -> str:
     """Return why pt-online-schema-change could lose rows or fail the application's writes; empty if it cannot."""
-    keyword = re.search(_NOT_COPIED, unquoted_code(clauses), re.I)
+    keyword = re.search(_CLAUSES_UNSAFE_TO_COPY, unquoted_code(clauses), re.I)
     kept = {name: (old, after.columns[name]) for name, old in before.columns.items() if name in after.columns}
     added = [new for name, new in after.columns.items() if name not in kept]
     unique = [kept[name] for key in after.unique_keys.values() for name, _ in key if name in kept]
@@ -94,7 +94,7 @@ def obstacle_to_copy(before: Shape, after: Shape, clauses: str) -> str:
         "a copy would silently drop duplicates under the new unique key": not {*after.unique_keys.values()}
         <= {*before.unique_keys.values()}
         or any((old.collation, old.expression) != (new.collation, new.expression) for old, new in unique),
-        "it renames a column": bool(_new_names(clauses)),
+        "it renames a column": bool(_renamed_columns(clauses)),
         "a copy would silently truncate values": len(losses(before, after, clauses)) > len(before.columns) - len(kept),
         "a new column has no default value": any(not (new.has_default or new.expression) for new in added),
         f"it uses {keyword and keyword[1].upper()}": keyword is not None,

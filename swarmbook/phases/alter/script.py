@@ -33,8 +33,8 @@ _DDL = (
     r"(TABLES?|SEQUENCE|VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT|((UNIQUE|FULLTEXT|SPATIAL) )?INDEX)\b|TRUNCATE "
 )
 _DML = r"(INSERT|REPLACE|UPDATE|DELETE)\b"
-_HINT = r"\b(ALGORITHM|LOCK)\s*=?\s*(DEFAULT|INSTANT|NOCOPY|INPLACE|COPY|NONE|SHARED|EXCLUSIVE)\b"
-_CHILDREN = """SELECT CONSTRAINT_SCHEMA, TABLE_NAME, UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME
+_ALGORITHM_OR_LOCK_CLAUSE = r"\b(ALGORITHM|LOCK)\s*=?\s*(DEFAULT|INSTANT|NOCOPY|INPLACE|COPY|NONE|SHARED|EXCLUSIVE)\b"
+_CHILD_TABLES_QUERY = """SELECT CONSTRAINT_SCHEMA, TABLE_NAME, UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME
 FROM information_schema.REFERENTIAL_CONSTRAINTS"""
 _TRIGGERS = (
     "SELECT TRIGGER_NAME FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = %s AND EVENT_OBJECT_TABLE = %s"
@@ -42,7 +42,7 @@ _TRIGGERS = (
 
 
 @dataclass(frozen=True)
-class Item:
+class ScriptStatement:
     """One statement of a schema change.
 
     Args:
@@ -73,7 +73,7 @@ class Item:
             server.rows(self.statement.text)
 
 
-def refusal(where: str, seen: str, next: str = "correct the SQL, and repeat the command") -> UsageError:
+def refusal_error(where: str, seen: str, next: str = "correct the SQL, and repeat the command") -> UsageError:
     """Build the error for a schema change that cannot start."""
     return UsageError(
         "the schema change was refused; nothing was changed", where=where, seen=seen, next=next, code=Code.ALTER_REFUSED
@@ -93,22 +93,24 @@ def table_change(statement: Statement, database: str) -> tuple[SchemaObject | No
         clauses = f"{'DROP' if found[1].upper() == 'DROP' else 'ADD'} {found[2]}{found[4]}"
     else:
         return None, ""
-    return SchemaObject(*qualified(found["table"], database)), substitute(rf",?\s*{_HINT}", "", clauses).strip(
-        ", \t\r\n"
-    )
+    return SchemaObject(*qualified(found["table"], database)), substitute(
+        rf",?\s*{_ALGORITHM_OR_LOCK_CLAUSE}", "", clauses
+    ).strip(", \t\r\n")
 
 
 def _statements(target: Target) -> Iterator[Statement]:
     params = target.book.params
     if bool(params.alter_sql) == bool(params.alter_file):
-        raise refusal("alter_sql, alter_file", "exactly one must be set", "swarmbook alter PARAMS 'ALTER TABLE ...'")
+        raise refusal_error(
+            "alter_sql, alter_file", "exactly one must be set", "swarmbook alter PARAMS 'ALTER TABLE ...'"
+        )
     data = params.alter_sql.encode()
     try:
         if params.alter_file:
             with (target.book.cluster.root / Path(params.alter_file).expanduser()).open("rb") as file:
                 data = file.read(_MAX_BYTES + 1)
         if len(data) > _MAX_BYTES:
-            raise refusal(
+            raise refusal_error(
                 params.alter_file, "the file exceeds 1 MiB", "to load a dump: swarmbook migrate PARAMS --dump FILE"
             )
         text = data.decode("utf-16" if data.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig")
@@ -116,15 +118,15 @@ def _statements(target: Target) -> Iterator[Statement]:
         script = text.replace("\r\n", "\n") + "\n" + [";", *re.findall(r"(?im)^DELIMITER +(\S+)", text)][-1]
         return iter([each for each in split([script.encode()]) if each.code])
     except (OSError, UnicodeError) as error:
-        raise refusal(params.alter_file, str(error), "name a readable file in UTF-8") from None
+        raise refusal_error(params.alter_file, str(error), "name a readable file in UTF-8") from None
     except ValueError:
-        raise refusal(params.alter_file or "alter_sql", "a quote or a comment is not closed") from None
+        raise refusal_error(params.alter_file or "alter_sql", "a quote or a comment is not closed") from None
 
 
-def read_items(target: Target) -> list[Item]:
+def read_script(target: Target) -> list[ScriptStatement]:
     """Read the statements that the parameters give."""
     params = target.book.params
-    database, settings, items = params.alter_database or params.mariadb_database, list[str](), list[Item]()
+    database, settings, items = params.alter_database or params.mariadb_database, list[str](), list[ScriptStatement]()
     digest = hashlib.sha256(f"{database} {Path(params.alter_file).name}".encode())
     for number, statement in enumerate(_statements(target), 1):
         digest.update(
@@ -139,12 +141,16 @@ def read_items(target: Target) -> list[Item]:
             adapted = for_galera(statement, partial(target.definer, database))
             session = (*([f"USE `{database.replace('`', '``')}`"] if database else []), *settings)
             items.append(
-                Item(number, f"alter {digest.hexdigest()}", adapted, session, *table_change(adapted, database))
+                ScriptStatement(
+                    number, f"alter {digest.hexdigest()}", adapted, session, *table_change(adapted, database)
+                )
             )
         elif not statement.match("(BEGIN|START TRANSACTION|COMMIT)$"):  # each statement commits by itself
-            raise refusal(f"statement {number}", f"{' '.join(statement.code.split()[:2])[:40]} is not supported here")
+            raise refusal_error(
+                f"statement {number}", f"{' '.join(statement.code.split()[:2])[:40]} is not supported here"
+            )
     if not items:
-        raise refusal(params.alter_file or "alter_sql", "there is no statement")
+        raise refusal_error(params.alter_file or "alter_sql", "there is no statement")
     return items
 
 
@@ -158,35 +164,36 @@ def triggers_of(server: Server, table: SchemaObject) -> list[SchemaObject]:
 def children_of(server: Server) -> dict[SchemaObject, list[SchemaObject]]:
     """Return the tables that have a foreign key, by the table that the key refers to."""
     found: dict[SchemaObject, list[SchemaObject]] = {}
-    for row in server.rows(_CHILDREN):
+    for row in server.rows(_CHILD_TABLES_QUERY):
         found.setdefault(SchemaObject(*row[2:]), []).append(SchemaObject(*row[:2]))
     return found
 
 
-def _named(objects: Iterable[SchemaObject], sql: str) -> list[SchemaObject]:
+def _named_objects(objects: Iterable[SchemaObject], sql: str) -> list[SchemaObject]:
     names = {name.lower() for name in names_in(sql)}
     return [each for each in objects if each.name.lower() in names]
 
 
-def named_definitions(server: Server, items: Iterable[Item]) -> dict[SchemaObject, Definition]:
+def named_definitions(server: Server, items: Iterable[ScriptStatement]) -> dict[SchemaObject, Definition]:
     """Read the definitions of all objects whose names occur in the statements."""
     server.rows("USE mysql")  # a view's definition omits the name of the default database
     objects = objects_of(server, user_databases(server))
     return {
-        each: definition_of(server, each) for each in _named(objects, " ".join(item.statement.text for item in items))
+        each: definition_of(server, each)
+        for each in _named_objects(objects, " ".join(item.statement.text for item in items))
     }
 
 
-def involved_definitions(server: Server, items: Iterable[Item]) -> dict[SchemaObject, Definition]:
+def involved_definitions(server: Server, items: Iterable[ScriptStatement]) -> dict[SchemaObject, Definition]:
     """Read the named objects, their triggers and child tables, and everything that those depend on."""
     found, children = named_definitions(server, items), children_of(server)
     objects = objects_of(server, user_databases(server))
     pending = [other for each in found for other in (*children.get(each, ()), *triggers_of(server, each))]
-    pending += _named(objects, " ".join(each.sql for each in found.values()))
+    pending += _named_objects(objects, " ".join(each.sql for each in found.values()))
     for each in pending:
         if each not in found:
             found[each] = definition_of(server, each)
-            pending += _named(objects, found[each].sql)
+            pending += _named_objects(objects, found[each].sql)
     return found
 
 

@@ -19,8 +19,8 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.phases.alter.analysis import Analysis, analyze
 from swarmbook.phases.alter.online import change_through_copy, leftovers_of, remove_leftovers
-from swarmbook.phases.alter.progress import Remaining, remaining
-from swarmbook.phases.alter.script import fingerprint, named_definitions, refusal
+from swarmbook.phases.alter.progress import PendingWork, pending_work
+from swarmbook.phases.alter.script import fingerprint, named_definitions, refusal_error
 from swarmbook.phases.alter.trial import Trial, trial_of
 
 INSTANT, DIRECT, COPY = "instant", "direct", "pt-online-schema-change"
@@ -34,7 +34,7 @@ _MAX_COPIED_NAME = 59
 class SchemaChange:
     """The remaining statements, their analysis, their trial, and the journal."""
 
-    state: Remaining
+    state: PendingWork
     analyses: list[Analysis]
     trial: Trial | None
     journal: Mapping[str, Any]
@@ -58,14 +58,14 @@ def choose_method(analysis: Analysis, trial: Trial | None, max_pause_s: int) -> 
         return DIRECT, pause_s
     if not analysis.obstacle:
         return COPY, 1
-    raise refusal(
+    raise refusal_error(
         f"statement {analysis.item.number}",
         f"it could stop all writes for {pause_s} s, and cannot run on a copy, because {analysis.obstacle}",
         f"to measure the pause, add --try; to accept it, add --max-pause {pause_s}",
     )
 
 
-def _with_cluster_obstacles(target: Target, state: Remaining, analysis: Analysis) -> Analysis:
+def _with_cluster_obstacles(target: Target, state: PendingWork, analysis: Analysis) -> Analysis:
     if (table := analysis.item.table) is None:
         return analysis
     obstacles = {
@@ -90,7 +90,7 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
         if book.params.alter_trial == "run":
             return None
         with open_target(book) as target:
-            if not (state := remaining(target)).items:
+            if not (state := pending_work(target)).items:
                 return SchemaChange(state, [], None, target.journal())
             target.require_writable()
             analyses = analyze(target, state.items, state.definitions)
@@ -102,13 +102,13 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
         if seen is None:
             return []
         if (trial := seen.trial) and trial.error:
-            raise refusal(
+            raise refusal_error(
                 "the trial",
                 trial.error,
                 "correct the SQL or the data, take a backup, and repeat the command with --try",
             )
         if seen.analyses and not trial and wanted.alter_trial == "required":
-            raise refusal("alter_trial", "this change has no current trial", "repeat the command with --try")
+            raise refusal_error("alter_trial", "this change has no current trial", "repeat the command with --try")
         changes = [
             Change("cluster", Action.REMOVE_COPY, (str(each),)) for each in seen.state.unfinished_copies.values()
         ]

@@ -26,12 +26,12 @@ from swarmbook.components.sql.server import Server, SqlFailed, piped_server
 from swarmbook.components.sql.target import open_target
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.snapshots import Snapshot, select_snapshot
-from swarmbook.phases.alter.progress import Remaining, remaining
-from swarmbook.phases.alter.script import fingerprint, named_definitions, refusal
+from swarmbook.phases.alter.progress import PendingWork, pending_work
+from swarmbook.phases.alter.script import fingerprint, named_definitions, refusal_error
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
 
-_VALID_S = 7 * 86_400
+_RESULT_LIFETIME_S = 7 * 86_400
 #: The same names as in a test restore, so that each removes what a killed run of the other has left.
 _CONTAINER, _FOLDER = "swarmbook-trial", "trial"
 _HARDWARE = Probe(
@@ -52,22 +52,22 @@ class Trial:
     error: str = ""
 
 
-def _file(book: Book, state: Remaining) -> Path:
+def _result_file(book: Book, state: PendingWork) -> Path:
     """Return the file for a trial's result. Another statement, schema or image has another file."""
     key = f"{state.items[0].id} {state.items[-1].id} {fingerprint(state.definitions)} {deployed_image(book, 'galera')}"
     return book.cluster.folder / "trials" / f"{hashlib.sha256(key.encode()).hexdigest()}.json"
 
 
-def trial_of(book: Book, state: Remaining) -> Trial | None:
+def trial_of(book: Book, state: PendingWork) -> Trial | None:
     """Return the trial of exactly these statements, unless it has expired."""
     with contextlib.suppress(OSError, ValueError, TypeError):
-        trial = Trial(**json.loads(_file(book, state).read_text("utf-8")))
-        return trial if time.time() - trial.at < _VALID_S else None
+        trial = Trial(**json.loads(_result_file(book, state).read_text("utf-8")))
+        return trial if time.time() - trial.at < _RESULT_LIFETIME_S else None
     return None
 
 
 @contextlib.contextmanager
-def _restored(book: Book, node: str, snapshot: Snapshot) -> Iterator[Server]:
+def _restored_server(book: Book, node: str, snapshot: Snapshot) -> Iterator[Server]:
     host, image, folder = book.fleet[node], deployed_image(book, "galera"), f"{data_folder(book.params)}/{_FOLDER}"
     try:
         fetch(book, repository_of(book), node, snapshot, image, _CONTAINER, folder)
@@ -80,7 +80,7 @@ def _restored(book: Book, node: str, snapshot: Snapshot) -> Iterator[Server]:
         host.run(cleanup_command(_CONTAINER, folder), check=False)
 
 
-def _measure(server: Server, state: Remaining, setting: str) -> Trial:
+def _measure(server: Server, state: PendingWork, setting: str) -> Trial:
     seconds: dict[str, float] = {}
     for item in state.items:
         started = time.monotonic()
@@ -99,23 +99,23 @@ def try_on_backup(book: Book) -> CheckTable:
     if book.params.alter_trial != "run":
         return CheckTable([])
     with open_target(book) as target:
-        if not (state := remaining(target)).items:
+        if not (state := pending_work(target)).items:
             return CheckTable([Check("cluster", "statements to try", "-", "none; all are applied", True)])
         current = fingerprint(named_definitions(target.server, state.items))
         if (snapshot := select_snapshot((contents_of(book) or Contents()).snapshots, "latest", owner_of(book))) is None:
-            raise refusal("backup_repository", "there is no backup", "swarmbook backup PARAMS")
+            raise refusal_error("backup_repository", "there is no backup", "swarmbook backup PARAMS")
         require_series(book.params.mariadb_version, snapshot, repository_of(book).repository)
         target.require_capacity(snapshot.size)
     node = choose_backup_source(target.agents, len(book.params.members()), target.node)
     hours = (datetime.now(timezone.utc) - snapshot.time).total_seconds() / 3600
     setting = f"snapshot {snapshot.short}, {hours:.0f} h old, on {node} with {book.fleet[node].ask(_HARDWARE)}"
-    with book.cluster.lock(f"{book.phase}: trial"), _restored(book, node, snapshot) as server:
+    with book.cluster.lock(f"{book.phase}: trial"), _restored_server(book, node, snapshot) as server:
         if fingerprint(named_definitions(server, state.items)) != current:
-            raise refusal(
+            raise refusal_error(
                 f"snapshot {snapshot.short}", "the schema has changed since this backup", "swarmbook backup PARAMS"
             )
         trial = _measure(server, state, setting)
-    write_atomic(_file(book, state), json.dumps(asdict(trial)))
+    write_atomic(_result_file(book, state), json.dumps(asdict(trial)))
     timed = (item for item in state.items if item.id in trial.seconds)
     rows = [Check(node, f"statement {item.number}", "-", f"{trial.seconds[item.id]:.2f} s", True) for item in timed]
     result = Check(node, "trial", "succeeds", trial.error or f"succeeds with {setting}", not trial.error)

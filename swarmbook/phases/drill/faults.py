@@ -94,7 +94,7 @@ def _power_off_all(lab: DrillLab) -> list[str]:
     return lab.nodes
 
 
-def _staggered(lab: DrillLab) -> list[str]:
+def _staggered_outage(lab: DrillLab) -> list[str]:
     readers = [node for node in lab.nodes if node != lab.writer]
     for node in readers:  # they receive the writer's commits, but cannot apply them
         lab.sql_in_background(node, "FLUSH TABLES WITH READ LOCK; DO SLEEP(60)")
@@ -110,7 +110,7 @@ def _staggered(lab: DrillLab) -> list[str]:
     return lab.nodes
 
 
-def _cut(lab: DrillLab, seconds: float = 15, inwards: bool = True, outwards: bool = True) -> list[str]:
+def _disconnect_writer(lab: DrillLab, seconds: float = 15, inwards: bool = True, outwards: bool = True) -> list[str]:
     with lab.cut(lab.writer, inwards=inwards, outwards=outwards):
         lab.sleep(seconds)
     return [lab.writer]
@@ -239,7 +239,7 @@ FAULTS: Mapping[str, Fault] = {
         limit_s=None,
     ),
     "staggered": Fault(
-        "The writer fails while the readers lag, and then the readers fail and return first", _staggered, 160,
+        "The writer fails while the readers lag, and then the readers fail and return first", _staggered_outage, 160,
         "The database is unavailable until the writer's node is back. "
         "`swarmbook status` shows that the readers are waiting.",
         "Only the writer has the latest commits on disk, so the cluster resumes when the writer returns.",
@@ -247,19 +247,19 @@ FAULTS: Mapping[str, Fault] = {
         limit_s=None,
     ),
     "cut": Fault(
-        "The writer's node is disconnected for 15 s", _cut, 110,
+        "The writer's node is disconnected for 15 s", _disconnect_writer, 110,
         "Writes pause until a new writer is elected. The isolated member has no quorum and refuses writes. "
         "Clients that connected through its node hang until they time out.",
         "When the network is restored, the swarm restarts the node's containers, and its member catches up by IST.",
     ),
     "deaf": Fault(
-        "The writer's node cannot receive packets for 15 s", partial(_cut, outwards=False), 110,
+        "The writer's node cannot receive packets for 15 s", partial(_disconnect_writer, outwards=False), 110,
         "Writes pause until a new writer is elected. "
         "Clients that connected through the affected node hang until they time out.",
         "The other members evict the writer, although they still receive its messages.",
     ),
     "mute": Fault(
-        "The writer's node cannot send packets for 15 s", partial(_cut, inwards=False), 110,
+        "The writer's node cannot send packets for 15 s", partial(_disconnect_writer, inwards=False), 110,
         "Writes pause until a new writer is elected. "
         "Clients that connected through the affected node hang until they time out.",
         "The other members evict the old writer.",
@@ -368,7 +368,7 @@ FAULTS: Mapping[str, Fault] = {
 }  # fmt: skip
 
 #: Faults that a drill cannot inject into containers, each with the reason.
-NOT_HERE: Mapping[str, str] = {
+UNCOVERED_FAULTS: Mapping[str, str] = {
     "Clock jumps": "Lab nodes share the control host's clock.",
     "Certificate expiry": (
         "`tests/live/test_ended.py` shows that existing connections keep working, but new connections fail with *certificate has expired*. "

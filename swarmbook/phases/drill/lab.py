@@ -29,7 +29,7 @@ T = TypeVar("T")
 #: The suffix of the folder, beside the data folder, that holds the files that fill a disk.
 _FILL_SUFFIX = "swarmbook-drill"
 #: The name in the data folder to which a member's data is moved to force an SST. It is removed once all members serve.
-_ASIDE = "data.drill"
+_MOVED_DATA_FOLDER = "data.drill"
 _FREEZE = """pid=$(docker top $(@!{running} -q) -o pid,comm | awk -v name=@{program} '$2 == name { print $1; exit }')
 kill -STOP $pid && echo $pid"""
 _SIGNAL = "kill @{signal} @{pid} && echo sent"
@@ -79,7 +79,7 @@ class DrillLab:
         self.book, self.rng = book, rng
         self.nodes = list(book.params.members())
         #: The node and path of each copy of a member's data that the drill has caused.
-        self.copies = [(node, f"{data_folder(book.params)}/{_ASIDE}") for node in self.nodes]
+        self.copies = [(node, f"{data_folder(book.params)}/{_MOVED_DATA_FOLDER}") for node in self.nodes]
         self._revert_earlier_faults()
         if len(self.nodes) < 2:
             raise OutOfOrder(
@@ -241,7 +241,7 @@ for pass in 1 2; do sync -f @{folder}; LC_ALL=C cat /dev/urandom 2>&1 >> @{folde
             "rm -rf @{aside} && docker kill $(@!{running} -q) >/dev/null && mv -T @{data} @{aside}",
             running=docker_ps_command(service_name(self.book.params, node)),
             data=f"{data_folder(self.book.params)}/data",
-            aside=f"{data_folder(self.book.params)}/{_ASIDE}",
+            aside=f"{data_folder(self.book.params)}/{_MOVED_DATA_FOLDER}",
         )
         self.run(node, script)
 

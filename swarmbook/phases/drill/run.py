@@ -21,7 +21,13 @@ from swarmbook.components.workload.run import WorkloadResult, drop_tables, run_w
 from swarmbook.model.checks import CheckTable
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
-from swarmbook.phases.drill.timeline import Sample, detection_time, overlap, recovery_time, unaffected_members
+from swarmbook.phases.drill.timeline import (
+    Sample,
+    detection_time,
+    longest_writer_overlap,
+    recovery_time,
+    unaffected_members,
+)
 from swarmbook.workload.session import Session
 from swarmbook.workload.tally import Counters
 
@@ -114,7 +120,7 @@ class _Sampler:
         self._connector.close()
 
 
-def _settle(book: Book) -> None:
+def _wait_for_normal_timeouts(book: Book) -> None:
     """Wait until no member still uses an extended timeout because of an earlier change.
 
     A fault injected before then would be a double fault, which is a different scenario.
@@ -221,7 +227,7 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
             injector.start()
         on_progress(observed)
 
-    _settle(book)
+    _wait_for_normal_timeouts(book)
     with workload_lock(book.cluster.name), _sampling(book) as samplers:
 
         def samples() -> dict[str, list[Sample]]:
@@ -265,7 +271,7 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
     result = Result(
         name, seed, lab.writer, detection_time(observed, hit, started[0]), figures.gap_s, figures.slowest_s,
         recovery_time(observed, started[0]), figures.acknowledged,
-        figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, overlap(ran.counters.commits),
+        figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, longest_writer_overlap(ran.counters.commits),
         not checks.failed, tuple(wrong), "; ".join(not_done), unhealed,
     )  # fmt: skip
     return DrillResult(result, ran, checks)

@@ -19,7 +19,7 @@ from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.workload.tally import Counters
 
 #: The time span of the live chart, in seconds.
-_LIVE_S = 60.0
+_CHART_WINDOW_S = 60.0
 
 
 @look()
@@ -60,7 +60,7 @@ def drill(book: Book) -> CheckTable:
 
     def on_progress(counters: Counters) -> None:
         if interactive:
-            live.show(draw_workload(counters, _LIVE_S), "live workload chart")
+            live.show(draw_workload(counters, _CHART_WINDOW_S), "live workload chart")
 
     outcome = run_drill(book, book.params.drill_fault, book.params.drill_seed, on_progress)
     svg = drill_chart(outcome)

@@ -90,7 +90,7 @@ def recovery_time(samples: Mapping[str, Sequence[Sample]], at: float) -> float |
     return latest
 
 
-def overlap(commits: Iterable[Commit]) -> float:
+def longest_writer_overlap(commits: Iterable[Commit]) -> float:
     """Return the number of seconds during which two members certainly both accepted commits.
 
     An overlap means that one member accepted a further commit after the other member had acknowledged a commit.

@@ -21,7 +21,7 @@ _QUIET_S = 0.5
 #: Seconds without progress after which the cutover is withdrawn. The application is waiting meanwhile.
 _STALL_S = 10
 #: Accounts that can write despite read_only, and that are in use or can log in from other machines.
-_EXEMPT = """SELECT DISTINCT CONCAT(User, '@', Host) FROM mysql.global_priv account
+_ACCOUNTS_IGNORING_READ_ONLY = """SELECT DISTINCT CONCAT(User, '@', Host) FROM mysql.global_priv account
 WHERE CONCAT('''', User, '''@''', Host, '''') IN
     (SELECT GRANTEE FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE LIKE 'READ_ONLY ADMIN')
   AND CONCAT(User, '@', Host) <> CURRENT_USER() AND JSON_EXTRACT(Priv, '$.is_role') IS NULL
@@ -30,7 +30,7 @@ WHERE CONCAT('''', User, '''@''', Host, '''') IN
 _REPLICA_USER = "swarmbook_way_back"
 
 
-def _still_writable(where: str, seen: str) -> WorldError:
+def _source_writable_error(where: str, seen: str) -> WorldError:
     return WorldError(
         "the source cannot be made read-only; the application still uses it",
         where=where,
@@ -42,13 +42,15 @@ def _still_writable(where: str, seen: str) -> WorldError:
 
 def require_fenceable(source: Source) -> None:
     """Refuse a cutover if read_only would not stop all of the source's writes."""
-    if accounts := [name for (name,) in source.server.rows(_EXEMPT)]:
-        raise _still_writable(str(source.address), f"accounts that ignore read_only: {', '.join(accounts)}")
+    if accounts := [name for (name,) in source.server.rows(_ACCOUNTS_IGNORING_READ_ONLY)]:
+        raise _source_writable_error(str(source.address), f"accounts that ignore read_only: {', '.join(accounts)}")
     size = int(source.server.rows("SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1]) if source.is_galera else 1
     if size > len(set(addresses_of(source.book))):
-        raise _still_writable("migrate_from", f"the source has {size} members, and migrate_from must list them all")
+        raise _source_writable_error(
+            "migrate_from", f"the source has {size} members, and migrate_from must list them all"
+        )
     if source.server.record("SHOW ALL SLAVES STATUS").get("Slave_SQL_Running") == "Yes":
-        raise _still_writable(str(source.address), "it is a replica of another server")
+        raise _source_writable_error(str(source.address), "it is a replica of another server")
 
 
 def _positions(sources: Sequence[Source]) -> list[str]:
@@ -89,7 +91,7 @@ def fence_source(book: Book, target: Target) -> tuple[float, str]:
         catch_up(target, final[0], _STALL_S)
         time.sleep(max(quiet_until - time.monotonic(), 0))
         if _positions(sources) != final or not all(each.server.value("SELECT @@read_only") for each in sources):
-            raise _still_writable(str(sources[0].address), "it committed a transaction after read_only was set")
+            raise _source_writable_error(str(sources[0].address), "it committed a transaction after read_only was set")
         return stopped_at, final[0]
 
 

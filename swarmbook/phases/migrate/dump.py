@@ -39,21 +39,21 @@ _SKIPPED = (
     rf"(UN)?LOCK TABLES?|ALTER TABLE {TABLE} (DIS|EN)ABLE KEYS|START |STOP |BEGIN$|COMMIT|FLUSH |CHANGE |DROP DATABASE"
     r"|SET .*\b(AUTOCOMMIT|SQL_LOG_BIN|GLOBAL|wsrep_on|PASSWORD|ROLE)\b|GRANT |(CREATE|ALTER|DROP) (USER|ROLE)"
 )
-_EXISTS = "(?:IF (?:NOT )?EXISTS )?"
+_IF_EXISTS = "(?:IF (?:NOT )?EXISTS )?"
 _CHANGES_TABLE = (
-    rf"(?:(?P<replaces>(?:CREATE|DROP) (?:OR REPLACE )?(?:TABLE|SEQUENCE)|DROP VIEW) {_EXISTS}|ALTER TABLE |TRUNCATE (?:TABLE )?"  # noqa: S608
+    rf"(?:(?P<replaces>(?:CREATE|DROP) (?:OR REPLACE )?(?:TABLE|SEQUENCE)|DROP VIEW) {_IF_EXISTS}|ALTER TABLE |TRUNCATE (?:TABLE )?"  # noqa: S608
     rf"|(?:INSERT|REPLACE) (?:IGNORE |DELAYED )*INTO |DELETE FROM )(?P<tables>{TABLE}(?:\s*,\s*{TABLE})*)"
 )
-_OTHER = r"(SELECT|DO) SETVAL|DROP (TRIGGER|PROCEDURE|FUNCTION|EVENT|PACKAGE)|CREATE (\w+ )?INDEX"
+_OTHER_ALLOWED = r"(SELECT|DO) SETVAL|DROP (TRIGGER|PROCEDURE|FUNCTION|EVENT|PACKAGE)|CREATE (\w+ )?INDEX"
 #: Text that a dump has at its beginning, and the matching text at its end.
-_BRACKETS = (
+_HEADERS_AND_TRAILERS = (
     (rb"-- (MariaDB|MySQL) dump ", rb"-- Dump completed"),
     (rb"@OLD_CHARACTER_SET_CLIENT=", rb"=@OLD_CHARACTER_SET_CLIENT"),
 )
 
 
 @dataclass
-class Contents:
+class DumpContents:
     """What a dump contains. Sizes are bytes after decompression, and tables are pairs of database and name."""
 
     digest: str = ""
@@ -65,7 +65,7 @@ class Contents:
     collations: set[str] = field(default_factory=set)
 
 
-def invalid_dump(file: Path, problem: str) -> UsageError:
+def invalid_dump_error(file: Path, problem: str) -> UsageError:
     """Build the error for a dump that cannot be imported."""
     advice = "create the dump again with mariadb-dump or mysqldump; then: swarmbook migrate PARAMS --dump FILE"
     return UsageError("the dump cannot be imported", where=str(file), seen=problem, next=advice, code=Code.DUMP_INVALID)
@@ -76,12 +76,12 @@ def collations_in(sql: str) -> set[str]:
     return set(re.findall(r"\b(?:COLLATE|collation_connection)[\s=]+(\w+)", unquoted_code(sql), re.I))
 
 
-def _read(file: Path, contents: Contents) -> Iterator[bytes]:
+def _read(file: Path, contents: DumpContents) -> Iterator[bytes]:
     digest = hashlib.sha256()
     with file.open("rb") as raw:
         start = raw.read(8)
     if start.startswith((b"\xff\xfe", b"\xfe\xff", b"PK")):
-        raise invalid_dump(file, "it is UTF-16 or a ZIP archive; in PowerShell, use --result-file instead of >")
+        raise invalid_dump_error(file, "it is UTF-16 or a ZIP archive; in PowerShell, use --result-file instead of >")
     with next((each for magic, each in _OPENERS.items() if start.startswith(magic)), open)(file, "rb") as stream:
         while chunk := stream.read(8 << 20):
             digest.update(chunk)
@@ -90,12 +90,12 @@ def _read(file: Path, contents: Contents) -> Iterator[bytes]:
     contents.digest = digest.hexdigest()
 
 
-def _complete(statements: Iterable[Statement]) -> Iterator[Statement]:
+def _require_trailer(statements: Iterable[Statement]) -> Iterator[Statement]:
     """Pass statements on, and raise EOFError if a dump's header has no matching trailer."""
-    unclosed = dict.fromkeys(_BRACKETS, 0)
+    unclosed = dict.fromkeys(_HEADERS_AND_TRAILERS, 0)
     for statement in statements:
         if text := statement.comments.strip() + (statement.data if statement.data.startswith(b"/*!") else b""):
-            for first, last in _BRACKETS:
+            for first, last in _HEADERS_AND_TRAILERS:
                 unclosed[first, last] += len(re.findall(first, text)) - len(re.findall(last, text))
         if statement.code:
             yield statement
@@ -103,36 +103,36 @@ def _complete(statements: Iterable[Statement]) -> Iterator[Statement]:
         raise EOFError
 
 
-def read_dump(file: Path, database: str, contents: Contents) -> Iterator[tuple[str, Statement]]:
+def read_dump(file: Path, database: str, contents: DumpContents) -> Iterator[tuple[str, Statement]]:
     """Yield each statement to run with its default database, and describe the dump in ``contents``.
 
     Raises:
         UsageError: The dump is unreadable or truncated, or has a statement that dumps do not contain.
     """
     try:
-        for number, statement in enumerate(_complete(split(_read(file, contents))), 1):
+        for number, statement in enumerate(_require_trailer(split(_read(file, contents))), 1):
             if use := statement.match(rf"USE\b\s*({NAME})$"):
                 (database,) = names_in(use[1])
             elif (affected := _register(statement, database, contents)) is None:
-                raise invalid_dump(file, f"statement {number} begins with {statement.code.split()[0][:20]!r}")
+                raise invalid_dump_error(file, f"statement {number} begins with {statement.code.split()[0][:20]!r}")
             elif affected not in SYSTEM_DATABASES:
                 contents.longest_statement = max(contents.longest_statement, len(statement.data))
                 if not statement.match("INSERT|REPLACE"):
                     contents.collations |= collations_in(statement.code)
                 yield affected, statement
     except (Unterminated, EOFError):
-        raise invalid_dump(file, f"it is truncated after {contents.size:,} bytes") from None
+        raise invalid_dump_error(file, f"it is truncated after {contents.size:,} bytes") from None
     except (OSError, zlib.error, lzma.LZMAError, zstandard.ZstdError) as error:
-        raise invalid_dump(file, str(error)) from None
+        raise invalid_dump_error(file, str(error)) from None
     if not (contents.changed or contents.databases_with_definers):
-        raise invalid_dump(file, "it contains no tables")
+        raise invalid_dump_error(file, "it contains no tables")
 
 
-def _register(statement: Statement, database: str, contents: Contents) -> str | None:
+def _register(statement: Statement, database: str, contents: DumpContents) -> str | None:
     """Return the database to run a statement in: empty for any, a system database to skip it, or None if unknown."""
     if statement.match(_SKIPPED):
         return "mysql"
-    if named := statement.match(rf"(?:CREATE|ALTER) (?:DATABASE|SCHEMA) {_EXISTS}({NAME})"):
+    if named := statement.match(rf"(?:CREATE|ALTER) (?:DATABASE|SCHEMA) {_IF_EXISTS}({NAME})"):
         return "mysql" if names_in(named[1])[0] in SYSTEM_DATABASES else ""
     if statement.match("SET (?!STATEMENT)"):
         return ""
@@ -145,17 +145,19 @@ def _register(statement: Statement, database: str, contents: Contents) -> str | 
         return tables[0][0] if len(tables) == 1 else database
     if database not in SYSTEM_DATABASES and statement.has_definer:
         contents.databases_with_definers.add(database)
-    return database if database in SYSTEM_DATABASES or statement.has_definer or statement.match(_OTHER) else None
+    return (
+        database if database in SYSTEM_DATABASES or statement.has_definer or statement.match(_OTHER_ALLOWED) else None
+    )
 
 
-def scan_dump(file: Path, database: str) -> Contents:
+def scan_dump(file: Path, database: str) -> DumpContents:
     """Read a whole dump, and describe it. See :func:`read_dump`."""
     return _scan(file, database, file.stat().st_ctime_ns if file.exists() else 0)
 
 
 @lru_cache(maxsize=1)
-def _scan(file: Path, database: str, version: int) -> Contents:
-    contents = Contents()
+def _scan(file: Path, database: str, version: int) -> DumpContents:
+    contents = DumpContents()
     for _ in read_dump(file, database, contents):
         pass
     return contents

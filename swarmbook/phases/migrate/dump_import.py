@@ -16,7 +16,7 @@ from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.phases.migrate.dump import Contents, invalid_dump, read_dump, scan_dump
+from swarmbook.phases.migrate.dump import DumpContents, invalid_dump_error, read_dump, scan_dump
 from swarmbook.phases.migrate.load import drop_statements, load, require_collations
 
 
@@ -26,13 +26,13 @@ class _Import:
 
     file: Path
     database: str
-    contents: Contents
+    contents: DumpContents
     id: str
     existing: list[SchemaObject]
     complete: bool
 
 
-def _existing(target: Target, contents: Contents) -> list[SchemaObject]:
+def _existing(target: Target, contents: DumpContents) -> list[SchemaObject]:
     fold = str.lower if target.server.value("SELECT @@lower_case_table_names") else str
     changed = {(fold(database), fold(name)) for database, name in contents.changed}
     found = objects_of(target.server, {database for database, _ in changed})
@@ -41,7 +41,7 @@ def _existing(target: Target, contents: Contents) -> list[SchemaObject]:
     )
 
 
-def _require_loadable(target: Target, contents: Contents) -> None:
+def _require_loadable(target: Target, contents: DumpContents) -> None:
     target.require_writable()
     target.require_capacity(contents.size)
     require_collations(target, contents.collations)
@@ -104,10 +104,10 @@ class ImportDump(Step[_Import | None, Params]):
         replaced = (each for each in seen.existing if (each.database, each.name) in seen.contents.replaced)
         with open_target(book) as target:
             target.note(seen.id, file=seen.file.name)
-            statements = read_dump(seen.file, seen.database, loaded := Contents())
+            statements = read_dump(seen.file, seen.database, loaded := DumpContents())
             load(target, itertools.chain(drop_statements(replaced), statements), seen.contents.size)
             if loaded.digest != seen.contents.digest:
-                raise invalid_dump(seen.file, "it was modified during the import")
+                raise invalid_dump_error(seen.file, "it was modified during the import")
             target.note(seen.id, file=seen.file.name, tables=len(_existing(target, loaded)))
 
     def verify(self, wanted: Params, seen: _Import | None) -> list[Check]:

@@ -21,7 +21,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line
 
-START_OVER = "to copy the data again, repeat the command with --stage abandon, and then with --stage replicate"
+RESTART_HINT = "to copy the data again, repeat the command with --stage abandon, and then with --stage replicate"
 
 
 def table_patterns(databases: list[str]) -> str:
@@ -104,7 +104,7 @@ def catch_up(target: Target, position: str, timeout_s: float = 0) -> None:
         if errors[0] or errors[1] == 1236:
             raise WorldError(
                 "the cluster cannot apply a change" if errors[0] else "the source no longer has the binary logs that the cluster needs",
-                where=target.node, seen=f"replication error {errors[0] or errors[1]}", next=START_OVER,
+                where=target.node, seen=f"replication error {errors[0] or errors[1]}", next=RESTART_HINT,
                 code=Code.REPLICATION_STOPPED,
             )  # fmt: skip
         return applied() != before, status.get("Last_IO_Error") or f"at {before} of {position}"
@@ -159,7 +159,7 @@ def compare_live(source: Source, target: Target) -> int:
         server.rows("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY")
         server.rows("DO RELEASE_LOCK(%s)", HOLD_LOCK)
         expected = checksums(tables)
-    require_equal(expected, target, START_OVER)
+    require_equal(expected, target, RESTART_HINT)
     server.rows("COMMIT")
     wait_for_replica(target)
     return len(expected)

@@ -60,7 +60,7 @@ class MigrationState:
     checks: tuple[Check, ...] = ()
 
 
-def _refuse(what: str, next: str) -> UsageError:
+def _refusal_error(what: str, next: str) -> UsageError:
     return UsageError(f"{what}; nothing was changed", where="migrate_stage", next=next, code=Code.MIGRATION_REFUSED)
 
 
@@ -81,12 +81,12 @@ def _prepare_copy(source: Source, target: Target, *, live: bool) -> tuple[Schema
     definitions = definitions_of(source)
     existing = objects_of(target.server, user_databases(target.server))
     if live and not (target.agent.term and target.server.value("SELECT @@log_bin")):
-        raise _refuse(
+        raise _refusal_error(
             "a live migration needs the endpoint and binary logs",
             "set with_endpoint and mariadb_binlog_days; then: swarmbook run PARAMS",
         )
     if live and (others := [item for item in existing if item.kind == "TABLE" and item not in definitions]):
-        raise _refuse(
+        raise _refusal_error(
             f"a live migration would make {others[0]} and all other tables read-only",
             "use an empty cluster, or --stage copy",
         )
@@ -132,7 +132,7 @@ def _save(target: Target, progress: MigrationProgress) -> MigrationProgress:
     return progress
 
 
-def _open_cluster(target: Target, progress: MigrationProgress) -> None:
+def _make_cluster_writable(target: Target, progress: MigrationProgress) -> None:
     """Stop following the source and record that, in one transaction."""
     target.server.rows("BEGIN")
     _save(target, progress)
@@ -153,7 +153,7 @@ class Migrate(Step[MigrationState, Params]):
     def observe(self, book: Book) -> MigrationState:
         params, stage = book.params, book.params.migrate_stage
         if not (params.migrate_from or params.migrate_dump or stage == "abandon"):
-            raise _refuse(
+            raise _refusal_error(
                 "there is no source",
                 "swarmbook migrate PARAMS --from USER@HOST; or: swarmbook migrate PARAMS --dump FILE",
             )
@@ -169,13 +169,15 @@ class Migrate(Step[MigrationState, Params]):
                 if _is_part_of(name, progress.source):  # a Galera source may have lost a member
                     name = progress.source
                 if progress.source != name and following:
-                    raise _refuse(
+                    raise _refusal_error(
                         f"the cluster is migrating {progress.source}", "finish that migration, or use --stage abandon"
                     )
                 progress = progress if progress.source == name else MigrationProgress(name)
                 if stage == "cutover" and progress.stage != stage:
                     if progress.stage != "replicate":
-                        raise _refuse("the cluster does not replicate from this source", "first use --stage replicate")
+                        raise _refusal_error(
+                            "the cluster does not replicate from this source", "first use --stage replicate"
+                        )
                     target.require_capacity(0)
                     cutover.require_fenceable(source)
                 live = stage != "copy"
@@ -209,7 +211,7 @@ class Migrate(Step[MigrationState, Params]):
     def apply(self, book: Book, wanted: Params, seen: MigrationState, changes: list[Change]) -> None:
         with Todo(changes) as todo, open_target(book) as target:
             if todo.take(Action.ABANDON_MIGRATION):
-                _open_cluster(target, MigrationProgress())
+                _make_cluster_writable(target, MigrationProgress())
                 replication.remove_login(target)
                 return
             with open_source(book) as source:
@@ -264,7 +266,7 @@ def _cut_over(source: Source, target: Target, seen: MigrationState) -> None:
         progress = MigrationProgress(
             progress.source, "cutover", compared, final, target.server.value("SELECT @@gtid_binlog_pos")
         )
-        _open_cluster(target, progress)
+        _make_cluster_writable(target, progress)
         progress = _save(target, replace(progress, pause_s=time.monotonic() - stopped_at))
     replication.remove_login(target)
     if not seen.obstacle:

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from swarmbook.components.sql.schema import Column
-from swarmbook.phases.alter.safety import Shape, losses, narrows, obstacle_to_copy
+from swarmbook.phases.alter.safety import TableLayout, losses, narrows, obstacle_to_copy
 
 NAME = Column("varchar(9)", collation="utf8mb4_bin")
-TABLE = Shape({"id": Column("int(11)"), "name": NAME}, {"PRIMARY": (("id", None),), "name": (("name", None),)})
+TABLE = TableLayout({"id": Column("int(11)"), "name": NAME}, {"PRIMARY": (("id", None),), "name": (("name", None),)})
 
 
 def with_columns(**columns):

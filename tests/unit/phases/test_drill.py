@@ -19,7 +19,7 @@ from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
 from swarmbook.phases.drill.run import Result
 from swarmbook.phases.drill.step import result_checks
-from swarmbook.phases.drill.timeline import Sample, detection_time, overlap, recovery_time
+from swarmbook.phases.drill.timeline import Sample, detection_time, longest_writer_overlap, recovery_time
 from swarmbook.testing.errors import raises
 from swarmbook.workload.tally import Commit
 from tools.drills.page import page, rows
@@ -82,16 +82,16 @@ def commits_by(member: str, *times: float) -> list[Commit]:
 
 def test_two_writers_overlap_but_a_handover_does_not() -> None:
     old = commits_by("sw1", 0.1, 0.5, 1.2)
-    assert overlap([*old, *commits_by("sw2", 1.6, 2.0, 2.4)]) == 0.0
-    assert overlap([*commits_by("sw2", 0.9, 1.6, 2.0), *old]) == pytest.approx(0.29)
+    assert longest_writer_overlap([*old, *commits_by("sw2", 1.6, 2.0, 2.4)]) == 0.0
+    assert longest_writer_overlap([*commits_by("sw2", 0.9, 1.6, 2.0), *old]) == pytest.approx(0.29)
     missing = Commit(1.7, 0.3, member="sw1")
-    assert overlap([*old, missing, *commits_by("sw2", 1.6, 2.0)]) == 0.0, (
+    assert longest_writer_overlap([*old, missing, *commits_by("sw2", 1.6, 2.0)]) == 0.0, (
         "it started before the handover, and was acknowledged late"
     )
-    assert overlap([*old, *commits_by("sw2", 2.0, 3.0), *commits_by("sw1", 4.0, 5.0)]) == 0.0, (
+    assert longest_writer_overlap([*old, *commits_by("sw2", 2.0, 3.0), *commits_by("sw1", 4.0, 5.0)]) == 0.0, (
         "it was the writer twice, with another in between"
     )
-    assert overlap(old) == 0.0 == overlap([])
+    assert longest_writer_overlap(old) == 0.0 == longest_writer_overlap([])
 
 
 RESULT = Result("kill", 1, "sw1", 2.1, 2.5, 2.7, 9.0, 1000, 4, 0, 1, 3, 500, 0.0, True)

@@ -12,7 +12,7 @@ from pymysql.converters import escape_string
 
 from swarmbook.base.codes import Code
 from swarmbook.components.sql.statements import Statement, for_galera, split
-from swarmbook.phases.migrate.dump import Contents, read_dump, scan_dump
+from swarmbook.phases.migrate.dump import DumpContents, read_dump, scan_dump
 from swarmbook.testing.errors import raises
 
 DUMP = b"""/*M!999999\\- enable the sandbox mode */
@@ -42,7 +42,7 @@ FORMATS = [bytes, gzip.compress, bz2.compress, lzma.compress, zstandard.compress
 @pytest.mark.parametrize("encode", [*FORMATS, lambda data: b"\xef\xbb\xbf" + data.replace(b"\n", b"\r\n")])
 def test_only_the_statements_for_user_tables_are_run(tmp_path, encode):
     (file := tmp_path / "dump").write_bytes(encode(DUMP))
-    contents = Contents()
+    contents = DumpContents()
     run = [(database, each.code.split()[0]) for database, each in read_dump(file, "app", contents)]
     assert run == [("shop", "CREATE"), ("shop", "INSERT"), ("shop", "CREATE")]
     assert contents.changed == contents.replaced == {("shop", "t")}
