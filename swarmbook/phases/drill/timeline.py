@@ -98,7 +98,7 @@ def longest_writer_overlap(commits: Iterable[Commit]) -> float:
     An acknowledgement that was still in transit when the next writer started does not count.
 
     Example:
-        >>> overlap([Commit(1.0, 0.1, member="sw1"), Commit(1.4, 0.1, member="sw2"), Commit(1.45, 0.1, member="sw1")])
+        >>> longest_writer_overlap([Commit(1.0, 0.1, member="sw1"), Commit(1.4, 0.1, member="sw2"), Commit(1.45, 0.1, member="sw1")])
         0.0
     """
     by_member: dict[str, list[Commit]] = {}
