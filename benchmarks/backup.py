@@ -79,7 +79,7 @@ def baselines(book: Book, machines: Machines) -> tuple[float, float]:
     return alone, copied
 
 
-def steps(lab: Lab) -> Mapping[str, float]:
+def step_seconds(lab: Lab) -> Mapping[str, float]:
     """Return the seconds of the last run's steps, by title."""
     summary = json.loads((lab.newest / "summary.json").read_text("utf-8"))
     return {step["title"]: step["seconds"] for chapter in summary["chapters"] for step in chapter["steps"]}
@@ -90,9 +90,9 @@ def one_round(lab: Lab) -> dict[str, float]:
     with open_lab(lab) as (book, machines):
         alone, copied = baselines(book, machines)
     backup_s = lab.command("backup", "--verify")
-    backup_steps = steps(lab)
+    backup_steps = step_seconds(lab)
     restored = lab.command("restore", "--yes")
-    restore_steps = steps(lab)
+    restore_steps = step_seconds(lab)
     return {
         "mariadb-backup alone": alone,
         "backup: the step": backup_steps["Take one"],

@@ -218,7 +218,6 @@ def run(lab: Lab, what: str, which: str = "") -> _Run:
 
 
 def _save_median_profile(runs: Sequence[_Run], file: Path, *, verbose: bool) -> None:
-    """Save the profile of the run with the median time."""
     middle = sorted(runs, key=lambda each: each.measured.wall_seconds)[len(runs) // 2]
     write_atomic(file.with_suffix(".svg"), middle.picture)
     write_atomic(file.with_suffix(".json"), json.dumps(middle.profile.to_json(), indent=1) + "\n")

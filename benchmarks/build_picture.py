@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 _COLOURS = ("#3b7dd8", "#45b5c4", "#2a9d5c", "#b98500", "#7f8a2a", "#c76fa8", "#d9622b", "#7d62c4")
-_REST = "#8a8f98"
+_OTHER_COLOUR = "#8a8f98"
 _STYLE = """
 .panel { fill: #ffffff; stroke: #d0d7de } .ink { fill: #1f2328 } .faint { fill: #59636e } .grid { stroke: #d8dee4 } .cut { stroke: #ffffff }
 @media (prefers-color-scheme: dark) {
@@ -34,7 +34,7 @@ def svg(sizes: Sequence[Size], caption: str) -> str:
     """
     width, left, right, bar, gap, top = 960, 128, 96, 24, 7, 124
     names = list(dict.fromkeys(name for size in sizes for name in size.fresh.phases))
-    colour = {name: _COLOURS[i % len(_COLOURS)] for i, name in enumerate(names)} | {"other": _REST}
+    colour = {name: _COLOURS[i % len(_COLOURS)] for i, name in enumerate(names)} | {"other": _OTHER_COLOUR}
     longest = max([run.wall_seconds for size in sizes for run in (size.fresh, size.again)], default=1.0) or 1.0
     scale = (width - left - right) / longest
     bottom = top + len(sizes) * (2 * bar + gap + 20)
@@ -75,7 +75,7 @@ def svg(sizes: Sequence[Size], caption: str) -> str:
                 if bar_width < 0.05:
                     continue
                 out.append(
-                    f'<rect class="cut" x="{x:.1f}" y="{y}" width="{bar_width:.1f}" height="{bar}" fill="{colour.get(name, _REST)}">'
+                    f'<rect class="cut" x="{x:.1f}" y="{y}" width="{bar_width:.1f}" height="{bar}" fill="{colour.get(name, _OTHER_COLOUR)}">'
                     f"<title>{escape(name)}: {seconds:.1f} s</title></rect>"
                 )
                 if bar_width >= 34:

@@ -24,7 +24,7 @@ from swarmbook.render.drawing import merge_spans, picture, text_at, total_durati
 from tools.lab import columns
 
 #: The label for the time outside steps: kernel startup, imports and saving notebooks.
-AROUND = "notebook overhead"
+OVERHEAD_LABEL = "notebook overhead"
 #: Steps shorter than this many seconds are combined into one row.
 _SHORT_S = 0.3
 #: The number of steps to show from the critical path.
@@ -47,7 +47,6 @@ class Measurements:
 
 
 def _interpolate(samples: Sequence[Sample], timestamp: float) -> Sample:
-    """Interpolate the counters at a given time."""
     after = bisect_left(samples, timestamp, key=lambda each: each.at)
     if after in (0, len(samples)):
         return samples[min(after, len(samples) - 1)]
@@ -123,7 +122,7 @@ class Profile:
     @property
     def around(self) -> Cost:
         """The cost outside the steps."""
-        return Cost(AROUND, self.whole.work - sum((step.work for step in self.steps), Work()))
+        return Cost(OVERHEAD_LABEL, self.whole.work - sum((step.work for step in self.steps), Work()))
 
     @property
     def bound_s(self) -> float:

@@ -23,15 +23,15 @@ from tools.lab import machine
 ROOT = Path(__file__).resolve().parents[1]
 FILE = ROOT / "bench-results" / "first-hour.md"
 #: The reading speed for technical text, in words per minute, including time to look at the subject.
-PACE = 150
+WORDS_PER_MINUTE = 150
 PARAMS = "params/lab.yaml"
-KILLS = "kill the writer's container"
+KILL_INSTRUCTION = "kill the writer's container"
 ACTIVATE = ". .venv/bin/activate"
 #: How long the application runs, and when its writer is killed, in seconds.
 WORKLOAD_S, KILL_AT_S = 30, 8
 
 
-def words(path: str) -> int:
+def count_words(path: str) -> int:
     """Count the words of a page, or of a notebook's text, without the code."""
     text = (ROOT / path).read_text("utf-8")
     if path.endswith(".ipynb"):
@@ -81,7 +81,9 @@ class Newcomer:
         began = time.monotonic()
         if command:
             self.end(self.start(command))
-        self.rows.append((what, command, sum(map(words, reads)) / PACE, (time.monotonic() - began) / 60))
+        self.rows.append(
+            (what, command, sum(map(count_words, reads)) / WORDS_PER_MINUTE, (time.monotonic() - began) / 60)
+        )
 
 
 def _minutes(spent: float, digits: int) -> str:
@@ -97,7 +99,7 @@ def page(rows: list[tuple[str, str, float, float]], gap: str) -> str:
         "# The first hour",
         "",
         "The time that a new user needs from a fresh clone to a failover.",
-        f"Reading time is estimated at {PACE} words per minute. Commands were timed in a fresh clone with an empty home directory, on {date.today()}, with {hardware['cores']} cores and {hardware['memory_gib']:.0f} GiB.",
+        f"Reading time is estimated at {WORDS_PER_MINUTE} words per minute. Commands were timed in a fresh clone with an empty home directory, on {date.today()}, with {hardware['cores']} cores and {hardware['memory_gib']:.0f} GiB.",
         "",
         "| | command | reading | waiting | elapsed |",
         "| --- | --- | ---: | ---: | ---: |",
@@ -127,14 +129,14 @@ def main() -> int:
             began = time.monotonic()
             use = user.start(f"swarmbook use {PARAMS} --seconds {WORKLOAD_S}")
             time.sleep(KILL_AT_S)  # the learner watches
-            user.end(user.start(shell_block("09_use_it.ipynb", KILLS)))
+            user.end(user.start(shell_block("09_use_it.ipynb", KILL_INSTRUCTION)))
             output = user.end(use)
             took = (time.monotonic() - began) / 60
             user.rows += [
                 (
                     "Run the sample application",
                     f"swarmbook use {PARAMS}",
-                    words("notebooks/09_use_it.ipynb") / PACE,
+                    count_words("notebooks/09_use_it.ipynb") / WORDS_PER_MINUTE,
                     took,
                 ),
                 ("Kill the writer with the commands in notebook 09", "", 0.0, 0.0),

@@ -133,7 +133,7 @@ def paramiko_baseline(hosts: int, logins: int, commands: int, delay_s: float) ->
 # -- the runner alone --------------------------------------------------------------------------------------------------
 
 
-def recorded() -> dict[str, tuple[Probe[Any], str]]:
+def recorded_answers() -> dict[str, tuple[Probe[Any], str]]:
     """Return each probe with a healthy node's answer, by the probe's script."""
     probes: dict[str, tuple[Probe[Any], str]] = {}
     for folder in PROBE_FOLDERS:
@@ -150,7 +150,7 @@ def ask_all(hosts: int, delay_s: float) -> dict[str, float]:
 
     ``work_s`` is the runner's own CPU time. The rest of the time is the hosts' delay and the CPU used to simulate them.
     """
-    probes = recorded()
+    probes = recorded_answers()
     answers = {script: answer for script, (_, answer) in probes.items()}
     with (
         tempfile.TemporaryDirectory() as folder,
@@ -198,7 +198,7 @@ _COLUMNS = {
 }
 
 
-def growth(few: Mapping[str, float], many: Mapping[str, float]) -> list[str]:
+def describe_growth(few: Mapping[str, float], many: Mapping[str, float]) -> list[str]:
     """Compare the figures for the smallest and the largest number of hosts, and name the bottleneck."""
     hosts = f"{many['hosts']} hosts"
     lines = [
@@ -239,7 +239,7 @@ def main(arguments: Sequence[str]) -> int:
             rows.append([str(hosts), *(f"{results[-1][name]:.1f} {unit}" for name, unit in units.items())])
             write_atomic(options.out / "many.json", json.dumps({**about, "hosts": results}, indent=1) + "\n")
     print(f"{columns(rows)}\n")
-    print("\n".join(growth(results[0], results[-1])))
+    print("\n".join(describe_growth(results[0], results[-1])))
     return 0
 
 

@@ -49,7 +49,7 @@ from swarmbook.workload.tally import Counters
 from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
 from tools.loaded import cpu_load
 
-WHAT = ("roll", "scale", "proxy", "calm")
+SCENARIOS = ("roll", "scale", "proxy", "calm")
 _NODES = [f"sw{number}" for number in range(1, 8)]
 _PORTS = {"with_endpoint": True, "endpoint_writer_port": 3307, "endpoint_reader_port": 3308, "mariadb_port": 3306}
 #: How long the application runs before and after a change, and at most in total, in seconds.
@@ -176,11 +176,11 @@ def measure_cpu_stress(lab: Lab, seconds: float, cores: int) -> Change:
     return replace(change, groups=groups, wrong=change.wrong + left)
 
 
-def per_second(output: str) -> float:
+def parse_transaction_rate(output: str) -> float:
     """Parse the transactions per second from sysbench's output.
 
     Example:
-        >>> per_second("    transactions:                        1234   (61.66 per sec.)")
+        >>> parse_transaction_rate("    transactions:                        1234   (61.66 per sec.)")
         61.66
     """
     match = re.search(r"transactions:\s+\d+\s+\((\d+(?:\.\d+)?) per sec", output)
@@ -189,7 +189,7 @@ def per_second(output: str) -> float:
     return float(match[1])
 
 
-def proxy(lab: Lab, repeat: int) -> dict[str, list[float]]:
+def measure_proxy(lab: Lab, repeat: int) -> dict[str, list[float]]:
     """Return the oltp_read_write rates through the endpoint and directly at the writer, measured alternately."""
     with contextlib.closing(Book("", load_params(lab.params))) as book:
         nodes = {member_name(book.params, node.name): node for node in book.nodes}
@@ -219,7 +219,7 @@ def proxy(lab: Lab, repeat: int) -> dict[str, list[float]]:
         rates: dict[str, list[float]] = {route: [] for route in routes}
         for _ in range(repeat):
             for route, file in files.items():
-                rates[route].append(per_second(_sysbench(file, "run")))
+                rates[route].append(parse_transaction_rate(_sysbench(file, "run")))
         _sysbench(files["member"], "cleanup")
         return rates
     finally:
@@ -279,7 +279,9 @@ def main(arguments: Sequence[str]) -> int:
     """Run the benchmark and print the results. Return 1 if a check or a command failed."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.operate", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--repeat", type=int, default=5, metavar="N", help="runs per scenario (default: 5)")
-    parser.add_argument("--only", nargs="+", choices=WHAT, default=WHAT[:3], metavar="WHAT", help=", ".join(WHAT))
+    parser.add_argument(
+        "--only", nargs="+", choices=SCENARIOS, default=SCENARIOS[:3], metavar="WHAT", help=", ".join(SCENARIOS)
+    )
     parser.add_argument(
         "--seconds", type=float, default=3600, metavar="N", help="duration of the calm scenario (default: 3600)"
     )
@@ -298,7 +300,7 @@ def main(arguments: Sequence[str]) -> int:
             lab.command("run")
             os.environ["SWARMBOOK_HOME"] = str(lab.home)
             if "proxy" in options.only:
-                routes = proxy(lab, options.repeat)
+                routes = measure_proxy(lab, options.repeat)
                 print(f"transactions per second: {routes}", flush=True)
                 _write(options.out, changes, routes)
             if "calm" in options.only:

@@ -75,7 +75,7 @@ def wait_for_output(machines: Machines, node: str, script: Script, accept: Calla
     return time.monotonic()
 
 
-def each(names: Sequence[str], ask: Callable[[str], float]) -> dict[str, float]:
+def on_each_node(names: Sequence[str], ask: Callable[[str], float]) -> dict[str, float]:
     """Call a function for all nodes concurrently, and raise the first error."""
     times: dict[str, float] = {}
     errors: list[SwarmbookError | Failed] = []
@@ -107,7 +107,7 @@ def wait_until_serving(book: Book, machines: Machines) -> float:
             return False
         return bool(status.get("state_comment") == "Synced" and status.get("cluster_status") == "Primary" and status.get("cluster_size") == len(nodes))  # fmt: skip
 
-    times = each(
+    times = on_each_node(
         nodes,
         lambda node: wait_for_output(
             machines, node, in_member(book, node, "galera-status"), accept, f"{node} is Synced"
@@ -116,7 +116,7 @@ def wait_until_serving(book: Book, machines: Machines) -> float:
     return max(times.values())
 
 
-def power(lab: Lab, rng: random.Random) -> tuple[float, float]:
+def power_cycle(lab: Lab, rng: random.Random) -> tuple[float, float]:
     """Power-cycle all machines. Return the seconds until all serve, from the last engine and from power-on."""
     with open_lab(lab) as (book, machines):
         order = rng.sample(book.params.nodes, len(book.params.nodes))
@@ -125,7 +125,7 @@ def power(lab: Lab, rng: random.Random) -> tuple[float, float]:
         began = time.monotonic()
         for node in order:
             machines.power_on(node)
-        engines = each(
+        engines = on_each_node(
             order,
             lambda node: wait_for_output(
                 machines, node, sh("docker version"), lambda _: True, f"{node}'s engine responds"
@@ -140,7 +140,7 @@ def recover(lab: Lab) -> float:
     with open_lab(lab) as (book, machines):
         nodes = book.params.nodes
         hold = sh("echo 9999999999 > @{file}", file=f"{data_folder(book.params)}/hold")
-        each(
+        on_each_node(
             nodes,
             lambda node: wait_for_output(
                 machines, node, hold, lambda _: True, f"automatic recovery is suspended on {node}"
@@ -150,14 +150,14 @@ def recover(lab: Lab) -> float:
             machines.power_off(node)
         for node in nodes:
             machines.power_on(node)
-        each(nodes, lambda node: wait_for_output(machines, node, sh("docker version"), lambda _: True, f"{node}'s engine responds"))  # fmt: skip
+        on_each_node(nodes, lambda node: wait_for_output(machines, node, sh("docker version"), lambda _: True, f"{node}'s engine responds"))  # fmt: skip
     began = time.monotonic()
     lab.command("recover")
     with open_lab(lab) as (book, machines):
         return wait_until_serving(book, machines) - began
 
 
-def rows(lab: Lab) -> int:
+def insert_and_count(lab: Lab) -> int:
     """Insert one row on the first member, and return the row count."""
     sql = "CREATE TABLE IF NOT EXISTS test.kept (id SERIAL); INSERT INTO test.kept VALUES (); SELECT COUNT(*) FROM test.kept"
     with open_lab(lab) as (book, machines):
@@ -182,12 +182,12 @@ def main(arguments: Sequence[str]) -> int:
             lab.command("run")
             for turn in range(options.repeat):
                 expected += 1
-                lost += expected - rows(lab)
-                engine_s, power_s = power(lab, rng)
+                lost += expected - insert_and_count(lab)
+                engine_s, power_s = power_cycle(lab, rng)
                 times["power, from the last engine"].append(engine_s)
                 times["power, from the power"].append(power_s)
                 expected += 1
-                lost += expected - rows(lab)
+                lost += expected - insert_and_count(lab)
                 times["recover"].append(recover(lab))
                 print(f"{turn + 1}: {engine_s:.1f} s, {power_s:.1f} s, {times['recover'][-1]:.1f} s", flush=True)
                 date = datetime.now(timezone.utc).strftime("%Y-%m-%d")

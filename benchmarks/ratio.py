@@ -24,10 +24,9 @@ from swarmbook.render.curves import Curve, curves
 from tools.lab import ROOT, Failed, interrupt, machine, new_lab, warm_images
 
 NODES = 3
-#: The smallest change that is reported.
-NOTABLE = 0.15
+MIN_REPORTED_CHANGE = 0.15
 #: The number of recent results that a new one is compared with.
-LAST = 5
+COMPARED_RESULTS = 5
 _SAVED = ROOT / "docs" / "speed.json"
 _PICTURE = ROOT / "bench-results" / "speed.svg"
 
@@ -57,12 +56,12 @@ class Measured:
 def verdict(now: Measured, saved: Sequence[Measured]) -> str:
     """Compare a new result with the latest saved ones, given oldest first, for the same number of cores."""
     summary = f"{NODES} nodes take {now.ratio:.2f} times as long as with raw docker commands ({now.book_s:.1f} s and {now.raw_s:.1f} s)"
-    comparable = [each.ratio for each in saved if each.cores == now.cores][-LAST:]
+    comparable = [each.ratio for each in saved if each.cores == now.cores][-COMPARED_RESULTS:]
     if not comparable:
         return f"{summary}; no saved result for {now.cores} cores to compare with"
     before = statistics.median(comparable)
     change = now.ratio / before - 1
-    word = "SLOWER" if change > NOTABLE else "faster" if change < -NOTABLE else "unchanged"
+    word = "SLOWER" if change > MIN_REPORTED_CHANGE else "faster" if change < -MIN_REPORTED_CHANGE else "unchanged"
     return f"{summary}; {word}: {before:.2f} is the median of the last {len(comparable)} saved results, {change:+.0%}"
 
 

@@ -65,7 +65,7 @@ def docker(*arguments: str, given: str | None = None) -> str:
     return result.stdout.strip()
 
 
-def newest(name: str) -> str:
+def newest_image(name: str) -> str:
     """Return swarmbook's most recent image of this name. Raise :class:`Failed` if there is none."""
     tags = docker("images", "--format", "{{.Repository}}:{{.Tag}}", f"{PREFIX}{name}").split()
     if not tags:
@@ -80,7 +80,7 @@ class BaselineCluster:
         self.name = f"floor-{secrets.token_hex(3)}"
         self.nodes = [f"n{number}" for number in range(1, nodes + 1)]
         self.servers = self.nodes[: managers_for(nodes)]
-        self.consul, self.galera = newest("consul"), newest("galera")
+        self.consul, self.galera = newest_image("consul"), newest_image("galera")
         self.addresses: dict[str, str] = {}
 
     def on(self, node: str, script: str, given: str | None = None) -> str:
@@ -110,15 +110,17 @@ class BaselineCluster:
     def boot(self) -> None:
         """Start the machines, each with its disk and its engine."""
         privileges = machine_privileges()
-        options = ["--privileged"] if privileges.all else [f"--cap-add={each}" for each in privileges.capabilities]
-        options += [f"--security-opt={each}" for each in (*privileges.security, "systempaths=unconfined")]
-        options += [f"--device-cgroup-rule={each}" for each in privileges.devices]
+        options = (
+            ["--privileged"] if privileges.privileged else [f"--cap-add={each}" for each in privileges.capabilities]
+        )
+        options += [f"--security-opt={each}" for each in (*privileges.security_options, "systempaths=unconfined")]
+        options += [f"--device-cgroup-rule={each}" for each in privileges.device_cgroup_rules]
         options += ["--cgroupns=private", "--env=LAB_DISK_GB=10", "--volume=/lab"]
         options += [f"--tmpfs={each}" for each in ("/run", "/run/lock", "/tmp")]  # noqa: S108 - in the machine
         if docker("info", "--format", "{{.CgroupVersion}}") == "1":
             options.append("--env=SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1")
         docker("network", "create", f"--label={_LABEL}={self.name}", self.name)
-        image = newest("node")
+        image = newest_image("node")
         for node in self.nodes:
             docker("run", "-d", f"--label={_LABEL}={self.name}", f"--name={self.name}-{node}", f"--hostname={node}", f"--network={self.name}", *options, image)  # fmt: skip
         for node in self.nodes:

@@ -111,7 +111,7 @@ def fill(folder: Path, rounds: int, shard_size: int, step: timedelta = timedelta
         when = now - (rounds - number) * step
         if number and number % shard_size == 0:
             shard = _Writer(folder / f"archive-{when:%Y%m%d}-{number:08x}")
-            main.add(when, [shards.MARK, f"name={shard.folder.name}"])
+            main.add(when, [shards.POINTER_TAG, f"name={shard.folder.name}"])
         if number == 0 or (rounds - number) % per_day == 1:
             for complete in (False, True):
                 main.add(when, snapshots.tags_of(replace(BACKUP, token=str(number), complete=complete)))

@@ -24,7 +24,7 @@ from typing import Any
 
 import yaml
 
-from benchmarks.operate import per_second
+from benchmarks.operate import parse_transaction_rate
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic, write_private
 from swarmbook.book.book import Book
@@ -42,7 +42,7 @@ _ROW_BYTES = 240
 _VARIABLES = "@@innodb_buffer_pool_size >> 20 buffer_pool_mb, @@innodb_log_file_size >> 20 redo_log_mb"
 
 
-def tuned(gb: float) -> dict[str, Any]:
+def tuned_settings(gb: float) -> dict[str, Any]:
     """Return the settings of an administrator who knows the data's size. Durability stays the same."""
     size = math.ceil(gb)
     settings = [f"innodb_log_file_size={size}G", "innodb_io_capacity=2000", "wsrep_slave_threads=4"]
@@ -54,11 +54,11 @@ def tuned(gb: float) -> dict[str, Any]:
     }
 
 
-def order(repeat: int) -> list[str]:
+def measurement_order(repeat: int) -> list[str]:
     """List the configurations in the order in which they are measured.
 
     Example:
-        >>> order(2)
+        >>> measurement_order(2)
         ['production profile', 'tuned by hand', 'tuned by hand', 'production profile']
     """
     return [name for turn in range(repeat) for name in (PROFILE, TUNED)[:: -1 if turn % 2 else 1]]
@@ -115,21 +115,21 @@ def measure(lab: Lab, gb: float, repeat: int, seconds: int) -> dict[str, dict[st
     # sysbench's threads fail when they load the ed25519 plugin at the same time.
     profile |= {"endpoint_writer_port": _PORT, "mariadb_password_plugin": "mysql_native_password"}
     profile["lab_disk_gb"] = 20 + math.ceil(5 * gb)
-    configurations = {PROFILE: profile, TUNED: profile | tuned(gb)}
+    configurations = {PROFILE: profile, TUNED: profile | tuned_settings(gb)}
     _configure(lab, profile)
     _write_client(lab)
     rows = round(gb * 1e9 / _ROW_BYTES / _TABLES)
     sysbench(lab.home, rows, "prepare", f"--threads={_TABLES}")
     results: dict[str, dict[str, Any]] = {name: {"transactions": []} for name in configurations}
     current = None
-    for name in order(repeat):
+    for name in measurement_order(repeat):
         if name != current:
             if current is not None:
                 _configure(lab, configurations[name], "--only", "07")
                 lab.command("run", "--only", "20")  # waits until the endpoint reaches the writer again
             results[name] |= _warm(lab, rows)
         current = name
-        rate = per_second(sysbench(lab.home, rows, "run", f"--threads={_THREADS}", f"--time={seconds}"))
+        rate = parse_transaction_rate(sysbench(lab.home, rows, "run", f"--threads={_THREADS}", f"--time={seconds}"))
         results[name]["transactions"].append(rate)
         print(f"{name}: {rate:.1f} transactions per second", flush=True)
     return results

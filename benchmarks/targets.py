@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 #: The targets: seconds for three nodes, and their ratio to raw docker commands; each larger lab's ratio to three nodes;
 #: and seconds for a second run.
 THREE_NODES_S, TO_FLOOR = 30.0, 0.5
-TO_THREE: Mapping[int, float] = {7: 1.4, 15: 3.0}
+MAX_RATIO_TO_THREE_NODES: Mapping[int, float] = {7: 1.4, 15: 3.0}
 SECOND_RUN_S: Mapping[int, float] = {3: 5.0, 7: 8.0}
 #: A notebook's maximum overhead outside its steps, in seconds.
 NOTEBOOK_S = 0.5
@@ -66,7 +66,7 @@ def targets(sizes: Sequence[Size], cold: Measured | None = None) -> list[Target]
     by_nodes = {size.nodes: size for size in sizes}
     results = [
         *_three_nodes(by_nodes.get(3)),
-        *(_larger_lab(nodes, times, by_nodes) for nodes, times in TO_THREE.items()),
+        *(_larger_lab(nodes, times, by_nodes) for nodes, times in MAX_RATIO_TO_THREE_NODES.items()),
     ]
     return [
         *results,

@@ -25,7 +25,7 @@ from pathlib import Path
 import yaml
 
 from benchmarks.backup import fill
-from benchmarks.outage import each, in_member, open_lab, wait_for_output, wait_until_serving
+from benchmarks.outage import in_member, on_each_node, open_lab, wait_for_output, wait_until_serving
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
@@ -64,7 +64,7 @@ def manual_copy(book: Book, machines: Machines) -> float:
         f"| socat -u - OPENSSL:{member_name(book.params, joiner)}:{_PORT},retry=100,interval=0.1,{_TLS}"
     )
     began = time.monotonic()
-    ended = each(
+    ended = on_each_node(
         [donor, joiner],
         lambda node: _finish_time(machines, node, in_member(book, node, receive if node == joiner else send)),
     )
@@ -110,7 +110,7 @@ def force_ist(book: Book, machines: Machines, transactions: int) -> None:
     block = f"BEGIN NOT ATOMIC {loop.format(share=transactions // turns // _WRITERS)}; END"
     _run(machines, writer, in_member(book, writer, "mariadb -u root -e 'CREATE TABLE IF NOT EXISTS app.missed (id SERIAL, v TEXT)'"))  # fmt: skip
     for _ in range(turns):
-        each([str(one) for one in range(_WRITERS)], lambda _: _finish_time(machines, writer, in_member(book, writer, f'mariadb -u root --delimiter=// -e "{block}"')))  # fmt: skip
+        on_each_node([str(one) for one in range(_WRITERS)], lambda _: _finish_time(machines, writer, in_member(book, writer, f'mariadb -u root --delimiter=// -e "{block}"')))  # fmt: skip
     machines.power_on(node)
     wait_for_output(machines, node, sh("docker version"), lambda _: True, f"{node}'s engine responds")
     wait_until_serving(book, machines)

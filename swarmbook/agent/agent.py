@@ -120,8 +120,12 @@ class Agent:
             poll = self._poll(causal=False)
         self._last_poll = started
         was_writer = poll.is_writer
-        if was_writer and poll.row is not None and (self._memory.stopping or poll.row.asked or not poll.synced):
-            self._blocked_by = "" if poll.row.asked else self._blocked_by
+        if (
+            was_writer
+            and poll.row is not None
+            and (self._memory.stopping or poll.row.switchover_target or not poll.synced)
+        ):
+            self._blocked_by = "" if poll.row.switchover_target else self._blocked_by
             self._memory = replace(
                 self._memory,
                 candidates=_synced_candidates(poll, stopping=self._memory.stopping),
@@ -186,14 +190,14 @@ class Agent:
         publisher.status = replace(publisher.status, writer=404, observed_at=time.monotonic())
         publisher.handing_over = True
         self.writer_tasks.elected.clear()
-        if decision.to is not None:
-            wake(poll.addresses.get(decision.to.name, ""))
+        if decision.new_writer is not None:
+            wake(poll.addresses.get(decision.new_writer.name, ""))
         publisher.pollers.wait(DRAIN_TIMEOUT_S)
         try:
             self._replication.stop()
             fence(self._server, kill=True)
             publisher.status = replace(publisher.status, writer=503, observed_at=time.monotonic())
-            self._election.set_writer(row, decision.to or MemberId("", ""), decision.why)
+            self._election.set_writer(row, decision.new_writer or MemberId("", ""), decision.why)
         except FenceBlocked as blocker:
             log(f"the handover is withdrawn, because it is blocked by {blocker}")
             self._blocked_by, self._memory = str(blocker), replace(self._memory, fence_blocked=True)
@@ -214,7 +218,7 @@ class Agent:
             state=poll.local_state,
             writer_name=poll.row.writer.name if poll.row else "",
             term=poll.row.term if poll.row else 0,
-            asked=poll.row.asked if poll.row else "",
+            asked=poll.row.switchover_target if poll.row else "",
             primary=poll.primary,
             component=poll.cluster_status,
             history=poll.cluster_uuid,
@@ -238,7 +242,7 @@ class Agent:
 def _synced_candidates(poll: Poll, *, stopping: bool) -> tuple[str, ...]:
     """Return the other members that report Synced. For a requested switchover, only the target is checked."""
     assert poll.row is not None
-    requested = "" if stopping or not poll.synced else poll.row.asked
+    requested = "" if stopping or not poll.synced else poll.row.switchover_target
     names = (each.name for each in poll.view if each.uuid != poll.me.uuid and requested in ("", each.name))
     return tuple(name for name in names if is_synced(poll.addresses.get(name, "")))
 

@@ -10,9 +10,9 @@ import time
 from pathlib import Path
 
 from swarmbook.agent import datadir, time_zones
-from swarmbook.agent.datadir import TOGETHER
-from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SCRIPT, SOCKET, VISIBLE
-from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, log, show_errors
+from swarmbook.agent.datadir import INITIAL_MEMBERS
+from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SCRIPT, SOCKET, VISIBLE_IN_DNS
+from swarmbook.agent.processes import AS_MYSQL, Processes, StartFailed, log, show_errors
 from swarmbook.agent.settings import Settings
 
 _MARKER, _USED_MARKER, _DONE_MARKER = ROOT / "bootstrap", ROOT / "bootstrap.used", ROOT / "bootstrapped"
@@ -26,20 +26,20 @@ def is_requested(settings: Settings) -> bool:
     """Tell whether phase 07 has asked this member to create the database.
 
     Raises:
-        Failure: Bootstrapping would be unsafe, or an earlier attempt was interrupted.
+        StartFailed: Bootstrapping would be unsafe, or an earlier attempt was interrupted.
     """
     if not _MARKER.exists():
         if _USED_MARKER.exists() and not _DONE_MARKER.exists():
-            raise Failure(
+            raise StartFailed(
                 "an earlier bootstrap did not finish. Run notebook 07 again: it moves the incomplete datadir aside and starts over"
             )
         return False
     if _DONE_MARKER.exists():
-        raise Failure(f"{_MARKER} exists, but this member has already bootstrapped a cluster. Remove that file")
+        raise StartFailed(f"{_MARKER} exists, but this member has already bootstrapped a cluster. Remove that file")
     if datadir.has_data():
-        raise Failure(f"{_MARKER} exists, but {DATA} is not empty. Remove that file, or move the data away")
+        raise StartFailed(f"{_MARKER} exists, but {DATA} is not empty. Remove that file, or move the data away")
     if not settings.bootstrap_token or _MARKER.read_text("utf-8").strip() != settings.bootstrap_token:
-        raise Failure(
+        raise StartFailed(
             f"{_MARKER} belongs to another deployment, so no cluster is bootstrapped. Run notebook 07 to remove it"
         )
     return True
@@ -49,12 +49,12 @@ def create(settings: Settings, processes: Processes) -> None:
     """Create the database. The server keeps running, unless other members are waiting for a copy.
 
     Raises:
-        Failure: A program or an init script failed.
+        StartFailed: A program or an init script failed.
     """
     _MARKER.replace(_USED_MARKER)  # first, so that no restart can bootstrap a second cluster
     datadir.sync(ROOT)
     log(f"bootstrapping the cluster {settings.cluster}")
-    share_copy = TOGETHER.exists()
+    share_copy = INITIAL_MEMBERS.exists()
     # The agent must not report a server as primary that is going to stop again.
     path = SOCKET.with_name("founding.sock") if share_copy else SOCKET
     client = ["mariadb", "--user=root", f"--socket={path}", "--batch", "--skip-column-names"]
@@ -67,23 +67,25 @@ def create(settings: Settings, processes: Processes) -> None:
     ]  # fmt: skip
     if processes.run(install, RUN / "install.log"):
         show_errors(RUN / "install.log")
-        raise Failure("mariadb-install-db failed")
+        raise StartFailed("mariadb-install-db failed")
     processes.start_server("--wsrep-new-cluster", environment=environment)
     if share_copy:
-        VISIBLE.touch()
+        VISIBLE_IN_DNS.touch()
     deadline = time.monotonic() + settings.timeout_s
     state = [*client, "-e", "SHOW GLOBAL STATUS LIKE 'wsrep_local_state_comment'"]
     while not (path.exists() and b"Synced" in subprocess.run(state, capture_output=True, check=False).stdout):
         if time.monotonic() > deadline:
-            raise Failure(f"the server is not Synced after {settings.timeout_s} s")
+            raise StartFailed(f"the server is not Synced after {settings.timeout_s} s")
         processes.sleep(0.05)
-    if subprocess.run(client, input=_accounts(settings.database, settings.user), text=True, check=False).returncode:
-        raise Failure("the accounts could not be created; see above")
+    if subprocess.run(
+        client, input=_application_account_sql(settings.database, settings.user), text=True, check=False
+    ).returncode:
+        raise StartFailed("the accounts could not be created; see above")
     for name in datadir.read(_SCRIPTS / ".run").splitlines():
         _run_script(processes, name, [*client, *([f"--database={settings.database}"] if settings.database else [])])
     datadir.remove(_SCRIPTS)  # they can be as large and as confidential as the data
     if share_copy and processes.stop_server():
-        raise Failure("the server did not stop cleanly; see above")
+        raise StartFailed("the server did not stop cleanly; see above")
     datadir.record_series()
     subprocess.run(["sync", "--file-system", DATA], check=True)
     uuid = datadir.saved_state().uuid
@@ -91,7 +93,7 @@ def create(settings: Settings, processes: Processes) -> None:
     log(f"created the cluster {settings.cluster}: {uuid}")
 
 
-def _accounts(database: str, user: str) -> str:
+def _application_account_sql(database: str, user: str) -> str:
     """Return the SQL for the application's database and user, which is locked until phase 07 sets its password."""
     statements = ["DROP DATABASE IF EXISTS test", "DELETE FROM mysql.global_priv WHERE User = ''", "FLUSH PRIVILEGES"]
     if database:
@@ -125,7 +127,7 @@ def _run_script(processes: Processes, name: str, client: list[str]) -> None:
     SCRIPT.unlink()
     if code:
         show_errors(output, f"{name}: ")
-        raise Failure(
+        raise StartFailed(
             f"init.d/{name} ended with exit code {code}; its last lines are above. Fix the script and run notebook 07 again, "
             "which moves the incomplete datadir aside"
         )

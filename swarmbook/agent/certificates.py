@@ -10,21 +10,21 @@ import sys
 from pathlib import Path
 
 from swarmbook.agent.paths import ROOT, RUN
-from swarmbook.agent.processes import Failure, log
+from swarmbook.agent.processes import StartFailed, log
 from swarmbook.agent.settings import write_private
 
 #: A certificate that expires within this many seconds counts as expired, so that a run which has just begun can finish.
 EXPIRING_S = 3600
 _SECRETS = Path("/run/secrets")
 #: Phase 03 puts new certificates here if the service's secrets have expired, so that the member can restart.
-_RENEWED = ROOT / "renewed"
+_RENEWED_FOLDER = ROOT / "renewed"
 #: The CA, the certificate and the key for each purpose.
 _FILES = {
     "replication": ("ca.pem", "cert.pem", "key.pem"),
     "database": ("client_ca.pem", "server_cert.pem", "server_key.pem"),
 }
 #: Only a standby has these files, which it uses to connect to its source cluster.
-_SOURCE = ("source_ca.pem", "source_cert.pem", "source_key.pem")
+_STANDBY_FILES = ("source_ca.pem", "source_cert.pem", "source_key.pem")
 
 
 def _openssl(*arguments: str | Path) -> subprocess.CompletedProcess[str]:
@@ -36,7 +36,7 @@ def install() -> Path:
     """Copy the certificates and keys to a tmpfs where the server can read them, and return that folder.
 
     Raises:
-        Failure: A file is missing or invalid. Without this check, the only symptom would be a failed handshake in
+        StartFailed: A file is missing or invalid. Without this check, the only symptom would be a failed handshake in
             another member's log.
     """
     in_memory = f" {RUN} tmpfs " in Path("/proc/mounts").read_text("utf-8")
@@ -46,16 +46,20 @@ def install() -> Path:
     metrics = ""
     for purpose, (ca, certificate, key) in _FILES.items():
         if missing := [name for name in (ca, certificate, key) if not (_SECRETS / name).exists()]:
-            raise Failure(f"the secret {missing[0]} is missing")
+            raise StartFailed(f"the secret {missing[0]} is missing")
         if not _openssl("x509", "-in", _SECRETS / certificate, "-noout", "-checkend", str(EXPIRING_S)).returncode:
             for name in (certificate, key):
-                (_RENEWED / name).unlink(missing_ok=True)
-        source = _RENEWED if (_RENEWED / certificate).exists() and (_RENEWED / key).exists() else _SECRETS
+                (_RENEWED_FOLDER / name).unlink(missing_ok=True)
+        source = (
+            _RENEWED_FOLDER
+            if (_RENEWED_FOLDER / certificate).exists() and (_RENEWED_FOLDER / key).exists()
+            else _SECRETS
+        )
         for path in (_SECRETS / ca, source / certificate, source / key):
             write_private(folder / path.name, path.read_text("utf-8"))
         expiry = _check(folder / ca, folder / certificate, folder / key)
         metrics += f'swarmbook_certificate_end_seconds{{purpose="{purpose}"}} {expiry}\n'
-    for name in _SOURCE:
+    for name in _STANDBY_FILES:
         if (_SECRETS / name).exists():
             write_private(folder / name, (_SECRETS / name).read_text("utf-8"))
     for path in (RUN, ROOT):  # for the agent, and for phase 03
@@ -67,13 +71,13 @@ def _check(ca: Path, certificate: Path, key: Path) -> int:
     """Check a certificate and its key, and return when the certificate expires."""
     verified = _openssl("verify", "-CAfile", ca, "-untrusted", certificate, certificate)
     if "has expired" in verified.stdout:
-        raise Failure(f"{certificate.name} has expired. To renew it, run: swarmbook run PARAMS")
+        raise StartFailed(f"{certificate.name} has expired. To renew it, run: swarmbook run PARAMS")
     if verified.returncode:
-        raise Failure(f"{certificate.name} does not verify against {ca.name}: {verified.stdout.splitlines()[-1]}")
+        raise StartFailed(f"{certificate.name} does not verify against {ca.name}: {verified.stdout.splitlines()[-1]}")
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key)
     except ssl.SSLError:
-        raise Failure(f"{key.name} is not the key of {certificate.name}") from None
+        raise StartFailed(f"{key.name} is not the key of {certificate.name}") from None
     expiry = _openssl("x509", "-in", certificate, "-noout", "-enddate").stdout
     return ssl.cert_time_to_seconds(expiry.strip().partition("=")[2])
 
@@ -82,7 +86,7 @@ def main() -> None:
     """Install the certificates and print their folder. With ``reload``, the running server loads them."""
     try:
         folder = install()
-    except Failure as error:
+    except StartFailed as error:
         log(f"ERROR: {error}")
         sys.exit(1)
     if sys.argv[1:] == ["reload"]:

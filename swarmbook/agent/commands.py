@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 
-from swarmbook.agent.paths import READY, REPORT, SCRIPT, SOCKET, STARTING, VISIBLE
+from swarmbook.agent.paths import READY, REPORT, SCRIPT, SOCKET, STARTING, VISIBLE_IN_DNS
 
 #: Maps the keys in the output of galera-status to the server's variable names.
 _TEXT_FIELDS = {
@@ -29,7 +29,7 @@ _NUMBER_FIELDS = {
     "last_committed": "wsrep_last_committed",
     "local_index": "wsrep_local_index",
 }
-_PAUSED = "wsrep_flow_control_paused_ns"
+_PAUSED_VARIABLE = "wsrep_flow_control_paused_ns"
 #: SHOW works without a quorum, unlike SELECT. With wsrep_sync_wait, a member that lags would not answer.
 _QUERY = (
     "SET SESSION wsrep_sync_wait = 0; SHOW GLOBAL STATUS LIKE 'wsrep%'; "
@@ -90,7 +90,7 @@ def status() -> None:
         started, paused = time.monotonic_ns(), None
         if "--flow" in sys.argv and facts["ready"]:
             time.sleep(0.5)
-            paused_ns = int(_variables(timeout_s).get(_PAUSED, 0)) - int(variables.get(_PAUSED, 0))
+            paused_ns = int(_variables(timeout_s).get(_PAUSED_VARIABLE, 0)) - int(variables.get(_PAUSED_VARIABLE, 0))
             paused = round(paused_ns / (time.monotonic_ns() - started), 3)
         facts |= {"writer": _is_writer(), "paused": paused}
     except _NoAnswer as error:
@@ -126,9 +126,9 @@ def _state(timeout_s: float) -> tuple[str, ...]:
 
 def _startup_health() -> tuple[bool, str]:
     with contextlib.suppress(FileNotFoundError):
-        return VISIBLE.exists(), f"starting: {STARTING.read_text('utf-8').strip()}"
+        return VISIBLE_IN_DNS.exists(), f"starting: {STARTING.read_text('utf-8').strip()}"
     if not SOCKET.exists():
-        return VISIBLE.exists(), "starting: the server is not listening yet"
+        return VISIBLE_IN_DNS.exists(), "starting: the server is not listening yet"
     try:
         state = _state(10)
         if state[:3] == ("Synced", "Primary", "ON"):
@@ -136,8 +136,8 @@ def _startup_health() -> tuple[bool, str]:
             _sql("SET GLOBAL innodb_flush_log_at_trx_commit = 1; FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS", 10)
             READY.touch()
     except _NoAnswer as error:
-        return VISIBLE.exists(), f"no answer: {error}"
-    return READY.exists() or VISIBLE.exists(), ", ".join(state[:2])
+        return VISIBLE_IN_DNS.exists(), f"no answer: {error}"
+    return READY.exists() or VISIBLE_IN_DNS.exists(), ", ".join(state[:2])
 
 
 def _running_health() -> tuple[bool, str]:

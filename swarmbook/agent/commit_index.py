@@ -29,7 +29,7 @@ from swarmbook.agent.client import Client, ServerError
 
 FOLDER = Path("/var/lib/galera/commit-index")
 #: Touched when the server runs without a binary log. Its logs then lack transactions, although they look continuous.
-UNLOGGED = "unlogged"
+UNLOGGED_FILE = "unlogged"
 #: How far into each second a sample begins. The rest of the second is the time that the server has to answer.
 _SAMPLE_OFFSET_S = 0.8
 #: Longer than Galera's own timeout for a causal read, so that waiting reads do not pile up.
@@ -86,7 +86,7 @@ def sample(server: Client, index: Index, clock_is_trusted: Callable[[], bool] = 
         # A temporary server without Galera has no UUID. Its state is ignored.
         case [["at", logged, domain, gtids, keep_s], [_, history]] if _UUID.fullmatch(history):
             if logged in ("0", "OFF"):
-                (index.folder / UNLOGGED).touch()
+                (index.folder / UNLOGGED_FILE).touch()
                 return False
             for gtid in gtids.split(","):
                 if gtid.startswith(f"{domain}-") and clock_is_trusted():

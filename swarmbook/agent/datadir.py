@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from swarmbook.agent.history import (
-    NOTHING,
+    NO_POSITION,
     UUID,
     Condition,
     Data,
@@ -22,14 +22,14 @@ from swarmbook.agent.history import (
     read_position,
 )
 from swarmbook.agent.paths import CONFIG, DATA, EVICTED, ROOT, RUN, SAVED_VIEW, SERVER_STATUS, SOCKET
-from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, as_mysql, log, show_errors
+from swarmbook.agent.processes import AS_MYSQL, Processes, StartFailed, as_mysql, log, show_errors
 from swarmbook.agent.startup import Orders, View
 
 #: The position that the member had when it last asked for a state transfer. Removed once the transfer is over.
-REACHED = ROOT / "reached"
+POSITION_BEFORE_TRANSFER = ROOT / "reached"
 #: Lists the members of a new database, starting with the member that creates it. Removed before the first server that
 #: clients can use starts.
-TOGETHER = ROOT / "together"
+INITIAL_MEMBERS = ROOT / "together"
 _GRASTATE = DATA / "grastate.dat"
 _FORKS = ROOT / "forks"
 _SERIES = ROOT / "series"
@@ -101,7 +101,7 @@ def saved_state() -> Position:
     """Return the position in grastate.dat. Its seqno is -1 unless the server stopped cleanly."""
     with as_mysql():
         match = re.search(rf"^uuid:\s*({UUID})\nseqno:\s*(-?[0-9]+)\n", read(_GRASTATE), re.MULTILINE)
-    return Position(match[1], int(match[2])) if match else NOTHING
+    return Position(match[1], int(match[2])) if match else NO_POSITION
 
 
 def recover_position(processes: Processes) -> str:
@@ -128,15 +128,15 @@ def examine(processes: Processes) -> tuple[Data, str]:
     (DATA / "sst_in_progress").unlink(missing_ok=True)
     if not (DATA / "ibdata1").exists():
         # Unreadable data that was set aside may hold the last commits, until a state transfer has succeeded.
-        reached = read(REACHED)
+        reached = read(POSITION_BEFORE_TRANSFER)
         return Data(Condition.NONE, read_position(reached), forks, irreplaceable=reached == "unknown\n"), ""
     saved = saved_state()
-    if saved.uuid != NOTHING.uuid and saved.seqno >= 0:
+    if saved.uuid != NO_POSITION.uuid and saved.seqno >= 0:
         return Data(Condition.SOUND, saved, forks), ""
     log("the last stop was not clean; reading the position from InnoDB")
     recovered = recover_position(processes)
     position = read_position(recovered)
-    if position is None or position.uuid == NOTHING.uuid:
+    if position is None or position.uuid == NO_POSITION.uuid:
         return Data(Condition.NONE, None, forks, irreplaceable=True), ""
     if position.uuid == saved.uuid:
         return Data(Condition.SOUND, position, forks), recovered
@@ -166,7 +166,7 @@ def orders(own: str) -> Orders:
         hold=valid(read(ROOT / "hold").split()),
         chosen=read_position(marker[0]) if valid(marker[1:]) else None,
         new_history="new-history" in marker,
-        created_database=read(TOGETHER).split()[:1] == [own],
+        created_database=read(INITIAL_MEMBERS).split()[:1] == [own],
     )
 
 
@@ -174,8 +174,8 @@ def consume_orders() -> None:
     """Remove the orders, so that none applies to more than one server start."""
     with contextlib.suppress(FileNotFoundError):
         (ROOT / "recover").replace(ROOT / "recover.used")
-    if TOGETHER.exists():
-        remove(TOGETHER, ROOT / "copy", *(ROOT / "tmp").glob("copy*"))
+    if INITIAL_MEMBERS.exists():
+        remove(INITIAL_MEMBERS, ROOT / "copy", *(ROOT / "tmp").glob("copy*"))
     sync(ROOT)
 
 
@@ -188,7 +188,7 @@ def set_aside() -> None:
     """Move the datadir to ``forked-TIME``, and create an empty one.
 
     Raises:
-        Failure: The disk has no room for a second datadir.
+        StartFailed: The disk has no room for a second datadir.
     """
     if not (DATA / "ibdata1").exists():  # an earlier attempt to join has moved it
         return
@@ -196,7 +196,7 @@ def set_aside() -> None:
     disk = os.statvfs(DATA)
     problem = "this member's data may hold transactions that the cluster lacks"
     if disk.f_bavail * disk.f_frsize < used * 1.1:
-        raise Failure(
+        raise StartFailed(
             f"{problem}, and its disk has no room for a second datadir. Move the folder 'data' to another disk"
         )
     aside = ROOT / time.strftime("forked-%Y%m%dT%H%M%SZ", time.gmtime())
@@ -248,12 +248,12 @@ def record_series() -> None:
 
 
 def needs_upgrade() -> bool:
-    """Tell whether the system tables belong to an earlier MariaDB series, or raise Failure if it is a later one."""
+    """Tell whether the system tables belong to an earlier MariaDB series, or raise StartFailed if it is a later one."""
     if not has_data():
         record_series()
     previous, current = read(_SERIES).strip() or "11.8", image_series()  # images that did not record it had 11.8
     if [int(part) for part in previous.split(".")] > [int(part) for part in current.split(".")]:
-        raise Failure(
+        raise StartFailed(
             f"MariaDB {current} cannot open the data of MariaDB {previous}. Set mariadb_version to {previous} again"
         )
     return previous != current

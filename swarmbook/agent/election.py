@@ -42,12 +42,12 @@ class Row:
     Args:
         term: Increases by one with each change of writer.
         writer: The current writer. Its UUID is empty if the last writer resigned without a successor.
-        asked: The target of a requested switchover, or empty if there is none.
+        switchover_target: The target of a requested switchover, or empty if there is none.
     """
 
     term: int
     writer: MemberId
-    asked: str = ""
+    switchover_target: str = ""
 
 
 @dataclass(frozen=True)
@@ -116,10 +116,10 @@ class Action(str, Enum):
 
 @dataclass(frozen=True)
 class Decision:
-    """An action and its reason. ``to`` is the new writer, or None if a handover has no successor."""
+    """An action and its reason. ``new_writer`` is the new writer, or None if a handover has no successor."""
 
     action: Action
-    to: MemberId | None = None
+    new_writer: MemberId | None = None
     why: str = ""
     memory: Memory = field(default_factory=Memory)
 
@@ -168,19 +168,25 @@ def _as_writer(observation: Observation, row: Row, memory: Memory, now: float) -
         return Decision(Action.END_READ_LOCK if overdue else Action.NOTHING, None, why, memory)
     if memory.stopping:
         return Decision(Action.HAND_OVER, first, "the writer is shutting down", memory)
-    if row.asked in candidates:
-        return Decision(Action.HAND_OVER, candidates[row.asked], "a switchover was requested", memory)
-    if row.asked:
+    if row.switchover_target in candidates:
+        return Decision(Action.HAND_OVER, candidates[row.switchover_target], "a switchover was requested", memory)
+    if row.switchover_target:
         # Tolerate missed responses from the target, which are common under load.
         since = (
             memory.pending_switchover[1]
-            if memory.pending_switchover is not None and memory.pending_switchover[0] == row.asked
+            if memory.pending_switchover is not None and memory.pending_switchover[0] == row.switchover_target
             else now
         )
-        memory = replace(memory, pending_switchover=(row.asked, since))
-        if row.asked not in {member.name for member in observation.view} or now - since >= SWITCHOVER_TIMEOUT_S:
+        memory = replace(memory, pending_switchover=(row.switchover_target, since))
+        if (
+            row.switchover_target not in {member.name for member in observation.view}
+            or now - since >= SWITCHOVER_TIMEOUT_S
+        ):
             return Decision(
-                Action.CANCEL_SWITCHOVER, None, f"{row.asked} is not Synced", replace(memory, pending_switchover=None)
+                Action.CANCEL_SWITCHOVER,
+                None,
+                f"{row.switchover_target} is not Synced",
+                replace(memory, pending_switchover=None),
             )
     else:
         memory = replace(memory, pending_switchover=None)

@@ -18,8 +18,8 @@ _CREATE = (
     f"CREATE TABLE IF NOT EXISTS {_TABLE} (db VARBINARY(192), name VARBINARY(192), modified BIGINT NOT NULL, "
     "status VARCHAR(8) NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB CHARACTER SET ascii;"
 )
-_LOCAL = "SELECT HEX(db), HEX(name), UNIX_TIMESTAMP(modified), status FROM mysql.event;"
-_RECORDED = f"SELECT HEX(db), HEX(name), modified, status FROM {_TABLE};"  # noqa: S608 - a constant
+_LOCAL_QUERY = "SELECT HEX(db), HEX(name), UNIX_TIMESTAMP(modified), status FROM mysql.event;"
+_RECORDED_QUERY = f"SELECT HEX(db), HEX(name), modified, status FROM {_TABLE};"  # noqa: S608 - a constant
 _UNKNOWN = "SLAVESIDE_DISABLED"
 _QUOTED = "CONCAT('`', REPLACE({}, '`', '``'), '`')".format
 _HOST = "SUBSTRING_INDEX(definer, '@', -1)"
@@ -52,12 +52,12 @@ class Event:
 Statuses = dict[Event, str]
 
 
-def to_restore(local: Statuses, recorded: Statuses) -> Statuses:
+def statuses_to_restore(local: Statuses, recorded: Statuses) -> Statuses:
     """Return the statuses that a new writer must set, skipping events that changed after they were recorded."""
     return {event: status for event, status in recorded.items() if local.get(event, status) != status}
 
 
-def to_record(local: Statuses, recorded: Statuses) -> list[str]:
+def record_statements(local: Statuses, recorded: Statuses) -> list[str]:
     """Return the statements that bring the record up to date with the writer's statuses."""
     stale = [f"DELETE FROM {_TABLE} WHERE {_key(event)};" for event in recorded if event not in local]  # noqa: S608 - hexadecimal
     return stale + [
@@ -103,7 +103,7 @@ class Events:
 
     def _recorded(self) -> Statuses:
         try:
-            return _statuses(self._query(_RECORDED))
+            return _statuses(self._query(_RECORDED_QUERY))
         except ServerError as error:
             if not str(error).startswith("ERROR 1146"):
                 raise
@@ -116,13 +116,13 @@ class Events:
         Raises:
             ServerError: The server is unresponsive, or a statement failed.
         """
-        if local := _statuses(self._query(_LOCAL)):
+        if local := _statuses(self._query(_LOCAL_QUERY)):
             recorded = self._recorded()
             if self._restored:
-                if statements := to_record(local, recorded):
+                if statements := record_statements(local, recorded):
                     self._query("BEGIN;", *statements, "COMMIT;")
             else:
-                self._restore(to_restore(local, recorded))
+                self._restore(statuses_to_restore(local, recorded))
         self._restored = True
 
     def _restore(self, statuses: Statuses) -> None:

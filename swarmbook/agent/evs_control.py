@@ -6,7 +6,7 @@ import time
 
 from swarmbook.agent.client import Client
 from swarmbook.agent.election_sql import Poll
-from swarmbook.agent.evs_timeouts import LARGE, PATIENT, TimeoutPolicy, as_options, statements
+from swarmbook.agent.evs_timeouts import LARGE_GROUP, PATIENT, TimeoutPolicy, as_options, statements
 from swarmbook.agent.links import Links
 from swarmbook.agent.log import log
 from swarmbook.agent.peers import is_synced
@@ -32,7 +32,11 @@ class TimeoutControl:
         if timeouts is None:
             return
         # Stop at the first member that is not Synced, because this agent's status ages during the requests.
-        if not self._policy.is_short and timeouts not in (PATIENT, LARGE) and not all(map(is_synced, self._peers)):
+        if (
+            not self._policy.is_short
+            and timeouts not in (PATIENT, LARGE_GROUP)
+            and not all(map(is_synced, self._peers))
+        ):
             self._policy.postpone(now)
             return
         rows = self._server.query(*statements(timeouts))

@@ -46,7 +46,7 @@ AFTER_DISCONNECT = SHORT["fast"]
 #: The largest group that uses short timeouts.
 MAX_SMALL_GROUP = 7
 #: Always used for larger groups.
-LARGE = Timeouts(10.0, 30.0, 3.0, 1.0)
+LARGE_GROUP = Timeouts(10.0, 30.0, 3.0, 1.0)
 #: Seconds without a change after which the group counts as stable.
 SETTLED_S = 10.0
 
@@ -63,7 +63,7 @@ class TimeoutPolicy:
     @property
     def is_short(self) -> bool:
         """Whether the short timeouts are in effect."""
-        return self._applied not in (None, PATIENT, LARGE)
+        return self._applied not in (None, PATIENT, LARGE_GROUP)
 
     def next_timeouts(self, view: str, synced: bool, now: float, members: int, broken: bool = False) -> Timeouts | None:
         """Return the timeouts to apply now, or None if they need no change.
@@ -81,9 +81,9 @@ class TimeoutPolicy:
             self._view, self._stable_since = view, now
         settled = now - self._stable_since >= SETTLED_S
         # A partitioned large group keeps its timeouts, so that the partitions can merge again.
-        large = members > MAX_SMALL_GROUP or (self._applied == LARGE and not synced)
+        large = members > MAX_SMALL_GROUP or (self._applied == LARGE_GROUP and not synced)
         short = AFTER_DISCONNECT if broken and self.is_short else self._short
-        desired = LARGE if large else short if settled else PATIENT
+        desired = LARGE_GROUP if large else short if settled else PATIENT
         return desired if desired != self._applied else None
 
     def record_applied(self, timeouts: Timeouts) -> None:
@@ -97,18 +97,21 @@ class TimeoutPolicy:
 
 def statements(timeouts: Timeouts) -> list[str]:
     """Return the SQL statements that apply the timeouts."""
-    return [f"SET GLOBAL wsrep_provider_evs_{name} = {seconds:g};" for name, seconds in _steps(timeouts)]
+    return [f"SET GLOBAL wsrep_provider_evs_{name} = {seconds:g};" for name, seconds in _ordered_options(timeouts)]
 
 
 def as_options(timeouts: Timeouts) -> list[str]:
     """Return the equivalent statements for MariaDB 10.11, which only has ``wsrep_provider_options``."""
-    return [f"SET GLOBAL wsrep_provider_options = 'evs.{name}=PT{seconds:g}S';" for name, seconds in _steps(timeouts)]
+    return [
+        f"SET GLOBAL wsrep_provider_options = 'evs.{name}=PT{seconds:g}S';"
+        for name, seconds in _ordered_options(timeouts)
+    ]
 
 
-def _steps(timeouts: Timeouts) -> list[tuple[str, float]]:
+def _ordered_options(timeouts: Timeouts) -> list[tuple[str, float]]:
     # Galera rejects a suspect or install timeout above the inactive timeout, so raise the inactive timeout first.
     return [
-        ("inactive_timeout", LARGE.inactive_s),
+        ("inactive_timeout", LARGE_GROUP.inactive_s),
         ("suspect_timeout", timeouts.suspect_s),
         ("install_timeout", timeouts.inactive_s),
         ("inactive_timeout", timeouts.inactive_s),

@@ -14,7 +14,7 @@ from swarmbook.agent.paths import SOCKET
 
 #: A queue length, in write sets, that no dump outlasts.
 _UNLIMITED = 1_000_000_000
-_SAVED = SOCKET.with_name("flow-control")
+_SAVED_SETTINGS_FILE = SOCKET.with_name("flow-control")
 _SETTINGS = "SELECT REGEXP_SUBSTR(@@wsrep_provider_options, '(?<=gcs.fc_limit = )[0-9]+'), @@wsrep_slave_threads;"
 
 
@@ -24,7 +24,7 @@ class FlowControl:
     While it is suspended, ``saved`` holds the original queue limit and number of appliers, also for a restarted agent.
     """
 
-    def __init__(self, server: Client, saved: Path = _SAVED) -> None:
+    def __init__(self, server: Client, saved: Path = _SAVED_SETTINGS_FILE) -> None:
         self._server, self._saved = server, saved
 
     @property

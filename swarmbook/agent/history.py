@@ -29,7 +29,7 @@ class Position:
 
 #: The position of a member that is known to hold no transactions. Galera also writes it for data that it does not
 #: trust.
-NOTHING = Position("00000000-0000-0000-0000-000000000000", -1)
+NO_POSITION = Position("00000000-0000-0000-0000-000000000000", -1)
 
 #: A fork point: a position from which the cluster continued although another member may have been further ahead, with a
 #: tag that makes it unique. The cluster gets a new UUID there. Release 0.1.0 kept the UUID, so one UUID can have
@@ -101,7 +101,9 @@ def choose(members: Mapping[str, Data | None]) -> Choice:
     reported = {name: data for name, data in members.items() if data is not None}
     if unknown := [name for name, data in reported.items() if data.position is None]:
         obstacles.append(f"no position is known for {', '.join(unknown)}")
-    positions = {name: data.position for name, data in reported.items() if data.position and data.position != NOTHING}
+    positions = {
+        name: data.position for name, data in reported.items() if data.position and data.position != NO_POSITION
+    }
     sound = [name for name in positions if reported[name].condition is Condition.SOUND]
     # An operator has already accepted the loss of these histories' commits after the fork.
     replaced = {
@@ -132,7 +134,8 @@ def divergence_point(first: Data, other: Data) -> int | None:
         return None
     common = min(first.position.seqno, other.position.seqno)
     return min(
-        (seqno for seqno in _unshared(first.position.uuid, first.forks, other.forks) if seqno < common), default=None
+        (seqno for seqno in _unshared_fork_seqnos(first.position.uuid, first.forks, other.forks) if seqno < common),
+        default=None,
     )
 
 
@@ -147,7 +150,7 @@ def diverged(data: Data, uuid: str, forks: Sequence[Fork]) -> bool:
     position = data.position
     if data.irreplaceable or position is None or data.condition is Condition.NONE:
         return data.irreplaceable
-    if any(seqno < position.seqno for seqno in _unshared(position.uuid, data.forks, forks)):
+    if any(seqno < position.seqno for seqno in _unshared_fork_seqnos(position.uuid, data.forks, forks)):
         return True
     return uuid not in ("", position.uuid) and not any(
         fork.uuid == position.uuid and fork.seqno >= position.seqno for fork, _ in forks
@@ -163,7 +166,7 @@ def outvoted_with_data(server_errors: str) -> bool:
     return "is inconsistent with group" in server_errors or "Failed to apply write set" in server_errors
 
 
-def _unshared(uuid: str, first: Sequence[Fork], other: Sequence[Fork]) -> list[int]:
+def _unshared_fork_seqnos(uuid: str, first: Sequence[Fork], other: Sequence[Fork]) -> list[int]:
     """Return the seqnos of the forks of a history that only one side knows."""
     forks = (set(first[-_FORKS_COMPARED:]) - set(other)) | (set(other[-_FORKS_COMPARED:]) - set(first))
     return [position.seqno for position, _ in forks if position.uuid == uuid]

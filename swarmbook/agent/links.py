@@ -44,7 +44,7 @@ class Links:
             or not all(_link_target(file) == target for file, target in self._sockets.items())
         ):
             with contextlib.suppress(OSError, ValueError):  # the server has just exited
-                connections = connected((self._proc / "net" / "tcp").read_text("ascii"))
+                connections = parse_connections((self._proc / "net" / "tcp").read_text("ascii"))
                 self._ever_connected = (self._ever_connected | connections.keys()).intersection(others)
                 self._sockets = dict(
                     self._descriptors({connections[each] for each in self._ever_connected & connections.keys()})
@@ -68,7 +68,7 @@ def _link_target(file: str) -> str:
     return ""
 
 
-def connected(table: str) -> dict[str, str]:
+def parse_connections(table: str) -> dict[str, str]:
     """Parse ``/proc/net/tcp`` and return the established replication sockets by remote address.
 
     Both incoming and outgoing connections count. The table's addresses are in native byte order.

@@ -21,7 +21,7 @@ REPORT = RUN / "startup.json"
 #: Exists until the member may serve, and holds the reason.
 STARTING = RUN / "starting"
 #: Makes the health check pass before the member is Synced, because Docker's DNS returns only healthy tasks.
-VISIBLE = RUN / "recovering"
+VISIBLE_IN_DNS = RUN / "recovering"
 #: Created by the health check when it first finds the member Synced.
 READY = RUN / "ready"
 #: Describes the running init script: the PID of the process that reads it, its size and its name.

@@ -80,14 +80,14 @@ def read_report(address: str, answer: bytes) -> Report | None:
 
 
 def _name(text: str) -> str:
-    return _checked(r"[A-Za-z0-9._-]+", text)
+    return _require_match(r"[A-Za-z0-9._-]+", text)
 
 
 def _uuid(text: str) -> str:
-    return _checked(f"({UUID})?", text)
+    return _require_match(f"({UUID})?", text)
 
 
-def _checked(pattern: str, text: str) -> str:
+def _require_match(pattern: str, text: str) -> str:
     """Check a value that goes into the server's files unquoted."""
     if not re.fullmatch(pattern, text):
         raise ValueError(text)

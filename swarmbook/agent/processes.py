@@ -23,7 +23,7 @@ _STOP_TIMEOUTS_S = {"agent": 15.0, "announcer": 3.0}
 _RESPAWN_S = 0.5
 
 
-class Failure(Exception):
+class StartFailed(Exception):
     """The member cannot start."""
 
 
@@ -31,7 +31,7 @@ class Stopped(Exception):
     """The container was asked to stop."""
 
 
-class ServerEnded(Exception):
+class ServerExited(Exception):
     """The server exited without being asked to."""
 
 
@@ -120,13 +120,13 @@ class Processes:
 
         Raises:
             Stopped: The container was asked to stop.
-            ServerEnded: The server has exited.
+            ServerExited: The server has exited.
         """
         self._pause(0 if self._stopping else seconds)
         if self._stopping:
             raise Stopped
         if self.server is not None and self.server.poll() is not None:
-            raise ServerEnded
+            raise ServerExited
         for name, (process, started, command, environment) in self._services.items():
             if process.poll() is not None and time.monotonic() - started >= _RESPAWN_S:
                 log(f"the {name} exited; restarting it")

@@ -10,9 +10,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from swarmbook.agent.evs_timeouts import LARGE, MAX_SMALL_GROUP, PATIENT, Timeouts
+from swarmbook.agent.evs_timeouts import LARGE_GROUP, MAX_SMALL_GROUP, PATIENT, Timeouts
 from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SETTINGS, SOCKET
-from swarmbook.agent.processes import Failure
+from swarmbook.agent.processes import StartFailed
 
 _NAME = r"[A-Za-z0-9._-]"
 #: The pattern and the default of each variable. The values go into configuration files and SQL without quoting.
@@ -154,7 +154,7 @@ class Settings:
 
     def timeouts(self, size: int) -> Timeouts:
         """Return the group timeouts with which a server starts. The agent shortens them once the group is settled."""
-        return _WAN if self.network == "wan" else LARGE if size > MAX_SMALL_GROUP else PATIENT
+        return _WAN if self.network == "wan" else LARGE_GROUP if size > MAX_SMALL_GROUP else PATIENT
 
     def configuration(self, peers: str, size: int, extra_lines: Sequence[str] = (), socket: Path = SOCKET) -> str:
         """Return the server's configuration.
@@ -178,7 +178,7 @@ class Settings:
             f"evs.suspect_timeout=PT{timeouts.suspect_s:g}S;evs.inactive_timeout=PT{timeouts.inactive_s:g}S",
             f"evs.install_timeout=PT{timeouts.inactive_s:g}S",
             # Fewer keepalives on the many connections of a large group, which also takes longer to admit a member.
-            "gmcast.peer_timeout=PT9S;pc.wait_prim_timeout=PT2M" if timeouts is LARGE else "",
+            "gmcast.peer_timeout=PT9S;pc.wait_prim_timeout=PT2M" if timeouts is LARGE_GROUP else "",
             self.custom_value("wsrep_provider_options"),  # last, so that it takes precedence
         ]
         if self.custom_value("log_bin") is not None:
@@ -210,16 +210,16 @@ def read_settings(environment: Mapping[str, str], tls: Path) -> Settings:
     """Read a member's settings.
 
     Raises:
-        Failure: A variable is missing or invalid, or the container has no address in the overlay network.
+        StartFailed: A variable is missing or invalid, or the container has no address in the overlay network.
     """
     values = {name: environment.get(name) or default for name, (_, default) in _VARIABLES.items()}
     for name, (pattern, _) in _VARIABLES.items():
         if not re.fullmatch(pattern, values[name]):
-            raise Failure(f"{name} must match {pattern}, but is {values[name]!r}")
+            raise StartFailed(f"{name} must match {pattern}, but is {values[name]!r}")
     cluster, member, peers, subnet, database, user, network, gcache_mb, timeout_s, bootstrap_token = values.values()
     address = re.search(r" inet ([0-9.]+)", _output("ip", "-4", "-o", "addr", "show", "to", subnet))
     if not address:
-        raise Failure(f"this container has no address in GALERA_SUBNET {subnet}")
+        raise StartFailed(f"this container has no address in GALERA_SUBNET {subnet}")
     custom_config = SETTINGS.read_text("utf-8") if SETTINGS.exists() else ""
     # Debian 12's socat treats connect-timeout on a listener as an error.
     limit = "tcp-syncnt=1" if "socat version 1.7." in _output("socat", "-V") else "connect-timeout=1"

@@ -15,12 +15,12 @@ from dataclasses import dataclass
 from enum import Enum
 from itertools import takewhile
 
-from swarmbook.agent.history import NOTHING, Condition, Data, Fork, Position, choose, diverged
+from swarmbook.agent.history import NO_POSITION, Condition, Data, Fork, Position, choose, diverged
 
 #: Stands in for a member's name when only an operator's decision can end the wait.
 OPERATOR = "operator"
 #: The reason that a member reports to confirm that it obeys :attr:`Orders.hold`.
-HELD = "swarmbook recover is comparing the members"
+HOLD_REASON = "swarmbook recover is comparing the members"
 #: Seconds that Galera gets to recover by itself, and that a new cluster waits for a late member.
 _GRACE_S = 30.0
 #: Seconds after which a server that has not reached its group is assumed to be stuck.
@@ -106,7 +106,6 @@ class Decision:
     """An action and its details.
 
     Args:
-        action: What to do.
         why: The reason, for the log and for ``swarmbook status``.
         after_s: Act only once the same action and reason have been decided for this long.
         waits_for: The members that have not reported, or :data:`OPERATOR`.
@@ -136,7 +135,7 @@ def decide(me: Report, peers: Sequence[Report], orders: Orders) -> Decision:
     if me.state in (State.PRIMARY, State.UNKNOWN):
         return Decision()
     serving = tuple(peer for peer in peers if peer.state is State.PRIMARY)
-    others = _others(me, peers)
+    others = _other_reports(me, peers)
     if me.state is not State.WAITING:
         return _supervise(me, others, serving, orders)
     return _join(me, serving) if serving else _after_outage(me, others, orders)
@@ -149,11 +148,11 @@ def data_when_joining(data: Data, decision: Decision) -> Data:
         # The others may not have applied its last commits yet, so an outage must still take its position into account.
         return Data(Condition.NONE, data.position, decision.forks)
     if decision.set_aside or data.position is None or not same_history:
-        return Data(Condition.NONE, NOTHING, decision.forks)
+        return Data(Condition.NONE, NO_POSITION, decision.forks)
     return Data(data.condition, data.position, decision.forks)
 
 
-def _others(me: Report, peers: Sequence[Report]) -> dict[str, Report | None]:
+def _other_reports(me: Report, peers: Sequence[Report]) -> dict[str, Report | None]:
     """Return the report of every other configured member. A member's list may be out of date, so all lists count."""
     reports = {peer.name: peer for peer in peers if peer.ticket}
     others: dict[str, Report | None] = {}
@@ -194,7 +193,7 @@ def _after_outage(me: Report, others: Mapping[str, Report | None], orders: Order
         new_history = orders.new_history or unsafe
         return Decision(Action.BOOTSTRAP, "swarmbook chose this member", forks=forks, new_history=new_history)
     if orders.hold:
-        return Decision(why=HELD, waits_for=(OPERATOR,))
+        return Decision(why=HOLD_REASON, waits_for=(OPERATOR,))
     if me.name not in me.members:
         return Decision(why="this member is not in its list of members", waits_for=(OPERATOR,))
     if usable and not others:
@@ -235,7 +234,7 @@ def _supervise(me: Report, others: Mapping[str, Report | None], serving: Sequenc
         same = me.state is State.RESUMING or serving[0].history in ("", me.history)
         return Decision(Action.RESTART, "a primary component is serving without it", _GRACE_S if same else 0.0)
     if orders.hold:
-        return Decision(Action.RESTART, HELD)
+        return Decision(Action.RESTART, HOLD_REASON)
     if restarted := [name for name, ticket in me.view if (peer := others.get(name)) and peer.ticket != ticket]:
         return Decision(Action.RESTART, f"{', '.join(restarted)} restarted")
     if missing := tuple(name for name, peer in others.items() if peer is None):

@@ -13,13 +13,22 @@ from dataclasses import replace
 from swarmbook.agent import bootstrap, certificates, datadir, peers, time_zones, vitals
 from swarmbook.agent.evs_timeouts import MAX_SMALL_GROUP
 from swarmbook.agent.history import Condition, Data, Position
-from swarmbook.agent.paths import DATA, READY, REPORT, ROOT, RUN, SOCKET, STARTING, VISIBLE
-from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, ServerEnded, Stopped, as_mysql, log, show_errors
+from swarmbook.agent.paths import DATA, READY, REPORT, ROOT, RUN, SOCKET, STARTING, VISIBLE_IN_DNS
+from swarmbook.agent.processes import (
+    AS_MYSQL,
+    Processes,
+    ServerExited,
+    StartFailed,
+    Stopped,
+    as_mysql,
+    log,
+    show_errors,
+)
 from swarmbook.agent.settings import Settings, read_settings, write_private
 from swarmbook.agent.startup import Action, Decision, Report, State, data_when_joining, decide
 
 #: Seconds for which a member that stopped cleanly stays out of DNS. It usually finds the cluster in that time.
-_HIDDEN_S = 3.0
+_DNS_DELAY_S = 3.0
 #: Seconds after which a waiting member polls the others less often.
 _FAST_POLL_S = 30.0
 #: Consecutive timeouts after which the agent is restarted. Counting them, instead of seconds, ignores a frozen container.
@@ -54,7 +63,7 @@ class Supervisor:
         settings, processes = self._settings, self._processes
         create = bootstrap.is_requested(settings)
         if create and (running := [peer.name for peer in self._peers() if peer.state is not State.UNKNOWN]):
-            raise Failure(
+            raise StartFailed(
                 f"the cluster already has running members ({', '.join(running)}), so no second cluster is bootstrapped. Run notebook 07 again"
             )
         self._upgrade = datadir.needs_upgrade()
@@ -70,7 +79,7 @@ class Supervisor:
             STARTING.unlink()
         try:
             self._supervise()
-        except (Stopped, Failure):
+        except (Stopped, StartFailed):
             if self._report.state is State.RESUMING:  # it has opened no data yet, and may ignore SIGTERM
                 processes.stop_server(signal.SIGKILL)
             raise
@@ -103,13 +112,13 @@ class Supervisor:
 
     def _share_new_database(self) -> None:
         """If the database has just been created, serve a copy to the other members or fetch that copy."""
-        created_database = "".join(datadir.read(datadir.TOGETHER).split()[:1])
+        created_database = "".join(datadir.read(datadir.INITIAL_MEMBERS).split()[:1])
         if created_database == self._report.name:
-            VISIBLE.touch()
+            VISIBLE_IN_DNS.touch()
             self._copy_server = bootstrap.serve_copy(self._settings, self._processes)
         elif created_database and not datadir.has_data():
             STARTING.write_text(f"waiting for {created_database} to bootstrap the cluster\n")
-            VISIBLE.touch()
+            VISIBLE_IN_DNS.touch()
             deadline, next_check = time.monotonic() + self._settings.timeout_s, 0.0
             pause_s = 0.1 if len(datadir.members(self._report.name)) <= MAX_SMALL_GROUP else 1.0
             while (
@@ -186,10 +195,10 @@ class Supervisor:
         elif decision.action is not Action.WAIT and now - self._decided_at >= decision.after_s:
             self._start(decision)
         elif state in (State.WAITING, State.RESUMING):
-            if decision.action is Action.WAIT and (self._recovered or now - self._state_since >= _HIDDEN_S):
-                VISIBLE.touch()
+            if decision.action is Action.WAIT and (self._recovered or now - self._state_since >= _DNS_DELAY_S):
+                VISIBLE_IN_DNS.touch()
             if now - self._state_since >= self._settings.timeout_s:
-                raise Failure(
+                raise StartFailed(
                     f"no primary component after {self._settings.timeout_s} s: {decision.why or 'the servers do not connect'}. "
                     "To compare the members and choose one, run: swarmbook recover PARAMS"
                 )
@@ -232,7 +241,7 @@ class Supervisor:
         else:
             STARTING.unlink()
         if action is Action.RESUME:
-            VISIBLE.touch()
+            VISIBLE_IN_DNS.touch()
         new = ["--wsrep-new-cluster"] if action is Action.BOOTSTRAP else []
         self._processes.start_server(*new, environment=environment)
 
@@ -251,7 +260,7 @@ class Supervisor:
     def _prepare_join(self, decision: Decision) -> Data:
         data = data_when_joining(self._report.data, decision)
         # First, or a power cut could leave an empty datadir with the lower position of an earlier state transfer.
-        datadir.write(datadir.REACHED, f"{data.position or 'unknown'}\n")
+        datadir.write(datadir.POSITION_BEFORE_TRANSFER, f"{data.position or 'unknown'}\n")
         if decision.set_aside:
             datadir.set_aside()
         if data.condition is not Condition.SOUND:
@@ -263,7 +272,7 @@ class Supervisor:
         """Stop the server and wait again. The container stays up, because a leaderless swarm would not replace it."""
         log(f"stopping the server: {why}")
         STARTING.write_text(f"{why}\n")
-        VISIBLE.touch()
+        VISIBLE_IN_DNS.touch()
         READY.unlink(missing_ok=True)
         self._publish(state=State.UNKNOWN)
         # A server that has not finished initializing ignores SIGTERM.
@@ -276,13 +285,13 @@ class Supervisor:
 
     def _finish_start(self) -> None:
         """Finish the startup tasks that need a Synced member."""
-        datadir.REACHED.unlink(missing_ok=True)
+        datadir.POSITION_BEFORE_TRANSFER.unlink(missing_ok=True)
         if self._upgrade:
             log(f"upgrading the system tables to MariaDB {datadir.image_series()}")
             command = [*AS_MYSQL, "mariadb-upgrade", "--user=mysql", f"--socket={SOCKET}", "--skip-write-binlog"]
             if code := self._processes.run(command, RUN / "upgrade.log"):
                 show_errors(RUN / "upgrade.log")
-                raise Failure(f"mariadb-upgrade ended with exit code {code}; its last lines are above")
+                raise StartFailed(f"mariadb-upgrade ended with exit code {code}; its last lines are above")
             datadir.record_series()
             STARTING.unlink()
             self._upgrade = False
@@ -301,7 +310,7 @@ def _wait_for_disk_space(processes: Processes) -> None:
     when it fails to record the next task.
     """
     STARTING.write_text(f"{_DISK_FULL}\n")
-    VISIBLE.touch()
+    VISIBLE_IN_DNS.touch()
     READY.unlink(missing_ok=True)
     log(f"ERROR: {_DISK_FULL}; this member restarts when the disk has space")
     with contextlib.suppress(Stopped):
@@ -316,18 +325,18 @@ def main() -> None:
     try:
         datadir.prepare()
         if _disk_is_full():  # the member would stop all commits again
-            raise Failure(_DISK_FULL)
+            raise StartFailed(_DISK_FULL)
         STARTING.write_text("reading the data\n")
         Supervisor(read_settings(os.environ, certificates.install()), processes).run()
     except Stopped:
         log("asked to stop")
-    except ServerEnded:
+    except ServerExited:
         # mariadb-backup writes its errors to files in the datadir.
         with as_mysql():
             for file in DATA.glob("mariabackup.[pm]*.log"):
                 if "completed OK!" not in datadir.read(file):
                     show_errors(file, f"{file.name}: ")
-    except (Failure, OSError, subprocess.CalledProcessError) as error:
+    except (StartFailed, OSError, subprocess.CalledProcessError) as error:
         log(f"ERROR: {error}")
         failed = True
     code = processes.shut_down()

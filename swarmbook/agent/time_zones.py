@@ -12,13 +12,13 @@ from swarmbook.agent.processes import AS_MYSQL, Processes, log, show_errors
 #: mysql.time_zone.
 SCRIPT = Path("/usr/share/swarmbook/time_zones.sql")
 _CLIENT = [*AS_MYSQL, "mariadb", "--user=mysql", "--batch", "--skip-column-names"]
-_LOADED = "SELECT QUOTE(TABLE_COMMENT) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'mysql' AND TABLE_NAME = 'time_zone'"
+_LOADED_VERSION_QUERY = "SELECT QUOTE(TABLE_COMMENT) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'mysql' AND TABLE_NAME = 'time_zone'"
 
 
 def update(processes: Processes, timeout_s: int) -> bool:
     """Load the image's time zones unless the server has them. Return False if the server did not answer."""
     client = ["timeout", str(timeout_s), *_CLIENT]
-    loaded = subprocess.run([*client, "-e", _LOADED], capture_output=True, text=True, check=False)
+    loaded = subprocess.run([*client, "-e", _LOADED_VERSION_QUERY], capture_output=True, text=True, check=False)
     if loaded.returncode:
         return False
     if not SCRIPT.read_text("utf-8").endswith(f" {loaded.stdout.strip()};\n"):

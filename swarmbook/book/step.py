@@ -177,7 +177,7 @@ class Step(ABC, Generic[Seen, Wanted]):
             book.keep_files(self.files(book, wanted))
             if book.transcript.has_ledger and all(check.ok for check in checks):
                 with book.asking():
-                    book.transcript.deployed(self.materials(book, wanted, seen))
+                    book.transcript.record_materials(self.materials(book, wanted, seen))
         return execution.result(done, CheckTable(checks), self.hosts(book))
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:

@@ -146,7 +146,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
     try:
         contents = contents_of(book, required=True)
         database_id = f"{owner or params.cluster}/{params.mariadb_cluster_name}"
-        segments = [segment for segment in contents.pieces if segment.owner == database_id] if contents else []
+        segments = [segment for segment in contents.segments if segment.owner == database_id] if contents else []
         statements = list(find_statements(repository_of(book), segments, text, limit, start))
     finally:
         book.close()

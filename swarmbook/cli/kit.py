@@ -130,7 +130,7 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
             where=params.backup_repository,
             next="repeat the command with -p backup_repository=ADDRESS",
         )
-    latest = next((each.latest for each in coverage_of(backups[-1:], contents.pieces, owner) if each.pieces), "")
+    latest = next((each.latest for each in coverage_of(backups[-1:], contents.segments, owner) if each.segments), "")
     before_database = [number for number in numbers_of(Kind.BUILD) if number < PhaseId.GALERA]
     if (built := Session(params, before_database, "restore-kit", **options).run()).exit_code:
         exit_with(built)

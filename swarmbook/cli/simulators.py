@@ -137,7 +137,7 @@ def _serve(port: int) -> None:
     from swarmbook.providers.softlayer.simulator.service import rehearse
 
     service = rehearse(home(), str(Params().lab_base_image), port)
-    service.cloud.watch = lambda call: say(f"{call.name}{f' {call.id}' if call.id is not None else ''}", err=True)
+    service.cloud.on_call = lambda call: say(f"{call.name}{f' {call.id}' if call.id is not None else ''}", err=True)
     with service, slcli_config_file(home(), service.xmlrpc, service.key) as file:
         say(f"# REHEARSAL: only you can read the settings; for example:\nslcli -C {file} vs list")
         try:

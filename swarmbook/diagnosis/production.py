@@ -84,7 +84,7 @@ class Facts:
         contents, owner = contents_of(self.book, days=0) or Contents(), owner_of(self.book)
         return Contents(
             [each for each in contents.snapshots if each.complete and each.owner == owner],
-            [each for each in contents.pieces if each.owner == owner],
+            [each for each in contents.segments if each.owner == owner],
         )
 
     @cached_property
@@ -249,7 +249,7 @@ REQUIREMENTS = (
         "archive",
         "binary logs archived in the last hour",
         f"swarmbook archive PARAMS; {_SCHEDULE_ADVICE}",
-        lambda facts: _check_recent(facts, [each.time for each in facts.backups.pieces], timedelta(hours=1)),
+        lambda facts: _check_recent(facts, [each.time for each in facts.backups.segments], timedelta(hours=1)),
     ),
     Requirement(
         "schedule",

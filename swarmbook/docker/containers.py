@@ -45,16 +45,16 @@ class Privileges:
     """A container's privileges.
 
     Args:
-        all: Run in privileged mode, which overrides the other fields.
+        privileged: Run in privileged mode, which overrides the other fields.
         capabilities: Capability names, without ``CAP_``.
-        security: Values for ``--security-opt``.
-        devices: Values for ``--device-cgroup-rule``.
+        security_options: Values for ``--security-opt``.
+        device_cgroup_rules: Values for ``--device-cgroup-rule``.
     """
 
-    all: bool = False
+    privileged: bool = False
     capabilities: tuple[str, ...] = ()
-    security: tuple[str, ...] = ()
-    devices: tuple[str, ...] = ()
+    security_options: tuple[str, ...] = ()
+    device_cgroup_rules: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -338,10 +338,10 @@ def _parse_network(entry: Mapping[str, Any]) -> Network:
 
 
 def _privilege_options(privileges: Privileges) -> dict[str, Any]:
-    if privileges.all:
+    if privileges.privileged:
         return {"privileged": True}
     return {
         "cap_add": list(privileges.capabilities),
-        "security_opt": list(privileges.security),
-        "device_cgroup_rules": list(privileges.devices),
+        "security_opt": list(privileges.security_options),
+        "device_cgroup_rules": list(privileges.device_cgroup_rules),
     }

@@ -50,7 +50,7 @@ class Recipe:
         base: The base image, from the parameters.
         source: The parameter ``consul_source``; for Consul's image only.
         version: The parameter ``consul_version``; for Consul's image only.
-        current: The cluster's current Consul version, which a build keeps if ``version`` is empty. Not part of the
+        current_version: The cluster's current Consul version, which a build keeps if ``version`` is empty. Not part of the
             hash, because only an engine can report it.
         architecture: The nodes' CPU architecture, if it differs from the building engine's. Not part of the hash, so
             that operators on different computers agree on a cluster's images.
@@ -60,7 +60,7 @@ class Recipe:
     base: str
     source: str = ""
     version: str = ""
-    current: str = ""
+    current_version: str = ""
     architecture: str = ""
 
     @property
@@ -76,7 +76,7 @@ class Recipe:
         """The prefix of the tag that is known before the build. A built image's tag adds the content hash."""
         return f"{PREFIX}{self.name}:{self.hash}"
 
-    def produced(self, tag: str) -> bool:
+    def matches_tag(self, tag: str) -> bool:
         """Tell whether the image with this tag was built from this recipe."""
         return tag.startswith(f"{self.tag}-")
 
@@ -111,13 +111,16 @@ def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
     Returns:
         The tag, and whether the image had to be built.
     """
-    versions = (None, *consul_versions(recipe.source, recipe.version or recipe.current))  # None: not Consul's image
+    versions = (
+        None,
+        *consul_versions(recipe.source, recipe.version or recipe.current_version),
+    )  # None: not Consul's image
     for image in labelled_images(engine, f"{RECIPE}={recipe.hash}"):
         if image.labels.get(ARCHITECTURE, "") != recipe.architecture:
             continue
         for tag in image.tags:
             if (
-                recipe.produced(tag)
+                recipe.matches_tag(tag)
                 and image.labels.get(CONSUL_VERSION) in versions
                 and has_verified_image(engine, tag)
             ):
@@ -162,7 +165,9 @@ def _build_and_tag(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -
     labels = {LABEL: recipe.name, RECIPE: recipe.hash, BASE: base.reference}
     if recipe.architecture:
         labels[ARCHITECTURE] = recipe.architecture
-    dockerfile, arguments = dockerfile_and_arguments(recipe.name, recipe.source, recipe.version or recipe.current)
+    dockerfile, arguments = dockerfile_and_arguments(
+        recipe.name, recipe.source, recipe.version or recipe.current_version
+    )
     with doing("here", f"docker build -t {recipe.tag}") as report:
 
         def show(line: str) -> None:

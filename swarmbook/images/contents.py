@@ -40,7 +40,7 @@ def read_contents(engine: Engine, tag: str) -> str:
         for name, version, architecture in installed_packages(files.get(_STATUS, ""))
     ]
     extras = [line.rpartition("@") for line in files.get(_EXTRA_PACKAGES, "").splitlines() if line]
-    return pack([*purls, *(f"{purl}@{quote(version, safe='')}" for purl, _, version in extras)])
+    return encode_packages([*purls, *(f"{purl}@{quote(version, safe='')}" for purl, _, version in extras)])
 
 
 def _only_file(archive: bytes) -> str:
@@ -61,13 +61,13 @@ def installed_packages(status: str) -> list[tuple[str, str, str]]:
     return sorted(packages)
 
 
-def pack(purls: Iterable[str]) -> str:
+def encode_packages(purls: Iterable[str]) -> str:
     """Encode package URLs as a compact, deterministic label value."""
     return base64.b64encode(gzip.compress("\n".join(purls).encode(), mtime=0)).decode()
 
 
-def unpack(label: str) -> list[str]:
-    """Decode the result of :func:`pack`.
+def decode_packages(label: str) -> list[str]:
+    """Decode the result of :func:`encode_packages`.
 
     Raises:
         ValueError: The label is malformed or too long.
@@ -90,6 +90,6 @@ def image_sbom(tag: str, content: str, labels: Mapping[str, str]) -> str:
     if not (label := labels.get(PACKAGES, "")):
         return ""
     name, _, version = tag.rpartition(":")
-    components = [Component.from_purl(purl) for purl in unpack(label)]
+    components = [Component.from_purl(purl) for purl in decode_packages(label)]
     subject = Subject("container", name, version, content, {"base": labels.get(BASE, "")})
     return json.dumps(cyclonedx(subject, components), indent=1) + "\n"

@@ -16,8 +16,7 @@ from swarmbook.images.labels import CONSUL_VERSION
 from swarmbook.images.releases import licence_notice
 from swarmbook.params import Params
 
-#: The images that every cluster needs.
-ALWAYS = ("consul", "galera")
+REQUIRED_IMAGES = ("consul", "galera")
 _FILE = "images.json"
 #: The base image for each MariaDB series that the default base lacks.
 _BASES = {"10.11": "debian:bookworm-slim"}
@@ -57,7 +56,7 @@ def _read_pins(folder: Path) -> dict[str, str]:
 def pinned(folder: Path, recipe: Recipe) -> str:
     """Return the cluster's pinned tag if it was built from this recipe; otherwise the recipe's tag prefix."""
     tag = _read_pins(folder).get(recipe.name, "")
-    return tag if recipe.produced(tag) else recipe.tag
+    return tag if recipe.matches_tag(tag) else recipe.tag
 
 
 def current_tag(folder: Path, name: str) -> str:
@@ -79,7 +78,7 @@ def with_deployed_version(folder: Path, recipe: Recipe, engines: Iterable[Engine
         return recipe
     tag = current_tag(folder, recipe.name)
     source = next((engine for engine in engines if has_verified_image(engine, tag)), None) if tag else None
-    return replace(recipe, current=source.image_labels(tag).get(CONSUL_VERSION, "")) if source else recipe
+    return replace(recipe, current_version=source.image_labels(tag).get(CONSUL_VERSION, "")) if source else recipe
 
 
 def pin(folder: Path, tags: Mapping[str, str]) -> None:
@@ -91,4 +90,4 @@ def pin(folder: Path, tags: Mapping[str, str]) -> None:
 def download_notice(folder: Path, params: Params) -> str:
     """Return the notice about Consul's licence if the cluster has no Consul image for these parameters yet."""
     recipe = recipe_of(params, "consul")
-    return "" if recipe.produced(current_tag(folder, "consul")) else licence_notice(recipe.source, recipe.version)
+    return "" if recipe.matches_tag(current_tag(folder, "consul")) else licence_notice(recipe.source, recipe.version)

@@ -15,7 +15,7 @@ RELEASES = "https://releases.hashicorp.com"
 #: The release that new clusters get.
 DEFAULT = "2.0.4"
 #: The version in Debian 11, the last Debian release with a Consul package.
-PACKAGED = "1.8.7"
+DEBIAN_VERSION = "1.8.7"
 #: The source that selects the cloud guest variant of the lab's machine image.
 CLOUD_GUEST = "cloud"
 _TRIES = 3
@@ -29,21 +29,21 @@ def consul_versions(source: str, version: str) -> tuple[str, ...]:
         version: The parameter ``consul_version``, or else the cluster's current version. Empty for a new cluster.
     """
     if source == "debian":
-        return (PACKAGED,)
-    if source == "hashicorp" and version in ("", PACKAGED):
+        return (DEBIAN_VERSION,)
+    if source == "hashicorp" and version in ("", DEBIAN_VERSION):
         return (DEFAULT,)
-    return (version,) if version else (DEFAULT, PACKAGED)
+    return (version,) if version else (DEFAULT, DEBIAN_VERSION)
 
 
 def licence_notice(source: str, version: str) -> str:
     """Return the notice to show before Consul is downloaded; empty for Debian's open source version."""
     chosen = consul_versions(source, version)[0]
-    if chosen == PACKAGED:
+    if chosen == DEBIAN_VERSION:
         return ""
     return (
         f"note: this command may download Consul from HashiCorp. Its Business Source License is not open source, and\n"
         f"      restricts competing offerings: https://github.com/hashicorp/consul/blob/v{chosen}/LICENSE\n"
-        f"      For the open source Consul {PACKAGED}, which gets no security updates, set consul_source: debian."
+        f"      For the open source Consul {DEBIAN_VERSION}, which gets no security updates, set consul_source: debian."
     )
 
 
@@ -55,7 +55,7 @@ def dockerfile_and_arguments(name: str, source: str, version: str) -> tuple[str,
     if name != "consul":
         return "Dockerfile.cloud" if source == CLOUD_GUEST else "Dockerfile", {}
     chosen, *fallback = consul_versions(source, version)
-    if chosen == PACKAGED or (fallback and not reachable(RELEASES)):
+    if chosen == DEBIAN_VERSION or (fallback and not reachable(RELEASES)):
         return "Dockerfile.package", {}
     return "Dockerfile", {"CONSUL_VERSION": chosen}
 

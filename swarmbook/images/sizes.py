@@ -19,8 +19,8 @@ from swarmbook.docker.images import export_files
 
 _LIST = re.compile(r"var/lib/dpkg/info/([^/:]+)(?::[^/]+)?\.list")
 #: Packages and files smaller than this many bytes are combined into one entry.
-_SMALL = 1 << 20
-_REST = "all that is smaller than 1 MiB"
+_MIN_LISTED_BYTES = 1 << 20
+_SMALL_FILES_LABEL = "all that is smaller than 1 MiB"
 
 
 def sizes_in(engine: Engine, tag: str) -> list[tuple[str, int]]:
@@ -56,5 +56,5 @@ def read_sizes(archive: IO[bytes]) -> list[tuple[str, int]]:
     for path, size in files.items():
         # Debian 12 lists /lib and /bin, which are links into /usr.
         sizes[owners.get(path) or owners.get(path.removeprefix("/usr"), path)] += size
-    large = [(name, size) for name, size in sizes.most_common() if size >= _SMALL]
-    return [*large, (_REST, sum(size for size in sizes.values() if size < _SMALL))]
+    large = [(name, size) for name, size in sizes.most_common() if size >= _MIN_LISTED_BYTES]
+    return [*large, (_SMALL_FILES_LABEL, sum(size for size in sizes.values() if size < _MIN_LISTED_BYTES))]

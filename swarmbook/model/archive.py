@@ -46,7 +46,7 @@ class Segment:
         size: Bytes of the logs.
         position: No transaction that was committed before ``until`` has a higher number.
         since: Its index runs from this time to ``until``; None if it has no index.
-        followed: The last GTIDs that the cluster had received as a standby at ``until``.
+        replicated_gtids: The last GTIDs that the cluster had received as a standby at ``until``.
         merged: It repeats several earlier segments, so that they can be removed.
         scheduled: The scheduler of ``member`` stored it, with only that member's index.
     """
@@ -63,7 +63,7 @@ class Segment:
     size: int = 0
     position: int = 0
     since: datetime | None = None
-    followed: str = ""
+    replicated_gtids: str = ""
     merged: bool = False
     scheduled: bool = False
 
@@ -97,7 +97,7 @@ def tags_of(segment: Segment) -> list[str]:
         "position": segment.position,
         "since": f"{segment.since.timestamp():.0f}" if segment.since else "",
         # restic splits tags at commas.
-        "followed": segment.followed.replace(",", ";"),
+        "followed": segment.replicated_gtids.replace(",", ";"),
         "merged": int(segment.merged),
         "scheduled": int(segment.scheduled),
     }

@@ -40,7 +40,7 @@ class MachineState(_ReportedState):
     UNTAGGED = "running without its tags"
     COMING_UP = "coming up"
     HALTED = "halted"
-    SILENT = "no answer"
+    UNRESPONSIVE = "no answer"
     ABSENT = "absent"
     # A lab machine's container:
     CREATED = "created"

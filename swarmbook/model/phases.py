@@ -112,44 +112,44 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             ),
             StepEntry("history.course", "Show the timeline", id="Who worked when"),
         ), _GALERA_LOGS, database_available=True, only_verifies=True),
-        Phase(PhaseId.WORKLOAD, "use_it", Kind.CARE, (
+        Phase(PhaseId.WORKLOAD, "use_it", Kind.MAINTENANCE, (
             StepEntry("workload.reach", "Connect as the application", id="Log in as the application does"),
             StepEntry("workload.work", "Run the workload", id="Let it work, and break something"),
             StepEntry("workload.prove", "Verify the committed data", id="Hold it against what is there"),
         ), _GALERA_LOGS),
-        Phase(PhaseId.SCHEDULED_BACKUPS, "schedule_backups", Kind.CARE, (
+        Phase(PhaseId.SCHEDULED_BACKUPS, "schedule_backups", Kind.MAINTENANCE, (
             StepEntry("scheduled_backups.deploy", "Start the schedulers"),
         ), _GALERA_LOGS),
-        Phase(PhaseId.RESTORE_COPY, "restore_copy", Kind.CARE, (
+        Phase(PhaseId.RESTORE_COPY, "restore_copy", Kind.MAINTENANCE, (
             StepEntry("restore.copy", "Restore into a new database"),
         ), _GALERA_LOGS, prints_results=True),
-        Phase(PhaseId.RECOVERY_REPORT, "recovery_report", Kind.CARE, (
+        Phase(PhaseId.RECOVERY_REPORT, "recovery_report", Kind.MAINTENANCE, (
             StepEntry("restore.report", "Measure the recovery"),
         ), _GALERA_LOGS, prints_results=True),
-        Phase(PhaseId.MIGRATE, "migrate", Kind.CARE, (
+        Phase(PhaseId.MIGRATE, "migrate", Kind.MAINTENANCE, (
             StepEntry("migrate.assess", "Assess the source"),
             StepEntry("migrate.import_dump", "Import a dump"),
             StepEntry("migrate.move", "Copy, replicate or cut over"),
         ), prints_results=True, replaces_data=True, promotes_standby=True),
-        Phase(PhaseId.ALTER, "alter", Kind.CARE, (
+        Phase(PhaseId.ALTER, "alter", Kind.MAINTENANCE, (
             StepEntry("alter.try_on_backup", "Try the change on a backup"),
             StepEntry("alter.change", "Change the schema"),
         ), prints_results=True, replaces_data=True),
-        Phase(PhaseId.ENDPOINT, "endpoint", Kind.CARE, (
+        Phase(PhaseId.ENDPOINT, "endpoint", Kind.MAINTENANCE, (
             StepEntry("endpoint.elect", "Elect a writer", plan_id_and_title=("election", "writer election")),
             StepEntry("endpoint.deploy", "Deploy HAProxy", id="Put HAProxy in front"),
             StepEntry("endpoint.prove", "Test the endpoint", id="Ask as an application asks"),
         ), _GALERA_LOGS, database_available=True),
-        Phase(PhaseId.SCALE, "scale", Kind.CARE, (
+        Phase(PhaseId.SCALE, "scale", Kind.MAINTENANCE, (
             StepEntry("scale.shrink", "Remove the surplus nodes", id="Let them go", plan_id_and_title=("shrink", "node removal")),
         ), _GALERA_LOGS, deletes_machines=True, removes_nodes=True, runs_first=True),
-        Phase(PhaseId.ROLLING, "rolling_change", Kind.CARE, (
+        Phase(PhaseId.ROLLING, "rolling_change", Kind.MAINTENANCE, (
             StepEntry("rolling.roll", "Process one node at a time", id="Each in turn"),
         ), _GALERA_LOGS),
-        Phase(PhaseId.REPLACE_NODE, "replace_node", Kind.CARE, (
+        Phase(PhaseId.REPLACE_NODE, "replace_node", Kind.MAINTENANCE, (
             StepEntry("replacement.discard", "Discard the old machine", plan_id_and_title=("discard", "machine removal")),
         ), _MACHINE_LOGS, deletes_machines=True, runs_first=True),
-        Phase(PhaseId.MONITORING, "watch", Kind.CARE, (
+        Phase(PhaseId.MONITORING, "watch", Kind.MAINTENANCE, (
             StepEntry(
                 "monitoring.admit", "Create the monitoring credentials", id="Let the watchers in",
                 plan_id_and_title=("admission", "monitoring credentials"),
@@ -161,21 +161,21 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             StepEntry("monitoring.prove", "Check the targets and alert rules", id="Is everyone asked?"),
             StepEntry("monitoring.pictures", "Plot recent metrics", id="The last minutes"),
         ), _CONSUL_LOGS),
-        Phase(PhaseId.RECOVER, "recover", Kind.CARE, (
+        Phase(PhaseId.RECOVER, "recover", Kind.MAINTENANCE, (
             StepEntry("recovery.positions", "Compare the members' positions", id="Where the members stand"),
             StepEntry("recovery.recover", "Recover the cluster", id="Decide, and go on"),
         ), _GALERA_LOGS, database_available=True, discards_commits=True),
-        Phase(PhaseId.BACKUP, "backup", Kind.CARE, (
+        Phase(PhaseId.BACKUP, "backup", Kind.MAINTENANCE, (
             StepEntry("backup.snapshots", "List the existing backups", id="What is there"),
             StepEntry("backup.take", "Take a backup", id="Take one"),
             StepEntry("backup.archive", "Archive the binary logs", id="Archive what comes after it"),
             StepEntry("backup.prove", "Run a test restore", id="Restore it for a trial"),
         ), _GALERA_LOGS),
-        Phase(PhaseId.RESTORE, "restore", Kind.CARE, (
+        Phase(PhaseId.RESTORE, "restore", Kind.MAINTENANCE, (
             StepEntry("restore.snapshots", "List the restorable backups", id="What can be restored"),
             StepEntry("restore.restore", "Restore the backup", id="Fetch, prepare, put in place"),
         ), _GALERA_LOGS, replaces_data=True, runs_first=True),
-        Phase(PhaseId.STANDBY, "standby", Kind.CARE, (
+        Phase(PhaseId.STANDBY, "standby", Kind.MAINTENANCE, (
             StepEntry(
                 "standby.lag", "Show the replication status",
                 id="Why a second cluster, and why not one large one",
@@ -183,10 +183,10 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             StepEntry("standby.follow", "Start replication", id="Follow", plan_id_and_title=("follow", "replication")),
             StepEntry("standby.take_over", "Promote the standby", id="Take over", plan_id_and_title=("take over", "promotion")),
         ), _GALERA_LOGS, promotes_standby=True),
-        Phase(PhaseId.ROTATE, "rotate", Kind.CARE, (
+        Phase(PhaseId.ROTATE, "rotate", Kind.MAINTENANCE, (
             StepEntry("rotation.begin", "Generate new secrets", id="Make new ones"),
         ), ("swarm", "engine", "node"), runs_first=True),
-        Phase(PhaseId.DRILL, "drill", Kind.CARE, (
+        Phase(PhaseId.DRILL, "drill", Kind.MAINTENANCE, (
             StepEntry("drill.parts", "Review the fault", id="Who would be hit"),
             StepEntry("drill.drill", "Inject the fault", id="Do it"),
         ), _GALERA_LOGS, prints_results=True),

@@ -52,7 +52,7 @@ class RecoveryTarget:
         return format_time(self.at) if self.at else f"{self.source}-{self.number}@{self.history}".rstrip("@")
 
     @property
-    def word(self) -> str:
+    def slug(self) -> str:
         """The target without spaces."""
         return str(self).removesuffix(" UTC").replace(" ", "T").replace("@", "~")
 
@@ -95,7 +95,7 @@ def parse_target(text: str) -> RecoveryTarget:
 class ReplayRange:
     """The transactions to replay from one segment: the numbers from ``after + 1`` to ``through``."""
 
-    piece: Segment
+    segment: Segment
     after: int
     through: int
 
@@ -107,20 +107,20 @@ class RestorePlan:
     Args:
         base: The backup.
         source: Domain and server of the GTIDs.
-        parts: The transactions to replay, in order.
+        ranges: The transactions to replay, in order.
         before: Set only if the archive has no index for the target time. The replay then stops at the first
             transaction that *started* at this time or later, which is approximate.
     """
 
     base: Snapshot
     source: str
-    parts: tuple[ReplayRange, ...]
+    ranges: tuple[ReplayRange, ...]
     before: datetime | None = None
 
     @property
     def size(self) -> int:
         """Bytes to download in addition to the backup."""
-        return sum(part.piece.size for part in self.parts)
+        return sum(part.segment.size for part in self.ranges)
 
 
 class Obstacle(str, Enum):
@@ -144,12 +144,11 @@ class Refusal:
     """A target that cannot be restored.
 
     Args:
-        why: The reason.
         nearest: The nearest target that can be restored, as ``--to`` accepts it; empty if there is none.
         gap: The missing GTIDs.
     """
 
-    why: Obstacle
+    obstacle: Obstacle
     nearest: str = ""
     gap: str = ""
 
@@ -162,23 +161,23 @@ class Coverage:
         base: The backup.
         number: The number of its last transaction.
         source: Domain and server of the GTIDs.
-        pieces: The segments of its history that were stored after it began.
+        segments: The segments of its history that were stored after it began.
     """
 
     base: Snapshot
     number: int
     source: str
-    pieces: tuple[Segment, ...]
+    segments: tuple[Segment, ...]
 
     @cached_property
     def end(self) -> int:
         """The highest number that the cluster is known to have reached."""
-        return max([self.number, *(max(segment.position, *segment.span or (0, 0)) for segment in self.pieces)])
+        return max([self.number, *(max(segment.position, *segment.span or (0, 0)) for segment in self.segments)])
 
     @cached_property
     def gap(self) -> Span | None:
         """The first range of missing numbers."""
-        return next(iter(missing_spans(self.pieces, self.number, self.end)), None)
+        return next(iter(missing_spans(self.segments, self.number, self.end)), None)
 
     @property
     def last(self) -> int:
@@ -189,30 +188,30 @@ class Coverage:
     def earliest(self) -> str:
         """The earliest target that can be restored, which is the backup itself."""
         return self._format_target(
-            datetime.fromtimestamp(math.ceil(self.base.ended.timestamp()), timezone.utc), self.number
+            datetime.fromtimestamp(math.ceil(self.base.completed_at.timestamp()), timezone.utc), self.number
         )
 
     @property
     def latest(self) -> str:
         """The latest target that can be restored."""
-        own = [segment for segment in self.pieces if not self.lacks_replicated_gtids(segment.followed)]
+        own = [segment for segment in self.segments if not self.lacks_replicated_gtids(segment.replicated_gtids)]
         ends = [(segment.until, segment.position) for segment in own if segment.until and segment.position <= self.last]
-        until, number = max([(self.base.ended, self.number), *ends], key=lambda each: (each[1], each[0]))
-        return self._format_target(until, self.last if len(own) == len(self.pieces) else number)
+        until, number = max([(self.base.completed_at, self.number), *ends], key=lambda each: (each[1], each[0]))
+        return self._format_target(until, self.last if len(own) == len(self.segments) else number)
 
     def _format_target(self, when: datetime, number: int) -> str:
         return f"{format_time(when)}, GTID {self.source}-{number}@{self.base.history[:8]}"
 
-    def lacks_replicated_gtids(self, followed: str) -> bool:
+    def lacks_replicated_gtids(self, gtids: str) -> bool:
         """Tell whether the backup lacks some of these GTIDs, which the cluster received as a standby."""
-        return bool(followed and gtids_ahead_of(followed, self.base.known))
+        return bool(gtids and gtids_ahead_of(gtids, self.base.contained_gtids))
 
-    def to(self, number: int) -> RestorePlan | Refusal:
+    def plan_to(self, number: int) -> RestorePlan | Refusal:
         """Plan a restore to a transaction number with the fewest segments."""
         if number > self.last:
-            return self.refused()
+            return self.refusal_beyond_end()
         waiting = sorted(
-            ((segment.span, segment) for segment in self.pieces if segment.span), key=lambda each: -each[0][0]
+            ((segment.span, segment) for segment in self.segments if segment.span), key=lambda each: -each[0][0]
         )
         parts, at = [], self.number
         while at < number:
@@ -224,7 +223,7 @@ class Coverage:
             at = last
         return RestorePlan(self.base, self.source, tuple(parts))
 
-    def refused(self) -> Refusal:
+    def refusal_beyond_end(self) -> Refusal:
         """Return the refusal for a target beyond :attr:`last`."""
         if self.gap:
             return Refusal(Obstacle.GAP, self.latest, describe_gtid_range(self.source, self.gap))
@@ -269,19 +268,19 @@ def plan_restore(
     ]
     if covering:
         return _plan_to_indexed_time(at, coverages, covering, index_of)
-    before = [base for base in snapshots if base.complete and base.owner == owner and base.ended <= at]
+    before = [base for base in snapshots if base.complete and base.owner == owner and base.completed_at <= at]
     coverage = next((each for each in coverages if before and each.base is before[-1]), None)
     if coverage is None:
         return Refusal(Obstacle.NO_GTID if before else Obstacle.NO_BACKUP, coverages[0].earliest if coverages else "")
-    ends = [segment.position for segment in coverage.pieces if segment.until and segment.until >= at]
+    ends = [segment.position for segment in coverage.segments if segment.until and segment.until >= at]
     if not ends:
-        return coverage.refused()
+        return coverage.refusal_beyond_end()
     if any(segment.since and segment.since <= at and segment.history == coverage.base.history for segment in owned):
         return Refusal(
             Obstacle.UNRECORDED,
-            replace(coverage, pieces=tuple(p for p in coverage.pieces if p.until and p.until < at)).latest,
+            replace(coverage, segments=tuple(p for p in coverage.segments if p.until and p.until < at)).latest,
         )  # fmt: skip
-    plan = coverage.to(min(ends))
+    plan = coverage.plan_to(min(ends))
     return replace(plan, before=at) if isinstance(plan, RestorePlan) else plan
 
 
@@ -300,15 +299,17 @@ def _plan_to_indexed_time(
             Obstacle.UNRECORDED, format_time(datetime.fromtimestamp(earlier, timezone.utc)) if earlier else ""
         )
     own = [coverage for coverage in coverages if coverage.base.history == history]
-    usable = [coverage for coverage in own if coverage.number <= number and coverage.base.ended <= at]
+    usable = [coverage for coverage in own if coverage.number <= number and coverage.base.completed_at <= at]
     # A backup that ended after the target time is usable if it contains no later commit. A standby's sequence number
     # cannot prove that, because it does not count replicated transactions.
-    usable = usable or [coverage for coverage in own if coverage.number <= number and not coverage.base.followed][:1]
+    usable = (
+        usable or [coverage for coverage in own if coverage.number <= number and not coverage.base.replicated_gtids][:1]
+    )
     if not usable:
         return Refusal(Obstacle.NO_BACKUP, own[0].earliest if own else "")
-    if all(usable[-1].lacks_replicated_gtids(segment.followed) for segment in covering):
+    if all(usable[-1].lacks_replicated_gtids(segment.replicated_gtids) for segment in covering):
         return Refusal(Obstacle.STANDBY, usable[-1].latest)
-    return usable[-1].to(number)
+    return usable[-1].plan_to(number)
 
 
 def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> RestorePlan | Refusal:
@@ -318,7 +319,7 @@ def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> Rest
     usable = [coverage for coverage in own if coverage.number <= target.number]
     if not usable:
         return Refusal(Obstacle.NO_BACKUP, own[0].earliest)
-    plan = usable[-1].to(target.number)
+    plan = usable[-1].plan_to(target.number)
     others = [each for each in usable if each.base.history != usable[-1].base.history and target.number <= each.last]
     if isinstance(plan, Refusal) and others:
         return Refusal(Obstacle.AMBIGUOUS, str(replace(target, history=others[-1].base.history[:8])))
@@ -335,18 +336,18 @@ def expired_by_policy(
     """
     own = [item for item in snapshots if item.complete and item.owner == owner]
     coverages = [
-        each for each in coverage_of(own, segments, owner) if any(segment.time >= start for segment in each.pieces)
+        each for each in coverage_of(own, segments, owner) if any(segment.time >= start for segment in each.segments)
     ]
     needed: list[Coverage] = []
     for coverage in coverages:
         last = needed[-1] if needed and needed[-1].base.history == coverage.base.history else None
-        if last and coverage.base.ended <= start:
+        if last and coverage.base.completed_at <= start:
             needed[-1] = coverage
         # Keep one backup per day. Otherwise an old backup would remain the base, and its segments would never expire.
         elif (
             not last
             or last.last < coverage.number
-            or last.lacks_replicated_gtids(coverage.base.followed)
+            or last.lacks_replicated_gtids(coverage.base.replicated_gtids)
             or coverage.base.time - last.base.time >= timedelta(days=1)
         ):
             needed.append(coverage)

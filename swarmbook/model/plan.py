@@ -69,7 +69,7 @@ class PlannedStep:
     unknown: str = ""
 
     @property
-    def loose(self) -> set[str]:
+    def unpredictable_hosts(self) -> set[str]:
         """The assumed hosts. If there are any, ``cluster`` is included, because its changes depend on theirs."""
         return {*self.assumed, "cluster"} if self.assumed else set()
 
@@ -80,7 +80,7 @@ class PlannedStep:
         such as an address or a version, but every action must have been planned. Waits are ignored, because they change
         nothing and depend on timing.
         """
-        loose = self.loose
+        loose = self.unpredictable_hosts
         expected = [change for change in self.changes if change.action not in WAITS]
         kinds = {(change.host, change.action, change.word) for change in expected}
         changes_now = [change for change in changes if change.action not in WAITS]

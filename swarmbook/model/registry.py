@@ -16,7 +16,7 @@ class Kind(Enum):
 
     START = "start"  # shows what would be built, and changes nothing
     BUILD = "build"  # `swarmbook run` runs these, in order
-    CARE = "care"  # maintains an existing cluster, and runs only on request
+    MAINTENANCE = "care"  # maintains an existing cluster, and runs only on request
     TEARDOWN = "take-away"  # destroys, after a confirmation
     USER = "own"  # a user's notebook
 

@@ -68,7 +68,7 @@ class NotebookJob:
 
     @classmethod
     def of(cls, notebook: OwnNotebook, parameters: Mapping[str, Any]) -> NotebookJob:
-        """Return the chapter for a user's notebook."""
+        """Return the job for a user's notebook."""
         stem = notebook.path.stem
         number, _, name = stem.partition("_") if notebook.reference.isdigit() else (stem, "", "")
         # Such a name would be mistaken for a phase or a temporary file.

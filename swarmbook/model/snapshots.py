@@ -51,7 +51,7 @@ class Snapshot:
         token: Links the data to its completion marker; empty in backups from version 0.1.0.
         marker: The restic ID of the completion marker.
         source: Domain and server of the cluster's own GTIDs.
-        followed: The last GTIDs that the cluster had received as a standby when the backup began.
+        replicated_gtids: The last GTIDs that the cluster had received as a standby when the backup began.
     """
 
     id: str
@@ -68,12 +68,12 @@ class Snapshot:
     token: str = ""
     marker: str = ""
     source: str = ""
-    followed: str = ""
+    replicated_gtids: str = ""
 
     @property
-    def known(self) -> str:
+    def contained_gtids(self) -> str:
         """GTIDs that the backup is known to contain, of all domains."""
-        return f"{self.gtid},{self.followed}"
+        return f"{self.gtid},{self.replicated_gtids}"
 
     @property
     def short(self) -> str:
@@ -96,7 +96,7 @@ class Snapshot:
         return self.position.partition(":")[0]
 
     @property
-    def ended(self) -> datetime:
+    def completed_at(self) -> datetime:
         """The time at which the backup completed. Everything in it was committed earlier."""
         return self.time + timedelta(seconds=self.seconds)
 
@@ -121,7 +121,7 @@ def tags_of(snapshot: Snapshot) -> list[str]:
         "state": "complete" if snapshot.complete else "",
         "token": snapshot.token,
         "source": snapshot.source,
-        "followed": snapshot.followed.replace(",", ";"),
+        "followed": snapshot.replicated_gtids.replace(",", ";"),
     }
     return [BACKUP_TAG, *(f"{key}={value}" for key, value in values.items() if value != "")]
 
@@ -132,9 +132,7 @@ def read_snapshots(rows: Any) -> list[Snapshot]:
     Raises:
         ValueError: The data is not a list of snapshots.
     """
-    found = [
-        _parse_snapshot(*row) for mark in (LEGACY_BACKUP_TAG, BACKUP_TAG) for row in snapshots_with_tag(rows, mark)
-    ]
+    found = [_parse_snapshot(*row) for tag in (LEGACY_BACKUP_TAG, BACKUP_TAG) for row in snapshots_with_tag(rows, tag)]
     markers = {backup.token: backup for backup in found if backup.token and backup.complete}
     backups = [backup for backup in found if not (backup.token and backup.complete)]
     for at, backup in enumerate(backups):
@@ -145,8 +143,8 @@ def read_snapshots(rows: Any) -> list[Snapshot]:
     return sorted(backups, key=lambda backup: (backup.time, backup.id))
 
 
-def snapshots_with_tag(rows: Any, mark: str) -> Iterator[tuple[str, datetime, Mapping[str, str]]]:
-    """Yield the ID, time and tags of each snapshot in ``restic snapshots --json`` that has the tag ``mark``.
+def snapshots_with_tag(rows: Any, tag: str) -> Iterator[tuple[str, datetime, Mapping[str, str]]]:
+    """Yield the ID, time and tags of each snapshot in ``restic snapshots --json`` that has the tag ``tag``.
 
     Raises:
         ValueError: The data is not a list of snapshots.
@@ -154,12 +152,12 @@ def snapshots_with_tag(rows: Any, mark: str) -> Iterator[tuple[str, datetime, Ma
     if not isinstance(rows, list):
         raise ValueError("invalid snapshot list")
     for row in rows:
-        if mark not in (row.get("tags") or ()):
+        if tag not in (row.get("tags") or ()):
             continue
         name = str(row["id"])
         if not _ID.fullmatch(name):
             raise ValueError(f"invalid snapshot ID: {name[:80]!r}")
-        tags = dict(str(tag)[:_MAX_TAG_LENGTH].split("=", 1) for tag in row["tags"] if "=" in str(tag))
+        tags = dict(str(each)[:_MAX_TAG_LENGTH].split("=", 1) for each in row["tags"] if "=" in str(each))
         yield name, _parse_time(str(row["time"])), {key: plain(value) for key, value in tags.items()}
 
 

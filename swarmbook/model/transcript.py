@@ -81,7 +81,7 @@ class Transcript:
         """Whether entries are also written to a ledger."""
         return self._ledger is not None
 
-    def deployed(self, materials: Iterable[Material]) -> None:
+    def record_materials(self, materials: Iterable[Material]) -> None:
         """Write the deployed software that a step found to the ledger."""
         if self._ledger is not None:
             self._ledger.extend(("material", material.to_json()) for material in materials)

@@ -115,7 +115,9 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
 
     def observe_services(self, book: Book) -> _CurrentState:
         contents = contents_of(book, days=0)
-        owners = {each.owner for kind in (contents.snapshots, contents.pieces) for each in kind} if contents else set()
+        owners = (
+            {each.owner for kind in (contents.snapshots, contents.segments) for each in kind} if contents else set()
+        )
         if others := sorted(owners - {owner_of(book)}):
             raise UsageError(
                 "scheduled backups require a repository for this cluster alone, because its nodes can read all of it",
@@ -178,7 +180,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
 
     def prepare(self, book: Book, wanted: _DesiredState, seen: _CurrentState, todo: Todo) -> None:
         if todo.take(Action.MAKE_REPOSITORY):
-            repository_of(book).make()
+            repository_of(book).initialize()
         record_repository_use(book)
         if todo.take(Action.LOGIN):
             assert seen.account is not None
@@ -198,7 +200,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         return () if wanted.params.without else super().obsolete_secrets(wanted, seen)
 
     def plan_waits(self, wanted: _DesiredState, seen: _CurrentState) -> list[Change]:
-        return [Change("cluster", Action.AWAIT_BACKUPS)] if _pending(wanted.params, seen.reports) else []
+        return [Change("cluster", Action.AWAIT_BACKUPS)] if _pending_reason(wanted.params, seen.reports) else []
 
     def wait(self, book: Book) -> None:
         """Wait until every scheduler works, and then for the first backup, which may take much longer."""
@@ -213,7 +215,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
 
         def backed_up() -> tuple[bool, str]:
             reports = _reports(book)
-            pending = _pending(params, reports)
+            pending = _pending_reason(params, reports)
             if pending and all(report.backup_error for report in reports.values()):
                 raise OutOfOrder(
                     "every scheduler failed to take a backup", seen=pending, next=logs, code=Code.BACKUP_FAILED
@@ -267,7 +269,7 @@ def _reports(book: Book) -> Mapping[str, Report]:
     return book.fleet.each(lambda host: host.ask(report_of(f"{name}_{host.name}"), quiet=True), members)
 
 
-def _pending(params: Params, reports: Mapping[str, Report]) -> str:
+def _pending_reason(params: Params, reports: Mapping[str, Report]) -> str:
     """Return why the schedule is not working yet, or an empty string if it works."""
     errors = [f"{node}: {report.error}" for node, report in reports.items() if report.error]
     if not any(report.backup for report in reports.values()):

@@ -297,7 +297,7 @@ def plan_table(plan: Plan) -> Table:
         groups: dict[tuple[str, str, str], list[str]] = {}
         for change in step.changes:
             word = f"requires {change.word.value}" if change.word else ""
-            basis = "assumed" if change.host in step.loose else ""
+            basis = "assumed" if change.host in step.unpredictable_hosts else ""
             groups.setdefault((sentence(change), basis, word), []).append(change.host)
         for (what, *notes), hosts in groups.items():
             rows.append([step.phase, title, ", ".join(hosts), what, ", ".join(filter(None, notes))])

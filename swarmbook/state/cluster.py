@@ -113,29 +113,31 @@ class Cluster:
         data = {"format": FORMAT, "name": self.name, "provider": provider, "nodes": [asdict(node) for node in nodes]}
         write_private(
             self.known_hosts,
-            "".join(dict.fromkeys(line for node in nodes for line in self.pins_of(node).splitlines(keepends=True))),
+            "".join(
+                dict.fromkeys(line for node in nodes for line in self.known_hosts_lines(node).splitlines(keepends=True))
+            ),
         )
         write_private(self.folder / "ssh_config", ssh_config_of(nodes, self.identity_file, self.known_hosts))
         write_private(self.file, json.dumps(data, indent=2) + "\n")
 
-    def pin(self, node: Node | Jump) -> str:
+    def known_hosts_line(self, node: Node | Jump) -> str:
         """Return a node's line in the file of pinned host keys."""
         return f"{known_name(node.ssh)} {node.host_key}\n"
 
-    def pins_of(self, node: Node | Jump) -> str:
+    def known_hosts_lines(self, node: Node | Jump) -> str:
         """Return the known_hosts lines of a node and its jump hosts."""
-        return (self.pins_of(node.jump) if node.jump is not None else "") + self.pin(node)
+        return (self.known_hosts_lines(node.jump) if node.jump is not None else "") + self.known_hosts_line(node)
 
     def pinned(self) -> str:
         """Read the pinned host keys as they are on disk."""
         return self.known_hosts.read_text() if self.known_hosts.exists() else ""
 
-    def pins(self, node: Node | Jump) -> bool:
+    def is_pinned(self, node: Node | Jump) -> bool:
         """Tell whether a node's host key is still pinned.
 
         An operator removes a pin (``ssh-keygen -R``) to have the key fetched again.
         """
-        return self.pin(node) in self.pinned()
+        return self.known_hosts_line(node) in self.pinned()
 
     @property
     def ssh_config(self) -> Path:

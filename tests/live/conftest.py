@@ -5,7 +5,7 @@ Conventions:
 - Files are independent of each other. Each creates its labs with ``make_lab``, which removes them after the file's last
   test.
 - The tests in a file share a lab and run in order, so a test may rely on the state that an earlier one left.
-- A test that needs a complete cluster calls :meth:`Lab.need`, which builds it on first use. Such a test can be run
+- A test that needs a complete cluster calls :meth:`Lab.ensure_built`, which builds it on first use. Such a test can be run
   alone with ``pytest -k``.
 - Tests wait with :func:`until` instead of sleeping, and inspect nodes through :class:`Machine`, independently of
   swarmbook.
@@ -81,7 +81,7 @@ class Done:
     err: str
 
     @property
-    def said(self) -> str:
+    def output(self) -> str:
         return self.out + self.err
 
     def __str__(self) -> str:
@@ -91,10 +91,10 @@ class Done:
         """Assert the exit code, and that the output contains every part and no traceback."""
         assert self.code == code, f"exit {self.code}, expected {code}:{self}"
         # Hints name the real parameter file. A part may write PARAMS in its place.
-        generic = re.sub(r"(swarmbook [a-z-]+) \S+\.yaml", r"\1 PARAMS", self.said)
+        generic = re.sub(r"(swarmbook [a-z-]+) \S+\.yaml", r"\1 PARAMS", self.output)
         for part in parts:
-            assert part in self.said or part in generic, f"the output lacks {part!r}:{self}"
-        assert "Traceback" not in self.said, f"the output contains a traceback:{self}"
+            assert part in self.output or part in generic, f"the output lacks {part!r}:{self}"
+        assert "Traceback" not in self.output, f"the output contains a traceback:{self}"
         return self
 
     def refused(self, code: int, *parts: str) -> Done:
@@ -159,7 +159,7 @@ class Running:
             )
 
     @property
-    def said(self) -> str:
+    def output(self) -> str:
         return self._log.read_text(errors="replace")
 
     def until(self, what: Callable[[], Any], pause: float = 0.02) -> Any:
@@ -173,7 +173,7 @@ class Running:
 
         limit = time.monotonic() + BOUND_S
         while not (found := poll()):
-            assert time.monotonic() < limit, f"the condition did not become true:\n{self.said}"
+            assert time.monotonic() < limit, f"the condition did not become true:\n{self.output}"
             time.sleep(pause)
         return found
 
@@ -201,7 +201,7 @@ class Running:
 
     def _done(self) -> Done:
         code = self.process.returncode
-        return Done(self.command, -1000 if code is None else code, self.said, "")
+        return Done(self.command, -1000 if code is None else code, self.output, "")
 
 
 class Machine:
@@ -411,7 +411,7 @@ class Lab:
         """Return the CA file for ``consul``, ``database``, ``engine`` or ``replication``."""
         return self.folder / "pki" / purpose / "ca.pem"
 
-    def end(self, node: str, port: int) -> str:
+    def address_of(self, node: str, port: int) -> str:
         """Return the address that ``swarmbook ls`` lists for a node's port. Cached until the inventory changes."""
         inventory = (self.folder / "cluster.json").read_text()
         if inventory not in self._listed:
@@ -446,7 +446,7 @@ class Lab:
 
     # -- stages ------------------------------------------------------------------------------------------------
 
-    def need(self, build: Callable[[], Done] | None = None) -> Done:
+    def ensure_built(self, build: Callable[[], Done] | None = None) -> Done:
         """Build the cluster unless that has been done, assert that the build succeeded, and return its result."""
         if self._built is None:
             self._built = build() if build else self.book("run")
@@ -454,7 +454,7 @@ class Lab:
         return self._built
 
     def mark_unbuilt(self) -> None:
-        """Make the next call of :meth:`need` build the cluster again."""
+        """Make the next call of :meth:`ensure_built` build the cluster again."""
         self._built = None
 
     # -- cleanup -----------------------------------------------------------------------------------------------

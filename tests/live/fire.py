@@ -130,7 +130,7 @@ class Fire:
         ran = {
             number: path for number, path in self.sources.items() if set(steps_of(path)) & trace.places("begin")
         } or self.sources
-        return false_claims(folder, trace, {**self.sources, **ran}, done.code, done.said)
+        return false_claims(folder, trace, {**self.sources, **ran}, done.code, done.output)
 
     def _record_durations(self, trace: Trace) -> None:
         """Record the shortest duration of each cell, which is its duration when it has nothing to do."""
@@ -293,7 +293,7 @@ class Fire:
             expected = {0, *expected}
         if done.code not in expected:
             yield f"exit {done.code}, expected one of {sorted(expected)}"
-        if "Traceback" in done.said:
+        if "Traceback" in done.output:
             yield "a traceback on the terminal"
         report = audit(folder, self.lab.home)
         outcome.audit = report.exit_code

@@ -89,7 +89,7 @@ def _cells_by_notebook() -> dict[str, list[int]]:
     return {
         path.name[:2]: traced_cells(nbformat.read(path, as_version=4))
         for path in sorted(NOTEBOOKS.glob("[0-9]*.ipynb"))
-        if PHASES[path.name[:2]].kind is not Kind.CARE
+        if PHASES[path.name[:2]].kind is not Kind.MAINTENANCE
         if path.name >= "01"
     }
 

@@ -74,7 +74,9 @@ def archived(lab):
 
     def archive_covers():
         found = repository(lab).contents()
-        reach = coverage_of(found.snapshots, found.pieces, f"{lab.name}/galera")[-1]
-        return not reach.gap and next((one for one in reach.pieces if one.until and one.until.timestamp() > now), None)
+        coverage = coverage_of(found.snapshots, found.segments, f"{lab.name}/galera")[-1]
+        return not coverage.gap and next(
+            (one for one in coverage.segments if one.until and one.until.timestamp() > now), None
+        )
 
     return until(archive_covers, pause=3, why="no scheduler archives the binary logs")

@@ -19,7 +19,7 @@ ROWS = 150_000
 @pytest.fixture(scope="module")
 def lab(make_lab):
     lab = make_lab(NODES, lab_disk_gb=5, endpoint_writer_port=WRITER, with_endpoint=True, mariadb_binlog_days=1)
-    lab.need()
+    lab.ensure_built()
     return lab
 
 
@@ -88,7 +88,7 @@ def test_a_rerun_resumes_an_sql_file_after_a_failed_statement(lab):
 def test_a_trial_finds_duplicates_and_goes_into_the_plan(lab):
     lab.book("backup").expect(0)
     duplicates, unique = (f"ALTER TABLE big ADD UNIQUE ({column})" for column in ("word", "n"))
-    assert "secretsecret" not in lab.book("alter", duplicates, "--try").expect(1, "1062").said
+    assert "secretsecret" not in lab.book("alter", duplicates, "--try").expect(1, "1062").output
     lab.book("alter", duplicates, "--max-pause", "60").refused(2, "1062")
     lab.book("alter", unique, "--max-pause", "60", alter_trial="required").refused(2, "--try")
     lab.book("alter", unique, "--try").expect(0)

@@ -30,7 +30,7 @@ def lab(make_lab):
         with_endpoint=True,
         mariadb_password_plugin="mysql_native_password",
     )
-    made.need()
+    made.ensure_built()
     return made
 
 

@@ -57,7 +57,7 @@ def unbuilt_lab(make_lab: Callable[..., Lab]) -> Lab:
 
 @pytest.fixture(scope="module")
 def lab(unbuilt_lab: Lab) -> Lab:
-    unbuilt_lab.need()
+    unbuilt_lab.ensure_built()
     return unbuilt_lab
 
 
@@ -87,7 +87,7 @@ def test_a_stale_bootstrap_marker_does_not_start_a_second_cluster(unbuilt_lab: L
     machine.sh(
         f"docker volume create --label swarmbook.cluster={lab.name} galera-data && echo left-over > {folder}/bootstrap"
     )
-    lab.need(lambda: lab.book("run", "--from", "07"))
+    lab.ensure_built(lambda: lab.book("run", "--from", "07"))
     assert machine.try_sh(f"ls {folder}/bootstrap")[0] != 0
     status = "docker exec {id} galera-status"
     uuids = {
@@ -228,7 +228,7 @@ def test_a_certificate_is_accepted_only_for_its_own_purpose(
     lab: Lab, stolen: dict[str, Leaf], tmp_path: Path, purpose: str, target: str
 ) -> None:
     """Otherwise, any stolen certificate would give root access to every node."""
-    lab.need()
+    lab.ensure_built()
     address = address_of(lab, "a1")
     if target == "replication":
         found = replication_accepts(lab, "a2", stolen[purpose])
@@ -334,7 +334,7 @@ def fake_docker_info(lab: Lab, name: str, edit: str) -> Iterator[None]:
 def test_a_workers_node_id_cannot_inject_a_command_on_the_manager(lab: Lab) -> None:
     with fake_docker_info(lab, "a3", r"s#[a-z0-9]\{25\}#&; touch /root/owned#"):
         done = lab.book("run", "--only", "03")
-        assert done.code == 3 and "a3 returned an invalid response" in done.said, done
+        assert done.code == 3 and "a3 returned an invalid response" in done.output, done
         assert_unharmed(lab)
 
 
@@ -363,7 +363,7 @@ def test_container_labels_and_logs_cannot_inject_commands_or_escape_sequences(la
         done = lab.book("logs", "--out", str(lab.home / "logs-of-attack"))
         assert done.code in (0, 3), done
         assert_unharmed(lab)
-        everything = done.said + "".join(
+        everything = done.output + "".join(
             file.read_text(errors="replace") for file in (lab.home / "logs-of-attack").rglob("*") if file.is_file()
         )
         assert "\x1b]" not in everything and "\x07" not in everything
@@ -380,7 +380,7 @@ def test_a_run_recovers_from_a_lost_consul_bootstrap_token(lab: Lab) -> None:
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(lab.ca("consul"))
         session.mount("https://", NamedAdapter(NamedContext.of("a1", lab.ca("consul").read_bytes())))
-        api = f"https://{lab.end('a1', 8501)}/v1/acl"
+        api = f"https://{lab.address_of('a1', 8501)}/v1/acl"
         ours = {"X-Consul-Token": lab.secret("consul-management-token")}
         accessor = session.get(f"{api}/token/self", headers=ours, timeout=60).json()["AccessorID"]
         lost = session.put(f"{api}/token", headers=ours, json=everything, timeout=60).json()
@@ -428,7 +428,7 @@ def consul_of(lab: Lab, token: str) -> Iterator[Callable[[str], requests.Respons
         session.trust_env, session.verify = False, str(lab.ca("consul"))
         session.mount("https://", NamedAdapter(NamedContext.of("a1", lab.ca("consul").read_bytes())))
         session.headers["X-Consul-Token"] = token
-        yield lambda path: session.get(f"https://{lab.end('a1', 8501)}/v1/{path}", timeout=60)
+        yield lambda path: session.get(f"https://{lab.address_of('a1', 8501)}/v1/{path}", timeout=60)
 
 
 SECRETS = (
@@ -532,11 +532,11 @@ def firewall_traces(lab: Lab, node: str) -> str:
 
 def test_an_anonymous_consul_client_can_only_resolve_names(lab: Lab) -> None:
     """Consul 1.8 has no separate DNS token, so anonymous clients get the permissions that DNS needs."""
-    lab.need()
+    lab.ensure_built()
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(lab.ca("consul"))
         session.mount("https://", NamedAdapter(NamedContext.of("a1", lab.ca("consul").read_bytes())))
-        api = f"https://{lab.end('a1', 8501)}/v1"
+        api = f"https://{lab.address_of('a1', 8501)}/v1"
         for path in (
             "agent/self",
             "agent/metrics",
@@ -682,7 +682,7 @@ def test_destroy_removes_only_what_swarmbook_created(single_node: Lab) -> None:
     assert "docker swarm unlock" in machine.try_sh("docker secret ls")[1]
     assert "BEGIN ENCRYPTED PRIVATE KEY" in machine.sh("cat /var/lib/docker/swarm/certificates/swarm-node.key")
     locked = single_node.book("verify")
-    assert locked.code != 0 and ".yaml --from 03" in locked.said, locked
+    assert locked.code != 0 and ".yaml --from 03" in locked.output, locked
     single_node.book("plan", "--only", "03").expect(0, "manager unlocked")
     kept = single_node.home / "clusters" / single_node.name / "secrets" / "swarm-unlock-key"
     away = kept.rename(single_node.home / "away")
@@ -723,7 +723,7 @@ def test_destroy_refuses_to_delete_across_a_mount_point(single_node: Lab) -> Non
     single_node.book("run", "--to", "03").expect(0)
     machine.sh("mkdir -p /var/lib/docker/kept && mount --bind /root/disk /var/lib/docker/kept")
     refused = single_node.book("destroy", "--yes")
-    assert refused.code == 3 and "mounted under Docker's data directories" in refused.said, refused
+    assert refused.code == 3 and "mounted under Docker's data directories" in refused.output, refused
     assert machine.sh("cat /root/disk/far") == "far"
     machine.sh("umount /var/lib/docker/kept")
     single_node.book("destroy", "--yes").expect(0)

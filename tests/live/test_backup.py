@@ -55,7 +55,7 @@ def checksums(lab: Lab) -> set[tuple[Any, ...]]:
 
 def ensure_backup(lab: Lab) -> None:
     """Ensure that the cluster exists, has rows and has been backed up."""
-    lab.need()
+    lab.ensure_built()
     if not repository(lab).exists():
         fill(lab)
         lab.book("backup").expect(0)
@@ -67,14 +67,14 @@ def changes(lab: Lab) -> list[str]:
 
 def test_backup_is_refused_without_machines_or_without_restic(lab: Lab) -> None:
     lab.book("backup").refused(2, "no machines")
-    lab.need()
+    lab.ensure_built()
     lab.book("backup", env={"PATH": str(lab.home)}).refused(
         3, "apt-get install restic", "swarmbook explain restic-not-here"
     )
 
 
 def test_a_restore_brings_back_a_dropped_table(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     fill(lab)
     ask(lab, NODES[0], "CREATE TABLE app.versioned (id INT PRIMARY KEY) WITH SYSTEM VERSIONING")
     before = checksums(lab)
@@ -147,7 +147,7 @@ def test_a_restore_by_gtid_stops_before_a_dropped_table(lab: Lab) -> None:
     ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('after the backup')")
     ask(lab, NODES[1], "UPDATE app.kept SET v = 'changed' WHERE id < 100")
     lab.book("archive").expect(0, "newly archived", "longest delay before archiving", "point-in-time restore range")
-    ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('after the first piece')")
+    ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('after the first segment')")
     until(lambda: len(checksums(lab)) == 1, why="the members have different rows")
     before, good = checksums(lab), gtid(lab)
     assert good == gtid(lab, NODES[1]), "members agree on the GTID"
@@ -397,7 +397,7 @@ def public_tables(folder: Path) -> dict[str, str]:
 
 @pytest.mark.long
 def test_public_sample_databases_are_restored_to_before_a_mistake(lab: Lab, tmp_path: Path) -> None:
-    lab.need()
+    lab.ensure_built()
     into = "docker exec -i $(docker ps -q --filter name=galera_b1) mariadb --default-character-set=latin1"
     for name, sql in public_tables(tmp_path).items():
         lab.ssh("b1", into, input=f"CREATE DATABASE {name}; USE {name};\n{sql}").expect(0)

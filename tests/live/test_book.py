@@ -94,7 +94,7 @@ def login(
     lab: Lab, node: str, user: str = ADMIN, *, tls: bool = True, cluster: str = "galera", **options: Any
 ) -> Iterator[Any]:
     """Connect to a published port, trusting only this cluster's CA and verifying the host name."""
-    host, _, port = lab.end(node, SQL).partition(":")
+    host, _, port = lab.address_of(node, SQL).partition(":")
     assert host == "127.0.0.1"  # the certificate names localhost, not this address
     context = lab.admin(cluster) if user == ADMIN else ssl.create_default_context(cafile=str(lab.ca("database")))
     password = "" if user == ADMIN else lab.secret(f"{cluster}-password")
@@ -137,7 +137,7 @@ def containers(lab: Lab, nodes: list[str]) -> dict[str, str]:
 
 def test_the_first_run_completes_every_step(lab: Lab, watched: Watch) -> None:
     with watched:
-        done = lab.need()
+        done = lab.ensure_built()
     done.expect(0, 'eval "$(swarmbook env sw1)"')
     summary = lab.summary()
     assert (summary["status"], summary["exit_code"]) == ("completed", 0)
@@ -148,7 +148,7 @@ def test_the_first_run_completes_every_step(lab: Lab, watched: Watch) -> None:
         assert chapter["steps"], chapter
         for step in chapter["steps"]:
             assert (step["status"], step["failed"]) == ("completed", 0), step
-            assert step_title(step["title"])[:30] in done.said, f"no line for {step['title']}:{done}"
+            assert step_title(step["title"])[:30] in done.output, f"no line for {step['title']}:{done}"
         cells = code_cells(lab.runs[-1] / chapter["notebook"])
         assert {cell.metadata.papermill.status for cell in cells} == {"completed"}, chapter["notebook"]
         assert not [output for cell in cells for output in cell.outputs if output.output_type == "error"], chapter[
@@ -159,7 +159,7 @@ def test_the_first_run_completes_every_step(lab: Lab, watched: Watch) -> None:
 
 
 def test_the_notebooks_show_the_commands_that_were_run(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     run = lab.runs[0]
     shown = {
         number: "".join(step["html"] for step in steps(next(run.glob(f"{number}_*.ipynb")))) for number in PHASE_NUMBERS
@@ -182,7 +182,7 @@ def test_the_notebooks_show_the_commands_that_were_run(lab: Lab) -> None:
 
 
 def test_deploying_the_recorded_stack_files_changes_nothing(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     for stack in ("consul", "galera"):
         text = next(
             (run / f"stack-{stack}.yaml").read_text() for run in lab.runs if (run / f"stack-{stack}.yaml").exists()
@@ -201,8 +201,8 @@ def test_deploying_the_recorded_stack_files_changes_nothing(lab: Lab) -> None:
 
 
 def test_no_secret_appears_in_any_output_file_or_process(lab: Lab, watched: Watch) -> None:
-    done = lab.need()
-    places = {"the terminal": done.said.encode()}
+    done = lab.ensure_built()
+    places = {"the terminal": done.output.encode()}
     places |= {
         str(path.relative_to(lab.home)): path.read_bytes() for path in (lab.home / "runs").rglob("*") if path.is_file()
     }
@@ -244,7 +244,7 @@ def test_no_secret_appears_in_any_output_file_or_process(lab: Lab, watched: Watc
 
 
 def test_a_second_run_changes_nothing_and_locks_out_other_runs(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before, count = containers(lab, NODES), len(lab.runs)
     running = lab.start("run")
     running.until((lab.folder / "lock.json").exists)
@@ -253,7 +253,7 @@ def test_a_second_run_changes_nothing_and_locks_out_other_runs(lab: Lab) -> None
             other = lab.book(verb).refused(
                 3, "LockHeld", f"process {running.process.pid}", "run, for ", "swarmbook explain somebody-works-on-it"
             )
-            assert re.search(r"for \d+ s \(since 20\d\d-", other.said), other
+            assert re.search(r"for \d+ s \(since 20\d\d-", other.output), other
         assert "swarmbook" in lab.call(["ps", "-fwwp", str(running.process.pid)]).expect(0).out
         lab.book("cancel", "--yes").refused(3, "LockHeld", f"process {running.process.pid}")
     done = running.wait().expect(0)
@@ -280,14 +280,14 @@ def test_a_second_run_changes_nothing_and_locks_out_other_runs(lab: Lab) -> None
 
 
 def test_a_plan_changes_nothing(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before, runs = containers(lab, NODES), len(lab.runs)
     kept = {path: path.read_bytes() for path in lab.folder.rglob("*") if path.is_file()}
     done = lab.book("plan", "--check", "--out", "plan.json").expect(0, "digest sha256:")
     assert lab.book("plan", "--json").expect(0).out == (lab.home / "plan.json").read_text(), (
         "the same state must give the same plan"
     )
-    assert hashlib.sha256((lab.home / "plan.json").read_bytes()).hexdigest() in done.said
+    assert hashlib.sha256((lab.home / "plan.json").read_bytes()).hexdigest() in done.output
     for command, word in (("destroy", "DESTROY"), ("cancel", "CANCEL"), ("rebuild", "DESTROY")):
         lab.book("plan", "--for", command).expect(0, f"requires {word}")
     assert containers(lab, NODES) == before
@@ -296,7 +296,7 @@ def test_a_plan_changes_nothing(lab: Lab) -> None:
 
 
 def test_drift_invalidates_a_saved_plan_and_is_repaired_by_a_resume(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     parent = lab.runs[0]
     sw2 = lab.machine("sw2")
     fstab = sw2.sh("cat /etc/fstab")
@@ -330,17 +330,19 @@ def test_drift_invalidates_a_saved_plan_and_is_repaired_by_a_resume(lab: Lab) ->
 
 
 def test_verify_changes_nothing_and_is_one_line_when_quiet(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     result = lab.book("verify", "--json").expect(0).json
     assert [chapter["number"] for chapter in result["chapters"]] == ["05", "08"]
     assert (result["status"], result["exit_code"], result["changes"]) == ("completed", 0, 0)
-    line = lab.book("verify", "--quiet").expect(0, f"{lab.name}: fine: ", " checks, 0 failed; ", str(lab.runs[-1])).said
+    line = (
+        lab.book("verify", "--quiet").expect(0, f"{lab.name}: fine: ", " checks, 0 failed; ", str(lab.runs[-1])).output
+    )
     assert line.count("\n") == 1, line
     with cluster_locked(lab):
         line = (
             lab.book("verify", "--quiet")
             .expect(3, f"{lab.name}: not verified: the cluster {lab.name} is locked by another run")
-            .said
+            .output
         )
         assert line.count("\n") == 1, line
 
@@ -348,14 +350,14 @@ def test_verify_changes_nothing_and_is_one_line_when_quiet(lab: Lab) -> None:
 @pytest.mark.long
 def test_the_on_change_option_reports_a_failure_and_its_recovery_once_each(lab: Lab) -> None:
     """Pausing a swarm node fails notebook 05, but not 08. The hook runs only when the result changes."""
-    lab.need()
+    lab.ensure_built()
     lab.book("verify").expect(0)
     hook = lab.home / "tell"
     hook.write_text('#!/bin/sh\ncat >> "$SWARMBOOK_HOME/heard"; printf "\\n\\n" >> "$SWARMBOOK_HOME/heard"\n')
     hook.chmod(0o755)
 
     def verify(code: int) -> str:
-        return lab.book("verify", "--on-change", on_finish="tell").expect(code).said
+        return lab.book("verify", "--on-change", on_finish="tell").expect(code).output
 
     def hook_calls() -> list[dict[str, Any]]:
         text = (lab.home / "heard").read_text() if (lab.home / "heard").exists() else ""
@@ -389,7 +391,7 @@ def cluster_locked(lab: Lab) -> Iterator[None]:
 
 
 def test_status_reports_healthy_nodes(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     rows = lab.book("status", "--json").expect(0).json
     assert [row["node"] for row in rows] == NODES
     for row in rows:
@@ -403,7 +405,7 @@ def test_status_reports_healthy_nodes(lab: Lab) -> None:
 
 
 def test_ls_ssh_and_scp_reach_the_nodes(lab: Lab, tmp_path: Path) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.swarmbook("ls").expect(0, *NODES, "port 3306")
     assert lab.ssh("sw1", "hostname").expect(0).out.strip() == "sw1"
     lab.ssh("sw2", "exit 7").expect(7)
@@ -417,13 +419,13 @@ def test_ls_ssh_and_scp_reach_the_nodes(lab: Lab, tmp_path: Path) -> None:
 
 
 def test_tmp_stays_world_writable_after_docker_is_installed(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     for node in NODES:
         assert lab.machine(node).sh("stat -c %a /tmp").strip() == "1777"
 
 
 def test_env_configures_the_docker_client(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     inventory = json.loads((lab.folder / "cluster.json").read_text())["nodes"]
     address = next(node["private_address"] for node in inventory if node["name"] == "sw2")
     exports = (
@@ -444,13 +446,13 @@ def test_env_configures_the_docker_client(lab: Lab) -> None:
 
 
 def test_the_consul_api_requires_a_token_and_a_valid_certificate(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(lab.ca("consul"))
         token = {"X-Consul-Token": lab.secret("consul-management-token")}
         for node in NODES:
             session.mount("https://", NamedAdapter(NamedContext.of(node, lab.ca("consul").read_bytes())))
-            api = f"https://{lab.end(node, CONSUL)}/v1"
+            api = f"https://{lab.address_of(node, CONSUL)}/v1"
             members = session.get(f"{api}/agent/members", headers=token, timeout=60).json()
             assert sorted((member["Name"], member["Status"]) for member in members) == [(name, 1) for name in NODES]
             assert session.put(f"{api}/kv/tests/{node}", headers=token, data=node, timeout=60).json() is True
@@ -470,7 +472,7 @@ def test_the_consul_api_requires_a_token_and_a_valid_certificate(lab: Lab) -> No
         other = NamedAdapter(NamedContext.of("sw1", lab.ca("consul").read_bytes()))
         session.mount("https://", other)
         with pytest.raises(requests.exceptions.SSLError):  # the certificate of sw2 does not name sw1
-            session.get(f"https://{lab.end('sw2', CONSUL)}/v1/agent/members", headers=token, timeout=60)
+            session.get(f"https://{lab.address_of('sw2', CONSUL)}/v1/agent/members", headers=token, timeout=60)
     with (
         requests.Session() as session,
         pytest.raises(requests.exceptions.SSLError),
@@ -482,7 +484,7 @@ def test_the_consul_api_requires_a_token_and_a_valid_certificate(lab: Lab) -> No
 
 
 def test_writes_over_tls_replicate_to_all_members(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     for number, node in enumerate(NODES):
         status = wsrep(lab, node)
         assert (status["local_state_comment"], status["cluster_size"], status["cluster_status"], status["ready"]) == (
@@ -513,7 +515,7 @@ def test_writes_over_tls_replicate_to_all_members(lab: Lab) -> None:
 @pytest.mark.parametrize("statement", ["SELECT 1", "UPDATE contested SET number = 9 WHERE id = 2", "COMMIT"])
 def test_the_loser_of_a_conflict_gets_the_error_at_its_next_statement(lab: Lab, statement: str) -> None:
     """Notebook 07 states that this holds for any statement."""
-    lab.need()
+    lab.ensure_built()
     as_app: dict[str, Any] = {"user": "app", "database": "app"}
     ask(lab, "sw1", "CREATE OR REPLACE TABLE contested (id INT PRIMARY KEY, number INT)", **as_app)
     ask(lab, "sw1", "INSERT INTO contested VALUES (1, 0), (2, 0)", **as_app)
@@ -530,7 +532,7 @@ def test_the_loser_of_a_conflict_gets_the_error_at_its_next_statement(lab: Lab, 
 
 
 def test_sql_without_tls_is_refused(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     for node in NODES:
         for user in (ADMIN, "app"):
             with pytest.raises(pymysql.err.OperationalError) as error, login(lab, node, user, tls=False):
@@ -539,15 +541,15 @@ def test_sql_without_tls_is_refused(lab: Lab) -> None:
 
 
 def test_the_server_certificate_is_not_signed_by_a_public_ca(lab: Lab) -> None:
-    lab.need()
-    host, _, port = lab.end("sw1", SQL).partition(":")
+    lab.ensure_built()
+    host, _, port = lab.address_of("sw1", SQL).partition(":")
     with pytest.raises(pymysql.err.OperationalError, match="certificate verify failed"):
         pymysql.connect(host=host, port=int(port), user="root", password="", ssl=ssl.create_default_context())
 
 
 @pytest.mark.long
 def test_a_removed_administrator_cannot_log_in(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     assert ask(lab, "sw2", "SELECT 1") == [(1,)]
     lab.book("run", "--only", "07", mariadb_admin="").expect(0)
     with pytest.raises(pymysql.err.OperationalError) as error:
@@ -561,7 +563,7 @@ def test_a_removed_administrator_cannot_log_in(lab: Lab) -> None:
 
 
 def test_papermill_runs_a_notebook(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     out = lab.home / "out.ipynb"
     lab.call([*program("papermill"), "notebooks/05_verify_swarm.ipynb", str(out), "-f", lab.file()]).expect(0)
     cells = code_cells(out)
@@ -573,7 +575,7 @@ def test_papermill_runs_a_notebook(lab: Lab) -> None:
 
 def test_jupyter_execute_runs_an_edited_notebook(lab: Lab) -> None:
     """Without SWARMBOOK_HOME, the project directory is found from ``notebooks/``."""
-    lab.need()
+    lab.ensure_built()
     mine = lab.home / "notebooks" / "mine.ipynb"
     book = nbformat.read(lab.home / "notebooks" / "05_verify_swarm.ipynb", as_version=4)
     cell = next(cell for cell in book.cells if "parameters" in cell.metadata.get("tags", []))
@@ -602,7 +604,7 @@ def test_jupyter_execute_runs_an_edited_notebook(lab: Lab) -> None:
 @pytest.mark.long
 def test_a_killed_member_rejoins_without_a_bootstrap(lab: Lab) -> None:
     """The killed member is the one that bootstrapped the cluster. It must not start a second cluster."""
-    lab.need()
+    lab.ensure_built()
     ask(lab, "sw2", "CREATE TABLE IF NOT EXISTS app.kept (id INT PRIMARY KEY)")
     ask(lab, "sw1", "REPLACE INTO app.kept VALUES (42)")
     uuid = wsrep(lab, "sw2")["cluster_state_uuid"]
@@ -635,7 +637,7 @@ def test_a_killed_member_rejoins_without_a_bootstrap(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_custom_settings_are_validated_and_then_rolled_out(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--from", "07", mariadb_settings=["max_conections=77"]).refused(
         2, "unknown variable 'max_conections=77'", "swarmbook explain settings-refused"
     )
@@ -651,7 +653,7 @@ def test_custom_settings_are_validated_and_then_rolled_out(lab: Lab) -> None:
 @pytest.mark.long
 def test_a_setting_that_prevents_startup_is_rolled_back(lab: Lab) -> None:
     """The setting is valid, but does not match the existing data. Only the first member is restarted."""
-    lab.need()
+    lab.ensure_built()
     sizes = {node: wsrep(lab, node)["cluster_size"] for node in NODES}
     lab.book("run", "--from", "07", mariadb_settings=["innodb_page_size=8k"]).refused(
         3, "page size", "swarmbook explain change-put-back"
@@ -667,7 +669,7 @@ def test_a_setting_that_prevents_startup_is_rolled_back(lab: Lab) -> None:
 @pytest.mark.long
 def test_a_second_cluster_runs_its_init_scripts_once(lab: Lab) -> None:
     """The second cluster runs on two nodes of the same swarm, with its own data and no published port."""
-    lab.need()
+    lab.ensure_built()
     scripts = lab.home / "scripts"
     scripts.mkdir(exist_ok=True)
     (scripts / "1-table.sql").write_text(
@@ -731,7 +733,7 @@ FOUR_NODES = [*NODES, "sw4"]
 
 @pytest.mark.long
 def test_adding_a_node_leaves_the_others_unchanged(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before = containers(lab, NODES)
     known = (lab.folder / "known_hosts").read_text()
     planned = lab.book("plan", "--out", "four.json", nodes=FOUR_NODES).expect(0, "machine created", "assumed").out
@@ -765,7 +767,7 @@ def availability(lab: Lab, node: str) -> str:
 
 @pytest.mark.long
 def test_the_without_option_skips_a_dead_node(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     if not lab.machine("sw4").exists:
         lab.book("run", nodes=FOUR_NODES).expect(0)
     lab.docker.api.kill(lab.machine("sw4").container)
@@ -781,7 +783,7 @@ def test_the_without_option_skips_a_dead_node(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_a_manager_with_a_replaced_machine_rejoins_in_one_run(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     nodes = FOUR_NODES if lab.machine("sw4").exists else NODES
     machine, api = lab.machine("sw3"), lab.docker.api
     machine.try_sh("lab-machine detach")
@@ -801,7 +803,7 @@ def test_a_manager_with_a_replaced_machine_rejoins_in_one_run(lab: Lab) -> None:
 
 
 def test_destructive_commands_require_confirmation(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before = lab.leftovers()
     for verb, word in (("destroy", "DESTROY"), ("cancel", "CANCEL"), ("rebuild", "DESTROY")):
         done = lab.book(verb, nodes=FOUR_NODES if lab.machine("sw4").exists else NODES)
@@ -817,7 +819,7 @@ def test_destructive_commands_require_confirmation(lab: Lab) -> None:
 
 
 def test_cancel_leaves_nothing(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     nodes = FOUR_NODES if lab.machine("sw4").exists else NODES
     api = lab.docker.api
     bridge = "br-" + api.networks(names=[f"swarmbook-{lab.name}"])[0]["Id"][:12]

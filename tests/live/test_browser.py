@@ -116,7 +116,7 @@ def test_editing_a_parameter_cell_takes_effect(lab: Lab, address: str, page: Any
 )
 def test_all_cells_of_each_notebook_run(lab: Lab, address: str, page: Any, name: str) -> None:
     if name[:2] > "20" and not lab.runs:
-        lab.need()
+        lab.ensure_built()
         lab.book("run", "--only", "20").expect(0)
     notebook = Notebook(page, address, lab.home, name)
     notebook.listen()
@@ -258,7 +258,7 @@ def test_the_form_validates_and_saves_parameters(lab: Lab, address: str, page: A
 
 @pytest.mark.long
 def test_backup_restore_and_drill_notebooks_run_in_the_browser(lab: Lab, address: str, page: Any) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--only", "20").expect(0)
     for number in SLOW:
         set_parameters(lab, PHASES[number].file)

@@ -84,7 +84,7 @@ def run_inspection_cells(lab: Lab, phase: str) -> list[Result]:
 # test_standby.py runs the cell of notebook 28, which needs a standby.
 @pytest.mark.parametrize("phase", ["20", "21", "22", "23", "24", "25", "26", "27", "29", "30", "91"])
 def test_each_inspection_cell_prints_a_result(lab: Lab, phase: str) -> None:
-    lab.need()
+    lab.ensure_built()
     for number in {"20": ["20"], "24": ["20", "24"]}.get(phase, []):
         # A default run omits these notebooks. No command here undoes them, so each is run once.
         if number not in RAN:
@@ -100,9 +100,9 @@ def test_each_inspection_cell_prints_a_result(lab: Lab, phase: str) -> None:
 
 
 def test_the_break_it_exercise_is_detected_and_repaired(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     run_script(lab, box("08-break").script).expect(0)
-    output = lab.book("verify").said
+    output = lab.book("verify").output
     assert "sw3: engine: expected running, actual stopped" in output and "swarmbook explain engine-stopped" in output, (
         output
     )

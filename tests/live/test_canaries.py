@@ -97,7 +97,7 @@ def without_references(process: bytes) -> bytes:
 
 
 def all_outputs(lab: Lab, results: Mapping[str, Done], watched: Watch, but: str) -> dict[str, bytes]:
-    places = {f"terminal: {name}": done.said.encode() for name, done in results.items()}
+    places = {f"terminal: {name}": done.output.encode() for name, done in results.items()}
     for folder in ("runs", "logs"):
         places |= {f"{folder}/{name}": content for name, content in files_below(lab.home / folder).items()}
     places |= {

@@ -43,7 +43,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 @pytest.fixture(autouse=True)
 def healthy(lab: Lab) -> Iterator[None]:
     """Build the lab, and reset it after a test that left a challenge unsolved."""
-    lab.need()
+    lab.ensure_built()
     yield
     if (attempt := Attempt.load(lab.folder)) and not attempt.solved:
         lab.book("challenge", "--reset", "--yes").expect(0)
@@ -58,7 +58,7 @@ def perform(lab: Lab, steps: Steps) -> None:
             continue
         _, verb, _, *options = shlex.split(script)
         # Without a terminal, the plan's digest replaces the typed confirmation.
-        digest = re.findall(r"add --approve (\S+)", lab.book(verb, *options).expect(2, "LOSE").said)[0]
+        digest = re.findall(r"add --approve (\S+)", lab.book(verb, *options).expect(2, "LOSE").output)[0]
         lab.book(verb, *options, "--approve", digest).expect(0)
 
 
@@ -77,7 +77,7 @@ def test_only_the_solution_passes(lab: Lab, name: str) -> None:
 
     perform(lab, [{"at": at, "run": answer}])
     if name in ("dropped-table", "full-outage"):
-        assert "service is back: expected" not in check(lab, "--wait").expect(1, message, "missing orders").said
+        assert "service is back: expected" not in check(lab, "--wait").expect(1, message, "missing orders").output
     else:
         check(lab).expect(1, message)
     if name == "full-outage":  # the wrong answer cannot be undone
@@ -97,6 +97,6 @@ def test_a_reset_removes_an_unsolved_fault(lab: Lab) -> None:
     lab.book("challenge", "--name", "held-lock").expect(0)
     lab.book("challenge", "--seed", "1").refused(2, "--check", "--reset")
     lab.book("challenge", "--debrief").expect(0, "FLUSH TABLES WITH READ LOCK")
-    assert "rebuilt" not in lab.book("challenge", "--reset").expect(0).said
+    assert "rebuilt" not in lab.book("challenge", "--reset").expect(0).output
     lab.book("status").expect(0)
     check(lab).refused(2, "no challenge has been started")

@@ -33,7 +33,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 def endpoint_details(lab: Lab, which: str) -> dict[str, Any]:
     """Return an endpoint's details from ``swarmbook endpoint --json``, with the password."""
-    lab.need()
+    lab.ensure_built()
     found: dict[str, Any] = lab.book("endpoint", "--json").expect(0).json[which]
     return {**found, "password": Path(found["password_file"]).read_text("utf-8").strip()}
 
@@ -232,7 +232,7 @@ print(json.dumps({"done": len(done), "twice": len(twice), "there": len(there & d
 
 def test_pt_table_checksum_finds_a_member_that_differs(lab: Lab, tmp_path: Path) -> None:
     """It logs in with an administrator's certificate. Its checksum statements replicate, and run on each member."""
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--only", "07", mariadb_admin="checker").expect(0)
     endpoint, pki = endpoint_details(lab, "writer"), lab.folder / "pki" / "database"
     file = tmp_path / "admin.cnf"
@@ -292,7 +292,7 @@ const fs = require('fs'), mysql = require('mysql2/promise');
 
 def test_the_mysql2_client_for_node_connects_with_native_passwords(lab: Lab, tmp_path: Path) -> None:
     """mysql2 does not support ed25519, so the password plugin is changed on the running cluster."""
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--only", "07", mariadb_password_plugin="mysql_native_password").expect(0)
     endpoint = endpoint_details(lab, "writer")
     run("npm", "install", "--silent", "--no-audit", "--no-fund", "mysql2", cwd=tmp_path)

@@ -80,7 +80,7 @@ def assert_ec2_traits(lab):
     assert node["public_address"] not in sh(lab, "sw1", "ip -o address")
     assert sh(lab, "sw1", "cat /sys/class/net/ens5/mtu") == "9001"
     root = lab.call(["ssh", "-F", str(lab.folder / "ssh_config"), "-l", "root", "sw1", "id"])
-    assert root.code != 0 and "admin" in root.said
+    assert root.code != 0 and "admin" in root.output
 
 
 def cancel_ec2(lab, cloud):

@@ -33,7 +33,7 @@ CREATE SEQUENCE numbers NOCACHE; CREATE VIEW everything AS SELECT * FROM orders;
 def lab(request, make_lab):
     lab = make_lab([NODE], swarm_managers=1, lab_disk_gb=5, mariadb_port=SQL, mariadb_version=request.param)
     lab.params |= {"backup_repository": str(lab.home / "backups"), "mariadb_binlog_days": 1}
-    lab.need()
+    lab.ensure_built()
     root(lab, SHOP)
     lab.book("backup").expect(0)
     yield lab

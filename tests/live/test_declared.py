@@ -24,7 +24,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
         mariadb_settings=["wsrep_slave_threads=3"], mariadb_databases=["my_shop"], mariadb_users=["report", "etl"],
         mariadb_grants=["SELECT on my_shop to report", "ALL on my_shop to etl"],
     )  # fmt: skip
-    made.need()
+    made.ensure_built()
     root(made, "CREATE TABLE my_shop.orders (id INT PRIMARY KEY, note TEXT); INSERT INTO my_shop.orders VALUES (1, '')")
     return made
 
@@ -36,7 +36,7 @@ def root(lab: Lab, query: str) -> str:
 def connect(lab: Lab, user: str, password: str = "") -> Any:
     """Log in on the second member, so that the account must have been replicated."""
     return pymysql.connect(
-        host="localhost", port=int(lab.end("d2", 3306).rpartition(":")[2]), user=user, database="my_shop",
+        host="localhost", port=int(lab.address_of("d2", 3306).rpartition(":")[2]), user=user, database="my_shop",
         password=password or lab.secret(f"galera.{user}-password"), connect_timeout=30, read_timeout=300,
         ssl=ssl.create_default_context(cafile=str(lab.ca("database"))), init_command="SET wsrep_sync_wait = 7",
     )  # fmt: skip

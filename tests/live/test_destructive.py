@@ -13,7 +13,7 @@ DISK = "/dev/disk/by-id/lab-second-disk"
 @pytest.fixture(scope="module")
 def lab(make_lab):
     lab = make_lab(NODES, swarm_managers=1, lab_disk_gb=3, mariadb_port=SQL)
-    lab.need()
+    lab.ensure_built()
     ask(lab, "x1", "CREATE TABLE kept (id INT PRIMARY KEY)")
     ask(lab, "x1", "INSERT INTO kept VALUES (1), (2)")
     return lab

@@ -39,7 +39,7 @@ def containers(lab: Lab) -> list[str]:
 
 
 def test_the_application_creates_triggers_and_functions_on_every_member(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before = containers(lab)
     for statement in (
         "CREATE TABLE doubled (id INT PRIMARY KEY, n INT)",
@@ -60,7 +60,7 @@ def test_the_application_creates_triggers_and_functions_on_every_member(lab: Lab
 
 
 def test_verify_names_the_member_and_the_object_that_differ(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     ask(lab, "d1", "CREATE TABLE compared (id INT PRIMARY KEY, n INT)")
     ask(lab, "d1", "INSERT INTO compared VALUES (1, 1)")
     only_on(lab, "d2", "CREATE INDEX extra ON compared (n)")
@@ -82,7 +82,7 @@ def failed(lab: Lab) -> set[tuple[str, str]]:
 
 @pytest.mark.long
 def test_deep_verification_raises_no_false_alarm_under_write_load(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     with Writer(lab, NODES) as writer:
         for _ in range(3):
             before = len(writer.acknowledged)
@@ -93,7 +93,7 @@ def test_deep_verification_raises_no_false_alarm_under_write_load(lab: Lab) -> N
 
 @pytest.mark.long
 def test_a_member_that_cannot_apply_a_schema_change_resynchronizes(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     ask(lab, "d1", "CREATE TABLE altered (id INT PRIMARY KEY)")
     only_on(lab, "d3", "ALTER TABLE altered ADD added INT")
     lab.book("verify").refused(1, "table app.altered differs")
@@ -109,7 +109,7 @@ def test_a_member_that_cannot_apply_a_schema_change_resynchronizes(lab: Lab) -> 
 
 @pytest.mark.long
 def test_the_documented_commands_resynchronize_a_member(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     only_on(lab, "d3", "CREATE TABLE stray (id INT PRIMARY KEY)")
     lab.machine("d3").sh(f"cd {FOLDER}; docker stop {MEMBER} && mv data forked-$(date -u +%Y%m%dT%H%M%SZ)")
     until(lambda: as_root(lab, "d3", "SHOW TABLES LIKE 'stray'") == "", timeout=REJOIN_S, pause=1)
@@ -123,7 +123,7 @@ def test_the_documented_commands_resynchronize_a_member(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_verify_names_a_system_versioned_table_that_is_not_replicated(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     ask(
         lab,
         "d1",
@@ -137,7 +137,7 @@ def test_verify_names_a_system_versioned_table_that_is_not_replicated(lab: Lab) 
 
 @pytest.mark.long
 def test_a_diverged_data_directory_fails_verify_until_it_is_moved(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     path = f"{FOLDER}/forked-20261226T102000Z"
     lab.machine("d2").sh(f"mkdir {path}")
     try:

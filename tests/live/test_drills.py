@@ -29,14 +29,14 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 
 def test_a_drill_without_an_endpoint_names_the_notebook_to_run(lab: Lab) -> None:
-    lab.need(lambda: lab.book("run", "--to", "08"))
+    lab.ensure_built(lambda: lab.book("run", "--to", "08"))
     lab.book("drill").refused(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")
     lab.book("run", "--only", "20").expect(0)
 
 
 @pytest.mark.parametrize("fault", FAULTS)
 def test_no_acknowledged_commit_is_lost_and_the_cluster_recovers(lab: Lab, fault: str) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.book("drill", "--fault", fault, "--seed", "7").expect(0, "each once", "all members recovered automatically")
     found = json.loads((lab.runs[-1] / "drill.json").read_text())
     assert found["kept"] and found["whole_s"] is not None and found["acknowledged"] > 50 and not found["wrong"]

@@ -105,7 +105,7 @@ def test_members_keep_running_and_status_reports_the_expiry(
 
 
 def test_one_run_renews_all_certificates(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     assert ask(lab, "y2", "SELECT number FROM kept") == [(1,)]
     assert_renewed(lab)
 
@@ -113,7 +113,7 @@ def test_one_run_renews_all_certificates(lab: Lab) -> None:
 def test_a_run_recovers_machines_that_restart_with_expired_certificates(
     lab: Lab, expire_certificates: Callable[[], pymysql.Connection[Any]]
 ) -> None:
-    lab.need()
+    lab.ensure_built()
     ask(lab, "y1", "CREATE OR REPLACE TABLE kept (number INT PRIMARY KEY)")
     expire_certificates().close()
     for node in NODES:

@@ -70,7 +70,7 @@ def connect(lab: Lab, node: str, port: int) -> Any:
     """Connect to a node's port as the application, with its password and the database's CA."""
     context = ssl.create_default_context(cafile=str(lab.ca("database")))
     return pymysql.connect(
-        host="localhost", port=int(lab.end(node, port).rpartition(":")[2]), user="app", password=lab.secret("galera-password"),
+        host="localhost", port=int(lab.address_of(node, port).rpartition(":")[2]), user="app", password=lab.secret("galera-password"),
         database="app", ssl=context, connect_timeout=30, read_timeout=30, write_timeout=30,
     )  # fmt: skip
 
@@ -234,7 +234,7 @@ def load(lab: Lab, request: pytest.FixtureRequest) -> Iterator[Callable[[], Load
 
 
 def test_a_run_ends_with_the_endpoint(lab: Lab) -> None:
-    output = lab.need().said
+    output = lab.ensure_built().output
     assert "20 endpoint" in output
     assert "writer" in output, "the output must show how applications connect"
     found = lab.book("endpoint", "--json").expect(0).json
@@ -271,7 +271,7 @@ def test_a_run_ends_with_the_endpoint(lab: Lab) -> None:
 
 
 def test_all_members_except_the_writer_are_read_only(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     first = writer(lab)
     for node in NODES:
         query = "SELECT @@global.read_only"
@@ -289,7 +289,7 @@ def test_all_members_except_the_writer_are_read_only(lab: Lab) -> None:
 
 
 def test_a_myisam_table_is_replicated_and_the_reader_rejects_writes(lab):
-    lab.need()
+    lab.ensure_built()
     with contextlib.closing(connect(lab, NODES[0], WRITER)) as connection, connection.cursor() as cursor:
         cursor.execute("CREATE TABLE noon (utc DATETIME PRIMARY KEY) ENGINE=MyISAM")
         cursor.execute("INSERT INTO noon VALUES ('2026-07-01 12:00')")
@@ -305,7 +305,7 @@ def test_a_myisam_table_is_replicated_and_the_reader_rejects_writes(lab):
 
 
 def test_a_member_that_is_not_synced_does_not_become_the_writer(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     first = writer(lab)
     other = next(node for node in NODES if node != first)
     lab.book("switch-writer", "e9").refused(2, "e9 has no Galera member", "e1, e2, e3")
@@ -319,7 +319,7 @@ def test_a_member_that_is_not_synced_does_not_become_the_writer(lab: Lab) -> Non
 
 
 def test_the_writer_hands_over_under_load(lab: Lab, load: Callable[[], Load]) -> None:
-    lab.need()
+    lab.ensure_built()
     first = writer(lab)
     after = next(node for node in NODES if node != first)
     with load() as running:
@@ -336,7 +336,7 @@ def test_the_writer_hands_over_under_load(lab: Lab, load: Callable[[], Load]) ->
 @pytest.mark.long
 def test_transactions_that_wait_for_each_other_do_not_hold_up_the_handover(lab: Lab) -> None:
     """One transaction holds a row lock and waits for the fence, while the fence waits for one that needs that row."""
-    lab.need()
+    lab.ensure_built()
     first = writer(lab)
     after = next(node for node in NODES if node != first)
     with contextlib.closing(connect(lab, first, WRITER)) as holds, contextlib.closing(connect(lab, first, WRITER)) as waits:  # fmt: skip
@@ -363,7 +363,7 @@ def test_transactions_that_wait_for_each_other_do_not_hold_up_the_handover(lab: 
 
 @pytest.mark.long
 def test_a_killed_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[[], Load]) -> None:
-    lab.need()
+    lab.ensure_built()
     first = writer(lab)
     address, other = inside(lab, first, "hostname -i").split()[0], next(node for node in NODES if node != first)
     with load() as running, connecting_clients(lab):
@@ -379,7 +379,7 @@ def test_a_killed_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[
 
 @pytest.mark.long
 def test_a_writer_hands_over_when_it_is_stopped(lab: Lab, load: Callable[[], Load]) -> None:
-    lab.need()
+    lab.ensure_built()
     first = writer(lab)
     with load() as running:
         lab.machine(first).sh(f"docker stop -t 120 {container(lab, first)}")
@@ -393,7 +393,7 @@ def test_a_writer_hands_over_when_it_is_stopped(lab: Lab, load: Callable[[], Loa
 @pytest.mark.long
 def test_a_frozen_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[[], Load]) -> None:
     """When the old writer resumes, it must discover that it has lost the role."""
-    lab.need()
+    lab.ensure_built()
     first = writer(lab)
     frozen = container(lab, first)
     with load() as running:
@@ -413,7 +413,7 @@ def test_a_frozen_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[
 
 @pytest.mark.long
 def test_a_writer_that_becomes_a_donor_hands_over_its_role(lab: Lab, load: Callable[[], Load]) -> None:
-    lab.need()
+    lab.ensure_built()
     first = writer(lab)
     with load() as running:
         inside(lab, first, "mariadb -e 'SET GLOBAL wsrep_desync = 1'")
@@ -430,13 +430,13 @@ def test_a_writer_that_becomes_a_donor_hands_over_its_role(lab: Lab, load: Calla
 
 def test_the_kill_drill_passes(lab: Lab) -> None:
     """CI runs this one drill. test_drills.py runs all of them."""
-    lab.need()
+    lab.ensure_built()
     lab.book("drill", "--fault", "kill", "--seed", "7").expect(0, "each once", "all members recovered automatically")
 
 
 def test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer(lab: Lab) -> None:
     """No other member takes over, because the writer could still commit. The frozen supervisor delays the restart."""
-    lab.need()
+    lab.ensure_built()
     first = writer(lab)
     other, machine = next(node for node in NODES if node != first), lab.machine(first)
     machine.signal_agent("STOP")
@@ -449,7 +449,7 @@ def test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer(lab: Lab) -
 
 
 def test_destroy_removes_the_endpoint(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.book("destroy", "--yes").expect(0)
     for node in NODES:
         # Docker is returned to its original state, which here is stopped.

@@ -24,7 +24,7 @@ EXPERIMENTS = {
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
     lab = make_lab(["sw1", "sw2", "sw3"])
-    lab.need()
+    lab.ensure_built()
     return lab
 
 

@@ -57,7 +57,7 @@ mount {DISK}"""
 
 def build(lab: Lab) -> None:
     create_machines(lab)
-    lab.need()
+    lab.ensure_built()
 
 
 def power_cut(lab: Lab) -> None:

@@ -155,7 +155,7 @@ def test_logins_that_cannot_run_commands_are_diagnosed(lab: Lab) -> None:
         3, "h2", "System is booting up", "swarmbook explain login-not-yet"
     )
     running = lab.start("run", "--only", "01")
-    running.until(lambda: "System is booting up" in running.said)
+    running.until(lambda: "System is booting up" in running.output)
     h2.sh("rm /run/nologin")
     running.wait().expect(0)
     h2.sh("echo 'AllowTcpForwarding no' > /etc/ssh/sshd_config.d/00-hard.conf && systemctl reload ssh")
@@ -200,7 +200,7 @@ def test_a_full_run_succeeds_and_is_idempotent(lab: Lab) -> None:
     )
     tunnel = Running([*program("swarmbook"), "tunnel", "h1"], lab.env, lab.home, lab.home / "tunnel.txt")
     try:
-        tunnel.until(lambda: "Press Ctrl-C to stop" in tunnel.said)
+        tunnel.until(lambda: "Press Ctrl-C to stop" in tunnel.output)
         listed = lab.call(["sh", "-c", f"{exports.out}\ndocker node ls --format '{{{{.Hostname}}}}'"]).expect(0)
         assert sorted(listed.out.split()) == ["h1", "h2"]
     finally:
@@ -304,7 +304,7 @@ def test_a_stopped_host_is_awaited_and_not_started(lab: Lab) -> None:
     lab.book("plan", "--only", "01").expect(0, "wait for the machine")
     lab.book("run", "--only", "01", wait_timeout=10).refused(3, "h2", "swarmbook explain host-off")
     running = lab.start("run", "--only", "01")
-    running.until(lambda: "Create the machines" in running.said)
+    running.until(lambda: "Create the machines" in running.output)
     lab.host("h2").start()
     running.wait().expect(0)
 
@@ -340,7 +340,7 @@ def test_hosts_are_reached_through_a_jump_host(lab: Lab) -> None:
     )
     refused = lab.book("run", "--only", "01", **overrides).refused(3, "h2", "ssh-keygen -f", f"-R '{inner['h2']}'")
     command = (
-        next(line for line in refused.said.splitlines() if "ssh-keygen -f" in line)
+        next(line for line in refused.output.splitlines() if "ssh-keygen -f" in line)
         .partition("if you reinstalled the machine: ")[2]
         .partition(" &&")[0]
     )

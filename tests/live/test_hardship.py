@@ -106,7 +106,7 @@ def test_a_disk_with_foreign_data_is_wiped_only_with_approval(lab: Lab) -> None:
         "wipe_disks: [n2]",
         "swarmbook explain disk-not-empty",
     )
-    assert DISK in done.said
+    assert DISK in done.output
     assert n2.sh(f"mount $(readlink -f {DISK}) /mnt && cat /mnt/letter && umount /mnt") == "do not lose me"
     assert n1.try_sh(f"blkid -p $(readlink -f {DISK})")[1] == "", "no disk of any node is touched"
     n2.sh(
@@ -116,7 +116,7 @@ def test_a_disk_with_foreign_data_is_wiped_only_with_approval(lab: Lab) -> None:
     done = lab.book("run", "--only", "02", wipe_disks=["n2"]).expect(
         2, "ConfirmationMissing", f"n2: {DISK} wiped (dos)"
     )
-    assert "n1" not in done.said, done
+    assert "n1" not in done.output, done
     assert n2.sh(f"blkid -p -o value -s PTTYPE $(readlink -f {DISK})") == "dos", "the wipe was not confirmed"
     lab.book("run", "--only", "02", "--yes", wipe_disks=["n2"]).expect(0)
     approvals = [event for event in read_run(lab.runs[-1]).events if event["event"] == "approval"]
@@ -202,7 +202,7 @@ def check_diagnostics(lab: Lab, done: Done, number: str, *parts: str) -> dict[st
     found = {path.stem: path.read_text() for path in (run / "logs").iterdir()}
     assert set(found) == set(NODES), done
     assert all(1000 < len(text.encode()) <= 512 * 1024 for text in found.values())
-    shown = done.said.partition("relevant log lines:")[2].partition("logs of n1, n2")[0]
+    shown = done.output.partition("relevant log lines:")[2].partition("logs of n1, n2")[0]
     book = nbformat.read(next(run.glob(f"{number}_*.ipynb")), as_version=4)
     (cell,) = [cell for cell in book.cells if cell.cell_type == "code" and cell.metadata.papermill.status == "failed"]
     (failure,) = [
@@ -256,8 +256,8 @@ def test_a_full_disk_is_reported_for_the_affected_node(lab: Lab) -> None:
         done = lab.book("run", "--only", "03").refused(
             3, "space", "df -h /var/lib/docker", "swarmbook explain images-do-not-fit"
         )
-        assert "n2" in done.said.partition("where:")[2].splitlines()[0], done
-        assert "n1" not in done.said.partition("where:")[2].splitlines()[0], f"n1 has room:{done}"
+        assert "n2" in done.output.partition("where:")[2].splitlines()[0], done
+        assert "n1" not in done.output.partition("where:")[2].splitlines()[0], f"n1 has room:{done}"
     finally:
         n2.sh("rm /var/lib/docker/ballast; sync")
     lab.book("run", "--to", "03").expect(0)
@@ -513,7 +513,7 @@ def test_a_stopped_machine_is_reported_and_started_again(lab: Lab) -> None:
         "swarmbook run PARAMS --only 01",
         "swarmbook explain host-unreachable",
     )
-    assert "n2  node: does not answer: provider status: container" in done.said and "is exited" in done.said, done
+    assert "n2  node: does not answer: provider status: container" in done.output and "is exited" in done.output, done
     assert "galera: galera_n1, running" in (lab.runs[-1] / "logs" / "n1.txt").read_text()
     found = lab.book("logs", "--since", "1h", "--json").expect(3).json
     assert [(node["node"], node["answered"]) for node in found["nodes"]] == [("n1", True), ("n2", False)]
@@ -544,7 +544,7 @@ def test_a_stopped_member_is_reported_and_started_again(lab: Lab) -> None:
             .expect(
                 3, f"{lab.name}: NOT FINE: ", "08 verify_galera failed: WorldError: the member on n2 is not running"
             )
-            .said
+            .output
         )
         assert line.count("\n") == 1, line
     finally:

@@ -26,7 +26,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 
 def built(lab: Lab) -> Done:
-    return lab.need(lambda: lab.make("run"))
+    return lab.ensure_built(lambda: lab.make("run"))
 
 
 def test_make_run_builds_a_cluster(lab: Lab) -> None:

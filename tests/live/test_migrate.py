@@ -54,7 +54,7 @@ def address(docker_engine):
 
 @pytest.fixture
 def empty(lab):
-    lab.need()
+    lab.ensure_built()
     root(lab, "DROP TABLE IF EXISTS swarmbook.following; CREATE OR REPLACE DATABASE app")
     writer(lab)
 

@@ -40,7 +40,7 @@ def test_all_parameter_mistakes_are_reported_at_once(lab: Any) -> None:
     done = lab.swarmbook("run", "params/mistakes.yaml").expect(
         2, "params/mistakes.yaml", "next:", "swarmbook explain parameters-wrong"
     )
-    lines = [line.strip().removeprefix("actual:").strip() for line in done.said.splitlines()]
+    lines = [line.strip().removeprefix("actual:").strip() for line in done.output.splitlines()]
     reported = {int(line.split(":")[0].removeprefix("line ")): line for line in lines if line.startswith("line ")}
     for number, part in {
         3: "given twice",
@@ -49,12 +49,12 @@ def test_all_parameter_mistakes_are_reported_at_once(lab: Any) -> None:
         7: "lab_disk_gb",
         9: "mariadb_password",
     }.items():
-        assert any(part in line for line in done.said.splitlines()), f"{part}:{done}"
+        assert any(part in line for line in done.output.splitlines()), f"{part}:{done}"
         assert number in reported, f"line {number} is not reported:{done}"
-    assert done.said.count("fix:") == len(reported)
-    assert "hunter2" not in done.said, "the output shows a secret that was given instead of a reference"
+    assert done.output.count("fix:") == len(reported)
+    assert "hunter2" not in done.output, "the output shows a secret that was given instead of a reference"
     # Follow the message's advice: list the parameters, and correct the lines.
-    listed = lab.swarmbook("params").expect(0).said
+    listed = lab.swarmbook("params").expect(0).output
     assert all(name in listed for name in ("mariadb_port", "lab_disk_gb", "overlay_subnet", "mariadb_password"))
     path.write_text(
         f"cluster: {lab.name}\nnodes: [sw1, sw2]\nswarm_managers: 1\nmariadb_port: 3306\nlab_disk_gb: 10\nmariadb_password: generate\n"
@@ -110,7 +110,7 @@ def test_an_unresolved_secret_reference_is_reported(lab: Any) -> None:
 def test_an_unsuitable_secret_is_refused(lab: Any, value: str) -> None:
     done = lab.swarmbook("run", lab.file(mariadb_password="env:MY_PW"), env={"MY_PW": value})
     done.refused(2, "mariadb_password", "environment variable MY_PW", "swarmbook explain secret-unfit")
-    assert value not in done.said or value == "galera", (
+    assert value not in done.output or value == "galera", (
         "the output shows the secret (galera is exempt, because it occurs in a URL)"
     )
     lab.swarmbook("plan", lab.file(mariadb_password="env:MY_PW"), env={"MY_PW": secrets.token_urlsafe(18)}).expect(0)
@@ -209,5 +209,5 @@ def test_a_drill_is_for_labs_only(lab: Any) -> None:
     done = lab.swarmbook("drill", "params/own.yaml", "--fault", "power").expect(
         2, "provider: generic", "next:", "swarmbook explain drill-needs-lab"
     )
-    assert "nothing was changed" in done.said
+    assert "nothing was changed" in done.output
     lab.swarmbook("explain", "drill-needs-lab").expect(0, "swarmbook drill params/lab.yaml")

@@ -22,7 +22,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 
 def test_airflow_runs_the_dag(lab: Lab, tmp_path: Path) -> None:
-    lab.need()
+    lab.ensure_built()
     shutil.copy(lab.home / lab.file(), lab.home / "params" / "shop.yaml")
     bin_ = tmp_path / "venv" / "bin"
     subprocess.run([sys.executable, "-m", "venv", tmp_path / "venv"], check=True)

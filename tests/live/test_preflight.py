@@ -129,7 +129,7 @@ def test_an_unfinished_first_boot_is_awaited(lab: Lab) -> None:
         "swarmbook explain starts-yet",
     )
     running = lab.start("run", "--only", "01")
-    running.until(lambda: "Run the preflight checks" in running.said)
+    running.until(lambda: "Run the preflight checks" in running.output)
     p1.sh("touch /run/cloud-init/result.json")
     running.wait().expect(0)
     p1.sh("rm -r /run/cloud-init /var/log/cloud-init-output.log")
@@ -154,7 +154,7 @@ def test_a_busy_package_manager_is_awaited(lab: Lab) -> None:
         "swarmbook explain packages-locked",
     )
     running = lab.start("run", "--only", "02", packages=["jq"])
-    running.until(lambda: "the package manager on p1 is free" in running.said)
+    running.until(lambda: "the package manager on p1 is free" in running.output)
     p1.sh("systemctl stop upgrades")
     running.wait().expect(0)
     assert p1.sh("jq --version").startswith("jq-")

@@ -35,7 +35,7 @@ def alerts_at(outside, path):
 
 
 def test_the_nodes_back_up_and_archive_but_cannot_delete(lab, outside):
-    lab.need()
+    lab.ensure_built()
     backup = repository(lab).contents().snapshots[0]
     assert backup.complete and archived(lab).scheduled
     assert not changes(lab.book("plan", "--only", "11", "--json"))
@@ -47,7 +47,7 @@ def test_the_nodes_back_up_and_archive_but_cannot_delete(lab, outside):
 
 
 def test_a_test_alert_is_delivered_or_reported(lab, outside):
-    lab.need()
+    lab.ensure_built()
     lab.book("alerts", "--test").expect(0, "email receiver", "webhook receiver", "heartbeat receiver")
     assert f"[firing] {lab.name}: TestAlert" in [message["Subject"] for message in outside.mail.received]
     assert "TestAlert" in [labels["alertname"] for labels in alerts_at(outside, "/page")]
@@ -61,7 +61,7 @@ def test_a_test_alert_is_delivered_or_reported(lab, outside):
 
 @pytest.mark.long
 def test_a_dropped_table_is_restored_beside_the_live_database(lab):
-    lab.need()
+    lab.ensure_built()
     for statement in (
         "CREATE OR REPLACE TABLE orders (id INT PRIMARY KEY)",
         "INSERT INTO orders VALUES (1), (2)",
@@ -80,7 +80,7 @@ def test_a_dropped_table_is_restored_beside_the_live_database(lab):
 
 @pytest.mark.long
 def test_the_operator_tests_a_scheduled_backup_and_takes_no_new_one(lab):
-    lab.need()
+    lab.ensure_built()
     before = repository(lab).contents().snapshots
     lab.book("backup", "--maintain", "--verify").expect(0)
     assert repository(lab).contents().snapshots == before
@@ -88,7 +88,7 @@ def test_the_operator_tests_a_scheduled_backup_and_takes_no_new_one(lab):
 
 @pytest.mark.long
 def test_a_colleague_operates_the_cluster_from_a_kit(lab, outside, tmp_path):
-    lab.need()
+    lab.ensure_built()
     lab.book("export-kit", "--to", str(outside.folder / "colleague.pub"), "--out", str(tmp_path / "kit")).expect(0)
     (home := tmp_path / "home").mkdir()
     env = {"SWARMBOOK_HOME": str(home), "HOME": str(home)}
@@ -111,7 +111,7 @@ def kill_node(lab, outside, victim):
 
 @pytest.mark.long
 def test_losing_the_node_that_sends_alerts_still_pages(lab, outside):
-    lab.need()
+    lab.ensure_built()
     kill_node(
         lab,
         outside,
@@ -122,7 +122,7 @@ def test_losing_the_node_that_sends_alerts_still_pages(lab, outside):
 
 
 def test_a_lost_node_pages_and_a_lost_cluster_is_recovered(lab, outside, tmp_path, make_lab):
-    lab.need()
+    lab.ensure_built()
     kit, key = str(tmp_path / "kit"), str(outside.folder / "colleague")
     lab.book("export-kit", "--to", f"{key}.pub", "--out", kit).expect(0)
     archiver = archived(lab).member

@@ -60,7 +60,7 @@ def count_rows(lab: Lab) -> int:
 
 
 def test_all_members_resume_automatically_after_a_power_cut(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     with Writer(lab, NODES) as writer:
         until(lambda: len(writer.acknowledged) > 20)
     before = count_rows(lab)
@@ -75,7 +75,7 @@ def test_all_members_resume_automatically_after_a_power_cut(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_a_member_that_was_scaled_to_zero_is_reported_and_started_again(lab):
-    lab.need()
+    lab.ensure_built()
     lab.machine("r1").sh("docker service scale --detach galera_r1=0")
     until(lambda: states(lab)["r1"] == "no member")
     lab.book("recover").refused(3, "galera_r1", "swarmbook run PARAMS --from 07")
@@ -86,7 +86,7 @@ def test_a_member_that_was_scaled_to_zero_is_reported_and_started_again(lab):
 @pytest.mark.long
 def test_a_donor_failure_detected_late_by_one_member_does_not_stop_the_cluster(lab: Lab) -> None:
     """The joiner must stay until the group has evicted the donor, or the third member would lose quorum for good."""
-    lab.need()
+    lab.ensure_built()
     lab.machine("r3").sh(f"docker kill {MEMBER} && rm -rf {DATA}")
     donor = until(
         lambda: next(
@@ -120,7 +120,7 @@ def start_state_transfer(lab: Lab) -> str:
 
 @pytest.mark.long
 def test_a_power_cut_in_the_middle_of_a_state_transfer_heals_by_itself(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before = count_rows(lab)
     start_state_transfer(lab)
     power_cut(lab, NODES)
@@ -136,7 +136,7 @@ def test_a_member_failure_with_unequal_suspect_timeouts_does_not_stop_the_cluste
     The killed member's new container starts before they agree, and must wait. Joining at that time has been observed
     to stop all members permanently.
     """
-    lab.need()
+    lab.ensure_built()
     agent = "pkill -{} -f [g]alera.agent"
     until(lambda: float(ask(lab, "r1", SUSPECT_TIMEOUT)[0][1]) <= 2)
     lab.machine("r2").sh(agent.format("STOP"))  # the agent would shorten the timeout again
@@ -152,7 +152,7 @@ def test_a_member_failure_with_unequal_suspect_timeouts_does_not_stop_the_cluste
 @pytest.mark.long
 def test_donor_and_joiner_killed_at_once_heal_by_themselves(lab: Lab) -> None:
     """The third member loses quorum and waits. The joiner has no data, but still belongs to the component."""
-    lab.need()
+    lab.ensure_built()
     before = count_rows(lab)
     donor = start_state_transfer(lab)
     for node in ("r3", donor):
@@ -164,7 +164,7 @@ def test_donor_and_joiner_killed_at_once_heal_by_themselves(lab: Lab) -> None:
 @pytest.mark.long
 def test_an_engine_unresponsive_for_half_a_minute_keeps_its_containers(lab: Lab) -> None:
     """With Docker's defaults, the node would be marked down after 15 s, and the swarm would restart its database."""
-    lab.need()
+    lab.ensure_built()
     machine = lab.machine("r3")
     before = machine.sh("docker ps -q --no-trunc")
     assert len(before.split()) >= 2
@@ -205,7 +205,7 @@ def start(lab: Lab, *nodes: str) -> None:
 def recover_from(lab: Lab, node: str, text: str = "LOSE UNKNOWN") -> None:
     """Continue from a member, as an operator who accepts the loss."""
     refusal = lab.book("recover", "--member", node, "--yes").refused(2, text)
-    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", refusal.said)
+    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", refusal.output)
     assert digest, refusal
     lab.book("recover", "--member", node, "--approve", digest[1]).expect(0)
 
@@ -242,12 +242,12 @@ def remove_diverged_data(lab: Lab) -> list[str]:
 
 def test_a_staggered_outage_loses_nothing(lab: Lab) -> None:
     """Only r1 has applied ten acknowledged commits. The others formed the last primary component, and come back first."""
-    lab.need()
+    lab.ensure_built()
     before = cluster_uuid(lab, "r1")
     apply_only_on_r1(lab, range(10))
     stage_staggered_outage(lab)
     status = lab.book("status")
-    assert "r2: waiting for galera-r1" in status.said and "swarmbook recover" in status.said, status
+    assert "r2: waiting for galera-r1" in status.output and "swarmbook recover" in status.output, status
     metrics = lab.machine("r2").sh(f"docker exec {MEMBER} curl -s 127.0.0.1:9200/metrics")
     assert 'swarmbook_member_waiting_for{member="galera-r1"} 1' in metrics
     start(lab, "r1")
@@ -258,7 +258,7 @@ def test_a_staggered_outage_loses_nothing(lab: Lab) -> None:
 
 def test_a_member_sets_aside_commits_that_a_forced_recovery_discarded(lab: Lab) -> None:
     """The cluster has passed r1's seqno when r1 returns. With the old UUID, Galera would send it only an IST."""
-    lab.need()
+    lab.ensure_built()
     before = cluster_uuid(lab, "r1")
     apply_only_on_r1(lab, range(10))
     stage_staggered_outage(lab)
@@ -280,7 +280,7 @@ def test_a_member_sets_aside_commits_that_a_forced_recovery_discarded(lab: Lab) 
 @pytest.mark.long
 def test_a_forced_recovery_survives_a_second_outage(lab: Lab) -> None:
     """r1 returns with a higher seqno while the others are down again. Its history has been replaced."""
-    lab.need()
+    lab.ensure_built()
     apply_only_on_r1(lab, range(15))
     stage_staggered_outage(lab)
     recover_from(lab, "r2")
@@ -295,7 +295,7 @@ def test_a_forced_recovery_survives_a_second_outage(lab: Lab) -> None:
 @pytest.mark.long
 def test_members_with_discarded_commits_rejoin_by_sst(lab: Lab) -> None:
     """r1 is cut off but keeps running. The others commit more rows and then fail, and the operator chooses r1."""
-    lab.need()
+    lab.ensure_built()
     as_root(lab, "r1", "CREATE OR REPLACE TABLE app.early (id INT PRIMARY KEY)")
     until(lambda: all(ask(lab, node, "SHOW TABLES LIKE 'early'") for node in NODES))
     lab.machine("r1").signal_agent("STOP")  # the agent would kill the frozen server
@@ -329,7 +329,7 @@ def stop_and_hold(lab: Lab) -> None:
 @pytest.mark.long
 def test_a_view_is_not_primary_without_all_of_its_servers(lab: Lab) -> None:
     """The agent on r3 still reports that r3 is waiting, but its supervisor is frozen and starts no server."""
-    lab.need()
+    lab.ensure_built()
     stop_and_hold(lab)
     signal_r3 = f"kill -{{}} $(docker inspect -f '{{{{{{{{.State.Pid}}}}}}}}' {MEMBER})"
     lab.machine("r3").sh(signal_r3.format("STOP"))
@@ -347,7 +347,7 @@ def test_a_view_is_not_primary_without_all_of_its_servers(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before, uuid = count_rows(lab), cluster_uuid(lab, "r1")
     stop_and_hold(lab)
     lab.book("run", "--only", "07", wait_timeout=10).refused(
@@ -381,7 +381,7 @@ def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: La
 
 @pytest.mark.long
 def test_members_that_all_stopped_cleanly_resume_by_themselves(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before = count_rows(lab)
     for node in NODES:
         lab.machine(node).stop()
@@ -393,7 +393,7 @@ def test_members_that_all_stopped_cleanly_resume_by_themselves(lab: Lab) -> None
 @pytest.mark.long
 def test_an_operator_chooses_after_a_crash_during_a_schema_change(lab: Lab) -> None:
     """Galera marks the data unsafe while a schema change runs. InnoDB still knows the position."""
-    lab.need()
+    lab.ensure_built()
     before = count_rows(lab)
     as_root(
         lab, "r1", "CREATE OR REPLACE TABLE app.slow (id INT PRIMARY KEY) SELECT seq AS id FROM app.seq_1_to_1000000"
@@ -414,7 +414,7 @@ def test_an_operator_chooses_after_a_crash_during_a_schema_change(lab: Lab) -> N
 @pytest.mark.long
 def test_a_member_with_unreadable_data_reports_the_cause_and_rejoins_by_sst(lab: Lab) -> None:
     """After a power cut, r3's Aria log has an extra, unwritten page. r3 may have had the latest commits."""
-    lab.need()
+    lab.ensure_built()
     before = count_rows(lab)
     lab.machine("r3").sh(
         f"docker exec {MEMBER} pkill -STOP mariadbd && truncate -s +8192 $(ls {DATA}/aria_log.0* | tail -n 1)"
@@ -438,7 +438,7 @@ def test_a_member_with_unreadable_data_reports_the_cause_and_rejoins_by_sst(lab:
 @pytest.mark.long
 def test_recover_reads_the_position_of_a_member_whose_container_cannot_start(lab: Lab) -> None:
     """On r3, another program binds the member's port at every boot, before the engine starts."""
-    lab.need()
+    lab.ensure_built()
     before = count_rows(lab)
     lab.machine("r3").sh(
         f"printf '[Socket]\\nListenStream={SQL}\\n[Install]\\nWantedBy=sockets.target\\n' > /etc/systemd/system/taken.socket; "
@@ -451,7 +451,7 @@ def test_recover_reads_the_position_of_a_member_whose_container_cannot_start(lab
     until(
         lambda: "Synced, Primary" in states(lab).values(),
         timeout=RESUME_TIMEOUT_S,
-        why=lambda: f"{states(lab)}\n{recovering.said}",
+        why=lambda: f"{states(lab)}\n{recovering.output}",
     )
     assert states(lab)["r3"] != "Synced, Primary"
     lab.machine("r3").sh("systemctl -q disable --now taken.socket taken.service")
@@ -463,7 +463,7 @@ def test_recover_reads_the_position_of_a_member_whose_container_cannot_start(lab
 @pytest.mark.long
 def test_a_member_evicted_by_galera_is_restarted(lab: Lab) -> None:
     """This can follow an IST that missed a write set, even before the member has ever served (MDEV-36621)."""
-    lab.need()
+    lab.ensure_built()
     machine, find_member = lab.machine("r2"), "docker ps -q --filter name=galera_r2"
     member = machine.sh(find_member).strip()
     machine.sh(
@@ -477,7 +477,7 @@ def test_a_member_evicted_by_galera_is_restarted(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_recovery_from_a_surviving_member_works_without_a_swarm_leader(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     power_cut(lab, ["r2"])
     until(lambda: ask(lab, "r1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "2")
     power_cut(lab, ["r3"])
@@ -492,7 +492,7 @@ def test_recovery_from_a_surviving_member_works_without_a_swarm_leader(lab: Lab)
 @pytest.mark.long
 def test_a_second_node_loss_behaves_as_notebook_08_describes(lab: Lab) -> None:
     """The last member serves after two clean stops. After two power cuts, it needs both other nodes back."""
-    lab.need()
+    lab.ensure_built()
 
     def size() -> str:
         return str(ask(lab, "r1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1])
@@ -523,7 +523,7 @@ def test_a_second_node_loss_behaves_as_notebook_08_describes(lab: Lab) -> None:
 @pytest.mark.long
 def test_the_last_member_that_ran_waits_for_the_others(lab: Lab) -> None:
     """Two members stop cleanly. The third is then the whole primary component, and loses power."""
-    lab.need()
+    lab.ensure_built()
     before = count_rows(lab)
     for node in NODES[1:]:
         lab.machine(node).stop()
@@ -538,7 +538,7 @@ def test_the_last_member_that_ran_waits_for_the_others(lab: Lab) -> None:
 @pytest.mark.long
 def test_a_swarm_without_a_leader_is_not_treated_as_empty(lab: Lab) -> None:
     """A restarted lone manager lists no overlay and no services. The error's command restores the leader."""
-    lab.need()
+    lab.ensure_built()
     for node in NODES[1:]:
         lab.machine(node).sh("systemctl stop docker docker.socket")
     lab.machine("r1").sh("systemctl restart docker && docker container prune -f")

@@ -27,8 +27,8 @@ def slcli(lab: Lab, *arguments: str) -> Done:
     log = lab.home / "served.txt"
     running = lab.start("rehearse", "--out", "params/again.yaml", "--serve", log=log)
     try:
-        running.until(lambda: "slcli -C " in running.said and " vs list" in running.said)
-        settings = running.said.partition("slcli -C ")[2].partition(" vs list")[0]
+        running.until(lambda: "slcli -C " in running.output and " vs list" in running.output)
+        settings = running.output.partition("slcli -C ")[2].partition(" vs list")[0]
         return lab.call(
             [*program("slcli"), "-C", settings, "--format", "json", *arguments],
             env={"HOME": str(lab.home), "PYTHONWARNINGS": "ignore"},

@@ -115,7 +115,7 @@ def test_a_backup_is_stored_and_read_back(
     where: str = request.getfixturevalue(place)
     repository = Restic(where, PASSWORD, 120)
     assert repository.contents() is None
-    repository.make()
+    repository.initialize()
     assert repository.contents() == Contents([], [])
     with pytest.raises(ZeroDivisionError), repository.open_snapshot("lab", tags_of(NEW_SNAPSHOT), FILE) as intake:
         intake.write(STREAM[: 20 << 20])

@@ -134,7 +134,7 @@ def readers(lab: Lab) -> list[str]:
 
 def start_workload(lab: Lab) -> Model:
     """Create the tables and take the first backup."""
-    lab.need()
+    lab.ensure_built()
     model = Model(lambda: at_writer(lab), random.Random(SEED))
     model.create()
     lab.book("backup").expect(0)
@@ -146,9 +146,9 @@ def assert_exact_restore(lab: Lab, model: Model, seconds: list[int]) -> None:
     for second in seconds:
         zone = timezone(timedelta(minutes=30 * (second % 9 - 4)))
         done = lab.book("restore", "--yes", "--to", datetime.fromtimestamp(second, zone).isoformat())
-        if done.code == 2 and "no member recorded" in done.said:
+        if done.code == 2 and "no member recorded" in done.output:
             continue
-        assert "WARNING: the archive" not in done.expect(0).said
+        assert "WARNING: the archive" not in done.expect(0).output
         with contextlib.closing(at_writer(lab)) as connection, connection.cursor() as cursor:
             assert contents(cursor) in model.allowed(second), f"seed {SEED}, second {second}"
         for node in NODES:

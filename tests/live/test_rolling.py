@@ -40,7 +40,7 @@ def availability(lab: Lab) -> set[str]:
 
 
 def test_roll_members_restarts_the_writer_last(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before, writer = members(lab), lab.book("endpoint", "--json").expect(0).json["writer"]["member"]
     with written(lab, NODES, NODES, ENDPOINT):
         lab.book("roll", "members").expect(0)
@@ -52,7 +52,7 @@ def test_roll_members_restarts_the_writer_last(lab: Lab) -> None:
 
 
 def test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before, r1 = members(lab), lab.machine("r1")
     r1.sh("docker service scale -d galera_r2=0")
     until(lambda: ask(lab, "r1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "2")
@@ -70,7 +70,7 @@ def test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it(lab: Lab)
 
 
 def test_roll_engines_restarts_every_engine(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before = start_times(lab, "docker.service")
     with written(lab, NODES, NODES, ENDPOINT):
         lab.book("roll", "engines").expect(0)
@@ -79,7 +79,7 @@ def test_roll_engines_restarts_every_engine(lab: Lab) -> None:
 
 
 def test_roll_system_continues_after_being_killed_with_a_node_drained(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     before = start_times(lab, "lab-machine.service")
     with written(lab, NODES, NODES, ENDPOINT):
         run = lab.start("roll", "system")

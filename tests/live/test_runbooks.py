@@ -118,7 +118,7 @@ def test_a_jump_host_works_and_a_changed_host_key_is_refused(lab: Lab, computer:
     pins = computer.project / "clusters/inner/known_hosts"
     other = " ".join((computer.home / "anna.pub").read_text().split()[:2])
     pins.write_text(re.sub(rf"(?m)^{inner} .*", f"{inner} {other}", pins.read_text()))
-    advice = re.search(r"ssh-keygen -f .*", computer.sh(run).refused(3, other).said)
+    advice = re.search(r"ssh-keygen -f .*", computer.sh(run).refused(3, other).output)
     assert advice is not None
     computer.sh(f"{advice[0]}; {run}").expect(0)
 
@@ -162,7 +162,7 @@ def test_a_rolling_update_stops_at_the_first_unhealthy_host(lab: Lab, computer: 
 def test_the_incident_timeline_works_without_a_quorum(make_lab: Callable[..., Lab]) -> None:
     nodes = ["sw1", "sw2", "sw3"]
     lab = make_lab(nodes, with_endpoint=True, with_watch=True, watch_interval=2, watch_alert_for=2)
-    lab.need()
+    lab.ensure_built()
     shutil.copytree(ROOT / "examples", lab.home / "examples")
     survivor = next(node for node in nodes if lab.machine(node).sh("docker ps -q -f name=prometheus"))
     lost = set(nodes) - {survivor}

@@ -46,7 +46,7 @@ def expected_topology(nodes: list[str], managers: list[str], members: int | None
 
 
 def test_a_node_removed_from_the_parameters_is_reported(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     runs = len(lab.runs)
     for verb in ("verify", "status"):
         lab.book(verb, nodes=THREE).refused(
@@ -59,7 +59,7 @@ def test_a_node_removed_from_the_parameters_is_reported(lab: Lab) -> None:
 
 
 def test_no_member_leaves_while_another_is_down(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     sw1 = lab.machine("sw1")
     sw1.sh("docker service scale -d galera_sw2=0")
     until(lambda: ask(lab, "sw1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "4")
@@ -77,15 +77,15 @@ def test_no_member_leaves_while_another_is_down(lab: Lab) -> None:
 
 
 def test_removing_machines_requires_confirmation(lab: Lab) -> None:
-    lab.need()
-    output = lab.book("scale", nodes=THREE).expect(2).said
+    lab.ensure_built()
+    output = lab.book("scale", nodes=THREE).expect(2).output
     for item in ("machine sw4", "machine sw5", f"disk swarmbook-{lab.name}-sw4-disk", "CANCEL"):
         assert item in output
     assert topology(lab) == expected_topology(FIVE, THREE)
 
 
 def test_shrinking_from_five_to_three_survives_writes_and_a_kill(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     with written(lab, THREE, ["sw1"]):
         run = lab.start("run", "--yes", nodes=THREE)
         run.until(lambda: ask(lab, "sw1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "4")
@@ -101,7 +101,7 @@ def test_shrinking_from_five_to_three_survives_writes_and_a_kill(lab: Lab) -> No
 
 
 def test_managers_are_demoted_and_promoted(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--yes", nodes=THREE).expect(0)
     lab.book("run", nodes=THREE, swarm_managers=1).refused(3, "sw2", "swarmbook scale PARAMS")
     # While the only remaining Consul server is paused, no other server may leave.
@@ -120,7 +120,7 @@ def test_managers_are_demoted_and_promoted(lab: Lab) -> None:
 
 
 def test_a_member_is_removed_and_added_again_while_its_node_stays(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--yes", nodes=THREE).expect(0)
     lab.book("run", nodes=THREE, galera_nodes=["sw2", "sw3"]).refused(3, "sw1", "swarmbook scale PARAMS")
     with written(lab, ["sw2", "sw3"], ["sw2"]):
@@ -134,11 +134,11 @@ def test_a_member_is_removed_and_added_again_while_its_node_stays(lab: Lab) -> N
 
 
 def test_a_machine_is_replaced_under_its_name(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--yes", nodes=THREE).expect(0)
     lab.book("replace", "sw9", nodes=THREE).refused(2, "unknown node: sw9")
     lab.book("replace", "sw1", "sw2", "--yes", nodes=THREE).refused(3, "the swarm would lose quorum without sw1, sw2")
-    output = lab.book("replace", "sw3", nodes=THREE).expect(2).said
+    output = lab.book("replace", "sw3", nodes=THREE).expect(2).output
     assert "machine sw3" in output and "CANCEL" in output
     key = lab.machine("sw3").sh("cat /etc/ssh/ssh_host_ed25519_key.pub")
     with written(lab, THREE, ["sw1"]):
@@ -150,7 +150,7 @@ def test_a_machine_is_replaced_under_its_name(lab: Lab) -> None:
 
 
 def test_a_deleted_machine_is_replaced(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--yes", nodes=THREE).expect(0)
     lab.docker.api.remove_container(lab.machine("sw1").container, force=True)
     with written(lab, THREE, ["sw2"]):
@@ -160,7 +160,7 @@ def test_a_deleted_machine_is_replaced(lab: Lab) -> None:
 
 def test_the_first_node_can_be_swapped_for_a_new_one(lab: Lab) -> None:
     """sw1 is the bootstrap member and the manager that swarmbook queries. sw4 takes its place."""
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--yes", nodes=THREE).expect(0)
     new_nodes = ["sw2", "sw3", "sw4"]
     with written(lab, new_nodes, ["sw2"]):

@@ -131,4 +131,4 @@ def test_backups_survive_a_node_that_deletes_everything(s3, make_lab, tmp_path):
         ["rclone", "copy", "--s3-version-at", before, ":s3:versioned/lab", tmp_path], env={**remote, **env}, check=True
     )
     recovered = Restic(str(tmp_path), Secret("password", lab.secret("backup-password")), 120)
-    assert recovered.contents().snapshots[0].complete and recovered.contents().pieces and not recovered.check()
+    assert recovered.contents().snapshots[0].complete and recovered.contents().segments and not recovered.check()

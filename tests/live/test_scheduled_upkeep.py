@@ -54,7 +54,7 @@ def schedulers(lab):
 
 
 def test_a_full_repository_is_reported_and_loses_nothing(lab, outside):
-    lab.need()
+    lab.ensure_built()
     disk = outside.folder / "repository"
     with (disk / "filler").open("wb", buffering=0) as filler, pytest.raises(OSError, match="No space"):
         while True:
@@ -62,7 +62,7 @@ def test_a_full_repository_is_reported_and_loses_nothing(lab, outside):
     try:
         insert(lab)
         lab.book("backup").refused(3, "disk may be full", "no space left")
-        until(lambda: "disk may be full" in lab.book("run", "--only", "11", wait_timeout=60).said, timeout=600)
+        until(lambda: "disk may be full" in lab.book("run", "--only", "11", wait_timeout=60).output, timeout=600)
     finally:
         os.unlink(disk / "filler")
     lab.book("run", "--only", "11").expect(0)
@@ -70,7 +70,7 @@ def test_a_full_repository_is_reported_and_loses_nothing(lab, outside):
 
 
 def test_an_unreachable_repository_is_reported(lab, outside):
-    lab.need()
+    lab.ensure_built()
     wrong = outside.url.rpartition(":")[0] + ":9/repository/"
     lab.book("run", "--only", "11", backup_node_repository=wrong, wait_timeout=60).refused(3, "connection refused")
     lab.book("run", "--only", "11").expect(0)
@@ -78,7 +78,7 @@ def test_an_unreachable_repository_is_reported(lab, outside):
 
 
 def test_mail_is_sent_with_a_login_to_a_trusted_server_only(lab, outside, tmp_path):
-    lab.need()
+    lab.ensure_built()
     certificate, key, password = tmp_path / "mail.pem", tmp_path / "mail.key", secrets.token_hex(12)
     address = outside.mail.at.partition(":")[0]
     options = f"req -x509 -newkey rsa:2048 -nodes -subj /CN=mail -addext subjectAltName=IP:{address}".split()
@@ -102,11 +102,11 @@ def test_mail_is_sent_with_a_login_to_a_trusted_server_only(lab, outside, tmp_pa
 
 
 def test_a_scheduler_merges_its_segments(lab):
-    lab.need()
+    lab.ensure_built()
 
     def merged():
         insert(lab, 12 << 20)
-        return [piece for piece in repository(lab).contents().pieces if piece.merged]
+        return [segment for segment in repository(lab).contents().segments if segment.merged]
 
     assert until(merged, pause=1, timeout=600)[0].scheduled
     assert_restorable(lab)
@@ -114,7 +114,7 @@ def test_a_scheduler_merges_its_segments(lab):
 
 
 def test_binary_logs_are_purged_by_size_only_after_they_are_archived(lab, outside):
-    lab.need()
+    lab.ensure_built()
 
     def on_members(script):
         return [int(float(lab.machine(node).sh(script))) for node in lab.params["nodes"]]
@@ -141,7 +141,7 @@ def test_binary_logs_are_purged_by_size_only_after_they_are_archived(lab, outsid
 
 
 def test_the_schedule_survives_new_secrets(lab):
-    lab.need()
+    lab.ensure_built()
     for _ in ("add the new CA", "revoke the old CA"):
         lab.book("rotate", "database", "--yes").expect(0)
         insert(lab)
@@ -150,7 +150,7 @@ def test_the_schedule_survives_new_secrets(lab):
 
 
 def test_backup_schedulers_adapt_when_the_nodes_change(lab):
-    lab.need()
+    lab.ensure_built()
     insert(lab)
     lab.book("replace", "u3", "--yes").expect(0)
     insert(lab)
@@ -165,7 +165,7 @@ def test_backup_schedulers_adapt_when_the_nodes_change(lab):
 
 def test_a_scheduler_restores_a_backup_in_its_container(lab):
     """A scheduler would wait half an hour for its first test restore, so this test calls it."""
-    lab.need()
+    lab.ensure_built()
     program = """
 from swarmbook.components.backup.scheduler import *
 schedule = Schedule(**json.loads(os.environ["SCHEDULE"]))
@@ -175,5 +175,5 @@ scheduler = Scheduler(schedule, login, password)
 scheduler._test_restore([each for each in scheduler._restic.contents().snapshots if each.complete][-1])
 """
     lab.machine("u2").sh(f"docker exec $(docker ps -q --filter name=galera_backup_u2) python3 -c '{program}'")
-    assert repository(lab).contents().tested
+    assert repository(lab).contents().test_restore_times
     until(lambda: "BackupAge" not in {alert["name"] for alert in lab.book("alerts", "--json").json}, pause=2)

@@ -33,7 +33,7 @@ def lab(request, make_lab):
         mariadb_settings=SETTINGS,
         mariadb_unreplicated=["app.scratch"],
     )
-    made.need()
+    made.ensure_built()
     yield made
     made.close()
 

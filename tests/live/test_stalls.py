@@ -19,7 +19,7 @@ ONLY_HERE = "SET wsrep_on = OFF, sql_log_bin = OFF;"
 @pytest.fixture(scope="module")
 def lab(make_lab):
     lab = make_lab(NODES, lab_disk_gb=5, endpoint_writer_port=WRITER, with_endpoint=True, mariadb_binlog_days=1)
-    lab.need()
+    lab.ensure_built()
     app(lab, "CREATE TABLE beat (id INT AUTO_INCREMENT PRIMARY KEY)")
     return lab
 
@@ -156,7 +156,7 @@ def test_verify_names_unsafe_definers(lab):
     }
     root(lab, node, "".join(f'EXECUTE IMMEDIATE "CREATE {name}{body}";' for name, body in objects.items()))
     done = lab.book("verify").refused(1, "app.put", "app.indirect", "app.orphan", "swarmbook explain unsafe-definer")
-    assert "app.safe_" not in done.said and len(failed(lab)) == 2
+    assert "app.safe_" not in done.output and len(failed(lab)) == 2
     root(lab, node, "DROP PROCEDURE put; DROP VIEW indirect, orphan")
 
 

@@ -32,12 +32,12 @@ class LabPair:
     second: Lab
     between: str
 
-    def need(self) -> None:
+    def ensure_built(self) -> None:
         if self.second._built is not None:
             return
-        self.first.need()
+        self.first.ensure_built()
         self.first.book("backup").expect(0)  # creates the backup password that the second lab's parameters refer to
-        self.second.need()
+        self.second.ensure_built()
         (self.second.folder / "secrets" / "galera-password").write_text(self.first.secret("galera-password"))
         api = self.first.docker.api
         api.create_network(self.between, driver="bridge", labels={LABEL: self.first.name})
@@ -134,7 +134,7 @@ def replica(two: LabPair) -> list[dict[str, str]]:
 
 def ensure_replicating(two: LabPair) -> None:
     """Ensure that the source has rows, and that the standby was restored from its backup and is replicating."""
-    two.need()
+    two.ensure_built()
     if rows(two.second, SECOND) and replica(two):
         return
     if not rows(two.first, FIRST):
@@ -146,7 +146,7 @@ def ensure_replicating(two: LabPair) -> None:
 
 
 def test_standby_is_refused_without_a_usable_source_or_backup(two: LabPair) -> None:
-    two.need()
+    two.ensure_built()
     two.first.book("standby").refused(2, "standby_of: ''", "swarmbook explain standby-of-nothing")
     bare = two.first.file(mariadb_port=0)
     two.second.book("standby", standby_of=bare).refused(2, "mariadb_port: 0", "swarmbook explain standby-of-nothing")
@@ -173,9 +173,10 @@ def test_replication_survives_the_loss_of_the_replica_and_of_its_source_member(t
     two.second.book("run", "--only", "20").expect(0)
     two.second.book("plan", "--check").expect(0)
     assert (
-        f"{two.first.name}/galera" in two.second.book("switch-writer", SECOND[0]).refused(3, "so it has no writer").said
+        f"{two.first.name}/galera"
+        in two.second.book("switch-writer", SECOND[0]).refused(3, "so it has no writer").output
     )
-    assert "replica" in two.second.book("status").said
+    assert "replica" in two.second.book("status").output
     before = replica(two)
     assert len(before) == 1
     # A schema change and two large transactions.

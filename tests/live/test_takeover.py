@@ -25,7 +25,7 @@ def test_a_takeover_keeps_every_commit_and_leaves_one_writer(make_lab, request):
     )
     both = LabPair(source, standby, f"zz-{source.name}")
     request.addfinalizer(both.close)
-    both.need()
+    both.ensure_built()
     write(source, "CREATE TABLE kept (number INT PRIMARY KEY)", "INSERT INTO kept VALUES (1)")
     standby.book("restore", "--of", source.name, "--yes").expect(0)
     standby.book("standby").expect(0)

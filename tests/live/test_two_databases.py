@@ -24,7 +24,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 def ensure_both(lab: Lab) -> None:
     """Ensure that both databases exist."""
-    lab.need()
+    lab.ensure_built()
     if "shop_t1" not in lab.machine("t1").sh("docker service ls --format '{{.Name}}'"):
         lab.book("run", "--from", "07", **SHOP).expect(0)
 
@@ -135,6 +135,6 @@ def test_a_node_with_members_of_both_databases_is_replaced(lab: Lab) -> None:
 
 def test_destroy_lists_the_data_of_both_databases(lab: Lab) -> None:
     ensure_both(lab)
-    output = lab.book("destroy").expect(2).said
+    output = lab.book("destroy").expect(2).output
     assert "galera-data" in output and "shop-data" in output
     assert ask(lab, "t1", "SELECT 1") == [(1,)]

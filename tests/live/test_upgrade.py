@@ -26,7 +26,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 
 def built(lab: Lab) -> None:
-    lab.need(lambda: lab.book("run", **OLD))
+    lab.ensure_built(lambda: lab.book("run", **OLD))
 
 
 def member_sql(lab: Lab, node: str, sql: str) -> str:

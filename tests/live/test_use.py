@@ -52,13 +52,13 @@ def tables(lab: Lab) -> list[tuple[Any, ...]]:
 
 def test_use_requires_an_endpoint(lab: Lab) -> None:
     lab.book("use").refused(2, "no machines", "swarmbook run ")
-    lab.need()
+    lab.ensure_built()
     lab.book("use").refused(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")
     lab.book("run", "--only", "09").expect(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")
 
 
 def test_the_application_survives_a_killed_writer(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--only", "20").expect(0)
     first = writer(lab)
     running = lab.start("use", "--seconds", "25", "--json")
@@ -80,7 +80,7 @@ def test_the_application_survives_a_killed_writer(lab: Lab) -> None:
 
 
 def test_ctrl_c_stops_the_application_with_a_report(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     running = lab.start("use", "--seconds", "600", "--keep")
     wait_for_commits(lab, running)
     lab.book("use").refused(3, "already running on cluster", "one instance at a time")
@@ -90,12 +90,12 @@ def test_ctrl_c_stops_the_application_with_a_report(lab: Lab) -> None:
     assert "FAILED" not in done.out
     assert len(tables(lab)) == 2, "--keep must leave the tables"
     secret = lab.secret("galera-password")
-    assert secret not in done.said
+    assert secret not in done.output
     assert not any(secret in path.read_text() for path in journals(lab).iterdir())
 
 
 def test_the_notebook_plots_the_commits(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--only", "09", use_seconds=4).expect(0, "09 use_it", "Verify the committed data")
     folder = lab.runs[-1]
     assert "commits per second" in (folder / "use.svg").read_text()

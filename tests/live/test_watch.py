@@ -118,7 +118,7 @@ def listening(lab: Lab, node: str) -> list[str]:
 
 def test_monitoring_works_end_to_end(lab: Lab) -> None:
     """Covers the targets, the dashboard, the metrics, one alert, the open ports and the secrets."""
-    output = lab.need().said
+    output = lab.ensure_built().output
     assert "24 watch" in output
     targets = query_prometheus(lab, "[(t.job, t.node, t.health) for t in asked.targets()]")
     assert sorted(map(tuple, targets)) == sorted(
@@ -171,8 +171,8 @@ def test_monitoring_works_end_to_end(lab: Lab) -> None:
 
     # `swarmbook prometheus` gives the operator access to the web interface.
     running = lab.start("prometheus")
-    running.until(lambda: "http://127.0.0.1:" in running.said)
-    url = running.said.split("http://")[1].split("/")[0]
+    running.until(lambda: "http://127.0.0.1:" in running.output)
+    url = running.output.split("http://")[1].split("/")[0]
     got = subprocess.run(
         ["curl", "-s", "-m", "10", f"http://{url}/-/ready"], capture_output=True, text=True, check=False
     )
@@ -183,7 +183,7 @@ def test_monitoring_works_end_to_end(lab: Lab) -> None:
 
 def test_the_exporters_password_is_rotated(lab: Lab) -> None:
     """The command also runs notebook 24, which waits until the exporters log in with the new password."""
-    lab.need()
+    lab.ensure_built()
     password_file = lab.home / "clusters" / lab.name / "secrets" / "galera-watch-password"
     before, hash_before = password_file.read_text("utf-8"), sql(lab, NODES[0], HASH)
     lab.book("rotate", "watch-password").expect(0)
@@ -202,7 +202,7 @@ def test_the_exporters_password_is_rotated(lab: Lab) -> None:
 
 
 def test_metrics_report_an_unreachable_node_as_down(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     lab.machine("p3").sh("systemctl stop ssh.service ssh.socket 2>/dev/null; systemctl stop ssh.service")
     try:
         numbers = lab.book("metrics", "--json").expect(0).json
@@ -219,7 +219,7 @@ def test_metrics_report_an_unreachable_node_as_down(lab: Lab) -> None:
 
 
 def test_a_member_without_quorum_raises_an_alert(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     node = next(each for each in NODES if each != writer(lab))
     ns = f"nsenter -t $(docker inspect -f '{{{{.State.Pid}}}}' {container(lab, node, f'galera_{node}')}) -n iptables"
     with fires(lab, "GaleraNotPrimary", node):
@@ -231,7 +231,7 @@ def test_a_member_without_quorum_raises_an_alert(lab: Lab) -> None:
 
 def test_flow_control_raises_an_alert(lab: Lab) -> None:
     """Table locks on one member make all the others wait. Each lock is too short for the agent to intervene."""
-    lab.need()
+    lab.ensure_built()
     first = writer(lab)
     other = next(each for each in NODES if each != first)
     sql(
@@ -253,7 +253,7 @@ def test_flow_control_raises_an_alert(lab: Lab) -> None:
 
 
 def test_a_missing_writer_raises_an_alert(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     first = writer(lab)
     with fires(lab, "WriterMissing"):
         lab.machine(first).signal_agent("STOP")
@@ -263,7 +263,7 @@ def test_a_missing_writer_raises_an_alert(lab: Lab) -> None:
 
 def test_two_writable_members_raise_an_alert(lab: Lab) -> None:
     """A reader's agent is frozen, and the member is then made writable manually."""
-    lab.need()
+    lab.ensure_built()
     other = next(each for each in NODES if each != writer(lab))
     with fires(lab, "WriterDoubled"):
         lab.machine(other).signal_agent("STOP")
@@ -273,7 +273,7 @@ def test_two_writable_members_raise_an_alert(lab: Lab) -> None:
 
 
 def test_an_expiring_certificate_raises_an_alert(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     file = "/etc/docker/swarmbook/cert.pem"
     with fires(lab, "CertificateDays", "p2"):
         lab.machine("p2").sh(
@@ -285,7 +285,7 @@ def test_an_expiring_certificate_raises_an_alert(lab: Lab) -> None:
 
 
 def test_a_nearly_full_disk_raises_an_alert(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     at = "/var/lib/docker"
     with fires(lab, "DiskFilling", "p3"):
         lab.machine("p3").sh(
@@ -297,7 +297,7 @@ def test_a_nearly_full_disk_raises_an_alert(lab: Lab) -> None:
 
 def test_lost_consul_servers_raise_alerts(lab: Lab) -> None:
     """Two Consul servers are frozen in turn. After the second, there is no majority and no leader."""
-    lab.need()
+    lab.ensure_built()
     prometheus_node = query_prometheus(lab, "asked.node")
     frozen = [node for node in NODES if node != prometheus_node]
     consul_containers = {node: container(lab, node, "consul_server") for node in frozen}
@@ -314,7 +314,7 @@ def test_lost_consul_servers_raise_alerts(lab: Lab) -> None:
 
 
 def test_old_backups_and_archives_raise_alerts(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     put = "f=/etc/swarmbook/metrics/backup.prom; echo \"swarmbook_backup_last_verified_seconds $(date -d '{}' +%s)\" > $f.new && mv $f.new $f"
     assert not alerts_named(lab, "BackupAge"), "the alert must not fire before the first backup"
     with fires(lab, "BackupAge"):
@@ -331,7 +331,7 @@ def test_old_backups_and_archives_raise_alerts(lab: Lab) -> None:
 
 
 def test_prometheus_moves_to_another_manager_when_its_node_is_drained(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
 
     def on(node: str) -> str:
         return lab.machine(node).sh("docker ps -q --filter name=galera-watch_prometheus --filter health=healthy")
@@ -362,7 +362,7 @@ def test_a_removed_node_is_no_longer_scraped(make_lab: Callable[..., Lab]) -> No
     """Uses a separate lab, to which a node is added and then removed."""
     few, more = ["q1", "q2"], ["q1", "q2", "q3"]
     lab = make_lab(few, lab_disk_gb=8, swarm_managers=1, with_watch=True, watch_interval=2)
-    lab.need()
+    lab.ensure_built()
     lab.book("run", "--yes", nodes=more).expect(0)
     assert "q3" in query_prometheus(lab, "[t.node for t in asked.targets()]", nodes=more)
     lab.book("scale", "--yes").expect(0)
@@ -371,7 +371,7 @@ def test_a_removed_node_is_no_longer_scraped(make_lab: Callable[..., Lab]) -> No
 
 
 def test_destroy_leaves_nothing(lab: Lab) -> None:
-    lab.need()
+    lab.ensure_built()
     assert load_params(lab.home / lab.file()).with_watch
     for node in NODES:
         assert lab.machine(node).sh("docker ps -q --filter label=com.docker.stack.namespace=galera-watch"), node

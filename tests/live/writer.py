@@ -20,7 +20,7 @@ _HANDOVER_S = 10
 
 
 def connect(lab: Lab, node: str, at: int = SQL) -> pymysql.Connection[Any]:
-    host, _, port = lab.end(node, at).partition(":")
+    host, _, port = lab.address_of(node, at).partition(":")
     assert host == "127.0.0.1"
     return pymysql.connect(
         host="localhost", port=int(port), user="app", password=lab.secret("galera-password"), database="app",

@@ -31,7 +31,7 @@ def test_the_kill_list_covers_every_notebook_cell_and_kind(seed: int) -> None:
     assert found == fire.kills(seed) and found != fire.kills(seed + 1)
     assert len(found) >= 100
     for path in sorted(fire.NOTEBOOKS.glob("[0-9]*.ipynb"))[1:]:  # no run includes notebook 00
-        if PHASES[path.name[:2]].kind is Kind.CARE:
+        if PHASES[path.name[:2]].kind is Kind.MAINTENANCE:
             continue
         mine = [kill for kill in found if kill.notebook == path.name[:2]]
         cells = fire.traced_cells(nbformat.read(path, as_version=4))

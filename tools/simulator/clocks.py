@@ -47,9 +47,9 @@ def restore_with_a_wrong_clock(seed: int, size: int) -> bool:
     plan = plan_restore(RecoveryTarget(_time(target)), [backup], [segment], backup.owner, lambda _: index)
     if isinstance(plan, Refusal):
         if not error:
-            raise Violation(f"a restore is refused although all clocks are right: {plan.why.value}")
+            raise Violation(f"a restore is refused although all clocks are right: {plan.obstacle.value}")
         return False
-    restored = plan.parts[-1].through if plan.parts else 0
+    restored = plan.ranges[-1].through if plan.ranges else 0
     if not committed[target - min(abs(error), _TOLERANCE_S)] <= restored <= committed[target]:
         raise Violation(
             f"rule 4: with a clock error of {error} s, a restore has {restored} of {committed[target]} commits"

@@ -201,7 +201,7 @@ class Schedule:
 
     def _request_switchover(self, member: Member) -> None:
         if member.group:
-            self.galera.commit(member, replace(self.galera.row(member.group.log), asked=member.name))
+            self.galera.commit(member, replace(self.galera.row(member.group.log), switchover_target=member.name))
 
     def _run_recovery(self, member: Member) -> None:
         """Run ``swarmbook recover`` on all running members. If it refuses, force it to choose this member."""
@@ -366,14 +366,14 @@ class Schedule:
         elif galera.row(group.log) != row:  # certification rejects an update of an outdated row
             galera.apply(member, 1)
         elif action in (election.Action.CLAIM, election.Action.HAND_OVER):
-            galera.commit(member, Row(row.term + 1, decision.to or MemberId("", "")))
+            galera.commit(member, Row(row.term + 1, decision.new_writer or MemberId("", "")))
         elif action is election.Action.CANCEL_SWITCHOVER:
-            galera.commit(member, replace(row, asked=""))
+            galera.commit(member, replace(row, switchover_target=""))
 
     def _withdraw_handover(self, member: Member, row: Row) -> None:
         member.memory, member.fence_fails_at = replace(member.memory, fence_blocked=True), None
         if member.group and self.galera.row(member.group.log) == row:
-            self.galera.commit(member, replace(row, asked=""))
+            self.galera.commit(member, replace(row, switchover_target=""))
 
 
 def _member_state(member: Member) -> MemberState:

@@ -15,7 +15,7 @@ from typing import Protocol, TypeVar
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostUnreachable, WorldError
 from swarmbook.base.secrets import mask
-from swarmbook.components.backup.binlog import InvalidStream, Reader, StreamContents, index_file, no_logs
+from swarmbook.components.backup.binlog import InvalidStream, Reader, StreamContents, empty_tar, index_file
 from swarmbook.components.backup.logs import (
     BinlogPosition,
     Member,
@@ -25,7 +25,7 @@ from swarmbook.components.backup.logs import (
     stream_index_command,
     stream_logs_command,
 )
-from swarmbook.components.backup.restic import LOGS, Restic
+from swarmbook.components.backup.restic import SEGMENT_FILE, Restic
 from swarmbook.model.archive import Index, Segment, Span, index_text, missing_spans, read_index, tags_of
 from swarmbook.model.pitr import Coverage
 from swarmbook.ssh.commands import Script
@@ -74,8 +74,6 @@ class ArchiveRun:
     """One archive run.
 
     Args:
-        source: Access to the members.
-        restic: The repository.
         template: The tags that all new segments share.
         members: By node, in the order in which they are asked for logs.
         coverages: The backups that the archive builds on, oldest first.
@@ -90,18 +88,20 @@ class ArchiveRun:
     log: BinlogPosition
 
     def __post_init__(self) -> None:
-        self.new: list[Segment] = []
+        self.new_segments: list[Segment] = []
         self.oldest: datetime | None = None
 
     def gaps(self) -> list[Span]:
         """List the sequence numbers that the archive lacks between consecutive backups, and after the last backup."""
         ends = [*(each.number for each in self.coverages[1:]), self.log.number]
         pairs = zip(self.coverages, ends, strict=True)
-        return [gap for each, end in pairs for gap in missing_spans([*each.pieces, *self.new], each.number, end)]
+        return [
+            gap for each, end in pairs for gap in missing_spans([*each.segments, *self.new_segments], each.number, end)
+        ]
 
     def archive(self) -> None:
         """Store the logs and the index that the archive lacks."""
-        ends = (segment.until for segment in self.coverages[0].pieces if segment.since and segment.until)
+        ends = (segment.until for segment in self.coverages[0].segments if segment.since and segment.until)
         self.store(self.gaps(), int(max(ends, default=self.coverages[0].base.time).timestamp()) - _OVERLAP_S)
 
     def store(self, gaps: Sequence[Span], since: int, *, merged: bool = False) -> None:
@@ -120,7 +120,7 @@ class ArchiveRun:
             since=_to_datetime(min(first for first, _ in index.values())) if index else None,
             until=_to_datetime(max(last for _, last in index.values()) if index else log.now),
             position=log.number,
-            followed=cluster_replicated_gtids(self.members),
+            replicated_gtids=cluster_replicated_gtids(self.members),
             merged=merged,
         )
         text, stored, errors = index_file(index_text(index)) if index else b"", list[Segment](), []
@@ -137,8 +137,8 @@ class ArchiveRun:
             except (CommandFailed, HostUnreachable, Refused, _Unreadable) as error:
                 errors.append(error)
         if not stored:
-            self.restic.save(head.cluster, tags_of(head), LOGS, lambda write: write(text + no_logs()))
-        self.new += stored or [head]
+            self.restic.save(head.cluster, tags_of(head), SEGMENT_FILE, lambda write: write(text + empty_tar()))
+        self.new_segments += stored or [head]
         if errors and not merged and any(last > self.coverages[-1].number for _, last in self.gaps()):
             raise errors[0]
 
@@ -155,7 +155,7 @@ class ArchiveRun:
                 all_members or (segment.scheduled and segment.member == self.template.member)
             )
 
-        segments = [*self.coverages[0].pieces, *self.new]
+        segments = [*self.coverages[0].segments, *self.new_segments]
         recent = [segment for segment in takewhile(mergeable, reversed(segments)) if segment.since]
         if len(recent) >= _MERGE_COUNT or (len(recent) >= 10 and sum(each.size for each in recent) >= _MERGE_BYTES):
             spans = [segment.span for segment in recent if segment.span]
@@ -225,7 +225,7 @@ class ArchiveRun:
             span = max(span[0], contents.span[0]), span[1]
         member, size = f"{self.template.database}-{node}", sum(each.size for each in logs)
         segment = replace(segment, time=_now(), member=member, span=span, size=size)
-        if first := self.restic.save(segment.cluster, tags_of(segment), LOGS, copy).first:
+        if first := self.restic.save(segment.cluster, tags_of(segment), SEGMENT_FILE, copy).first_selected:
             self.oldest = min(first[1], self.oldest or first[1])
         return segment
 

@@ -22,7 +22,7 @@ _INDEX = "commit-index"
 _MAGIC = b"\xfebin"
 _BLOCK = 512
 #: Event header: timestamp, type, server ID, length, end position, flags.
-_HEAD = struct.Struct("<IBIIIH")
+_EVENT_HEADER = struct.Struct("<IBIIIH")
 #: GTID event: sequence number, domain.
 _GTID = struct.Struct("<QI")
 #: GTID list entry: domain, server ID, sequence number.
@@ -73,24 +73,24 @@ class StreamContents:
         files: The names of the logs, in order.
         span: The first and last number of the cluster's own transactions; None if there are none.
         index: The commit index; empty if the stream has none.
-        first: The first transaction in the selected range.
-        reached: The last transaction in the selected range.
-        beyond: The first transaction after the selected range.
+        first_selected: The first transaction in the selected range.
+        last_selected: The last transaction in the selected range.
+        first_excluded: The first transaction after the selected range.
         preceding_start: The start time of the transaction just before the selected range, if the stream holds it.
-        followed: The last GTIDs that the cluster had received as a standby by the end of the selected range.
-        others: The highest GTID of every other domain that the logs mention.
+        replicated_gtids: The last GTIDs that the cluster had received as a standby by the end of the selected range.
+        other_domain_gtids: The highest GTID of every other domain that the logs mention.
     """
 
     size: int
     files: tuple[str, ...]
     span: Span | None = None
     index: bytes = b""
-    first: tuple[int, datetime] | None = None
-    reached: tuple[int, datetime] | None = None
-    beyond: tuple[int, datetime] | None = None
+    first_selected: tuple[int, datetime] | None = None
+    last_selected: tuple[int, datetime] | None = None
+    first_excluded: tuple[int, datetime] | None = None
     preceding_start: datetime | None = None
-    followed: str = ""
-    others: tuple[str, ...] = ()
+    replicated_gtids: str = ""
+    other_domain_gtids: tuple[str, ...] = ()
 
 
 def index_file(text: bytes) -> bytes:
@@ -100,7 +100,7 @@ def index_file(text: bytes) -> bytes:
     return info.tobuf(tarfile.GNU_FORMAT) + text + bytes(-len(text) % _BLOCK)
 
 
-def no_logs() -> bytes:
+def empty_tar() -> bytes:
     """Return a tar stream without files."""
     return bytes(2 * _BLOCK)
 
@@ -139,14 +139,14 @@ class Reader:
         self._files: list[str] = []
         self._span: Span | None = None
         self._index = b""
-        self._first: tuple[int, int] | None = None
-        self._reached: tuple[int, int] | None = None
-        self._beyond: tuple[int, int] | None = None
+        self._first_selected: tuple[int, int] | None = None
+        self._last_selected: tuple[int, int] | None = None
+        self._first_excluded: tuple[int, int] | None = None
         self._preceding_start: int | None = None
         self._selected = False
         #: The last GTID of each other domain: so far, and up to the end of the selected range.
-        self._others: dict[int, str] = {}
-        self._followed: dict[int, str] = {}
+        self._other_domains: dict[int, str] = {}
+        self._replicated: dict[int, str] = {}
         self._buffer = bytearray()
         self._checksum = 0
         self._ended = False
@@ -183,12 +183,12 @@ class Reader:
             tuple(self._files),
             self._span,
             self._index,
-            _with_datetime(self._first),
-            _with_datetime(self._reached),
-            _with_datetime(self._beyond),
+            _with_datetime(self._first_selected),
+            _with_datetime(self._last_selected),
+            _with_datetime(self._first_excluded),
             _to_datetime(self._preceding_start) if self._preceding_start is not None else None,
-            replicated_gtids(",".join(self._followed.values()), self._source),
-            tuple(self._others.values()),
+            replicated_gtids(",".join(self._replicated.values()), self._source),
+            tuple(self._other_domains.values()),
         )
 
     def _advance(self, data: bytes) -> None:
@@ -229,14 +229,14 @@ class Reader:
             raise InvalidStream(f"{name} has no binary log header; it may be encrypted")
         remaining, has_checksum = size - len(_MAGIC), False
         while remaining:
-            if remaining < _HEAD.size:
+            if remaining < _EVENT_HEADER.size:
                 raise InvalidStream(f"{name} ends in the middle of an event")
-            head = yield _HEAD.size
-            timestamp, kind, server, length, _, _ = _HEAD.unpack(head)
-            if not _HEAD.size + _CHECKSUM_SIZE <= length <= remaining:
+            head = yield _EVENT_HEADER.size
+            timestamp, kind, server, length, _, _ = _EVENT_HEADER.unpack(head)
+            if not _EVENT_HEADER.size + _CHECKSUM_SIZE <= length <= remaining:
                 raise InvalidStream(f"{name} has an event of {length:,} bytes, but only {remaining:,} bytes remain")
             remaining -= length
-            content = length - _HEAD.size
+            content = length - _EVENT_HEADER.size
             if kind == _ENCRYPTED_KIND:
                 raise InvalidStream(f"{name} is encrypted")
             if kind == _FORMAT_KIND:
@@ -270,17 +270,19 @@ class Reader:
             count = int.from_bytes(body[:4], "little") & 0x0FFFFFFF
             for domain, origin, number in _GTID_LIST_ENTRY.iter_unpack(body[4 : 4 + count * _GTID_LIST_ENTRY.size]):
                 self._record_other_domain(domain, origin, number)
-        elif self._on_statement and self._reached:
+        elif self._on_statement and self._last_selected:
             if kind != _ANNOTATE_KIND:
                 _, _, schema, _, status = _QUERY.unpack_from(body)
                 body = body[_QUERY.size + status + schema + 1 :]
             if kind == _COMPRESSED_QUERY_KIND:
                 body = zlib.decompressobj().decompress(body[1 + (body[0] & 7) :], _MAX_EVENT_READ)
-            self._on_statement(Statement(self._reached[0], _to_datetime(timestamp), body.decode(errors="replace")))
+            self._on_statement(
+                Statement(self._last_selected[0], _to_datetime(timestamp), body.decode(errors="replace"))
+            )
 
     def _record_other_domain(self, domain: int, server: int, number: int) -> None:
-        if domain != self._domain and number >= highest_seqno(self._others.get(domain, ""), domain):
-            self._others[domain] = f"{domain}-{server}-{number}"
+        if domain != self._domain and number >= highest_seqno(self._other_domains.get(domain, ""), domain):
+            self._other_domains[domain] = f"{domain}-{server}-{number}"
 
     def _handle_gtid(self, timestamp: int, server: int, number: int, domain: int) -> None:
         self._selected = False
@@ -292,17 +294,17 @@ class Reader:
         self._span = self._span[0] if self._span else number, number
         if number == self._after:
             self._preceding_start = timestamp
-        if number <= self._after or self._beyond:
+        if number <= self._after or self._first_excluded:
             return
         if server != self._server:
             raise InvalidStream(f"transaction {domain}-{server}-{number} does not belong to {self._source}")
         if number <= self._through:
-            self._followed.update(self._others)
+            self._replicated.update(self._other_domains)
         if number > self._through or timestamp >= self._before:
-            self._beyond = number, timestamp
+            self._first_excluded = number, timestamp
         else:
-            self._first = self._first or (number, timestamp)
-            self._reached, self._selected = (number, timestamp), True
+            self._first_selected = self._first_selected or (number, timestamp)
+            self._last_selected, self._selected = (number, timestamp), True
 
 
 def _with_datetime(transaction: tuple[int, int] | None) -> tuple[int, datetime] | None:

@@ -14,30 +14,13 @@ from swarmbook.book.book import Book
 from swarmbook.components.backup import binlog
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, prepare_command, required_space
 from swarmbook.components.backup.pipes import MYSQL, stream_into_pipe
-from swarmbook.components.backup.repository import FILE, LOGS
-from swarmbook.components.backup.restic import Restic
+from swarmbook.components.backup.restic import BACKUP_FILE, SEGMENT_FILE, Restic
 from swarmbook.model.archive import Segment
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.channel import Flow, Output
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import DECOMPRESS, compress
 from swarmbook.ssh.hosts import Host
-
-__all__ = [
-    "BACKUP_SETTINGS",
-    "MOUNT_POINT",
-    "MYSQL",
-    "SMALL_ADDRESS_SPACE",
-    "cleanup_command",
-    "container_command",
-    "damaged_snapshot_error",
-    "fetch",
-    "read_segment",
-    "require_room",
-    "require_series",
-    "required_space",
-    "stream_segment",
-]
 
 #: The path at which a temporary container mounts the data.
 MOUNT_POINT = "/restore"
@@ -189,7 +172,7 @@ def _validated_stream(restic: Restic, snapshot: Snapshot, stall_s: float) -> Ite
     """Stream a snapshot, and raise WorldError if it is damaged or truncated."""
     reader = Reader()
     try:
-        for chunk in restic.stream(snapshot.id, FILE, stall_s):
+        for chunk in restic.stream(snapshot.id, BACKUP_FILE, stall_s):
             reader.feed(chunk)
             yield chunk
         reader.end()
@@ -206,7 +189,7 @@ def stream_segment(
         WorldError: The segment is damaged or truncated.
     """
     try:
-        for data in restic.stream(segment.id, LOGS, stall_s):
+        for data in restic.stream(segment.id, SEGMENT_FILE, stall_s):
             reader.feed(data)
             yield data
         reader.end()

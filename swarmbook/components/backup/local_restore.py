@@ -17,7 +17,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import read_facts
 
 #: The part of the disk that must stay free. DiskFilling pages at 10%.
-_RESERVE = 0.15
+_MIN_FREE_FRACTION = 0.15
 _SERVER_OPTIONS = (
     "--skip-networking", "--skip-grant-tables", "--skip-slave-start", "--wsrep-on=OFF",
     "--innodb-buffer-pool-size=128M", "--loose-innodb-buffer-pool-size-max=128M",
@@ -54,7 +54,7 @@ def restore_and_check(
 
 def _require_room(folder: Path, size: int) -> None:
     disk = shutil.disk_usage(folder)
-    if disk.free < (required := size + _RESERVE * disk.total):
+    if disk.free < (required := size + _MIN_FREE_FRACTION * disk.total):
         raise RestoreFailed(
             f"a test restore requires {required / 1e6:,.0f} MB free on Docker's disk, which has {disk.free / 1e6:,.0f} MB. "
             "Add space, or set backup_test_restores: false"

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
-from swarmbook.agent.commit_index import FOLDER, UNLOGGED
+from swarmbook.agent.commit_index import FOLDER, UNLOGGED_FILE
 from swarmbook.model.archive import Span
 from swarmbook.model.gtids import highest_seqno, replicated_gtids
 from swarmbook.model.pitr import parse_target
@@ -40,7 +40,7 @@ class BinlogPosition:
         now: Its clock when it was asked, in seconds since 1970.
         used: The last number used, which is above ``number`` after DDL that logged nothing.
         oldest: The last number before its oldest log; 0 if unknown.
-        followed: The last GTIDs that it received as a standby.
+        replicated_gtids: The last GTIDs that it received as a standby.
         unlogged: When it last ran without a binary log, in seconds since 1970; 0 if never.
     """
 
@@ -52,7 +52,7 @@ class BinlogPosition:
     now: int = 0
     used: int = 0
     oldest: int = 0
-    followed: str = ""
+    replicated_gtids: str = ""
     unlogged: int = 0
 
     @property
@@ -79,7 +79,7 @@ class Member:
 def cluster_replicated_gtids(members: Mapping[str, Member]) -> str:
     """Return the last GTIDs that the cluster received as a standby. A member forgets them in a full state transfer."""
     logs = [member.log for member in members.values() if member.log.on]
-    return replicated_gtids(",".join(log.followed for log in logs), logs[0].source) if logs else ""
+    return replicated_gtids(",".join(log.replicated_gtids for log in logs), logs[0].source) if logs else ""
 
 
 def _exec_prefix(container: str) -> list[str]:
@@ -117,7 +117,7 @@ q -e 'SHOW BINARY LOGS' </dev/null 2>/dev/null | sed -n '1s/\\t.*//p' | @!{befor
         sql=_POSITION_SQL.format(wait=int(wait)),
         before=_PRECEDING_GTIDS,
         inside=_exec_prefix(container),
-        unlogged=str(FOLDER / UNLOGGED),
+        unlogged=str(FOLDER / UNLOGGED_FILE),
     )
     return Probe(script, parse_position)
 

@@ -26,7 +26,7 @@ _MARIADB_BACKUP = sh("@!{limit}; exec mariadb-backup", limit=RAISE_FILE_LIMIT)
 _OVERHEAD_BYTES = 256 << 20
 _MAGIC = b"XBSTCK01"
 #: Magic number, flags, type, length of the path.
-_HEAD = struct.Struct("<8sBcI")
+_CHUNK_HEADER = struct.Struct("<8sBcI")
 #: Length, offset, checksum.
 _PAYLOAD = struct.Struct("<QQI")
 #: Bytes that follow the path, by chunk type: payload, end of file, remove, rename (the new path's length),
@@ -171,12 +171,12 @@ class Reader:
 
     def _header_size(self) -> int:
         """Return the size of the current header, as far as the buffered bytes reveal it."""
-        if len(self._header) < _HEAD.size:
-            return _HEAD.size
-        magic, _, kind, length = _HEAD.unpack_from(self._header)
+        if len(self._header) < _CHUNK_HEADER.size:
+            return _CHUNK_HEADER.size
+        magic, _, kind, length = _CHUNK_HEADER.unpack_from(self._header)
         if magic != _MAGIC or kind not in _AFTER_PATH or not 0 < length <= _MAX_PATH_BYTES:
             raise InvalidBackupStream(f"invalid chunk header at or before byte {self._size - len(self._header):,}")
-        need = _HEAD.size + int(length) + _AFTER_PATH[kind]
+        need = _CHUNK_HEADER.size + int(length) + _AFTER_PATH[kind]
         if kind == b"R" and len(self._header) >= need:
             renamed = int.from_bytes(self._header[need - 4 : need], "little")
             if not 0 < renamed <= _MAX_PATH_BYTES:
@@ -185,13 +185,15 @@ class Reader:
         return need
 
     def _parse_header(self) -> None:
-        _, _, kind, length = _HEAD.unpack_from(self._header)
-        self._path = bytes(self._header[_HEAD.size : _HEAD.size + length])
+        _, _, kind, length = _CHUNK_HEADER.unpack_from(self._header)
+        self._path = bytes(self._header[_CHUNK_HEADER.size : _CHUNK_HEADER.size + length])
         if kind == b"E":
             self._open_files.discard(self._path)
             self._files += 1
         elif kind == b"P":
-            self._remaining, _, self._expected_checksum = _PAYLOAD.unpack_from(self._header, _HEAD.size + length)
+            self._remaining, _, self._expected_checksum = _PAYLOAD.unpack_from(
+                self._header, _CHUNK_HEADER.size + length
+            )
             if self._remaining > _MAX_CHUNK_BYTES:
                 raise InvalidBackupStream(f"a chunk is too large: {self._remaining:,} bytes")
             self._open_files.add(self._path)

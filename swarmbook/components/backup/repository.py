@@ -14,7 +14,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
-from swarmbook.components.backup.restic import FILE, LOGS, Contents
+from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.shards import ShardedRepository
 from swarmbook.model.checks import Table
 from swarmbook.model.pitr import Refusal, parse_target, plan_restore
@@ -22,26 +22,10 @@ from swarmbook.model.snapshots import Snapshot
 from swarmbook.state.ca_files import read_ca_file
 from swarmbook.state.cluster import Cluster
 
-__all__ = [
-    "FILE",
-    "LOGS",
-    "PASSWORD",
-    "archive_lock",
-    "contents_of",
-    "contents_to_restore",
-    "describe_snapshot",
-    "owner_of",
-    "record_repository_use",
-    "repositories_used_by",
-    "repository_address",
-    "repository_of",
-    "snapshots_table",
-]
-
 #: The name of the repository password among the cluster's secrets.
 PASSWORD = "backup-password"  # noqa: S105  # not a password
 #: A file in the cluster's folder that lists the repositories with its backups, one per line.
-_USED_FILE = "repositories"
+_REPOSITORIES_FILE = "repositories"
 
 
 def repository_address(book: Book) -> str:
@@ -64,7 +48,7 @@ def repository_of(book: Book, lock_s: float | None = None) -> ShardedRepository:
 
 def repositories_used_by(cluster: Cluster) -> list[str]:
     """List the repositories that a cluster has been backed up to."""
-    file = cluster.folder / _USED_FILE
+    file = cluster.folder / _REPOSITORIES_FILE
     return file.read_text("utf-8").splitlines() if file.exists() else []
 
 
@@ -72,7 +56,7 @@ def record_repository_use(book: Book) -> None:
     """Record that the repository holds backups, so that it is not silently created again if it disappears."""
     used, address = repositories_used_by(book.cluster), repository_address(book)
     if address not in used:
-        write_atomic(book.cluster.folder / _USED_FILE, "".join(f"{each}\n" for each in (*used, address)))
+        write_atomic(book.cluster.folder / _REPOSITORIES_FILE, "".join(f"{each}\n" for each in (*used, address)))
 
 
 def contents_of(book: Book, *, required: bool = False, days: float | None = None) -> Contents | None:
@@ -89,7 +73,9 @@ def contents_of(book: Book, *, required: bool = False, days: float | None = None
         contents = repository_of(book).contents(since)
     used = repository_address(book) in repositories_used_by(book.cluster)
     if contents is None and (used or required):
-        start_over = f"to start an empty repository there, run: rm {shell_quoted(book.cluster.folder / _USED_FILE)}"
+        start_over = (
+            f"to start an empty repository there, run: rm {shell_quoted(book.cluster.folder / _REPOSITORIES_FILE)}"
+        )
         raise WorldError(
             "the repository was not found" + (", although this cluster has been backed up to it" if used else ""),
             where=repository_address(book),
@@ -108,7 +94,7 @@ def contents_to_restore(book: Book, restore_to: str, owner: str) -> Contents:
     days = (datetime.now(timezone.utc) - target.at).days + 2 if target and target.at else 0
     contents = contents_of(book, required=True, days=min(max(days, 0), 36500)) or Contents()
     if target and not target.at:
-        plan = plan_restore(target, contents.snapshots, contents.pieces, owner, lambda _: b"")
+        plan = plan_restore(target, contents.snapshots, contents.segments, owner, lambda _: b"")
         if isinstance(plan, Refusal):  # the GTID may be older than the latest backup
             return contents_of(book, required=True) or Contents()
     return contents

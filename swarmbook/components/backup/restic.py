@@ -44,10 +44,10 @@ from swarmbook.model.snapshots import (
 T = TypeVar("T")
 
 #: The only file of a backup, and of an archive segment.
-FILE, LOGS = "galera.mbstream", "binlogs.tar"
+BACKUP_FILE, SEGMENT_FILE = "galera.mbstream", "binlogs.tar"
 #: The tag of the snapshot with which a scheduler records a successful test restore.
-TESTED_MARK = "swarmbook-tested"
-MARKS = (BACKUP_TAG, LEGACY_BACKUP_TAG, archive.SEGMENT_TAG, TESTED_MARK)
+TEST_RESTORE_TAG = "swarmbook-tested"
+SNAPSHOT_TAGS = (BACKUP_TAG, LEGACY_BACKUP_TAG, archive.SEGMENT_TAG, TEST_RESTORE_TAG)
 #: Environment variables that would override the configured repository or password.
 _IGNORED_VARIABLES = (
     "RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE", "RESTIC_REPOSITORY", "RESTIC_REPOSITORY_FILE"
@@ -78,17 +78,16 @@ _NO_CONFIG = re.compile(
     re.S,
 )
 #: A frame of a Go stack trace, which restic 0.14 prints after some errors.
-_STACK = re.compile(r"^\S+\n\t\S+\.(go|s):[0-9]+\n", re.M)
+_GO_STACK_FRAME = re.compile(r"^\S+\n\t\S+\.(go|s):[0-9]+\n", re.M)
 #: The size of each read.
 _CHUNK_BYTES = 1 << 20
 #: Seconds that restic gets to clean up before it is killed.
 _GRACE_S = 10
 _MAX_OUTPUT_CHARS = 2000
-#: Snapshot IDs per command line.
-_BATCH = 1000
+_IDS_PER_COMMAND = 1000
 #: restic saves whatever it has read when its input closes, which also happens when swarmbook is killed. This script
 #: therefore keeps restic's input open too. When swarmbook dies, the script stops restic before it exits.
-_GUARD = 'read -r _; kill -INT "$1" && sleep 5 && kill -KILL "$1"'
+_ORPHAN_GUARD = 'read -r _; kill -INT "$1" && sleep 5 && kill -KILL "$1"'
 
 
 @dataclass(frozen=True)
@@ -96,23 +95,25 @@ class Contents:
     """swarmbook's backups and archive segments in a repository, oldest first, including incomplete backups."""
 
     snapshots: list[Snapshot] = field(default_factory=list)
-    pieces: list[Segment] = field(default_factory=list)
+    segments: list[Segment] = field(default_factory=list)
     #: The times of the schedulers' successful test restores.
-    tested: list[datetime] = field(default_factory=list)
+    test_restore_times: list[datetime] = field(default_factory=list)
 
     def until(self, now: datetime) -> Contents:
         """Omit entries that are dated in the future, because they would be mistaken for the latest entries."""
         return Contents(
             [each for each in self.snapshots if each.time <= now],
-            [each for each in self.pieces if each.time <= now],
-            [each for each in self.tested if each <= now],
+            [each for each in self.segments if each.time <= now],
+            [each for each in self.test_restore_times if each <= now],
         )
 
 
 def read_contents(rows: Any) -> Contents:
     """Parse the output of ``restic snapshots --json``."""
     return Contents(
-        read_snapshots(rows), read_segments(rows), sorted(time for _, time, _ in snapshots_with_tag(rows, TESTED_MARK))
+        read_snapshots(rows),
+        read_segments(rows),
+        sorted(time for _, time, _ in snapshots_with_tag(rows, TEST_RESTORE_TAG)),
     )
 
 
@@ -140,7 +141,7 @@ class Restic:
         Raises:
             WorldError: The repository is unreachable, the password is wrong, or the output cannot be parsed.
         """
-        return self.snapshots(MARKS, read_contents)
+        return self.snapshots(SNAPSHOT_TAGS, read_contents)
 
     def snapshots(self, tags: Sequence[str], parse: Callable[[Any], T]) -> T | None:
         """Parse the list of the snapshots that have any of these tags. Otherwise like :meth:`contents`."""
@@ -157,7 +158,7 @@ class Restic:
 
     # -- writing -------------------------------------------------------------------------------------------------
 
-    def make(self) -> None:
+    def initialize(self) -> None:
         """Initialize the repository."""
         if ":" not in self.repository:
             with translate_errors("the repository directory cannot be created", where=self.repository):
@@ -172,7 +173,7 @@ class Restic:
         if not ids:
             return
         # restic retries each refused deletion for a long time, so delete one snapshot first to test for permission.
-        for batch in (ids[:1], *(ids[at : at + _BATCH] for at in range(1, len(ids), _BATCH))):
+        for batch in (ids[:1], *(ids[at : at + _IDS_PER_COMMAND] for at in range(1, len(ids), _IDS_PER_COMMAND))):
             self._call_checked("forget", *batch)
         self.prune()
 
@@ -290,7 +291,7 @@ class Restic:
             template: The metadata that is known before the backup.
             produce: Writes the stream as in :meth:`save`, and returns the complete backup's metadata.
         """
-        complete = self.save(template.cluster, tags_of(template), FILE, produce)
+        complete = self.save(template.cluster, tags_of(template), BACKUP_FILE, produce)
         tags = tags_of(complete)
         self.save(complete.cluster, tags, "complete.txt", lambda write: write("\n".join(tags).encode()))
         return complete
@@ -371,7 +372,7 @@ class Restic:
         self.retrying(attempt_once)
 
     def _error(self, what: str, exit_code: int, stderr: str, code: Code = Code.REPOSITORY_FAILED) -> WorldError:
-        stderr = _STACK.sub("", stderr)
+        stderr = _GO_STACK_FRAME.sub("", stderr)
         next_ = "see the restic output above; to check the repository: restic -r REPOSITORY check"
         for number, pattern, error_code, message, advice in _FAILURES:
             if exit_code == number or (
@@ -442,10 +443,10 @@ def ca_options(ca: str) -> Iterator[list[str]]:
 
 @contextlib.contextmanager
 def _with_orphan_guard(process: subprocess.Popen[bytes]) -> Iterator[subprocess.Popen[bytes]]:
-    """Run :data:`_GUARD` for a restic process, in its own session so that it survives a signal to the process group."""
+    """Run :data:`_ORPHAN_GUARD` for a restic process, in its own session so that it survives a signal to the process group."""
     with translate_errors("restic could not be started", where="here"):
         guard = subprocess.Popen(
-            ["/bin/sh", "-c", _GUARD, "sh", str(process.pid)],
+            ["/bin/sh", "-c", _ORPHAN_GUARD, "sh", str(process.pid)],
             stdin=subprocess.PIPE, stdout=process.stdin, stderr=subprocess.DEVNULL, start_new_session=True,
         )  # fmt: skip
     try:

@@ -42,7 +42,7 @@ from swarmbook.components.backup.logs import (
 )
 from swarmbook.components.backup.mbstream import InvalidBackupStream, backup_command, copy_backup
 from swarmbook.components.backup.metrics import BackupMetric
-from swarmbook.components.backup.restic import FILE, TESTED_MARK
+from swarmbook.components.backup.restic import BACKUP_FILE, TEST_RESTORE_TAG
 from swarmbook.components.backup.shards import ShardedRepository
 from swarmbook.model.archive import Segment, Span
 from swarmbook.model.pitr import coverage_of
@@ -56,8 +56,8 @@ T = TypeVar("T")
 STATUS, METRICS = "/run/backup/status.json", "/metrics"
 #: A scheduler listens on this port only during a backup or a test restore, so that the others do not start one too.
 _BUSY_PORT = 9300
-_BACKUP = backup_command(sh('--defaults-file=@{login} --target-dir="$TMPDIR/backup"', login=SCHEDULER_LOGIN))
-_STATE = Probe(
+_BACKUP_COMMAND = backup_command(sh('--defaults-file=@{login} --target-dir="$TMPDIR/backup"', login=SCHEDULER_LOGIN))
+_STATE_PROBE = Probe(
     sh(
         "mariadb --defaults-file=@{login} -BN -e @{sql} 2>&1 | as state",
         login=SCHEDULER_LOGIN,
@@ -213,7 +213,7 @@ class Scheduler:
             self._status["protection"] = protection(
                 schedule.repository, self._login.reveal(), schedule.wait_s, schedule.ca
             )
-        match state := self.ask(schedule.node, _STATE):
+        match state := self.ask(schedule.node, _STATE_PROBE):
             case [[writable, history], [_, "Synced" | "Donor/Desynced"]] if log := self._position():
                 pass
             case _:
@@ -226,29 +226,29 @@ class Scheduler:
             each for each in contents.snapshots if each.complete and (each.owner, each.history) == (owner, history)
         ]
         coverages = coverage_of(
-            [each for each in backups if each.time >= since] or backups[-1:], contents.pieces, owner
+            [each for each in backups if each.time >= since] or backups[-1:], contents.segments, owner
         )
-        reaches = base_backups(coverages, log, schedule.archive_days) if log.on else []
-        last = backups[-1] if backups and (reaches or not log.on) else None
-        segments = reaches[-1].pieces if reaches else ()
-        self._publish(last, segments[-1] if segments else None, contents.tested)
+        bases = base_backups(coverages, log, schedule.archive_days) if log.on else []
+        last = backups[-1] if backups and (bases or not log.on) else None
+        segments = bases[-1].segments if bases else ()
+        self._publish(last, segments[-1] if segments else None, contents.test_restore_times)
         stored = segments[-1] if segments else last
-        gap = reaches[-1].gap if reaches else None
+        gap = bases[-1].gap if bases else None
         needed = last is None or gap is not None or (now - last.time).total_seconds() >= schedule.backup_s
-        untested = last if last and restore_due(last, contents.tested, now) else None
+        untested = last if last and restore_due(last, contents.test_restore_times, now) else None
         self._start_worker(needed, untested, busy=busy, writable=writable == "1")
         add_shard = self._may_start("shard", needed=self._listing.is_full)
         self._publish_tasks()
         template = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
         shard = self._restic.shard(self._listing.open_shard)
-        run = ArchiveRun(self, shard, template, {schedule.node: Member("", log)}, reaches, log)
-        if reaches and (archive_due(schedule, stored or reaches[-1].base, now) or (gap and log.oldest < gap[0])):
+        run = ArchiveRun(self, shard, template, {schedule.node: Member("", log)}, bases, log)
+        if bases and (archive_due(schedule, stored or bases[-1].base, now) or (gap and log.oldest < gap[0])):
             run.archive()
-            self._publish(last, run.new[-1], contents.tested)
+            self._publish(last, run.new_segments[-1], contents.test_restore_times)
             run.merge(all_members=False)
             if add_shard:
                 self._run_task("shard", lambda: self._listing.add_shard(schedule.cluster))
-        if reaches and schedule.binlog_max_mb:
+        if bases and schedule.binlog_max_mb:
             self._purge_archived_logs(log, run.gaps())
         if self._cleaned_for != self._listing.open_shard:
             self._cleaned_for = self._listing.open_shard
@@ -282,9 +282,9 @@ class Scheduler:
     def _test_restore(self, backup: Snapshot) -> None:
         schedule = self.schedule
         with _announce_busy():
-            stream = self._restic.stream(backup.id, FILE, schedule.wait_s)
+            stream = self._restic.stream(backup.id, BACKUP_FILE, schedule.wait_s)
             report = restore_and_check(backup, stream, schedule.settings, schedule.timeout_s)
-            tags, sums = [TESTED_MARK, f"backup={backup.short}"], json.dumps(report.checksums).encode()
+            tags, sums = [TEST_RESTORE_TAG, f"backup={backup.short}"], json.dumps(report.checksums).encode()
             self._restic.save(schedule.cluster, tags, "checksums.json", lambda write: write(sums))
         logging.info("test restore of %s complete: %d tables", backup.short, len(report.tables))
 
@@ -305,8 +305,10 @@ class Scheduler:
         def copy(write: Callable[[bytes], None]) -> Snapshot:
             if (log := self._position()) is None:
                 raise InvalidBackupStream("the member is not ready")
-            known = replace(template, source=log.source, followed=cluster_replicated_gtids({"": Member("", log)}))
-            return copy_backup(partial(self._stream, _BACKUP), write, known)
+            metadata = replace(
+                template, source=log.source, replicated_gtids=cluster_replicated_gtids({"": Member("", log)})
+            )
+            return copy_backup(partial(self._stream, _BACKUP_COMMAND), write, metadata)
 
         with _announce_busy():
             result = self._restic.back_up(template, copy)

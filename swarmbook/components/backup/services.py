@@ -20,7 +20,7 @@ from swarmbook.params import Params
 from swarmbook.state.ca_files import read_ca_file
 
 #: The server settings that are needed to open the tables, and that mariadb-backup does not record.
-_OPENS_DATA = re.compile(r"plugin_(load_add|maturity)|lower_case_table_names|aria_block_size|ft_.*_word_len")
+_DATADIR_SETTINGS = re.compile(r"plugin_(load_add|maturity)|lower_case_table_names|aria_block_size|ft_.*_word_len")
 
 
 def backup_stack(params: Params) -> str:
@@ -43,7 +43,7 @@ def document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]
     name, services = backup_stack(params), {}
     # Applications tend to use the first members, so the last member is the first choice for backups.
     ranks = [f"{name}_{node}" for node in reversed(params.members())]
-    settings = [line for key, line in custom_settings(params).items() if _OPENS_DATA.fullmatch(key)]
+    settings = [line for key, line in custom_settings(params).items() if _DATADIR_SETTINGS.fullmatch(key)]
     for node in params.members():
         schedule = Schedule(
             params.cluster, params.mariadb_cluster_name, node, node_repository(params), f"{name}_{node}", ranks,

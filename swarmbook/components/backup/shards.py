@@ -19,13 +19,12 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.secrets import Secret
 from swarmbook.base.text import shell_quoted
-from swarmbook.components.backup.restic import MARKS, Contents, Restic, read_contents
+from swarmbook.components.backup.restic import SNAPSHOT_TAGS, Contents, Restic, read_contents
 from swarmbook.model.archive import Segment
 from swarmbook.model.snapshots import snapshots_with_tag
 
 SHARD_SEGMENTS = 1000
-#: The tag of every pointer.
-MARK = "swarmbook-shard"
+POINTER_TAG = "swarmbook-shard"
 _NAME = re.compile(r"archive-[0-9]{8}-[0-9a-f]{8}")
 #: After a new shard is created, schedulers may still write to the previous shard for this long.
 _OVERLAP = timedelta(minutes=10)
@@ -39,7 +38,7 @@ class _Pointer:
 
 
 def _read_pointers(rows: Any) -> list[_Pointer]:
-    found = (_Pointer(time, id, tags.get("name", "")) for id, time, tags in snapshots_with_tag(rows, MARK))
+    found = (_Pointer(time, id, tags.get("name", "")) for id, time, tags in snapshots_with_tag(rows, POINTER_TAG))
     return sorted(each for each in found if _NAME.fullmatch(each.name))
 
 
@@ -64,13 +63,17 @@ class ShardedRepository(Restic):
         Raises:
             WorldError: The repository or one of the needed shards cannot be read.
         """
-        listing = self.snapshots([*MARKS, MARK], lambda rows: (read_contents(rows), _read_pointers(rows)))
+        listing = self.snapshots(
+            [*SNAPSHOT_TAGS, POINTER_TAG], lambda rows: (read_contents(rows), _read_pointers(rows))
+        )
         if listing is None:
             return None
         (main, pointers), now = listing, datetime.now(timezone.utc)
-        bases = {each.owner: each.time for each in main.snapshots if since and each.complete and each.ended <= since}
+        bases = {
+            each.owner: each.time for each in main.snapshots if since and each.complete and each.completed_at <= since
+        }
         start = min(bases.values(), default=None)
-        segments, open_shard, size = list(main.pieces), "", len(main.pieces)
+        segments, open_shard, size = list(main.segments), "", len(main.segments)
         self._closed = {each: self._closed[each] for each in pointers if each in self._closed}
         for pointer, successor in zip_longest(pointers, pointers[1:]):
             closed = successor is not None and successor.time < now - _OVERLAP
@@ -84,16 +87,16 @@ class ShardedRepository(Restic):
             elif pointer.time <= now:
                 open_shard, size = pointer.name, len(own)
         self.open_shard, self.is_full = open_shard, size >= SHARD_SEGMENTS
-        return replace(main, pieces=sorted(segments, key=lambda each: (each.time, each.id)))
+        return replace(main, segments=sorted(segments, key=lambda each: (each.time, each.id)))
 
     def add_shard(self, cluster: str) -> None:
         """Create the next shard. Its name is random, because two clients must never initialize the same repository."""
         if not self._unannounced:
             name = f"archive-{datetime.now(timezone.utc):%Y%m%d}-{secrets.token_hex(4)}"
-            self.shard(name).make()
+            self.shard(name).initialize()
             self._unannounced = name
         name = self._unannounced
-        self.save(cluster, [MARK, f"name={name}"], "shard.txt", lambda write: write(name.encode()))
+        self.save(cluster, [POINTER_TAG, f"name={name}"], "shard.txt", lambda write: write(name.encode()))
         self._unannounced = ""
 
     def stream(self, name: str, file: str, stall_s: float | None = None) -> Iterator[bytes]:
@@ -127,7 +130,7 @@ class ShardedRepository(Restic):
         return "\n".join(filter(None, errors))
 
     def _pointers(self) -> list[_Pointer]:
-        return self.snapshots([MARK], _read_pointers) or []
+        return self.snapshots([POINTER_TAG], _read_pointers) or []
 
     def _segments(self, pointer: _Pointer) -> list[Segment]:
         shard = self.shard(pointer.name)
@@ -146,4 +149,4 @@ class ShardedRepository(Restic):
                 next=f"make that directory available, and repeat the command; if it is lost, {give_up}",
                 code=Code.REPOSITORY_FAILED,
             )
-        return [replace(each, id=f"{each.id}@{pointer.name}") for each in contents.pieces]
+        return [replace(each, id=f"{each.id}@{pointer.name}") for each in contents.segments]

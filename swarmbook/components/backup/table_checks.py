@@ -17,7 +17,7 @@ _PER_TABLE_SQL = (
     "WHERE table_type NOT IN ({skipped}) AND table_schema NOT IN ('information_schema', 'performance_schema', 'sys') ORDER BY table_schema, table_name"
 )
 #: Views hold no rows. Each member caches its own values of a sequence, so sequences are checked but have no checksum.
-_SKIPPED = {"CHECK": "'VIEW'", "CHECKSUM": "'VIEW', 'SEQUENCE'"}
+_SKIPPED_TABLE_TYPES = {"CHECK": "'VIEW'", "CHECKSUM": "'VIEW', 'SEQUENCE'"}
 
 
 @dataclass(frozen=True)
@@ -37,7 +37,7 @@ class TableReport:
 def _per_table_command(name: str, login: Sequence[str], verb: str) -> Script:
     """Build the command that runs ``CHECK`` or ``CHECKSUM`` on every table."""
     client = ["mariadb", *login, "--batch", "--skip-column-names", "--default-character-set=utf8mb4"]
-    sql = _PER_TABLE_SQL.format(verb=verb, skipped=_SKIPPED[verb])
+    sql = _PER_TABLE_SQL.format(verb=verb, skipped=_SKIPPED_TABLE_TYPES[verb])
     # A statement that fails prints no row, so its table would otherwise go unnoticed.
     each = sh(
         "set -o pipefail; @{client} --raw -e @{sql} | @{client} || echo @{failed}",

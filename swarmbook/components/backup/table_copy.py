@@ -20,27 +20,27 @@ _DUMP = (
 )  # fmt: skip
 _NAME = QUOTED_IDENTIFIER.format("t.name")
 #: The variable @table names the table to copy. It is empty for all tables.
-_SELECTED = "TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY TABLE_NAME)"
+_TABLE_FILTER = "TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY TABLE_NAME)"
 
 # A foreign key into another database would make the copy a child of a live table.
-_ISOLATE = f"""FOR t IN (SELECT DISTINCT BINARY TABLE_NAME, TABLE_NAME AS name, CONSTRAINT_NAME AS id
-  FROM information_schema.KEY_COLUMN_USAGE WHERE {_SELECTED} AND REFERENCED_TABLE_NAME IS NOT NULL
+_DROP_EXTERNAL_KEYS = f"""FOR t IN (SELECT DISTINCT BINARY TABLE_NAME, TABLE_NAME AS name, CONSTRAINT_NAME AS id
+  FROM information_schema.KEY_COLUMN_USAGE WHERE {_TABLE_FILTER} AND REFERENCED_TABLE_NAME IS NOT NULL
     AND NOT (BINARY REFERENCED_TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY REFERENCED_TABLE_NAME))) DO
   EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_NAME}, ' DROP FOREIGN KEY ', {QUOTED_IDENTIFIER.format("t.id")});
 END FOR//
-FOR t IN (SELECT TABLE_NAME AS name FROM information_schema.TABLES WHERE {_SELECTED} AND TABLE_TYPE = 'VIEW') DO
+FOR t IN (SELECT TABLE_NAME AS name FROM information_schema.TABLES WHERE {_TABLE_FILTER} AND TABLE_TYPE = 'VIEW') DO
   EXECUTE IMMEDIATE CONCAT('DROP VIEW ', {_NAME});
 END FOR//"""  # noqa: S608 - constants
 
 # mariadb-dump prints six digits of a FLOAT, but all digits of a DOUBLE. The target rounds each back to the same FLOAT.
-_WIDEN = f"""FOR t IN (SELECT TABLE_NAME AS name, GROUP_CONCAT(' MODIFY ', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, ' DOUBLE') AS changes
-  FROM information_schema.COLUMNS WHERE {_SELECTED} AND DATA_TYPE = 'float' AND IS_GENERATED = 'NEVER'
+_FLOATS_TO_DOUBLES = f"""FOR t IN (SELECT TABLE_NAME AS name, GROUP_CONCAT(' MODIFY ', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, ' DOUBLE') AS changes
+  FROM information_schema.COLUMNS WHERE {_TABLE_FILTER} AND DATA_TYPE = 'float' AND IS_GENERATED = 'NEVER'
   GROUP BY BINARY TABLE_NAME) DO
   EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_NAME}, t.changes);
 END FOR//"""  # noqa: S608 - constants
 
 _DIGESTS = f"""FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, TABLE_TYPE AS kind FROM information_schema.TABLES
-  WHERE {_SELECTED} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')) DO
+  WHERE {_TABLE_FILTER} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')) DO
   {ROWS_DIGEST};
   SET @name = t.name;
   EXECUTE IMMEDIATE CONCAT('SELECT @name, ', @digest, ' FROM ', {_NAME}, IF(t.kind = 'BASE TABLE', '', ' FOR SYSTEM_TIME ALL'));
@@ -91,10 +91,10 @@ def copy_tables(source: Database, target: Database, table: str) -> str:
 
     The source's tables are altered, so the source must be disposable.
     """
-    source.use(_ISOLATE, table)
+    source.use(_DROP_EXTERNAL_KEYS, table)
     expected = set(source.use(_DIGESTS, table))
     if (result := _transfer(source, target, table, "--no-data")).ok:
-        source.use(_WIDEN, table)
+        source.use(_FLOATS_TO_DOUBLES, table)
         result = _transfer(source, target, table, "--no-create-info", "--complete-insert")
     if not result.ok:
         return mask(result.stderr[-2000:]) or f"exit code {result.exit}"

@@ -28,7 +28,7 @@ class Listener:
     line: str
 
     @classmethod
-    def read(cls, line: str) -> Listener:
+    def parse(cls, line: str) -> Listener:
         """Parse a line: protocol, state, queues, local address and port, peer, process."""
         address, _, port = line.split()[4].rpartition(":")
         return cls(address.partition("%")[0], port, line[:200])
@@ -104,7 +104,7 @@ def node_probe(image: bool = False, label: str = "", drained: bool = False) -> P
             drained=drained,
             running=name(running) if running else "",
             nameservers=nameservers(facts),
-            listeners=() if running else tuple(Listener.read(line) for line in facts["listeners"] if line),
+            listeners=() if running else tuple(Listener.parse(line) for line in facts["listeners"] if line),
         )
 
     return Probe(_SCRIPT, read)

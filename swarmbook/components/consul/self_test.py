@@ -28,7 +28,7 @@ from swarmbook.components.consul.container import ConsulContainer
 from swarmbook.docker.api import Engine
 from swarmbook.docker.images import tag_image
 from swarmbook.images.labels import CONSUL_VERSION
-from swarmbook.images.releases import PACKAGED
+from swarmbook.images.releases import DEBIAN_VERSION
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
@@ -91,8 +91,8 @@ def _self_test_error(version: str, request: str, error: Exception) -> WorldError
         where=request,
         seen=detail,
         next="rebuild the image: swarmbook images PARAMS --refresh"
-        if version == PACKAGED
-        else f"to use the tested version, {PACKAGED}, set consul_source: debian and remove consul_version; "
+        if version == DEBIAN_VERSION
+        else f"to use the tested version, {DEBIAN_VERSION}, set consul_source: debian and remove consul_version; "
         "or set consul_version to another release",
         code=Code.IMAGE_SELF_TEST_FAILED,
     )

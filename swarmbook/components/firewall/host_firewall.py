@@ -69,7 +69,7 @@ class HostFirewall:
     zones: tuple[tuple[str, str], ...] = ()
 
     @property
-    def ours(self) -> tuple[str, ...]:
+    def swarmbook_rules(self) -> tuple[str, ...]:
         """The rules that swarmbook added."""
         return tuple(rule for rule in self.rules if rule.endswith(_UFW_MARKER) or _FIREWALLD_MARKER in rule)
 

@@ -59,7 +59,7 @@ class Family:
         """List the package names for the given purposes, without duplicates."""
         return tuple(dict.fromkeys(self.names[purpose] for purpose in purposes))
 
-    def which(self, packages: Iterable[str]) -> Script:
+    def installed_command(self, packages: Iterable[str]) -> Script:
         """Return the script that prints which of some packages are installed."""
         return sh(self.installed, packages=packages)
 

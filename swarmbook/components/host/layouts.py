@@ -64,7 +64,7 @@ class Layout:
         actual = set(options.split(","))
         return set(self.options.split(",")) <= actual and not actual & set(self.obsolete_options)
 
-    def on(self, bare: bool) -> tuple[str, ...]:
+    def layers_for(self, bare: bool) -> tuple[str, ...]:
         """Return the layers for a disk. A ``bare`` disk gets no partition table, because the kernel would ignore it."""
         return self.layers[1:] if bare else self.layers
 

@@ -20,7 +20,7 @@ from swarmbook.docker.types import docker_architecture
 from swarmbook.images import Recipe, ensure_image, has_verified_image
 from swarmbook.images.builder import foreign_architecture
 from swarmbook.images.contents import image_sbom
-from swarmbook.images.pins import ALWAYS, current_tag, pin, pinned, recipe_of, with_deployed_version
+from swarmbook.images.pins import REQUIRED_IMAGES, current_tag, pin, pinned, recipe_of, with_deployed_version
 from swarmbook.model.deployed import Kind, Material, parse_deployed_software
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
@@ -86,7 +86,7 @@ def image_sboms(engine: Engine, tags: Iterable[str]) -> dict[str, str]:
 
 def images_to_build(book: Book) -> bool:
     """Tell whether this computer still has to build the first images for nodes that are not in a lab."""
-    return book.params.provider != "lab" and not all(current_tag(book.cluster.folder, name) for name in ALWAYS)
+    return book.params.provider != "lab" and not all(current_tag(book.cluster.folder, name) for name in REQUIRED_IMAGES)
 
 
 def build_and_test(book: Book, architecture: str) -> None:
@@ -99,7 +99,7 @@ def build_and_test(book: Book, architecture: str) -> None:
         if name == "consul":
             ensure_tested(engine, tag, book.params.wait_timeout)
 
-    fan_out(build, {name: name for name in ALWAYS})
+    fan_out(build, {name: name for name in REQUIRED_IMAGES})
 
 
 def check_lab_images(book: Book) -> None:

@@ -11,12 +11,12 @@ from swarmbook.components.images.delivery import architecture_to_emulate
 from swarmbook.docker.api import Engine
 from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.images import rebuild_images
-from swarmbook.images.pins import ALWAYS, pin, pinned_names, recipe_of, with_deployed_version
+from swarmbook.images.pins import REQUIRED_IMAGES, pin, pinned_names, recipe_of, with_deployed_version
 
 
 def images_of(book: Book) -> tuple[str, ...]:
     """Return the names of the images that a cluster's services use."""
-    return (*ALWAYS, *(name for name in pinned_names(book.cluster.folder) if name not in ALWAYS))
+    return (*REQUIRED_IMAGES, *(name for name in pinned_names(book.cluster.folder) if name not in REQUIRED_IMAGES))
 
 
 def refresh_images(book: Book) -> dict[str, str]:

@@ -23,7 +23,7 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
-_TEST = "TestAlert"
+_TEST_ALERT = "TestAlert"
 _COUNTER = re.compile(r'alertmanager_notification_requests_(failed_)?total\{.*receiver_name="test-(\w+)".*\} (\S+)')
 _SUBJECT = "[{{ .Status }}] {{ .CommonLabels.cluster }}: {{ .CommonLabels.alertname }}"
 _BODY = "{{ range .Alerts }}{{ .Labels.severity }}: {{ .Annotations.what }}\nNext: {{ .Annotations.next }}\n\n{{ end }}"
@@ -73,7 +73,7 @@ def alertmanager_yml(book: Book) -> str:
     # A test has its own receivers, so that their counters show its delivery and nothing else.
     tests = [
         {
-            "matchers": [f"alertname={_TEST}"],
+            "matchers": [f"alertname={_TEST_ALERT}"],
             "receiver": f"test-{name}",
             "continue": True,
             "group_by": ["..."],
@@ -142,7 +142,7 @@ def send_test_alert(book: Book) -> list[Check]:
             next="set alert_email, alert_webhook or alert_heartbeat; then: swarmbook run PARAMS --only 24",
         )
     alert = [
-        f"alertname={_TEST}", f"cluster={params.cluster}", "severity=ticket", f"test=t{secrets.token_hex(4)}",
+        f"alertname={_TEST_ALERT}", f"cluster={params.cluster}", "severity=ticket", f"test=t{secrets.token_hex(4)}",
         '--annotation=what="This is a test alert."', '--annotation=next="No action is required."',
     ]  # fmt: skip
     add = sh(

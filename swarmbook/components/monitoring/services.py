@@ -121,8 +121,6 @@ def document(
     """Build the stack file.
 
     Args:
-        params: The parameters.
-        cluster: The cluster's name.
         tags: The images' tags, by name.
         secrets: Full names: reads, registers, my-cnf, alertmanager.
         configs: Full names: prometheus, rules, ca, and optionally alert-ca.

@@ -17,12 +17,12 @@ _STRING = r"'[^'\\]*(?:\\.[^'\\]*)*'"
 _QUOTED = rf"""{_STRING}|"[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`"""
 #: Includes the comments that only MySQL 8 executes, and the line with which mariadb-dump enables the client's sandbox.
 _COMMENT = r"(?:--(?=\s)|\#)[^\n]*\n|/\*(?:(?!M?!)|M?!999999|![89]\d{4}\b).*?\*/"
-_LEADING = re.compile(rf"(?:\s+|\xef\xbb\xbf|{_COMMENT})*".encode(), re.S)
+_LEADING_COMMENTS = re.compile(rf"(?:\s+|\xef\xbb\xbf|{_COMMENT})*".encode(), re.S)
 _DELIMITER = re.compile(rb"DELIMITER[ \t]+(\S+)[^\n]*\n", re.I)
 _INSERT_END = re.compile(rb";\r?\n")
 _ACCOUNT = rf"(?:{_QUOTED}|[\w$.]+)"
 _DEFINER = rf"DEFINER\s*=\s*(?P<user>{_ACCOUNT})(?:\s*@\s*{_ACCOUNT}|\(\))?"
-_STORED = r"(?:SQL\s+SECURITY\s+\w+\s+|AGGREGATE\s+)?(?:VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT|PACKAGE)\b"
+_STORED_OBJECT = r"(?:SQL\s+SECURITY\s+\w+\s+|AGGREGATE\s+)?(?:VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT|PACKAGE)\b"
 
 
 class Unterminated(ValueError):
@@ -52,7 +52,9 @@ class Statement:
 
     @property
     def has_definer(self) -> bool:
-        return bool(self.match(rf"(CREATE|ALTER) (OR REPLACE )?(ALGORITHM\s*=\s*\w+ )?({_DEFINER}\s*)?{_STORED}"))
+        return bool(
+            self.match(rf"(CREATE|ALTER) (OR REPLACE )?(ALGORITHM\s*=\s*\w+ )?({_DEFINER}\s*)?{_STORED_OBJECT}")
+        )
 
 
 def split(chunks: Iterable[bytes]) -> Iterator[Statement]:
@@ -68,7 +70,7 @@ def split(chunks: Iterable[bytes]) -> Iterator[Statement]:
     buffer, position, delimiter, comments = b"", 0, b";", b""
     for lines in _whole_lines(chunks):
         buffer, position = buffer[position:] + lines, 0
-        while leading := _LEADING.match(buffer, position):
+        while leading := _LEADING_COMMENTS.match(buffer, position):
             comments, position = comments + leading[0], leading.end()
             if command := _DELIMITER.match(buffer, position):
                 delimiter, position = command[1], command.end()
@@ -149,7 +151,7 @@ def for_galera(statement: Statement, definer_for: Callable[[str], str]) -> State
         text = substitute(r"\b(ROW_FORMAT=(FIXED|PAGE)|(PAGE_CHECKSUM|TRANSACTIONAL)=[01])\b", "MIN_ROWS=0", text)
     elif statement.match(r"CREATE (OR REPLACE )?SEQUENCE"):
         text = substitute(r"\bCACHE\s+\d+", "NOCACHE", statement.text)
-    elif statement.has_definer and (old := re.search(rf"{_DEFINER}|\b(?={_STORED})", statement.text, re.I)):
+    elif statement.has_definer and (old := re.search(rf"{_DEFINER}|\b(?={_STORED_OBJECT})", statement.text, re.I)):
         user = definer_for((old["user"] or "").strip("'\"`"))
         text = f"{statement.text[: old.start()]}DEFINER={quote(user)}@`%` {statement.text[old.end() :].lstrip()}"
     else:

@@ -65,12 +65,12 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         members = {node: replace(members[node], log=log)} | {
             name: member for name, member in members.items() if name != node and member.log.history == log.history
         }
-        reaches = _base_backups(book, contents, log)
+        bases = _base_backups(book, contents, log)
         record_repository_use(book)
         template = Segment("", datetime.now(timezone.utc), book.cluster.name, book.params.mariadb_cluster_name)
-        run = ArchiveRun(_OverSsh(book, members), repository_of(book, patience_s), template, members, reaches, log)
+        run = ArchiveRun(_OverSsh(book, members), repository_of(book, patience_s), template, members, bases, log)
         run.archive()
-        rows = _rows(book, run, time.monotonic() - started)
+        rows = _archive_checks(book, run, time.monotonic() - started)
         run.merge(all_members=len(members) == len(book.params.members()))
     publish_metric(book, node, BackupMetric.ARCHIVED, datetime.now(timezone.utc))
     return rows
@@ -78,7 +78,7 @@ def archived(book: Book, patience_s: float) -> list[Check]:
 
 def _base_backups(book: Book, contents: Contents, log: BinlogPosition) -> list[Coverage]:
     """Return the backups that the archive builds on, oldest first."""
-    coverages = coverage_of(contents.snapshots, contents.pieces, owner_of(book))
+    coverages = coverage_of(contents.snapshots, contents.segments, owner_of(book))
     if usable := base_backups(coverages, log, book.params.archive_days):
         return usable
     own = [each for each in coverages if (each.base.history, each.source) == (log.history, log.source)]
@@ -120,17 +120,17 @@ class _OverSsh:
             raise unreadable_logs_error(node, output.stderr)
 
 
-def _rows(book: Book, run: ArchiveRun, seconds: float) -> list[Check]:
+def _archive_checks(book: Book, run: ArchiveRun, seconds: float) -> list[Check]:
     """Report the state of the archive. Anything that blocks restores after the last backup is a failure."""
     log, (node, member) = run.log, next(iter(run.members.items()))
-    coverage = replace(run.coverages[-1], pieces=(*run.coverages[-1].pieces, *run.new))
+    coverage = replace(run.coverages[-1], segments=(*run.coverages[-1].segments, *run.new_segments))
 
     def describe(spans: Sequence[Span]) -> str:
         return "; ".join(describe_gtid_range(log.source, span) for span in spans)
 
     new = f"nothing is new since GTID {log.source}-{log.number}"
-    if spans := [segment.span for segment in run.new if segment.span]:
-        new = f"GTID {describe(spans)}, {sum(segment.size for segment in run.new) / 1e6:,.1f} MB in {seconds:.1f} s"
+    if spans := [segment.span for segment in run.new_segments if segment.span]:
+        new = f"GTID {describe(spans)}, {sum(segment.size for segment in run.new_segments) / 1e6:,.1f} MB in {seconds:.1f} s"
     waited = f"{max(log.now - run.oldest.timestamp(), 0) + seconds:.0f} s" if run.oldest else "nothing waited"
     rows = [
         Check(node, "archived now", "what is new", new, True),

@@ -52,24 +52,20 @@ class RepositoryState:
     """The state of the repository, and the member to back up.
 
     Args:
-        repository: The repository's address.
-        exists: Whether the repository exists.
         opened: When this notebook was opened. A newer snapshot counts as this run's backup.
         snapshots: All swarmbook backups in the repository, oldest first.
-        pieces: The archive segments.
         source: The node whose member supplies the backup.
         container: That member's container.
         owner: The owner tag of this cluster's snapshots.
         check_errors: The errors from ``restic check``, which runs once a backup exists.
         unreplicated_tables: Tables whose rows a backup of one member may lack.
-        takes_backup: Whether this run takes a new backup.
     """
 
     repository: str
     exists: bool
     opened: datetime
     snapshots: tuple[Snapshot, ...] = ()
-    pieces: tuple[Segment, ...] = ()
+    segments: tuple[Segment, ...] = ()
     source: str = ""
     container: str = field(default="", repr=False)
     owner: str = ""
@@ -78,9 +74,9 @@ class RepositoryState:
     takes_backup: bool = True
 
     @property
-    def repeated(self) -> list[Segment]:
+    def superseded(self) -> list[Segment]:
         """This cluster's segments that are superseded by a merged segment."""
-        return superseded_segments([each for each in self.pieces if each.owner == self.owner])
+        return superseded_segments([each for each in self.segments if each.owner == self.owner])
 
     @property
     def own_backups(self) -> list[Snapshot]:
@@ -88,7 +84,7 @@ class RepositoryState:
         return [each for each in self.snapshots if each.owner == self.owner]
 
     @property
-    def taken(self) -> Snapshot | None:
+    def current_backup(self) -> Snapshot | None:
         """The backup taken since this notebook was opened, or the latest backup if this run takes none."""
         complete = (each for each in reversed(self.own_backups) if each.complete)
         return next((each for each in complete if each.time >= self.opened or not self.takes_backup), None)
@@ -97,9 +93,9 @@ class RepositoryState:
         """Return the backups and segments that expire by age."""
         # A restore to the start of the period needs the segments since the backup before it.
         logs = timedelta(days=params.archive_days, hours=2 * params.backup_hours)
-        pieces = [each for each in self.pieces if each.owner == self.owner]
+        segments = [each for each in self.segments if each.owner == self.owner]
         return expired_by_age(
-            self.own_backups, pieces, self.opened - timedelta(days=params.backup_days), self.opened - logs
+            self.own_backups, segments, self.opened - timedelta(days=params.backup_days), self.opened - logs
         )
 
 
@@ -128,13 +124,13 @@ class TakeBackup(Step[RepositoryState, Params]):
         contents = existing or Contents()
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
         seen = RepositoryState(
-            repository_address(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.pieces),
+            repository_address(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.segments),
             owner=owner_of(book), takes_backup=not params.backup_maintain,
         )  # fmt: skip
         if not seen.takes_backup:
             return replace(seen, check_errors=repository_of(book).check())
-        if seen.taken is not None:
-            nodes = [node for node in params.members() if member_name(params, node) == seen.taken.member]
+        if seen.current_backup is not None:
+            nodes = [node for node in params.members() if member_name(params, node) == seen.current_backup.member]
             unreplicated_tables = (
                 book.fleet[nodes[0]].ask(unreplicated_tables_probe(service_name(params, nodes[0]))) if nodes else ()
             )
@@ -148,18 +144,18 @@ class TakeBackup(Step[RepositoryState, Params]):
 
     def plan(self, wanted: Params, seen: RepositoryState) -> list[Change]:
         changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (seen.repository,))]
-        if seen.takes_backup and seen.taken is None:
+        if seen.takes_backup and seen.current_backup is None:
             changes.append(Change(seen.source, Action.BACKUP, (seen.repository,)))
         if wanted.with_backups:
-            backups, pieces = seen.expired_entries(wanted)
-            details = (str(len(pieces)), *(each.short for each in backups))
-            return changes + ([Change("here", Action.EXPIRE_BACKUPS, details)] if backups or pieces else [])
+            backups, segments = seen.expired_entries(wanted)
+            details = (str(len(segments)), *(each.short for each in backups))
+            return changes + ([Change("here", Action.EXPIRE_BACKUPS, details)] if backups or segments else [])
         if not changes:
             return []
         if wanted.backup_keep:
             changes.append(Change("here", Action.FORGET_BACKUPS, (wanted.backup_keep,)))
-        if seen.repeated:
-            changes.append(Change("here", Action.REMOVE_MERGED, (str(len(seen.repeated)),)))
+        if seen.superseded:
+            changes.append(Change("here", Action.REMOVE_MERGED, (str(len(seen.superseded)),)))
         # A killed run can leave incomplete backups.
         incomplete = tuple(each.short for each in seen.own_backups if not each.complete)
         return changes + ([Change("here", Action.REMOVE_BROKEN, incomplete)] if incomplete else [])
@@ -168,28 +164,28 @@ class TakeBackup(Step[RepositoryState, Params]):
         restic = repository_of(book)
         with Todo(changes) as todo:
             if todo.take(Action.MAKE_REPOSITORY):
-                restic.make()
+                restic.initialize()
             for change in todo.take(Action.BACKUP):
                 _take_backup(book, restic, change.host, seen.container)
             ids = [name for change in todo.take(Action.REMOVE_BROKEN) for name in change.names]
             if todo.take(Action.REMOVE_MERGED):
-                ids += [each.id for each in seen.repeated]
+                ids += [each.id for each in seen.superseded]
             if todo.take(Action.EXPIRE_BACKUPS):
-                restic.forget(_ids(*seen.expired_entries(wanted)))
+                restic.forget(_ids_to_forget(*seen.expired_entries(wanted)))
             elif todo.take(Action.FORGET_BACKUPS):
                 contents = contents_of(book) or Contents()
                 start = datetime.now(timezone.utc) - timedelta(days=wanted.archive_days)
-                backups, pieces = expired_by_policy(
-                    contents.snapshots, contents.pieces, seen.owner, wanted.backup_keep, start
+                backups, segments = expired_by_policy(
+                    contents.snapshots, contents.segments, seen.owner, wanted.backup_keep, start
                 )
-                restic.forget(list(dict.fromkeys([*ids, *_ids(backups, pieces)])))
+                restic.forget(list(dict.fromkeys([*ids, *_ids_to_forget(backups, segments)])))
             else:
                 # Without a policy the repository may be append-only. The checks report what could not be removed.
                 with contextlib.suppress(WorldError):
                     restic.forget(ids)
 
     def verify(self, wanted: Params, seen: RepositoryState) -> list[Check]:
-        taken = seen.taken
+        taken = seen.current_backup
         rows = [
             Check("here", "the backup", "complete", describe_snapshot(taken) if taken else "none", taken is not None)
         ]
@@ -206,10 +202,10 @@ class TakeBackup(Step[RepositoryState, Params]):
             f"{complete_count} complete, {len(seen.own_backups) - complete_count} incomplete",
             complete_count > 0 and (complete_count == len(seen.own_backups) or not wanted.backup_keep or wanted.with_backups),
         ))  # fmt: skip
-        if seen.repeated and not wanted.backup_keep and not wanted.with_backups:
+        if seen.superseded and not wanted.backup_keep and not wanted.with_backups:
             rows.append(Check(
                 "here", "redundant archive segments", "removed, unless the repository is append-only",
-                str(len(seen.repeated)), True,
+                str(len(seen.superseded)), True,
             ))  # fmt: skip
         if seen.unreplicated_tables:
             rows.append(Check(
@@ -227,12 +223,12 @@ class TakeBackup(Step[RepositoryState, Params]):
 take = TakeBackup()
 
 
-def _ids(backups: list[Snapshot], pieces: list[Segment]) -> list[str]:
+def _ids_to_forget(backups: list[Snapshot], segments: list[Segment]) -> list[str]:
     """List the snapshots to remove. Markers come first, so that an interruption leaves only incomplete backups."""
     ids = [
         *(each.marker for each in backups if each.marker),
         *(each.id for each in backups),
-        *(each.id for each in pieces),
+        *(each.id for each in segments),
     ]
     return list(dict.fromkeys(ids))
 
@@ -301,11 +297,11 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
         return output.ok, output.stderr
 
     def copy(write: Sink) -> Snapshot:
-        followed = cluster_replicated_gtids(responding_members(book))
+        replicated = cluster_replicated_gtids(responding_members(book))
         # A reader may lag, and the backup must hold everything that was committed before it began.
         _, log = first_caught_up(book, {node: Member(container, BinlogPosition(False))})
         try:
-            return copy_backup(run, write, replace(template, source=log.source, followed=followed))
+            return copy_backup(run, write, replace(template, source=log.source, replicated_gtids=replicated))
         except InvalidBackupStream as error:
             raise _backup_error(node, str(error)) from None
 

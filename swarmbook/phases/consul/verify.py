@@ -62,7 +62,7 @@ def prove(book: Book) -> CheckTable:
         answers = fan_out(query_agent, {name: name for name in consul}, HOSTS_AT_ONCE)
     finally:
         first.request("DELETE", f"kv/{key}")
-    book.transcript.deployed(
+    book.transcript.record_materials(
         parse_deployed_software(name, Kind.SERVER, "consul", str(answer.agent_info["Version"]))
         for name, answer in answers.items()
     )

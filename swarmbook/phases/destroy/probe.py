@@ -176,7 +176,7 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
             running=running,
             mounts=tuple(mount for mount in facts["mounts"] if _is_foreign_mount(mount)),
             firewall=any(facts["wall"]),
-            host_rules=read_host_firewall(facts).ours,
+            host_rules=read_host_firewall(facts).swarmbook_rules,
         )
 
     return Probe(script, read)

@@ -119,7 +119,9 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
             if missing := firewall.host_firewall.missing(required):
                 changes.append(Change(host, Action.OPEN_PORTS, tuple(missing)))
             if stale := [
-                rule for rule in firewall.host_firewall.ours if firewall.host_firewall.manager and rule not in required
+                rule
+                for rule in firewall.host_firewall.swarmbook_rules
+                if firewall.host_firewall.manager and rule not in required
             ]:
                 changes.append(Change(host, Action.CLOSE_PORTS, tuple(stale)))
         return changes

@@ -91,7 +91,7 @@ def state(book: Book) -> CheckTable:
     reports = book.fleet.each(query_member, members)
     # Debian's build reports "11.8.6-MariaDB-0+deb13u1 from Debian".
     versions = {name: report.version.partition(" ")[0] for name, report in reports.items()}
-    book.transcript.deployed(
+    book.transcript.record_materials(
         parse_deployed_software(name, Kind.SERVER, "mariadb", version) for name, version in versions.items()
     )
     uuids = {report.status["wsrep_cluster_state_uuid"] for report in reports.values()}

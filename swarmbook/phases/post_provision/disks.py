@@ -111,7 +111,7 @@ class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
                 equal(
                     name,
                     f"{layout.name} on {disk.device} ({gib(disk.size)})",
-                    describe_layers(layout.on(whole_disk)),
+                    describe_layers(layout.layers_for(whole_disk)),
                     describe_layers(disk.content, disk.unfinished),
                 )
             )
@@ -155,7 +155,7 @@ def _desired_disk(params: Params, name: str, disk: Disk) -> Target:
         content, unfinished = (), False
     elif content and content[0] != layouts.PARTITION_TABLE:  # keep a layout that was created without partition support
         whole_disk = True
-    missing = layout.on(whole_disk)[len(layouts.complete_layers(content, unfinished)) :]
+    missing = layout.layers_for(whole_disk)[len(layouts.complete_layers(content, unfinished)) :]
     if missing:
         _require_layout_support(params, name, disk, layout, whole_disk)
     return Target(layout, whole_disk, missing, wipe)

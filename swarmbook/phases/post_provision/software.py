@@ -116,7 +116,7 @@ def _disk_tools(params: Params, host: str, disk: Disk) -> tuple[str, ...]:
 
 def _package_query(params: Params, family: Family) -> Script:
     candidates = dict.fromkeys([*family.names.values(), *params.packages])
-    script = [sh("@!{which} | as installed", which=family.which(candidates))]
+    script = [sh("@!{which} | as installed", which=family.installed_command(candidates))]
     if params.system_update:
         script += [
             sh("{ @!{updates}; } | as updates", updates=family.updates),

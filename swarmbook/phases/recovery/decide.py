@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from swarmbook.agent.history import NOTHING, Condition, Data, Fork, Position, choose, divergence_point
+from swarmbook.agent.history import NO_POSITION, Condition, Data, Fork, Position, choose, divergence_point
 from swarmbook.base.text import join_with_verb, many
 
 __all__ = ["Loss", "MemberState", "Position", "Verdict", "decide", "lost_transactions", "overrule"]
@@ -158,7 +158,7 @@ def lost_transactions(members: Mapping[str, MemberState], known: Mapping[str, Po
     highest, counted, uncounted = position.seqno, [], []
     for other, member in members.items():
         other_position = member.as_data.position
-        if other == name or other_position == NOTHING:
+        if other == name or other_position == NO_POSITION:
             continue
         if other_position is None:
             uncounted.append(f"the position of {other} is unknown")

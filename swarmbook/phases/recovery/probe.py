@@ -8,8 +8,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from swarmbook.agent.history import NOTHING, UUID, read_forks, read_position
-from swarmbook.agent.startup import HELD
+from swarmbook.agent.history import NO_POSITION, UUID, read_forks, read_position
+from swarmbook.agent.startup import HOLD_REASON
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import docker_ps_command, service_name
@@ -57,10 +57,10 @@ def parse_member_state(facts: Facts) -> MemberState:
     serves = wsrep.get("cluster_status") == "Primary" and wsrep.get("ready") is True
     if serves or wsrep.get("connected") is True:
         return replace(member, position=_running_position(wsrep), serves=serves, running_non_primary=not serves)
-    uuid, seqno = state.get("uuid", NOTHING.uuid), state.get("seqno", "-1")
+    uuid, seqno = state.get("uuid", NO_POSITION.uuid), state.get("seqno", "-1")
     if not re.fullmatch(UUID, uuid):
         raise ValueError(f"invalid UUID: {uuid[:80]!r}")
-    clean = uuid != NOTHING.uuid and seqno != "-1"
+    clean = uuid != NO_POSITION.uuid and seqno != "-1"
     before = read_position("".join(facts.get("before", ())))
     if "transfer" in flags or (not member.data and (before is not None or view > 0)):
         return replace(member, transfer_interrupted=True, position_before_transfer=before)
@@ -72,13 +72,13 @@ def parse_member_state(facts: Facts) -> MemberState:
             clean=clean,
             unsafe=report.get("condition") == "unsafe",
             unreadable=member.data and position is None,
-            held=report.get("state") == "waiting" and report.get("why") == HELD,
+            held=report.get("state") == "waiting" and report.get("why") == HOLD_REASON,
         )
     if clean:
         return replace(member, position=Position(uuid, number(seqno)), clean=True)
     # Release 0.1.0 writes the position to a file, and does not ask InnoDB about data that Galera has marked unsafe.
     position_lines = facts.get("position", ())
-    if member.data and uuid == NOTHING.uuid and not report:
+    if member.data and uuid == NO_POSITION.uuid and not report:
         return replace(member, transfer_interrupted=True)
     return replace(
         member,

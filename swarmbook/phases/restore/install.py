@@ -5,7 +5,7 @@ from __future__ import annotations
 import uuid
 
 from swarmbook.book.book import Book
-from swarmbook.components.backup.fetch import MYSQL
+from swarmbook.components.backup.pipes import MYSQL
 from swarmbook.components.galera.data import RESTORED_FILE, RESTORED_GTIDS_FILE, data_folder
 from swarmbook.model.pitr import parse_target
 from swarmbook.model.snapshots import Snapshot
@@ -21,7 +21,7 @@ _GRASTATE = "# GALERA saved state\nversion: 2.1\nuuid:    {uuid}\nseqno:   0\nsa
 
 def restore_marker(snapshot: Snapshot, restore_to: str) -> str:
     """Return the marker that identifies a restore by its snapshot and its target point in time."""
-    return f"{snapshot.short}~{parse_target(restore_to).word}" if restore_to else snapshot.id
+    return f"{snapshot.short}~{parse_target(restore_to).slug}" if restore_to else snapshot.id
 
 
 def install_datadir(book: Book, node: str, mark: str, reached: str, gtid: str) -> None:

@@ -41,6 +41,6 @@ def gap_warning(contents: Contents, owner: str) -> list[Check]:
             "cluster", "WARNING: gap in the archive", "none",
             f"{describe_gtid_range(coverage.source, coverage.gap)}; the commits after the gap cannot be replayed", True,
         )
-        for coverage in coverage_of(contents.snapshots, contents.pieces, owner)[-1:]
+        for coverage in coverage_of(contents.snapshots, contents.segments, owner)[-1:]
         if coverage.gap
     ]  # fmt: skip

@@ -15,13 +15,13 @@ from swarmbook.components.backup.binlog import Reader, StreamContents
 from swarmbook.components.backup.fetch import (
     BACKUP_SETTINGS,
     MOUNT_POINT,
-    MYSQL,
     cleanup_command,
     container_command,
     send_to_node,
     stream_segment,
 )
 from swarmbook.components.backup.last_transaction import last_transaction
+from swarmbook.components.backup.pipes import MYSQL
 from swarmbook.components.backup.restic import Restic
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.model.archive import last_seqno_of
@@ -38,7 +38,7 @@ LOGS_FOLDER = ".replay"
 _POSITION = re.compile(
     r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}:-?[0-9]{1,19}(?:,[0-9]{1,10}-[0-9]{1,10}-[0-9]{1,19})?"
 )
-APPROXIMATE = (
+APPROXIMATE_WARNING = (
     "WARNING: the archive has no commit index for this time, so the cut is approximate: "
     "a statement that started earlier and committed later is included"
 )
@@ -55,16 +55,20 @@ class ReplayPosition:
 
     Args:
         gtid: The last applied transaction.
-        at: Its start time, or None if nothing was replayed after the backup.
+        started_at: Its start time, or None if nothing was replayed after the backup.
         first_excluded: The GTID and start time of the first excluded transaction, if known.
     """
 
     gtid: str
-    at: datetime | None = None
+    started_at: datetime | None = None
     first_excluded: str = ""
 
     def __str__(self) -> str:
-        at = f", started {format_time(self.at)}" if self.at is not None else ", the last transaction in the backup"
+        at = (
+            f", started {format_time(self.started_at)}"
+            if self.started_at is not None
+            else ", the last transaction in the backup"
+        )
         return f"GTID {self.gtid}{at}" + (
             f"; GTID {self.first_excluded} and later are excluded" if self.first_excluded else ""
         )
@@ -148,18 +152,18 @@ class _FetchedLogs:
     names: tuple[str, ...]
     after: int
     through: int
-    others: tuple[str, ...]
+    other_domain_gtids: tuple[str, ...]
 
 
 def _fetch(
     book: Book, restic: Restic, host: Host, plan: RestorePlan, used: int, image: str, name: str, folder: str
 ) -> tuple[list[_FetchedLogs], ReplayPosition]:
     """Copy the logs up to the recovery target to the node."""
-    base = plan.parts[0].after if plan.parts else 0
-    reached = ReplayPosition(f"{plan.source}-{base}" if plan.parts else plan.base.gtid)
+    base = plan.ranges[0].after if plan.ranges else 0
+    reached = ReplayPosition(f"{plan.source}-{base}" if plan.ranges else plan.base.gtid)
     fetched: list[_FetchedLogs] = []
-    latest = None if plan.base.token else plan.base.ended + _CLOCK_ERROR
-    for index, part in enumerate(plan.parts):
+    latest = None if plan.base.token else plan.base.completed_at + _CLOCK_ERROR
+    for index, part in enumerate(plan.ranges):
         inner = f"{LOGS_FOLDER}/{index}"
         make_dirs = sh(
             "install -d -o @{user} -g @{user} -m 0750 @{folders}",
@@ -171,27 +175,35 @@ def _fetch(
         unpack = container_command(
             name, folder, image, "bash", ["-o", "pipefail", "-c", extract_command(f"{MOUNT_POINT}/{inner}")]
         )
-        stream = stream_segment(restic, part.piece, reader, book.params.wait_timeout)
-        result = send_to_node(book, host, unpack, stream, part.piece.size)
+        stream = stream_segment(restic, part.segment, reader, book.params.wait_timeout)
+        result = send_to_node(book, host, unpack, stream, part.segment.size)
         if not result.ok:
             raise _replay_error(host.name, result.stderr)
         contents = reader.end()
-        if contents.first and contents.first[0] <= used:
+        if contents.first_selected and contents.first_selected[0] <= used:
             raise _replay_error(
-                host.name, f"the backup already contains GTID {plan.source}-{contents.first[0]}, which its tags omit"
+                host.name,
+                f"the backup already contains GTID {plan.source}-{contents.first_selected[0]}, which its tags omit",
             )
         _require_continuity(plan, part, contents, latest)
         latest = None
-        if contents.reached:
+        if contents.last_selected:
             fetched.append(
-                _FetchedLogs(f"{MOUNT_POINT}/{inner}", contents.files, part.after, contents.reached[0], contents.others)
+                _FetchedLogs(
+                    f"{MOUNT_POINT}/{inner}",
+                    contents.files,
+                    part.after,
+                    contents.last_selected[0],
+                    contents.other_domain_gtids,
+                )
             )
-            reached = ReplayPosition(f"{plan.source}-{contents.reached[0]}", contents.reached[1])
-            if part.piece.since is None and contents.reached[0] == part.through:
-                latest = contents.reached[1] + _LOG_ERROR
-        if contents.beyond:
+            reached = ReplayPosition(f"{plan.source}-{contents.last_selected[0]}", contents.last_selected[1])
+            if part.segment.since is None and contents.last_selected[0] == part.through:
+                latest = contents.last_selected[1] + _LOG_ERROR
+        if contents.first_excluded:
             return fetched, replace(
-                reached, first_excluded=f"{plan.source}-{contents.beyond[0]}, started {format_time(contents.beyond[1])}"
+                reached,
+                first_excluded=f"{plan.source}-{contents.first_excluded[0]}, started {format_time(contents.first_excluded[1])}",
             )
     return fetched, reached
 
@@ -210,7 +222,7 @@ def _require_continuity(
     ``latest`` is the latest possible start time of the transaction before ``part``. Version 0.1.0 reused sequence
     numbers after a forced recovery, so a later start reveals a different transaction with the same number.
     """
-    if ahead := gtids_ahead_of(contents.followed, plan.base.known):
+    if ahead := gtids_ahead_of(contents.replicated_gtids, plan.base.contained_gtids):
         actual = f"{Obstacle.STANDBY.value} (GTID {ahead})"
     elif latest and contents.preceding_start and contents.preceding_start > latest:
         actual = f"GTID {plan.source}-{part.after} identifies two different transactions, because a recovery discarded commits"
@@ -218,7 +230,7 @@ def _require_continuity(
         return
     raise UsageError(
         "the archive cannot restore this point exactly; nothing was changed",
-        where=f"snapshot {part.piece.short}",
+        where=f"snapshot {part.segment.short}",
         wanted="one unbroken history from the backup to the target",
         seen=actual,
         next=(
@@ -245,7 +257,7 @@ def _apply(
     start_server(book, host, name, image, folder, options, next_action)
     for part in logs:
         result = host.run(
-            command(name, plan.source, part.folder, part.names, part.after, part.through, part.others), check=False,
+            replay_command(name, plan.source, part.folder, part.names, part.after, part.through, part.other_domain_gtids), check=False,
             timeout_s=book.params.backup_timeout,
         )  # fmt: skip
         if not result.ok:
@@ -269,7 +281,7 @@ def _apply(
         raise _replay_error(host.name, "the server did not shut down cleanly")
 
 
-def command(
+def replay_command(
     name: str, source: str, folder: str, names: tuple[str, ...], after: int, through: int, others: tuple[str, ...] = ()
 ) -> Script:
     """Build the command that executes binary logs on the temporary server.

@@ -23,7 +23,7 @@ from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.restore.install import restore_marker
 from swarmbook.phases.restore.probe import data_directory_probe
-from swarmbook.phases.restore.replay import APPROXIMATE, replay
+from swarmbook.phases.restore.replay import APPROXIMATE_WARNING, replay
 from swarmbook.phases.restore.step import restore, selected_snapshot
 from swarmbook.ssh.hosts import Host
 
@@ -123,7 +123,7 @@ class RestoreCopy(Step[_CopyState, Params]):
             )
         ]
         approximate = seen.replay_plan is not None and seen.replay_plan.before is not None
-        return rows + ([Check(seen.node, "precision", "one second", APPROXIMATE, True)] if approximate else [])
+        return rows + ([Check(seen.node, "precision", "one second", APPROXIMATE_WARNING, True)] if approximate else [])
 
 
 copy = RestoreCopy()

@@ -36,14 +36,14 @@ from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.params import Params
 from swarmbook.phases.restore.install import STAGING_DIR, install_datadir, restore_marker
 from swarmbook.phases.restore.probe import DataDirectory, data_directory_probe
-from swarmbook.phases.restore.replay import APPROXIMATE, ReplayPosition, replay
+from swarmbook.phases.restore.replay import APPROXIMATE_WARNING, ReplayPosition, replay
 from swarmbook.ssh.commands import sh
 
-_NEXT = {
+_NEXT_COMMANDS = {
     Obstacle.UNRECORDED: "swarmbook archive PARAMS",
     Obstacle.CLOCKS: "restore to a GTID instead of a time; to find one: swarmbook find-statement PARAMS TEXT",
 }
-_NEAREST = {
+_NEAREST_LABELS = {
     Obstacle.NO_BACKUP: "the earliest point",
     Obstacle.NO_GTID: "the earliest point",
     Obstacle.AMBIGUOUS: "that earlier history",
@@ -76,7 +76,7 @@ class RestoreState:
     replay_plan: RestorePlan | Refusal | None = None
 
     @property
-    def first(self) -> str:
+    def restore_node(self) -> str:
         """The node to restore on: the node that bootstrapped the cluster, or else the first node."""
         return next(
             (name for name, directory in self.directories.items() if directory.bootstrapped),
@@ -133,7 +133,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
         replay_plan = None
         if params.restore_to:
             replay_plan = plan_restore(
-                parse_target(params.restore_to), contents.snapshots, contents.pieces, owner, partial(_index_of, book)
+                parse_target(params.restore_to), contents.snapshots, contents.segments, owner, partial(_index_of, book)
             )
         if isinstance(replay_plan, RestorePlan):
             snapshot: Snapshot | None = replay_plan.base
@@ -169,7 +169,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
         # Double the logs' size, because the replaying server writes its own binary log.
         logs = 2 * seen.replay_plan.size if isinstance(seen.replay_plan, RestorePlan) else 0
         require_room({name: directory.free - logs for name, directory in directories}, snapshot, replaced)
-        first = seen.first
+        first = seen.restore_node
         changes = [Change(first, Action.IMAGES, ("MariaDB's image",))] if first in seen.without_image else []
         changes += [
             Change(name, Action.MAKE_FOLDER, (wanted.folder,))
@@ -178,9 +178,9 @@ class Restore(Step[RestoreState, DesiredRestore]):
         ]
         changes.append(Change(first, Action.FETCH, (snapshot.short, snapshot.owner, snapshot.position)))
         if isinstance(seen.replay_plan, RestorePlan):
-            details = str(parse_target(wanted.params.restore_to)), str(len(seen.replay_plan.parts))
+            details = str(parse_target(wanted.params.restore_to)), str(len(seen.replay_plan.ranges))
             changes.append(
-                Change(first, Action.REPLAY, (*details, APPROXIMATE) if seen.replay_plan.before else details)
+                Change(first, Action.REPLAY, (*details, APPROXIMATE_WARNING) if seen.replay_plan.before else details)
             )
         changes += [Change("cluster", Action.REMOVE_MEMBER, (service,)) for service in seen.services]
         number = max(directory.replaced for directory in seen.directories.values()) + 1
@@ -229,7 +229,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
             )
         ]
         for name, directory in seen.directories.items():
-            if name == seen.first:
+            if name == seen.restore_node:
                 actual = (
                     "of the snapshot"
                     if snapshot and directory.restore_marker == restore_marker(snapshot, wanted.params.restore_to)
@@ -244,7 +244,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
                         bool(directory.replayed_to),
                     ))  # fmt: skip
                 if isinstance(seen.replay_plan, RestorePlan) and seen.replay_plan.before:
-                    rows.append(Check(name, "precision", "one second", APPROXIMATE, True))
+                    rows.append(Check(name, "precision", "one second", APPROXIMATE_WARNING, True))
             else:
                 rows.append(
                     equal(name, "data in place", "none: it joins", "none: it joins" if not directory.data else "there")
@@ -257,7 +257,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
 
     def forecast(self, ahead: Forecast, seen: RestoreState, changes: list[Change]) -> None:
         if seen.snapshot is not None:
-            ahead.restored = (seen.first, restore_marker(seen.snapshot, ""))
+            ahead.restored = (seen.restore_node, restore_marker(seen.snapshot, ""))
 
 
 restore = Restore()
@@ -300,8 +300,8 @@ def selected_snapshot(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
 
 def _is_in_place(seen: RestoreState, mark: str) -> bool:
     """Tell whether the restore is complete, so that only phase 07 remains."""
-    others = any(directory.data for name, directory in seen.directories.items() if name != seen.first)
-    return seen.directories[seen.first].restore_marker == mark and not seen.services and not others
+    others = any(directory.data for name, directory in seen.directories.items() if name != seen.restore_node)
+    return seen.directories[seen.restore_node].restore_marker == mark and not seen.services and not others
 
 
 def _stop_members(book: Book, services: list[str], nodes: list[str]) -> None:
@@ -343,18 +343,18 @@ def _set_aside(book: Book, name: str, aside: str) -> None:
 
 def unreachable_target_error(refusal: Refusal, target: RecoveryTarget, owner: str, repository: str) -> UsageError:
     """Build the error for a target that cannot be restored."""
-    gap = refusal.why is Obstacle.GAP
-    next_action = _NEXT.get(refusal.why, "swarmbook backup PARAMS")
+    gap = refusal.obstacle is Obstacle.GAP
+    next_action = _NEXT_COMMANDS.get(refusal.obstacle, "swarmbook backup PARAMS")
     if refusal.nearest:
-        description = _NEAREST.get(refusal.why, "the latest point before it")
+        description = _NEAREST_LABELS.get(refusal.obstacle, "the latest point before it")
         next_action = f"to restore {description}: swarmbook restore PARAMS --to {shell_quoted(refusal.nearest)}"
-    if refusal.why in (Obstacle.AFTER_THE_END, Obstacle.AMBIGUOUS):
+    if refusal.obstacle in (Obstacle.AFTER_THE_END, Obstacle.AMBIGUOUS):
         next_action = f"if the cluster is running, run swarmbook archive PARAMS and try again; {next_action}"
     return UsageError(
         f"{target} is {'after a gap in' if gap else 'outside'} the archive; nothing was changed",
         where=repository,
         wanted=f"a backup of {owner}, and every transaction from that backup to the target",
-        seen=f"missing: GTID {refusal.gap}" if gap else refusal.why.value,
+        seen=f"missing: GTID {refusal.gap}" if gap else refusal.obstacle.value,
         next=next_action,
         code=Code.MOMENT_BEHIND_GAP if gap else Code.MOMENT_OUTSIDE,
     )

@@ -15,7 +15,7 @@ from swarmbook.components.images.delivery import (
     image_sboms,
     missing_images,
 )
-from swarmbook.images.pins import ALWAYS, recipe_of
+from swarmbook.images.pins import REQUIRED_IMAGES, recipe_of
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
 from swarmbook.model.deployed import Material
@@ -42,7 +42,7 @@ def _required_images(params: Params, tag_of: Callable[[str], str]) -> NodeImages
     """
     galera_nodes = {*params.members(), *params.managers()}
     names = {node: ("consul", *(("galera",) if node in galera_nodes else ())) for node in params.nodes}
-    tags = {name: tag_of(name) for name in ALWAYS}
+    tags = {name: tag_of(name) for name in REQUIRED_IMAGES}
     return NodeImages({node: {tags[name]: name for name in images} for node, images in names.items()})
 
 

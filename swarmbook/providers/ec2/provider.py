@@ -432,7 +432,7 @@ class Ec2Provider:
         """
         address = self._ssh_address(instance)
         endpoint = Endpoint(address, 22)
-        pinned = known is not None and known.id == instance.id and self._book.cluster.pins(known)
+        pinned = known is not None and known.id == instance.id and self._book.cluster.is_pinned(known)
         key = known.host_key if known is not None and pinned else self._verify_host_key(instance, endpoint, progress)
         disk = instance.second_disk(self._instance_type(instance.instance_type))
         user = self._book.params.ec2_user

@@ -109,7 +109,7 @@ class GenericProvider(Provider):
                 raise
             except HostUnreachable as error:
                 self._reachable.pop(node.name, None)
-                state, note = MachineState.SILENT, error.seen or error.what
+                state, note = MachineState.UNRESPONSIVE, error.seen or error.what
             return Found(node.name, node.id, state, node.private_address, node.public_address, note)
 
         routes = self._ssh_routes
@@ -218,7 +218,7 @@ class GenericProvider(Provider):
         pinned = (
             known is not None
             and (known.ssh, known.user) == (login.endpoint, login.user)
-            and self._book.cluster.pins(known)
+            and self._book.cluster.is_pinned(known)
         )
         with self._connect_jump_host(route.jump, known.jump if known is not None else None) as (jump, via):
             key = known.host_key if known is not None and pinned else self._scan_host_key(name, login, via)
@@ -240,7 +240,7 @@ class GenericProvider(Provider):
         """Yield a connection that uses a temporary known_hosts file, because the node may not be in the inventory."""
         with tempfile.TemporaryDirectory(prefix="swarmbook-") as folder:
             pins = Path(folder, "known_hosts")
-            write_private(pins, self._book.cluster.pins_of(node))
+            write_private(pins, self._book.cluster.known_hosts_lines(node))
             host = Host(node, self._book.cluster, self._book.transcript, pins, identities=identities)
             try:
                 yield host
@@ -267,7 +267,7 @@ class GenericProvider(Provider):
             if (
                 known is not None
                 and (known.ssh, known.user) == (login.endpoint, login.user)
-                and self._book.cluster.pins(known)
+                and self._book.cluster.is_pinned(known)
             ):
                 key = known.host_key
             else:

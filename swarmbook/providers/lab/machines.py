@@ -184,7 +184,7 @@ class Machines:
         try:
             self._create_on_free_ports(spec, files, second_address)
         except WorldError as error:
-            if error.code is not Code.CAPABILITIES_REFUSED or not spec.privileges.all:
+            if error.code is not Code.CAPABILITIES_REFUSED or not spec.privileges.privileged:
                 raise
             self._create_on_free_ports(replace(spec, privileges=fallback_privileges()), files, second_address)
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from swarmbook.docker.containers import Privileges
 
-PRIVILEGED = Privileges(all=True)
+PRIVILEGED = Privileges(privileged=True)
 
 # In bit order (capability.h), limited to the capabilities that Docker 20.10 and later know.
 _CAPABILITIES = [
@@ -72,8 +72,8 @@ def fallback_privileges() -> Privileges:
     bounding_set = _bounding_set()
     return Privileges(
         capabilities=tuple(name for bit, name in enumerate(_CAPABILITIES) if bounding_set >> bit & 1),
-        security=("seccomp=unconfined", "apparmor=unconfined"),
-        devices=("a *:* rwm",),
+        security_options=("seccomp=unconfined", "apparmor=unconfined"),
+        device_cgroup_rules=("a *:* rwm",),
     )
 
 

@@ -16,7 +16,7 @@ from swarmbook.docker.api import Engine, local_engine
 from swarmbook.docker.host_engine import check_engine_available, ensure_engine, running_engine
 from swarmbook.docker.local import own_environment
 from swarmbook.images import Recipe, ensure_image, has_verified_image, node_image
-from swarmbook.images.pins import ALWAYS, pin, pinned, recipe_of, with_deployed_version
+from swarmbook.images.pins import REQUIRED_IMAGES, pin, pinned, recipe_of, with_deployed_version
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
 from swarmbook.model.health import MachineState
@@ -202,7 +202,7 @@ class LabProvider(Provider):
             # Never rebuild a pinned image that is missing here. The existing nodes supply it instead.
             return tag if has_verified_image(engine, tag) else "", False
 
-        recipes = {"node": machine, **{name: recipe_of(params, name) for name in ALWAYS}}
+        recipes = {"node": machine, **{name: recipe_of(params, name) for name in REQUIRED_IMAGES}}
         images = fan_out(prepare, recipes)
         tags = {name: tag for name, (tag, _) in images.items()}
         image = tags.pop("node")

@@ -344,7 +344,7 @@ class SoftLayerProvider:
         private = self._book.params.sl_ssh_interface == "private"
         address = instance.private_address if private else instance.public_address
         ssh_endpoint, id = Endpoint(address, 22), self._node_id(instance)
-        pinned = known.host_key if known is not None and known.id == id and self._book.cluster.pins(known) else ""
+        pinned = known.host_key if known is not None and known.id == id and self._book.cluster.is_pinned(known) else ""
         # Docker and Consul are reached through SSH tunnels, so their ports need not be open to the internet or the
         # account's VPN.
         key = pinned or wait_for_host_key(

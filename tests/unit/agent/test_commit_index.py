@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.agent.client import Client
-from swarmbook.agent.commit_index import UNLOGGED, Index, sample
+from swarmbook.agent.commit_index import UNLOGGED_FILE, Index, sample
 from swarmbook.model.archive import clocks_disagree, index_text, last_seqno_before, read_index
 
 UUID = "a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef"
@@ -51,11 +51,11 @@ def test_a_line_torn_by_a_power_cut_is_ignored(tmp_path: Path) -> None:
 
 
 def test_files_expire_with_the_binary_logs(tmp_path: Path) -> None:
-    for name, to_json in ((f"{UUID}.1", 7000), (f"{UUID}.20", 75_000), (UNLOGGED, 7000)):
+    for name, to_json in ((f"{UUID}.1", 7000), (f"{UUID}.20", 75_000), (UNLOGGED_FILE, 7000)):
         (tmp_path / name).touch()
         os.utime(tmp_path / name, (to_json, to_json))
     Index(tmp_path).add(UUID, 5, 100_000, 100_000, 86400)
-    assert {file.name for file in tmp_path.iterdir()} == {f"{UUID}.20", f"{UUID}.27", UNLOGGED}
+    assert {file.name for file in tmp_path.iterdir()} == {f"{UUID}.20", f"{UUID}.27", UNLOGGED_FILE}
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,7 @@ def test_a_server_without_a_binary_log_is_marked(tmp_path: Path) -> None:
     temporary = Server(["at", "0", "0", "", "0"], ["wsrep_cluster_state_uuid", ""])
     assert sample(cast("Client", temporary), Index(tmp_path)) and not list(tmp_path.iterdir())
     assert not sample(cast("Client", Server(["at", "0", "0", "", "0"], STATUS)), Index(tmp_path))
-    assert [file.name for file in tmp_path.iterdir()] == [UNLOGGED]
+    assert [file.name for file in tmp_path.iterdir()] == [UNLOGGED_FILE]
 
 
 SAMPLES = st.lists(st.tuples(st.floats(0, 20), st.floats(0, 4), st.floats(0, 1)), max_size=25)

@@ -100,10 +100,10 @@ def test_decide_returns_the_expected_action(observation: Observation, memory: Me
 
 
 def test_decide_chooses_the_expected_successor() -> None:
-    assert decide(observed(A, A, row=Row(7, A, C.name)), Memory(candidates=(B.name, C.name)), 0.0).to == C
-    assert decide(observed(A, A), Memory(stopping=True, candidates=(C.name, B.name)), 0.0).to == B
-    assert decide(observed(A, A), Memory(stopping=True), 0.0).to is None
-    assert decide(observed(B, A, view=(B, C)), Memory(writer_absent=(7, 0.0)), 100.0).to == B
+    assert decide(observed(A, A, row=Row(7, A, C.name)), Memory(candidates=(B.name, C.name)), 0.0).new_writer == C
+    assert decide(observed(A, A), Memory(stopping=True, candidates=(C.name, B.name)), 0.0).new_writer == B
+    assert decide(observed(A, A), Memory(stopping=True), 0.0).new_writer is None
+    assert decide(observed(B, A, view=(B, C)), Memory(writer_absent=(7, 0.0)), 100.0).new_writer == B
 
 
 # -- cluster model -----------------------------------------------------------------------------------------------------
@@ -162,7 +162,7 @@ class Cluster:
             return
         if server.pending is not None:
             decision, server.pending = server.pending, None
-            self.certify(name, self.rows[server.applied - 1].term, decision.to or NO_WRITER)
+            self.certify(name, self.rows[server.applied - 1].term, decision.new_writer or NO_WRITER)
             return
         observation = self.observe(name)
         decision = decide(observation, server.memory, self.now)
@@ -236,7 +236,7 @@ def test_there_are_never_two_writers(events: list[tuple[str, object]]) -> None:
             server.memory = replace(server.memory, stopping=True, candidates=tuple(f"galera-{name}" for name in NAMES))
         else:
             server = cluster.servers[str(argument)]
-            cluster.rows[-1] = replace(cluster.rows[-1], asked=server.member_id.name)
+            cluster.rows[-1] = replace(cluster.rows[-1], switchover_target=server.member_id.name)
             for each in cluster.servers.values():
                 each.memory = replace(each.memory, candidates=tuple(f"galera-{name}" for name in NAMES))
         writable = cluster.writable()

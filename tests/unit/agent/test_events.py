@@ -3,7 +3,7 @@
 import pytest
 
 from swarmbook.agent.client import Client, ServerError
-from swarmbook.agent.events import Event, Events, to_record, to_restore
+from swarmbook.agent.events import Event, Events, record_statements, statuses_to_restore
 from swarmbook.components.galera.events import check_events
 
 EVENT, ALTERED = Event("61", "65", 100), Event("61", "65", 101)
@@ -23,12 +23,12 @@ UNKNOWN = "SLAVESIDE_DISABLED"
     ],
 )
 def test_only_a_recorded_status_of_the_same_version_is_restored(local, recorded, restored):
-    assert to_restore(local, recorded) == restored
+    assert statuses_to_restore(local, recorded) == restored
 
 
 def test_only_changes_are_recorded():
-    assert to_record({EVENT: "ENABLED"}, {EVENT: "ENABLED"}) == to_record({EVENT: UNKNOWN}, {}) == []
-    delete, replace = to_record({ALTERED: "DISABLED"}, {EVENT: "ENABLED"})
+    assert record_statements({EVENT: "ENABLED"}, {EVENT: "ENABLED"}) == record_statements({EVENT: UNKNOWN}, {}) == []
+    delete, replace = record_statements({ALTERED: "DISABLED"}, {EVENT: "ENABLED"})
     assert delete.startswith("DELETE") and replace.endswith("(x'61', x'65', 101, 'DISABLED');")
 
 

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from swarmbook.agent.evs_timeouts import (
     AFTER_DISCONNECT,
-    LARGE,
+    LARGE_GROUP,
     MAX_SMALL_GROUP,
     PATIENT,
     SETTLED_S,
@@ -87,17 +87,17 @@ def test_a_large_group_gets_short_timeouts_only_after_it_shrinks(network: str) -
         ) is not None:
             policy.record_applied(next_timeouts)
             applied.append((now, next_timeouts))
-    assert applied == [(0, LARGE), (30, PATIENT), (40, SHORT[network])]
+    assert applied == [(0, LARGE_GROUP), (30, PATIENT), (40, SHORT[network])]
 
 
 def test_a_partition_of_a_large_group_keeps_its_timeouts_until_synced() -> None:
     policy = TimeoutPolicy("lan")
-    policy.record_applied(LARGE)
+    policy.record_applied(LARGE_GROUP)
     assert policy.next_timeouts("part", False, 0.0, 1) is None
     assert policy.next_timeouts("part", True, 1.0, 1) == PATIENT
 
 
-ALL = [PATIENT, LARGE, *SHORT.values()]
+ALL = [PATIENT, LARGE_GROUP, *SHORT.values()]
 
 
 @pytest.mark.parametrize("short", [*SHORT.values(), AFTER_DISCONNECT])

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.agent.links import Links, connected
+from swarmbook.agent.links import Links, parse_connections
 
 # Captured on a member. It also has a listener, a closed client connection to the agent, and a pending connection.
 TABLE = """\
@@ -37,7 +37,7 @@ def links(tmp_path: Path) -> Links:
 
 
 def test_incoming_and_outgoing_connections_both_count() -> None:
-    assert connected(TABLE) == {B: "socket:[6054168]", C: "socket:[6047077]"}
+    assert parse_connections(TABLE) == {B: "socket:[6054168]", C: "socket:[6047077]"}
 
 
 def test_the_tcp_table_is_reread_only_after_a_socket_is_closed(links: Links, tmp_path: Path) -> None:

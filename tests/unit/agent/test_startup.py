@@ -7,7 +7,7 @@ import pytest
 
 from swarmbook.agent import datadir
 from swarmbook.agent.history import Condition, Data, Position, diverged, read_forks
-from swarmbook.agent.processes import Failure
+from swarmbook.agent.processes import StartFailed
 from swarmbook.agent.settings import Settings, read_settings
 from swarmbook.agent.startup import OPERATOR, Action, Orders, Report, State, decide
 
@@ -141,5 +141,5 @@ def test_the_operators_provider_options_take_precedence():
 @pytest.mark.parametrize(("name", "value"), [("GALERA_MEMBER", "a\nb"), ("GALERA_USER", "root"), ("GALERA_PEERS", "")])
 def test_an_invalid_variable_is_named(name, value):
     valid = {"GALERA_CLUSTER": "g", "GALERA_MEMBER": "a", "GALERA_PEERS": "g", "GALERA_SUBNET": "127.0.0.0/8"}
-    with pytest.raises(Failure, match=name):
+    with pytest.raises(StartFailed, match=name):
         read_settings(valid | {name: value}, Path())

@@ -14,8 +14,8 @@ from types import SimpleNamespace
 import pytest
 
 from swarmbook.agent import bootstrap, datadir, paths, peers, settings, supervisor
-from swarmbook.agent.history import NOTHING, Condition, Data, Position
-from swarmbook.agent.processes import Failure, Stopped
+from swarmbook.agent.history import NO_POSITION, Condition, Data, Position
+from swarmbook.agent.processes import StartFailed, Stopped
 from swarmbook.agent.startup import Report, State
 from tests.unit.power_cuts import Disk, restore
 
@@ -136,7 +136,7 @@ def serving(history=OLD, fork=None):
     return Report("b", State.PRIMARY, NEW, data=Data(forks=forks), history=history, address="10.0.0.2")
 
 
-OUTVOTED = {**data(9, NOTHING.uuid), "data/wsrep_status.json": "is inconsistent with group"}
+OUTVOTED = {**data(9, NO_POSITION.uuid), "data/wsrep_status.json": "is inconsistent with group"}
 
 
 @pytest.mark.parametrize(
@@ -155,7 +155,7 @@ def test_the_only_copy_of_a_commit_is_set_aside_before_any_state_transfer(member
 @pytest.mark.parametrize("earlier", [{}, {"reached": f"{OLD}:2"}], ids=["", "after a recent transfer"])
 @pytest.mark.parametrize(
     ("files", "position"),
-    [(data(9), f"{OLD}:9"), (data(9, NOTHING.uuid), f"{OLD}:9"), (OUTVOTED, f"{OLD}:9"), (data("unreadable"), "")],
+    [(data(9), f"{OLD}:9"), (data(9, NO_POSITION.uuid), f"{OLD}:9"), (OUTVOTED, f"{OLD}:9"), (data("unreadable"), "")],
     ids=["sound", "unsafe", "outvoted", "unreadable"],
 )
 def test_a_joiner_still_reports_the_position_that_it_had_reached(member, files, position, earlier):
@@ -204,7 +204,7 @@ def test_a_database_is_created_once_and_never_served_incomplete(member):
         untouched = not list(member.root.glob("data/*"))
         try:
             report = member.boot()
-        except Failure:
+        except StartFailed:
             assert not served
         else:
             assert untouched if member.server else (report.condition, report.position) == ("sound", f"{OLD}:0")

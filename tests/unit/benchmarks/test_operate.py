@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.operate import Change, per_second, summary
+from benchmarks.operate import Change, parse_transaction_rate, summary
 from tools.lab import Failed
 
 SYSBENCH_OUTPUT = """SQL statistics:
@@ -16,9 +16,9 @@ SYSBENCH_OUTPUT = """SQL statistics:
 
 
 def test_the_sysbench_transaction_rate_is_parsed() -> None:
-    assert per_second(SYSBENCH_OUTPUT) == 61.66
+    assert parse_transaction_rate(SYSBENCH_OUTPUT) == 61.66
     with pytest.raises(ValueError, match="no transaction rate"):
-        per_second("FATAL: unable to connect")
+        parse_transaction_rate("FATAL: unable to connect")
 
 
 def test_the_summary_shows_the_median_the_worst_case_and_the_endpoint_overhead() -> None:

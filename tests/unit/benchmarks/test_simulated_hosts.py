@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 from pathlib import Path
 
-from benchmarks.hosts import growth
+from benchmarks.hosts import describe_growth
 from benchmarks.simulated_hosts import Recorded, simulated
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.transcript import Transcript
@@ -39,7 +39,7 @@ def test_growth_is_compared_with_the_target() -> None:
     many = {"hosts": 100, "plan_s": 2.0, "first_s": 47.0, "again_s": 8.0, "login_s": 1.3, "ask_s": 6.3, "work_s": 6.5}
     few["bare_s"] = 3.0
     many |= {"bare_s": 6.0, "logins": 3, "commands": 12}
-    assert growth(few, many) == [
+    assert describe_growth(few, many) == [
         "plan: 100 hosts take 1.0 times as long as 10; target: at most 1.3",
         "first run: 100 hosts take 4.7 times as long as 10; target: at most 1.3",
         "second run: 100 hosts take 1.0 times as long as 10; target: at most 1.3",

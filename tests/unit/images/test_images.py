@@ -22,7 +22,7 @@ from swarmbook.components.images.delivery import ensure_images, image_of
 from swarmbook.docker.images import Image
 from swarmbook.images import Recipe, bases, ensure_image, has_verified_image
 from swarmbook.images.bases import Base
-from swarmbook.images.contents import installed_packages, pack, read_contents, unpack
+from swarmbook.images.contents import decode_packages, encode_packages, installed_packages, read_contents
 from swarmbook.images.labels import CONSUL_VERSION
 from swarmbook.images.pins import pin, pinned, recipe_of
 from swarmbook.model.transcript import Transcript
@@ -40,8 +40,8 @@ def test_a_recipe_has_a_stable_tag(name: str) -> None:
     recipe = Recipe(name, "debian:trixie-slim")
     assert recipe.tag == Recipe(name, "debian:trixie-slim").tag
     assert recipe.tag.startswith(f"localhost:1/swarmbook/{name}:"), "an engine contacts the registry in the name first"
-    assert recipe.produced(f"{recipe.tag}-abababababab")
-    assert not recipe.produced(recipe.tag), "the recipe's tag has no content hash"
+    assert recipe.matches_tag(f"{recipe.tag}-abababababab")
+    assert not recipe.matches_tag(recipe.tag), "the recipe's tag has no content hash"
 
 
 def test_the_tag_changes_with_base_source_content_and_file_names(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -369,7 +369,7 @@ def test_contents_list_system_packages_and_additional_software(monkeypatch: pyte
         lambda engine, tag, paths: {path: archived(path, files[path]) for path in paths},
     )
     engine: Any = SimpleNamespace()
-    assert unpack(read_contents(engine, "x")) == [
+    assert decode_packages(read_contents(engine, "x")) == [
         "pkg:deb/debian/base-files@13.8%2Bdeb13u1?arch=amd64&distro=debian-13",
         "pkg:deb/debian/libzstd1@1%3A1.5.7%2Bdfsg-1?arch=amd64&distro=debian-13",
         "pkg:deb/debian/consul@1.8.7%2Bdfsg1-2",
@@ -377,11 +377,11 @@ def test_contents_list_system_packages_and_additional_software(monkeypatch: pyte
 
 
 def test_an_invalid_or_oversized_label_is_refused() -> None:
-    assert unpack(pack(["a", "b"])) == ["a", "b"]
-    assert pack(["a"]) == pack(["a"])
-    for label in ("!", "aGVsbG8=", pack("x" * 100 for _ in range(100_000))):
+    assert decode_packages(encode_packages(["a", "b"])) == ["a", "b"]
+    assert encode_packages(["a"]) == encode_packages(["a"])
+    for label in ("!", "aGVsbG8=", encode_packages("x" * 100 for _ in range(100_000))):
         with pytest.raises(ValueError):
-            unpack(label)
+            decode_packages(label)
 
 
 @pytest.mark.parametrize(

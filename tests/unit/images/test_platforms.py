@@ -80,8 +80,8 @@ def test_a_ufw_rule_of_the_user_is_neither_replaced_nor_removed():
         f"ufw allow in on {bridge} to 10.0.0.1 port 53 proto udp comment 'swarmbook'"
         for bridge in ("docker0", "docker_gwbridge")
     ]
-    assert firewall.ours == (managed_rule,)
-    assert "ufw delete allow from 10.0.0.2 to 10.0.0.1 port 2377 proto tcp" in remove_rules(firewall.ours)
+    assert firewall.swarmbook_rules == (managed_rule,)
+    assert "ufw delete allow from 10.0.0.2 to 10.0.0.1 port 2377 proto tcp" in remove_rules(firewall.swarmbook_rules)
 
 
 @pytest.mark.parametrize(("address", "zone"), [("10.0.0.1", "internal"), ("192.0.2.1", "public")])

@@ -176,4 +176,4 @@ def test_a_step_records_its_materials_only_if_its_checks_pass(
 def test_materials_are_ignored_outside_a_run() -> None:
     transcript = Transcript()
     assert not transcript.has_ledger
-    transcript.deployed([parse_deployed_software("sw1", Kind.SERVER, "docker", "26")])
+    transcript.record_materials([parse_deployed_software("sw1", Kind.SERVER, "docker", "26")])

@@ -10,7 +10,7 @@ import pytest
 from cyclonedx.schema import SchemaVersion
 from cyclonedx.validation.json import JsonStrictValidator
 
-from swarmbook.images.contents import PACKAGES, image_sbom, pack
+from swarmbook.images.contents import PACKAGES, encode_packages, image_sbom
 from swarmbook.images.labels import BASE
 from swarmbook.model.sbom import Component, Subject, cyclonedx
 from swarmbook.record.environment import python_sbom
@@ -26,7 +26,7 @@ def faults(text: str) -> Any:
 
 
 def test_an_images_sbom_is_valid() -> None:
-    labels = {PACKAGES: pack(PURLS), BASE: "debian@sha256:" + "0" * 64}
+    labels = {PACKAGES: encode_packages(PURLS), BASE: "debian@sha256:" + "0" * 64}
     text = image_sbom("swarmbook/consul:0123456789ab-abababababab", "ab" * 32, labels)
     assert faults(text) is None
     bill = json.loads(text)

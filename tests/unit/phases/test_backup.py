@@ -26,8 +26,7 @@ from swarmbook.base.secrets import Secret
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.backup import restic as restic_module
-from swarmbook.components.backup.fetch import required_space
-from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader
+from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, required_space
 from swarmbook.components.backup.repository import PASSWORD, contents_of, record_repository_use, repository_address
 from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.backup.source import choose_backup_source
@@ -44,7 +43,7 @@ from swarmbook.phases.backup.step import RepositoryState, TakeBackup
 from swarmbook.phases.provision.step import _describe_folder
 from swarmbook.phases.restore.install import restore_marker
 from swarmbook.phases.restore.probe import DataDirectory
-from swarmbook.phases.restore.replay import command
+from swarmbook.phases.restore.replay import replay_command
 from swarmbook.phases.restore.step import DesiredRestore, Restore, RestoreState
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.channel import Flow, Output
@@ -227,7 +226,7 @@ def test_a_malformed_snapshot_list_is_rejected(row: dict[str, Any]) -> None:
 def test_a_backup_is_complete_only_with_its_marker() -> None:
     data, marker = (
         snapshot(1, complete=False, position="", token="t"),
-        snapshot(2, token="t", source="7-7", followed="8-8-1,9-9-1"),
+        snapshot(2, token="t", source="7-7", replicated_gtids="8-8-1,9-9-1"),
     )
     (found,) = read_snapshots(restic_listing(data, marker))
     assert replace(found, time=NOW) == replace(marker, id=data.id, marker=marker.id, time=NOW)
@@ -468,7 +467,7 @@ def test_an_unreachable_target_is_refused_with_the_nearest_alternative() -> None
         planned(replace(seen, replay_plan=gap), restore_to="7-7-30")
     for why in set(Obstacle) - {Obstacle.GAP}:
         with raises(Code.MOMENT_OUTSIDE, why.value, gap.nearest):
-            planned(replace(seen, replay_plan=replace(gap, why=why)), restore_to="2030-01-01 00:00:00")
+            planned(replace(seen, replay_plan=replace(gap, obstacle=why)), restore_to="2030-01-01 00:00:00")
 
 
 def test_the_plan_warns_if_the_restore_point_is_approximate() -> None:
@@ -477,9 +476,11 @@ def test_the_plan_warns_if_the_restore_point_is_approximate() -> None:
 
 
 def test_the_replay_command_selects_transactions_by_gtid() -> None:
-    script = command("c", "7-8", "/restore/.replay/0", ("binlog.000007", "binlog.000008"), 10, 15)
+    script = replay_command("c", "7-8", "/restore/.replay/0", ("binlog.000007", "binlog.000008"), 10, 15)
     assert "--do-domain-ids=7 --start-position=7-8-10 --stop-position=7-8-15 binlog.000007 binlog.000008" in script
-    assert "--start-position=7-8-10,100001-8-3 " in command("c", "7-8", "/x", ("b.000001",), 10, 15, ("100001-8-3",))
+    assert "--start-position=7-8-10,100001-8-3 " in replay_command(
+        "c", "7-8", "/x", ("b.000001",), 10, 15, ("100001-8-3",)
+    )
 
 
 # -- restic itself -------------------------------------------------------------------------------------------------------
@@ -503,7 +504,7 @@ def contents_in(repository: Restic) -> Contents:
 
 def test_a_snapshot_is_complete_only_after_its_commit_and_marker(repository: Restic) -> None:
     assert repository.contents() is None
-    repository.make()
+    repository.initialize()
     assert repository.contents() == Contents([], [])
     incomplete = snapshot(1, complete=False, position="", size=0, seconds=0.0, server="", token="t")
     with pytest.raises(ZeroDivisionError), repository.open_snapshot("lab", tags_of(incomplete), FILE) as intake:
@@ -525,13 +526,13 @@ def test_a_snapshot_is_complete_only_after_its_commit_and_marker(repository: Res
 
 
 def test_segments_and_backups_share_a_repository(repository: Restic) -> None:
-    repository.make()
+    repository.initialize()
     segment = Segment("", NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 9, 20)
     for tags, file in ((segment_tags(segment), "binlogs.tar"), (tags_of(snapshot(1)), FILE)):
         with repository.open_snapshot("lab", tags, file) as intake:
             intake.write(b"logs")
             intake.commit(60)
-    (found,) = contents_in(repository).pieces
+    (found,) = contents_in(repository).segments
     assert replace(found, id="", time=NOW) == segment
     assert b"".join(repository.stream(found.id, "binlogs.tar")) == b"logs"
     assert len(contents_in(repository).snapshots) == 1
@@ -550,7 +551,7 @@ with Restic(sys.argv[1], Secret("x", "a-Password-of-ours-1"), 120).open_snapshot
 
 
 def test_a_killed_run_leaves_no_truncated_snapshot(repository: Restic) -> None:
-    repository.make()
+    repository.initialize()
     killed = subprocess.run([sys.executable, "-c", KILLED, repository.repository], capture_output=True, check=False)
     command = Path(f"/proc/{int(killed.stdout)}/cmdline")
 
@@ -561,11 +562,11 @@ def test_a_killed_run_leaves_no_truncated_snapshot(repository: Restic) -> None:
             return True, ""
 
     wait_for("restic ends", gone, timeout_s=300)
-    assert contents_in(repository).pieces == []
+    assert contents_in(repository).segments == []
 
 
 def test_work_is_repeated_while_another_cluster_holds_the_lock(repository: Restic) -> None:
-    repository.make()
+    repository.initialize()
     errors = [Code.REPOSITORY_FAILED, Code.REPOSITORY_LOCKED, Code.REPOSITORY_LOCKED]
 
     def work() -> str:
@@ -581,7 +582,7 @@ def test_work_is_repeated_while_another_cluster_holds_the_lock(repository: Resti
 
 @pytest.mark.long
 def test_restic_failures_map_to_error_codes(repository: Restic, tmp_path: Path) -> None:
-    repository.make()
+    repository.initialize()
     with raises(Code.REPOSITORY_PASSWORD):
         Restic(repository.repository, Secret("x", "not-That-Password-1"), 60).contents()
     with repository.open_snapshot("lab", tags_of(snapshot(1)), FILE) as intake:
@@ -631,7 +632,7 @@ def test_an_unreadable_repository_is_not_mistaken_for_a_missing_one(
 
 
 def test_a_live_lock_blocks_the_check_but_a_stale_lock_does_not(repository: Restic, tmp_path: Path) -> None:
-    repository.make()
+    repository.initialize()
     (tmp_path / "password").write_text("a-Password-of-ours-1")
     arguments = [
         "restic",
@@ -666,7 +667,7 @@ def test_the_password_is_not_in_restics_arguments_or_environment(
         return popen(arguments, **other)
 
     monkeypatch.setattr(restic_module.subprocess, "Popen", recording_popen)
-    repository.make()
+    repository.initialize()
     assert started
     for arguments, environment in started:
         assert not any("a-Password" in each for each in [*arguments, *environment.values()])
@@ -698,7 +699,7 @@ def test_a_missing_restic_is_reported(monkeypatch: pytest.MonkeyPatch, tmp_path:
 
 
 def test_a_repository_that_stops_sending_data_times_out(repository):
-    repository.make()
+    repository.initialize()
     with repository.open_snapshot("lab", tags_of(snapshot(1)), FILE) as intake:
         intake.write(random.Random(1).randbytes(3 << 20))
         intake.commit(60)

@@ -313,7 +313,7 @@ def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
                     if file not in state.get("stale", ())
                 }
             if "listeners" in raw:
-                raw["listeners"] = tuple(Listener.read(line) for line in raw["listeners"])
+                raw["listeners"] = tuple(Listener.parse(line) for line in raw["listeners"])
             nodes[name] = NodeState(**raw)
         specs = {service: spec["deploy"]["labels"][stack.SPEC_LABEL] for service, spec in document["services"].items()}
         specs = specs if observed.get("specs") == "wanted" else observed.get("specs", {})

@@ -44,7 +44,7 @@ PASSING = Verdict(70, (), (), (), (), TOTAL, 1, 2)
 
 
 def test_the_workload_phase_runs_only_on_request() -> None:
-    assert PHASES["09"].kind is Kind.CARE
+    assert PHASES["09"].kind is Kind.MAINTENANCE
     assert "09" not in BUILD_NOTEBOOKS and "09" not in selected_notebooks(Params(with_endpoint=True), None, None, None)
     assert selected_notebooks(Params(), None, None, "09") == ["09"]
     assert "swarmbook use params/lab.yaml" in CliRunner().invoke(main, ["use", "--help"]).output

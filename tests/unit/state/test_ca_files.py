@@ -44,7 +44,7 @@ def test_a_repository_can_use_a_private_ca(tmp_path, open_book, monkeypatch):
     with listening(serve, "--addr", tmp_path) as at:
         address = f"rest:https://{at}/db/"
         restic = repository_of(open_book("26", backup_repository=address, backup_ca_file=str(ca.file)))
-        restic.make()
+        restic.initialize()
         assert restic.contents() == Contents()
         assert protection(address, "a:b", 60, ca.file.read_text()) == APPEND_ONLY != protection(address, "a:b", 60)
         with raises(Code.REPOSITORY_FAILED, "x509"):

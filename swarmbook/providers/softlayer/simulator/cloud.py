@@ -80,7 +80,7 @@ class Cloud:
         self.account = Account(faults=FaultPlan(faults))
         self.calls: list[Call] = []
         self.pause: Callable[[float], object] = time.sleep
-        self.watch: Callable[[Call], object] = lambda call: None
+        self.on_call: Callable[[Call], object] = lambda call: None
         self.api_key = new_key()
         self._lock = threading.RLock()
         self._file = file
@@ -144,7 +144,7 @@ class Cloud:
         self._authenticate(call)
         with self._locked():
             self.calls.append(call)
-            self.watch(call)
+            self.on_call(call)
             fault = self.faults.take(CALL_KINDS, call.name)
         if fault is not None and fault.kind == "slow":
             self.pause(fault.seconds)

@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 
 from swarmbook.base.codes import Code
 from swarmbook.components.backup.archiver import ArchiveRun
-from swarmbook.components.backup.binlog import InvalidStream, Reader, Statement, StreamContents, index_file, no_logs
+from swarmbook.components.backup.binlog import InvalidStream, Reader, Statement, StreamContents, empty_tar, index_file
 from swarmbook.components.backup.logs import BinlogPosition, Log, Member
 from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import (
@@ -99,24 +99,26 @@ STREAM = tar_of(
 def test_a_binlog_stream_is_parsed_in_chunks_of_any_size(size: int) -> None:
     contents = parse(STREAM, size)
     assert contents.files == ("binlog.000007", "binlog.000008") and contents.size == len(STREAM)
-    assert contents.span == (5, 10) and contents.followed == "", (
+    assert contents.span == (5, 10) and contents.replicated_gtids == "", (
         "a member's local writes were not received as a standby"
     )
-    assert contents.others == ("9-7-1",)
-    assert contents.first is not None and contents.first[1].timestamp() == 100
-    assert contents.beyond is None and contents.reached is not None and contents.reached[0] == 10
+    assert contents.other_domain_gtids == ("9-7-1",)
+    assert contents.first_selected is not None and contents.first_selected[1].timestamp() == 100
+    assert contents.first_excluded is None and contents.last_selected is not None and contents.last_selected[0] == 10
 
 
 def test_the_reader_stops_at_the_target_time_or_number() -> None:
     def at(second: int, after: int = 0) -> tuple[Any, Any]:
         contents = parse(STREAM, after=after, before=datetime.fromtimestamp(second, timezone.utc))
-        return contents.reached and contents.reached[0], contents.beyond and contents.beyond[0]
+        return contents.last_selected and contents.last_selected[
+            0
+        ], contents.first_excluded and contents.first_excluded[0]
 
     assert at(99) == (None, 5) and at(101) == (6, 7) and at(104) == (10, None)
     assert at(103) == (6, 7), "everything after the first excluded transaction is excluded too"
     limited = parse(STREAM, through=6)
-    assert limited.reached is not None and limited.reached[0] == 6
-    assert limited.beyond is not None and limited.beyond[0] == 7
+    assert limited.last_selected is not None and limited.last_selected[0] == 6
+    assert limited.first_excluded is not None and limited.first_excluded[0] == 7
     assert at(100, after=6) == (None, 7), "transactions before the selected range do not count"
 
 
@@ -153,7 +155,7 @@ def test_a_malformed_binlog_stream_is_rejected(stream: bytes) -> None:
 
 
 def test_the_index_precedes_the_logs() -> None:
-    for logs in (STREAM, no_logs()):
+    for logs in (STREAM, empty_tar()):
         assert parse(index_file(b"1 2 3\n") + logs, 100).index == b"1 2 3\n"
     with pytest.raises(InvalidStream):
         parse(index_file(b"1 2 3\n"))
@@ -161,9 +163,9 @@ def test_the_index_precedes_the_logs() -> None:
 
 def test_transactions_received_as_a_standby_are_noticed() -> None:
     stream = tar_of(binlog_000007=log(transaction(5), transaction(80, domain=9, server=9), transaction(6)))
-    assert parse(stream, through=5).followed == "" and parse(stream, through=6).followed == "9-9-80"
+    assert parse(stream, through=5).replicated_gtids == "" and parse(stream, through=6).replicated_gtids == "9-9-80"
     listed = event(163, struct.pack("<IIIQIIQ", 2, 7, 7, 5, 9, 9, 80))
-    assert parse(tar_of(binlog_000009=log(listed, transaction(6)))).followed == "9-9-80", (
+    assert parse(tar_of(binlog_000009=log(listed, transaction(6)))).replicated_gtids == "9-9-80", (
         "from a log that was not archived"
     )
 
@@ -236,7 +238,7 @@ def base(number: int, at: float = 0, **other: Any) -> Snapshot:
 def test_a_segment_round_trips_through_its_tags() -> None:
     segments = [
         segment((1, 12), until=1),
-        segment(None, 2, since=NOW, position=12, followed="8-8-1,9-9-2", merged=True),
+        segment(None, 2, since=NOW, position=12, replicated_gtids="8-8-1,9-9-2", merged=True),
     ]
     rows = [{"id": one.id, "time": one.time.isoformat(), "tags": tags_of(one)} for one in segments]
     assert read_segments([*rows, {"id": "f" * 64, "time": "x", "tags": ["swarmbook"]}, {"id": "0"}]) == segments
@@ -310,7 +312,7 @@ def test_a_backups_sequence_number_comes_from_the_matching_gtid_domain() -> None
 def test_a_recovery_target_is_parsed_as_a_time_or_a_gtid() -> None:
     assert parse_target("2030-01-02T03:04:05Z") == RecoveryTarget(NOW) == parse_target("2030-01-02 03:04:05")
     assert parse_target("7-7-812") == RecoveryTarget(source="7-7", number=812)
-    assert parse_target("7-7-812").word == "7-7-812" and RecoveryTarget(NOW).word == "2030-01-02T03:04:05"
+    assert parse_target("7-7-812").slug == "7-7-812" and RecoveryTarget(NOW).slug == "2030-01-02T03:04:05"
     for invalid in ("", "today", "7-7", "2030-13-02 03:04:05", "2030-01-02 03:04:65", "7-7-8 7-7-9", "2030-01-02", "2030-01-02 03:04+25", "0001-01-01 00:00+01"):  # fmt: skip
         with pytest.raises(ValueError):
             parse_target(invalid)
@@ -362,12 +364,12 @@ def gtid(number: int, source: str = "7-7") -> RecoveryTarget:
 
 def parts(plan: RestorePlan | Refusal) -> list[tuple[int, int]]:
     assert isinstance(plan, RestorePlan), plan
-    return [(part.after, part.through) for part in plan.parts]
+    return [(part.after, part.through) for part in plan.ranges]
 
 
 def obstacle(plan: RestorePlan | Refusal) -> Obstacle:
     assert isinstance(plan, Refusal), plan
-    return plan.why
+    return plan.obstacle
 
 
 BASES = [base(10), base(30, 100)]
@@ -471,12 +473,12 @@ def test_a_second_between_two_indexes_is_not_approximated() -> None:
 
 
 def test_a_period_as_a_standby_is_refused_until_the_next_backup() -> None:
-    segments = [segment((11, 12), 30, since=at(0)), segment((13, 25), 120, since=at(31), followed="9-9-80")]
-    bases = [base(10), base(25, 100, followed="9-9-80")]
+    segments = [segment((11, 12), 30, since=at(0)), segment((13, 25), 120, since=at(31), replicated_gtids="9-9-80")]
+    bases = [base(10), base(25, 100, replicated_gtids="9-9-80")]
     assert parts(plan_to(20, bases, segments, index=INDEX)) == [(10, 12)]
     assert obstacle(plan_to(60, bases, segments, index=INDEX)) is Obstacle.STANDBY
     assert parts(plan_to(110, bases, segments, index=INDEX)) == []
-    part, logs = ReplayRange(segments[1], 12, 25), StreamContents(0, (), followed="9-9-80")
+    part, logs = ReplayRange(segments[1], 12, 25), StreamContents(0, (), replicated_gtids="9-9-80")
     _require_continuity(RestorePlan(bases[1], "7-7", ()), part, logs, None)
     with raises(Code.MOMENT_BEHIND_GAP, "standby", "9-9-80"):
         _require_continuity(RestorePlan(bases[0], "7-7", ()), part, logs, None)
@@ -486,7 +488,7 @@ def test_numbers_reused_by_version_0_1_0_are_not_spliced_together() -> None:
     abandoned, real = segment((11, 33), 50), segment((24, 54), 500)
     assert obstacle(plan_to(gtid(30), [base(10), base(26, 200)], [abandoned])) is Obstacle.AFTER_THE_END
     plan = plan_to(gtid(30), [base(10), base(26, 200)], [abandoned, real])
-    assert isinstance(plan, RestorePlan) and [part.piece for part in plan.parts] == [real]
+    assert isinstance(plan, RestorePlan) and [part.segment for part in plan.ranges] == [real]
     logs = parse(tar_of(binlog_000002=log(transaction(33, 400), transaction(34, 401))), after=33)
     _require_continuity(plan, ReplayRange(real, 33, 54), logs, logs.preceding_start)
     with raises(Code.MOMENT_BEHIND_GAP, "GTID 7-7-33"):
@@ -513,10 +515,10 @@ def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None
         segments.append(segment((hour, hour), hour * 3600))
         if hour % 5 == 0:
             bases.append(base(hour, hour * 3600 + 1))
-            old_bases, old_pieces = expired_by_policy(
+            old_bases, old_segments = expired_by_policy(
                 bases, segments, "lab/galera", "1 last", at(hour * 3600 - 3 * DAY)
             )
-            bases, segments = [b for b in bases if b not in old_bases], [p for p in segments if p not in old_pieces]
+            bases, segments = [b for b in bases if b not in old_bases], [p for p in segments if p not in old_segments]
             assert len(bases) <= 6 and len(segments) <= 24 * 5
             assert all(
                 isinstance(plan_to(gtid(n), bases, segments), RestorePlan)
@@ -539,16 +541,16 @@ def test_every_plan_is_contiguous_and_no_restorable_target_is_refused(
     plan = plan_to(gtid(target) if isinstance(target, int) else target, snapshots, segments)
     if isinstance(plan, RestorePlan):
         reached = start = last_seqno_of(plan.base, "7-7") or 0
-        for part in plan.parts:
+        for part in plan.ranges:
             assert part.after == reached and part.through > reached
-            assert part.piece.span and part.piece.span[0] <= reached + 1 and part.through <= part.piece.span[1]
+            assert part.segment.span and part.segment.span[0] <= reached + 1 and part.through <= part.segment.span[1]
             reached = part.through
         if isinstance(target, int):
             assert reached == target and start == max(each for each in numbers if each <= target)
         else:
-            assert plan.base.ended <= NOW + timedelta(seconds=target)
+            assert plan.base.completed_at <= NOW + timedelta(seconds=target)
             assert (
-                not plan.parts
+                not plan.ranges
                 or reached >= target
                 or any(one.until >= NOW + timedelta(seconds=target) for one in segments)
             )
@@ -560,7 +562,7 @@ def test_every_plan_is_contiguous_and_no_restorable_target_is_refused(
         before = [each for each in numbers if each + 0.5 <= target]
         ends = [first + more for first, more in spans if first + more >= target]
         assert not before or not any(set(range(max(before) + 1, end + 1)) <= archived for end in ends)
-    if plan.why is Obstacle.GAP:
+    if plan.obstacle is Obstacle.GAP:
         first, last = (int(each.rpartition("-")[2]) for each in (plan.gap.split(" to ") * 2)[:2])
         assert not archived & set(range(first, last + 1)) and last + 1 in archived
 
@@ -626,6 +628,6 @@ def test_a_member_that_ran_without_a_binary_log_does_not_hide_the_gap() -> None:
 
 
 def test_a_segment_is_extracted_whatever_padding_follows_it(tmp_path):
-    segment = zstandard.compress(index_file(b"1 2 3\n") + no_logs() + bytes(1 << 20))
+    segment = zstandard.compress(index_file(b"1 2 3\n") + empty_tar() + bytes(1 << 20))
     subprocess.run(["bash", "-o", "pipefail", "-c", extract_command(str(tmp_path))], input=segment, check=True)
     assert [file.read_bytes() for file in tmp_path.iterdir()] == [b"1 2 3\n"]

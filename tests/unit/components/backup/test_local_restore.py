@@ -54,7 +54,7 @@ def source():
 
 @pytest.fixture(autouse=True)
 def _small_limits(source, monkeypatch):
-    monkeypatch.setattr(local_restore, "_RESERVE", 0)
+    monkeypatch.setattr(local_restore, "_MIN_FREE_FRACTION", 0)
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (LIMIT, limits[1]))
     yield
@@ -96,7 +96,7 @@ def test_a_reader_tests_the_latest_backup_once_and_the_writer_never(source, home
     monkeypatch.setattr(scheduler, "_announce_busy", contextlib.nullcontext)
     monkeypatch.setattr(scheduler, "restore_due", lambda _, tested, now: not tested)
     restic, backup = Restic(str(home / "db"), Secret("password", PASSWORD), 600), replace(BACKUP, token="1")
-    restic.make()
+    restic.initialize()
     restic.back_up(replace(backup, complete=False), lambda write: write(source[0]()) or backup)
     with listening(["rclone", "serve", "restic", "--append-only", home], "--addr", home) as at:
         member = IdleScheduler(f"rest:http://{at}/db/", tests=True, has_readers=True, settings=SETTINGS)
@@ -105,7 +105,7 @@ def test_a_reader_tests_the_latest_backup_once_and_the_writer_never(source, home
         for _ in range(2):
             member.run_round()
             member._worker.join()
-    (tested,) = restic.contents().tested
+    (tested,) = restic.contents().test_restore_times
     assert (
         f'verified_seconds{{database="galera",source="schedule"}} {tested.timestamp():.0f}'
         in (home / "schedule.prom").read_text()

@@ -60,10 +60,10 @@ def test_a_single_member_backs_up_at_once():
 def test_forged_snapshots_do_not_make_real_backups_expire():
     real = (backup("a", 31), backup("b", 29), backup("c", 1), backup("d", 0, complete=False))
     forged = tuple(backup("f", days) for days in range(-400, 25))
-    pieces = (segment("1", 10), segment("2", 8), replace(segment("3", 0), merged=True))
+    segments = (segment("1", 10), segment("2", 8), replace(segment("3", 0), merged=True))
     params = Params(with_backups=True, backup_maintain=True)
     for snapshots in (real, real + forged):
-        seen = RepositoryState("repository", True, NOW, snapshots, pieces, owner="lab/galera", takes_backup=False)
+        seen = RepositoryState("repository", True, NOW, snapshots, segments, owner="lab/galera", takes_backup=False)
         (change,) = TakeBackup().plan(params, seen)
         assert (change.action, change.things) == (Action.EXPIRE_BACKUPS, ("1", "aaaaaaaa"))
 
@@ -80,21 +80,21 @@ def test_forged_times_and_numbers_do_not_stop_the_archive():
     snapshots = [backup_at("a", 3, 10), backup_at("f", 2, 10**12), backup_at("b", 1, 20), backup_at("e", -1, 10**12)]
     contents = Contents(snapshots, [segment_of("1", 0.5, 21, 25), segment_of("2", -1, 26, 10**12)]).until(NOW)
     log = BinlogPosition(True, HISTORY, "7-7", 30)
-    coverages = base_backups(coverage_of(contents.snapshots, contents.pieces, "lab/galera"), log, 36500)
+    coverages = base_backups(coverage_of(contents.snapshots, contents.segments, "lab/galera"), log, 36500)
     assert [(each.number, each.end) for each in coverages] == [(10, 25), (20, 25)]
 
 
 def test_a_recovery_warns_of_a_gap_after_the_latest_backup():
-    pieces = [segment_of("1", 3, 11, 15), segment_of("2", 2, 18, 20)]
-    (warning,) = gap_warning(Contents([backup_at("a", 4, 10)], pieces), "lab/galera")
+    segments = [segment_of("1", 3, 11, 15), segment_of("2", 2, 18, 20)]
+    (warning,) = gap_warning(Contents([backup_at("a", 4, 10)], segments), "lab/galera")
     assert warning.seen.startswith("7-7-16 to 7-7-17;")
-    assert gap_warning(Contents([backup_at("a", 4, 10), backup_at("b", 1, 20)], pieces), "lab/galera") == []
+    assert gap_warning(Contents([backup_at("a", 4, 10), backup_at("b", 1, 20)], segments), "lab/galera") == []
 
 
 def test_the_latest_backup_and_its_segments_never_expire():
-    backups, pieces = [backup("a", 90), backup("b", 80)], [segment("1", 85), segment("2", 70)]
-    assert expired_by_age(backups, pieces, NOW, NOW) == (backups[:1], pieces[:1])
-    assert expired_by_age([backup("a", 90, complete=False)], pieces, NOW, NOW) == ([], [])
+    backups, segments = [backup("a", 90), backup("b", 80)], [segment("1", 85), segment("2", 70)]
+    assert expired_by_age(backups, segments, NOW, NOW) == (backups[:1], segments[:1])
+    assert expired_by_age([backup("a", 90, complete=False)], segments, NOW, NOW) == ([], [])
 
 
 def test_the_image_has_every_module_that_the_scheduler_imports(tmp_path):

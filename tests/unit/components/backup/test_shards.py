@@ -43,9 +43,9 @@ def test_a_full_repository_gets_a_shard_from_which_the_operator_restores(home, r
     archiver.run_round()
     (shard,) = home.glob("db/archive-*")
     contents = repository.contents()
-    assert [each.id.partition("@")[2] for each in contents.pieces] == [""] * 5 + [shard.name]
+    assert [each.id.partition("@")[2] for each in contents.segments] == [""] * 5 + [shard.name]
     plan = plan_restore(
-        RecoveryTarget(contents.pieces[-1].until), contents.snapshots, contents.pieces, "lab/galera",
+        RecoveryTarget(contents.segments[-1].until), contents.snapshots, contents.segments, "lab/galera",
         lambda segment: read_segment(repository, segment, Reader("7-7")).index,
     )  # fmt: skip
     assert plan.base == contents.snapshots[-1]
@@ -65,28 +65,28 @@ def test_archiving_continues_while_maintenance_locks_the_main_repository(home, r
     with subprocess.Popen(command, stdin=subprocess.PIPE) as holder:
         until(lambda: list(home.glob("db/locks/*")))
         archiver.run_round()
-        assert len(repository.contents().pieces) == 9 and repository.is_full
+        assert len(repository.contents().segments) == 9 and repository.is_full
         holder.communicate(PASSWORD.encode())
     archiver.run_round()
     assert 'task="shard"} 1' in (home / "tasks.prom").read_text()
-    assert len(repository.contents().pieces) == 10 and not repository.is_full
+    assert len(repository.contents().segments) == 10 and not repository.is_full
     assert len(list(home.glob("db/archive-*"))) == 2
 
 
 def test_old_shards_are_skipped_and_expire(home, repository):
     fill(home / "db", 12, 4, timedelta(hours=12))
-    segments, now = repository.contents().pieces, datetime.now(timezone.utc)
-    assert repository.contents(now).pieces == segments[:4] + segments[8:]
-    assert repository.contents(segments[8].time).pieces == segments, "its backup is older than the last shard"
+    segments, now = repository.contents().segments, datetime.now(timezone.utc)
+    assert repository.contents(now).segments == segments[:4] + segments[8:]
+    assert repository.contents(segments[8].time).segments == segments, "its backup is older than the last shard"
     repository.forget([each.id for each in segments[:9]])
     oldest = min(home.glob("db/archive-*"))
     assert not list(oldest.glob("data/*/*"))
     shutil.rmtree(oldest)
-    assert repository.contents().pieces == segments[9:] and not repository.check()
+    assert repository.contents().segments == segments[9:] and not repository.check()
 
 
 def test_a_failed_backup_is_counted_and_not_repeated_at_once(home, repository, archiver, monkeypatch):
-    repository.make()
+    repository.initialize()
     monkeypatch.setattr(archiver, "_back_up", lambda: 1 / 0)
     for _ in range(3):
         archiver.run_round()
@@ -99,5 +99,7 @@ def test_a_restore_lists_old_shards_only_if_its_target_needs_them(home, reposito
     monkeypatch.setenv("PASSWORD", PASSWORD)
     book = open_book("27", backup_repository="db", backup_password="env:PASSWORD")
     earlier = f"{datetime.now(timezone.utc) - timedelta(days=3):%F %T}"
-    listed = [len(contents_to_restore(book, target, "lab/galera").pieces) for target in ("", "7-7-1", "7-7-0", earlier)]
+    listed = [
+        len(contents_to_restore(book, target, "lab/galera").segments) for target in ("", "7-7-1", "7-7-0", earlier)
+    ]
     assert listed == [8, 8, 12, 12]

@@ -23,4 +23,4 @@ CONFIG = {"ports": {"dns": 53, "https": 8501}, "addresses": {"dns": "10.0.0.5", 
     ],
 )
 def test_a_listener_conflicts_only_on_a_consul_address_and_port(line: str, expected: bool) -> None:
-    assert Listener.read(line).conflicts_with(CONFIG) is expected
+    assert Listener.parse(line).conflicts_with(CONFIG) is expected

@@ -72,7 +72,11 @@ def test_rebuilt_images_are_pinned_and_consul_keeps_its_version(
     monkeypatch.setattr(refresh, "ensure_engine", lambda: FakeEngine(version))
     monkeypatch.setattr(book, "engines", lambda names=None: pytest.fail("the local engine has the image"))
     refresh_images(book)
-    assert {name: recipe.current for name, recipe in built.items()} == {"consul": version, "galera": "", "node": ""}
+    assert {name: recipe.current_version for name, recipe in built.items()} == {
+        "consul": version,
+        "galera": "",
+        "node": "",
+    }
     assert {image_of(book, name).rpartition("-")[2] for name in ("consul", "galera")} == {"cd" * 6}
     assert sorted(json.loads((book.cluster.folder / "images.json").read_text())["images"]) == ["consul", "galera"]
 
@@ -84,7 +88,7 @@ def test_the_version_is_read_on_a_node_and_survives_a_new_recipe(
     monkeypatch.setattr(refresh, "ensure_engine", lambda: FakeEngine(""))
     monkeypatch.setattr(book, "engines", lambda names=None: {"sw1": FakeEngine("1.22.5")})
     refresh_images(book)
-    assert built["consul"].current == "1.22.5"
+    assert built["consul"].current_version == "1.22.5"
 
 
 def test_a_failed_build_keeps_the_pinned_images(book: Book, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -115,7 +119,10 @@ def test_a_rebuild_pulls_the_base_once_and_uses_no_cache(monkeypatch: pytest.Mon
     for name in ("tag_image", "untag_image"):
         monkeypatch.setattr(images, name, lambda *_: None)
     engine: Any = FakeEngine("1.22.5")
-    recipes = {"consul": Recipe("consul", "debian:x", "auto", current="1.22.5"), "galera": Recipe("galera", "debian:x")}
+    recipes = {
+        "consul": Recipe("consul", "debian:x", "auto", current_version="1.22.5"),
+        "galera": Recipe("galera", "debian:x"),
+    }
     tags = rebuild_images(engine, recipes)
     assert tags == {name: f"{recipe.tag}-{CONTENT[:12]}" for name, recipe in recipes.items()}
     assert bases == [("debian:x", True)]

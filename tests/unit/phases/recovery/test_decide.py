@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.agent.history import NOTHING
+from swarmbook.agent.history import NO_POSITION
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.model.change import Action, Change, Word, typed
@@ -158,7 +158,7 @@ INCIDENTS = [
     ("an empty disk that no run has seen", {"sw1": crashed(5), "sw2": EMPTY}, {"sw1": Position(A, 5)}, ""),
     (
         "a new member's first transfer",
-        {"sw1": crashed(5), "sw2": replace(INCOMPLETE_TRANSFER, position_before_transfer=NOTHING)},
+        {"sw1": crashed(5), "sw2": replace(INCOMPLETE_TRANSFER, position_before_transfer=NO_POSITION)},
         {},
         "sw1",
     ),
