@@ -39,7 +39,7 @@ def doing(where: str, what: str) -> Iterator[Callable[[str], None]]:
 
 
 def now() -> list[tuple[str, str]]:
-    """List the current activities as places and description. Identical activities are merged into one entry."""
+    """List the current activities as pairs of hosts and description. Identical activities are merged into one entry."""
     with _lock:
         entries = [entry for entry in _activities.values() if entry[1]]
     where: dict[str, list[str]] = {}

@@ -11,7 +11,7 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 
-_FILE = Path(__file__).with_name("failures.yaml")
+_CATALOG_FILE = Path(__file__).with_name("failures.yaml")
 
 
 @dataclass(frozen=True)
@@ -19,13 +19,12 @@ class CatalogEntry:
     """One known failure.
 
     Args:
-            name: Its name for ``swarmbook explain``, and the anchor of its heading in ``docs/troubleshooting.md``.
-            title: A one-line title.
-            codes: The error codes that it explains. A message that matches ``foreign`` gets the first code.
-            foreign: Regular expressions for messages from engines and servers, never for swarmbook's own messages.
-            means: The usual cause.
-            fix: The fix, in Markdown.
-            test: The test that reproduces the failure.
+        name: Its name for ``swarmbook explain``, and the anchor of its heading in ``docs/troubleshooting.md``.
+        codes: The error codes that it explains. A message that matches ``foreign`` gets the first code.
+        foreign: Regular expressions for messages from engines and servers, never for swarmbook's own messages.
+        means: The usual cause.
+        fix: The fix, in Markdown.
+        test: The test that reproduces the failure.
     """
 
     name: str
@@ -42,10 +41,10 @@ def known() -> tuple[CatalogEntry, ...]:
     """List all known failures, in the order in which a run could encounter them."""
     import yaml
 
-    return tuple(_entries(yaml.safe_load(_FILE.read_text(encoding="utf-8"))))
+    return tuple(_parse_entries(yaml.safe_load(_CATALOG_FILE.read_text(encoding="utf-8"))))
 
 
-def _entries(data: dict[str, dict[str, Any]]) -> Iterator[CatalogEntry]:
+def _parse_entries(data: dict[str, dict[str, Any]]) -> Iterator[CatalogEntry]:
     for name, entry in data.items():
         codes = tuple(map(Code, entry.pop("codes")))
         foreign = tuple(entry.pop("foreign", ()))
@@ -54,7 +53,7 @@ def _entries(data: dict[str, dict[str, Any]]) -> Iterator[CatalogEntry]:
         )
 
 
-def find(code: Code, seen: str | None = None) -> CatalogEntry | None:
+def find_entry(code: Code, seen: str | None = None) -> CatalogEntry | None:
     """Find the entry for an error code. If the code has none, match ``seen``, a message from a host or server."""
     for candidate in (code, recognise(seen or "")):
         for failure in known():

@@ -10,9 +10,8 @@ __all__ = ["Code"]
 class Code(str, Enum):
     """Stable error codes.
 
-    The first group is what each class of error carries by default (:mod:`swarmbook.base.errors`); the others are given
-    where an error is raised (``code=Code.DISK_NOT_EMPTY``). A misspelt one is refused by mypy, and when the error is
-    made.
+    The first group holds the default code of each class in :mod:`swarmbook.base.errors`. The others are passed where an
+    error is raised, as in ``code=Code.DISK_NOT_EMPTY``. mypy and the error's constructor both reject a misspelt code.
     """
 
     # The default code of each error class.

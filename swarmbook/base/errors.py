@@ -102,9 +102,9 @@ class SwarmbookError(Exception):
             self.code = Code(code)
 
     def __str__(self) -> str:
-        from swarmbook.base.catalog import find  # imported late, because most processes never format an error
+        from swarmbook.base.catalog import find_entry  # imported late, because most processes never format an error
 
-        failure = find(self.code, self.seen)
+        failure = find_entry(self.code, self.seen)
         fields = {
             "where": self.where,
             "expected": self.wanted,
@@ -123,20 +123,20 @@ class SwarmbookError(Exception):
         return plain("\n".join(lines))
 
     def __reduce__(self) -> tuple[Any, ...]:  # keep all fields when pickled
-        return (_rebuild, (type(self), self.what, self.where, self.wanted, self.seen, self.next, self.code))
+        return (_unpickle_error, (type(self), self.what, self.where, self.wanted, self.seen, self.next, self.code))
 
     def _render_traceback_(self) -> list[str]:
         """Give IPython the message instead of a traceback, and output the code, which a cell's error cannot hold."""
         import os
         import traceback
 
-        _show_as_data(self)
+        _display_error_code(self)
         if os.environ.get("SWARMBOOK_DEBUG"):
             return traceback.format_exception(self)
         return with_file(f"{type(self).__name__}: {self}").splitlines()
 
 
-def _show_as_data(error: SwarmbookError) -> None:
+def _display_error_code(error: SwarmbookError) -> None:
     with contextlib.suppress(ImportError):
         from IPython import get_ipython
         from IPython.display import display
@@ -145,7 +145,7 @@ def _show_as_data(error: SwarmbookError) -> None:
             display({ERROR_MIME: {"code": error.code.value}}, raw=True)
 
 
-def _rebuild(
+def _unpickle_error(
     cls: type[SwarmbookError],
     what: str,
     where: str | None,

@@ -6,8 +6,8 @@ import re
 
 from swarmbook.base.text import shell_quoted
 
-_COMMAND = re.compile(r"(\bswarmbook (?:--debug )?[a-z-]+ )PARAMS\b(?!\.\.\.)")
-_SSH = re.compile(r"\bswarmbook ssh (?!--sudo)")
+_COMMAND_WITH_PARAMS = re.compile(r"(\bswarmbook (?:--debug )?[a-z-]+ )PARAMS\b(?!\.\.\.)")
+_SSH_WITHOUT_SUDO = re.compile(r"\bswarmbook ssh (?!--sudo)")
 _file, _sudo = "", False
 
 
@@ -31,14 +31,12 @@ def current_file() -> str:
 def with_file(text: str, file: str = "") -> str:
     """Insert the parameter file into each swarmbook command in a text. If the file is unknown, PARAMS stays.
 
+    ``file`` overrides the file that :func:`use_file` set.
+
     Example:
         >>> with_file("next: swarmbook run PARAMS --from 03", "my lab.yaml")
         "next: swarmbook run 'my lab.yaml' --from 03"
-
-    Args:
-        text: An error message or a hint.
-        file: The file to insert instead of the one set by :func:`use_file`.
     """
     file = file or _file
-    text = _SSH.sub("swarmbook ssh --sudo ", text) if _sudo else text
-    return _COMMAND.sub(lambda match: match[1] + shell_quoted(file), text) if file else text
+    text = _SSH_WITHOUT_SUDO.sub("swarmbook ssh --sudo ", text) if _sudo else text
+    return _COMMAND_WITH_PARAMS.sub(lambda match: match[1] + shell_quoted(file), text) if file else text

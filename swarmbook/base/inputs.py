@@ -16,7 +16,7 @@ MAX_BYTES = 256 << 10
 MAX_DEPTH = 100
 _MAX_VALUES = 5_000
 _MAX_ENTRIES = 10_000
-_MAX_LISTED = 30
+_MAX_LISTED_ITEMS = 30
 #: UTF-32 comes first, because its little-endian mark starts with that of UTF-16.
 _ENCODINGS = {
     "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),
@@ -46,7 +46,7 @@ class BadInput(ValueError):
 
 def listed(items: Sequence[object], separator: str = "\n") -> str:
     """Join items for a message of bounded length, and count the items that are left out."""
-    shown = ["\n".join(truncate(line, 400) for line in str(item).split("\n")[:2]) for item in items[:_MAX_LISTED]]
+    shown = ["\n".join(truncate(line, 400) for line in str(item).split("\n")[:2]) for item in items[:_MAX_LISTED_ITEMS]]
     more = len(items) - len(shown)
     return separator.join([*shown, f"and {more:,} more"] if more else shown)
 
@@ -55,8 +55,6 @@ def read_input(path: Path, max_bytes: int = MAX_BYTES, *, errors: str = "replace
     """Read a text file in UTF-8, or in the encoding of its byte order mark, and convert its line endings.
 
     Args:
-        path: The file.
-        max_bytes: The size limit.
         errors: As for :meth:`bytes.decode`. The default tolerates a comment in a legacy encoding.
 
     Raises:

@@ -38,7 +38,6 @@ def tag(name: str, *parts: object, **attributes: object) -> Markup:
     """Build an element.
 
     Args:
-        name: The tag name.
         parts: The contents. Each part is escaped unless it is :class:`Markup`.
         attributes: In a name, ``_`` becomes ``-`` and a trailing ``_`` is dropped (``class_``). None and False omit the
             attribute, and True writes it without a value.

@@ -16,7 +16,7 @@ from typing import Any
 FOLDER = "SWARMBOOK_LATELY"
 #: Seconds for which a result is valid.
 _TTL_S = 10.0
-_CHANGED = "changed"
+_LAST_CHANGE_FILE = "changed"
 
 
 def enabled() -> bool:
@@ -28,7 +28,7 @@ def get(key: str) -> Any:
     """Return the cached result for a key, or None if it is missing or no longer valid."""
     if (folder := _folder()) is None or (entry := _read(folder / _file_name(key))) is None:
         return None
-    changed = _read(folder / _CHANGED) or {"asked": 0.0}
+    changed = _read(folder / _LAST_CHANGE_FILE) or {"asked": 0.0}
     return entry["answer"] if entry["asked"] > max(changed["asked"], time.monotonic() - _TTL_S) else None
 
 
@@ -46,7 +46,7 @@ def invalidate() -> None:
     """Invalidate the results of all probes that started before now. Call this after a change."""
     if (folder := _folder()) is not None:
         try:
-            _write(folder / _CHANGED, {"asked": time.monotonic()})
+            _write(folder / _LAST_CHANGE_FILE, {"asked": time.monotonic()})
         except OSError:  # removal works on a full disk too, and disables the cache
             shutil.rmtree(folder, ignore_errors=True)
 

@@ -18,9 +18,11 @@ from urllib.parse import quote, quote_plus
 MASK = "********"
 _MIN_LENGTH = 6  # a shorter form would blank out ordinary words
 _FRAGMENT_LENGTH = 16
-_PEM = re.compile(r"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----(.*?)-----END [A-Z0-9 ]*PRIVATE KEY-----", re.DOTALL)
+_PEM_PRIVATE_KEY = re.compile(
+    r"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----(.*?)-----END [A-Z0-9 ]*PRIVATE KEY-----", re.DOTALL
+)
 #: The bytes that precede the public half of a P-256 key (RFC 5915, section 3).
-_PUBLIC = b"\xa1\x44\x03\x42\x00\x04"
+_PUBLIC_KEY_PREFIX = b"\xa1\x44\x03\x42\x00\x04"
 # Swarm join tokens are matched by pattern, because the engine creates them and they may appear before they are
 # registered.
 _JOIN_TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{40,60}-[0-9a-z]{20,30}")
@@ -28,7 +30,7 @@ _PARTIAL_JOIN_TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{0,60}(?:-[0-9a-z]{0,29})?")
 _JOIN_TOKEN_PREFIX, _JOIN_TOKEN_LENGTH = "SWMTKN-1-", 101
 
 
-def _base64(data: bytes) -> Iterator[str]:
+def _base64_forms(data: bytes) -> Iterator[str]:
     """Yield the base64 encodings of data: in both alphabets, on its own, and at each alignment within a longer text."""
     for encode in (base64.b64encode, base64.urlsafe_b64encode):
         whole = encode(data).decode()
@@ -40,7 +42,7 @@ def _base64(data: bytes) -> Iterator[str]:
             yield text[(0, 2, 3)[shift] : (shift + len(data)) * 8 // 6]
 
 
-def _escaped(value: str) -> Iterator[str]:
+def _escaped_forms(value: str) -> Iterator[str]:
     yield value
     plain, wide = json.dumps(value)[1:-1], json.dumps(value, ensure_ascii=False)[1:-1]
     yield from (
@@ -71,7 +73,7 @@ def _escaped(value: str) -> Iterator[str]:
 def encoded_forms(value: str) -> set[str]:
     """Return every encoded or escaped form in which a secret could appear."""
     data = value.encode("utf-8", "surrogatepass")
-    found = {value, *_escaped(value), *_base64(data), data.hex(), data.hex().upper()}
+    found = {value, *_escaped_forms(value), *_base64_forms(data), data.hex(), data.hex().upper()}
     if len(value) % 4 == 0 and re.fullmatch(r"[A-Za-z0-9+/]{16,}={0,2}", value) and re.search(r"[+/=]", value):
         raw = base64.b64decode(value)  # the value is a base64 key, so also match its other encodings
         found |= {value.rstrip("="), base64.urlsafe_b64encode(raw).decode().rstrip("="), raw.hex(), raw.hex().upper()}
@@ -85,7 +87,7 @@ def pem_fragments(text: str) -> set[str]:
     certificate.
     """
     pieces: set[str] = set()
-    for block in _PEM.finditer(text):
+    for block in _PEM_PRIVATE_KEY.finditer(text):
         lines = [line.strip() for line in block[1].splitlines() if line.strip() and ":" not in line]
         body = _private_part("".join(lines))
         pieces.update(line for line in lines if len(line) >= _FRAGMENT_LENGTH and line in body)
@@ -105,7 +107,7 @@ def pem_fragments(text: str) -> set[str]:
 def _private_part(body: str) -> str:
     """Return the body of a key without its public half."""
     try:
-        at = base64.b64decode(body, validate=True).find(_PUBLIC)
+        at = base64.b64decode(body, validate=True).find(_PUBLIC_KEY_PREFIX)
     except ValueError:
         return body
     return body if at < 0 else body[: (at * 8 + 5) // 6]
@@ -130,7 +132,7 @@ def _is_name_character(character: str) -> bool:
     return character.isalnum() or character in "_.-"
 
 
-class Finder:
+class SecretFinder:
     """Finds and masks registered strings. Adding strings is not thread-safe.
 
     This uses plain substring search. For a cluster's few hundred strings, that is four times as fast as one combined
@@ -139,29 +141,33 @@ class Finder:
 
     def __init__(self) -> None:
         self._needles: set[str] = set()
-        self._probes: list[str] = []
-        self._sorted: list[str] = []
-        self.longest = _JOIN_TOKEN_LENGTH
+        self._shortest_needles: list[str] = []
+        self._sorted_needles: list[str] = []
+        self.max_match_length = _JOIN_TOKEN_LENGTH
 
     def add(self, needles: Collection[str]) -> None:
         """Register the forms of one value."""
         new = sorted(set(needles) - self._needles, key=len)
         self._needles.update(new)
-        self.longest = max(self.longest, *map(len, new), 0) if new else self.longest
+        self.max_match_length = max(self.max_match_length, *map(len, new), 0) if new else self.max_match_length
         probes: list[str] = []
         for needle in new:  # the quick test can skip a form that contains a shorter form
             if not any(probe in needle for probe in probes):
                 probes.append(needle)
-        self._probes += probes
-        self._sorted = []
+        self._shortest_needles += probes
+        self._sorted_needles = []
 
     def mask(self, text: str, names: Collection[str] = ()) -> str:
         """Mask every match, merging overlaps. A match that is part of one of ``names`` is left unchanged."""
-        return self.cut(text, 0, names)[0]
+        return self.mask_all_but_tail(text, 0, names)[0]
 
-    def finds(self, text: str) -> bool:
+    def may_contain_secret(self, text: str) -> bool:
         """Tell whether a text may need masking. False positives are possible, but false negatives are not."""
-        return _JOIN_TOKEN_PREFIX in text or "PRIVATE KEY-----" in text or any(probe in text for probe in self._probes)
+        return (
+            _JOIN_TOKEN_PREFIX in text
+            or "PRIVATE KEY-----" in text
+            or any(probe in text for probe in self._shortest_needles)
+        )
 
     def spans(self, text: str, names: Collection[str] = ()) -> list[tuple[int, int]]:
         """List the ranges of all matches in order, merging overlaps. Matches within one of ``names`` are omitted."""
@@ -169,8 +175,8 @@ class Finder:
         if _JOIN_TOKEN_PREFIX in text:
             found += [match.span() for match in _JOIN_TOKEN.finditer(text)]
         if "PRIVATE KEY-----" in text:
-            found += [match.span(1) for match in _PEM.finditer(text) if match[1]]
-        if any(probe in text for probe in self._probes):
+            found += [match.span(1) for match in _PEM_PRIVATE_KEY.finditer(text) if match[1]]
+        if any(probe in text for probe in self._shortest_needles):
             for needle in self._needles:
                 at = text.find(needle)
                 while at >= 0:
@@ -185,7 +191,7 @@ class Finder:
                 joined.append((start, end))
         return joined
 
-    def cut(self, text: str, keep: int, names: Collection[str] = ()) -> tuple[str, str]:
+    def mask_all_but_tail(self, text: str, keep: int, names: Collection[str] = ()) -> tuple[str, str]:
         """Split off the last ``keep`` characters, and return the masked rest and the unmasked tail.
 
         The tail is extended if the split would fall inside a match.
@@ -202,12 +208,12 @@ class Finder:
 
     def partial_match_length(self, text: str) -> int:
         """Return the length of the longest suffix that could be the start of a match."""
-        if not self._sorted:
-            self._sorted = sorted(self._needles)
-        for start in range(max(0, len(text) - self.longest + 1), len(text)):
+        if not self._sorted_needles:
+            self._sorted_needles = sorted(self._needles)
+        for start in range(max(0, len(text) - self.max_match_length + 1), len(text)):
             tail = text[start:]
-            at = bisect_right(self._sorted, tail)
-            if at < len(self._sorted) and self._sorted[at].startswith(tail):
+            at = bisect_right(self._sorted_needles, tail)
+            if at < len(self._sorted_needles) and self._sorted_needles[at].startswith(tail):
                 return len(text) - start
             if tail[0] == "S" and (_JOIN_TOKEN_PREFIX.startswith(tail) or _PARTIAL_JOIN_TOKEN.fullmatch(tail)):
                 return len(text) - start

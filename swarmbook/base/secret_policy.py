@@ -5,11 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-#: The minimum length of a secret.
-SHORTEST = 8
+MIN_SECRET_LENGTH = 8
 _MIN_DISTINCT_CHARACTERS = 5
 #: The most common words in lists of leaked passwords, without surrounding digits and symbols.
-_COMMON = frozenset(
+_COMMON_WORDS = frozenset(
     [
         "password",
         "passwort",
@@ -86,7 +85,7 @@ _COMMON = frozenset(
     ]
 )
 _SEQUENCES = ("abcdefghijklmnopqrstuvwxyz", "01234567890", "qwertyuiopasdfghjklzxcvbnm", "qwertzuiopasdfghjklyxcvbnm")
-_LEET = str.maketrans("013457@$!", "oleastasi")
+_LEETSPEAK = str.maketrans("013457@$!", "oleastasi")
 
 
 def weakness(value: str, words: Iterable[str] = ()) -> str:
@@ -101,13 +100,12 @@ def weakness(value: str, words: Iterable[str] = ()) -> str:
         ''
 
     Args:
-            value: The candidate secret.
-            words: Names that appear in the output. A secret that is part of a name could be inferred from where the
-                name is masked.
+        words: Names that appear in the output. A secret that is part of a name could be inferred from where the name
+            is masked.
     """
     if any(ord(character) < 32 or ord(character) == 127 for character in value):
         return "it contains a line break or another control character"
-    if len(value) < SHORTEST:
+    if len(value) < MIN_SECRET_LENGTH:
         return f"it has {len(value)} characters"
     if len(set(value)) < _MIN_DISTINCT_CHARACTERS:
         return "it has too few different characters"
@@ -115,11 +113,11 @@ def weakness(value: str, words: Iterable[str] = ()) -> str:
     if any(lower in row or lower in row[::-1] for row in _SEQUENCES):
         return "it is a keyboard, alphabet or number sequence"
     core = re.sub(r"^[\W\d_]+|[\W\d_]+$", "", lower)
-    if {core, core.translate(_LEET), re.sub(r"[\W\d_]+$", "", lower.translate(_LEET))} & _COMMON:
+    if {core, core.translate(_LEETSPEAK), re.sub(r"[\W\d_]+$", "", lower.translate(_LEETSPEAK))} & _COMMON_WORDS:
         return "it is based on a common word"
     if not core:
         digits = re.sub(r"\D", "", lower)
-        if len(set(digits)) < _MIN_DISTINCT_CHARACTERS or len(digits) <= SHORTEST:
+        if len(set(digits)) < _MIN_DISTINCT_CHARACTERS or len(digits) <= MIN_SECRET_LENGTH:
             return "it has no letters and too few digits"
     if any(lower in word.casefold() for word in words):
         return "it is part of a name that appears in swarmbook's output"

@@ -27,8 +27,8 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_private
-from swarmbook.base.redaction import MASK, Finder, encoded_forms, pem_fragments
-from swarmbook.base.secret_policy import SHORTEST, weakness
+from swarmbook.base.redaction import MASK, SecretFinder, encoded_forms, pem_fragments
+from swarmbook.base.secret_policy import MIN_SECRET_LENGTH, weakness
 
 __all__ = [
     "MASK",
@@ -50,14 +50,14 @@ __all__ = [
 #: The pattern of a reference, in pydantic's regular expression syntax. It accepts the same paths as
 #: :mod:`swarmbook.params.kinds`.
 REFERENCE = r"^(generate|env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)$"
-_reference = re.compile(r"(env|file):(.+)")
+_EXTERNAL_REFERENCE = re.compile(r"(env|file):(.+)")
 _known: set[str] = set()
 _structure: set[str] = set()
-_finder, _in_finder = Finder(), set[str]()
+_finder, _values_in_finder = SecretFinder(), set[str]()
 _watched: dict[Path, dict[str, tuple[int, int]]] = {}
 _folder_mtimes: dict[Path, int] = {}
 _lock = threading.RLock()
-_FRESH_NS = 100_000_000  # a folder that changed this recently may change again within the same mtime
+_RECENT_CHANGE_NS = 100_000_000  # a folder that changed this recently may change again within the same mtime
 
 
 class Secret:
@@ -112,12 +112,12 @@ def register_references(values: object, cwd: Path | None = None) -> None:
     if isinstance(values, (list, tuple)):
         for value in values:
             register_references(value, cwd)
-    elif isinstance(values, str) and (found := _reference.fullmatch(values)):
+    elif isinstance(values, str) and (found := _EXTERNAL_REFERENCE.fullmatch(values)):
         path = Path(found[2]).expanduser()
         places = {found[2]} if found[1] == "env" else {str(path), str((cwd or Path()) / path)}
         for place in places:
             with contextlib.suppress(OSError, ValueError):
-                register(_read(found[1], place))
+                register(_read_reference(found[1], place))
 
 
 def watch(cluster: Path) -> None:
@@ -125,10 +125,10 @@ def watch(cluster: Path) -> None:
     with _lock:
         for folder in (cluster, cluster / "secrets", cluster / "pki"):
             _watched.setdefault(folder, {})
-        _refresh()
+        _scan_watched_folders()
 
 
-def _refresh() -> None:
+def _scan_watched_folders() -> None:
     """Register new files in the watched folders. An unchanged folder costs one ``stat`` call."""
     folders = list(_watched)
     for folder in folders:
@@ -153,26 +153,26 @@ def _refresh() -> None:
                         register(Path(entry.path).read_text(encoding="utf-8").strip())
         except OSError:  # the folder does not exist yet, or is being removed
             continue
-        if time.time_ns() - changed > _FRESH_NS:
+        if time.time_ns() - changed > _RECENT_CHANGE_NS:
             _folder_mtimes[folder] = changed
 
 
-def _current_finder() -> Finder | None:
+def _current_finder() -> SecretFinder | None:
     """Return the finder, updated with all registered secrets; None if masking is turned off."""
     if os.environ.get("SWARMBOOK_MASK") == "off":  # lets a test prove that its search would detect a leak
         return None
     global _finder
-    _refresh()
-    if not _in_finder <= _known:  # only tests unregister secrets
-        _finder = Finder()
-        _in_finder.clear()
-    for value in _known - _in_finder:
+    _scan_watched_folders()
+    if not _values_in_finder <= _known:  # only tests unregister secrets
+        _finder = SecretFinder()
+        _values_in_finder.clear()
+    for value in _known - _values_in_finder:
         pieces = pem_fragments(value)
         for piece in pieces:
             _finder.add(encoded_forms(piece) if len(piece) > 16 else {piece})
         if not pieces:
             _finder.add(encoded_forms(value))
-        _in_finder.add(value)
+        _values_in_finder.add(value)
     return _finder
 
 
@@ -198,35 +198,35 @@ def mask_data(data: Any, *, keys: bool = True) -> Any:
     with _lock:
         finder = _current_finder()
         # Scan everything once first: most data has no secrets, and a notebook is masked at every save.
-        if finder is not None and not finder.finds("\n".join(_texts(data, keys))):
+        if finder is not None and not finder.may_contain_secret("\n".join(_strings_in(data, keys))):
             finder = None
-        return _masked(data, finder, keys)
+        return _masked_copy(data, finder, keys)
 
 
-def _texts(data: Any, keys: bool) -> Iterator[str]:
+def _strings_in(data: Any, keys: bool) -> Iterator[str]:
     if isinstance(data, str):
         yield data
     elif isinstance(data, Mapping):
         for key, value in data.items():
             if keys and isinstance(key, str):
                 yield key
-            yield from _texts(value, keys)
+            yield from _strings_in(value, keys)
     elif isinstance(data, (list, tuple)):
         for value in data:
-            yield from _texts(value, keys)
+            yield from _strings_in(value, keys)
 
 
-def _masked(data: Any, finder: Finder | None, keys: bool) -> Any:
+def _masked_copy(data: Any, finder: SecretFinder | None, keys: bool) -> Any:
     """Return a copy of nested data, masked unless ``finder`` is None."""
     if isinstance(data, str):
         return finder.mask(data, _structure) if finder else data
     if isinstance(data, Mapping):
         return {
-            _masked(key, finder, keys) if keys and isinstance(key, str) else key: _masked(value, finder, keys)
+            _masked_copy(key, finder, keys) if keys and isinstance(key, str) else key: _masked_copy(value, finder, keys)
             for key, value in data.items()
         }
     if isinstance(data, (list, tuple)):
-        return [_masked(value, finder, keys) for value in data]
+        return [_masked_copy(value, finder, keys) for value in data]
     return data
 
 
@@ -244,7 +244,7 @@ class StreamMask:
             if finder is None:
                 self._buffer = ""
                 return text
-            shown, self._buffer = finder.cut(text, finder.partial_match_length(text), _structure)
+            shown, self._buffer = finder.mask_all_but_tail(text, finder.partial_match_length(text), _structure)
             return shown
 
     def flush(self) -> str:
@@ -285,7 +285,7 @@ def resolve(name: str, reference: str, folder: Path, make: Callable[[], str] = p
     if kind in ("env", "file"):
         where = f"environment variable {rest}" if kind == "env" else rest
         try:
-            value = _read(kind, rest)
+            value = _read_reference(kind, rest)
         except (OSError, ValueError) as error:  # do not quote undecodable bytes, which may be the secret
             problem = getattr(error, "strerror", None) or (
                 "not UTF-8" if isinstance(error, UnicodeDecodeError) else str(error)
@@ -304,7 +304,7 @@ def resolve(name: str, reference: str, folder: Path, make: Callable[[], str] = p
             raise UsageError(
                 f"the secret {name} is too weak or has the wrong format; nothing was changed",
                 where=where,
-                wanted=f"a single line of at least {SHORTEST} characters that is hard to guess",
+                wanted=f"a single line of at least {MIN_SECRET_LENGTH} characters that is hard to guess",
                 seen=reason,
                 next="choose a different value, or set the parameter to generate",
                 code=Code.SECRET_UNFIT,
@@ -319,13 +319,8 @@ def resolve(name: str, reference: str, folder: Path, make: Callable[[], str] = p
     return Secret(name, value)
 
 
-def _read(kind: str, rest: str) -> str:
-    """Read the value of a reference as UTF-8, keeping leading and trailing spaces.
-
-    Raises:
-        OSError: The file cannot be read.
-        ValueError: The value is empty, or is not UTF-8.
-    """
+def _read_reference(kind: str, rest: str) -> str:
+    """Read a reference's value as UTF-8, keeping outer spaces. Raise ValueError if it is empty or not UTF-8."""
     if kind == "env":
         # Read raw bytes: decoding by locale could give different characters than the database client sends.
         value = os.environb.get(os.fsencode(rest), b"").decode()

@@ -26,16 +26,8 @@ _TOO_MANY_FILES = (errno.EMFILE, errno.ENFILE)
 
 
 @dataclass(frozen=True)
-class Kind:
-    """A group of libraries whose exceptions are converted in the same way.
-
-    Args:
-        packages: The packages that define or raise the exceptions.
-        error: The class to convert them to.
-        code: The error code.
-        what: The default message.
-        next: The default next step.
-    """
+class LibraryGroup:
+    """Libraries whose exceptions become the same ``error`` and ``code``, with a default message and next step."""
 
     packages: frozenset[str]
     error: type[SwarmbookError]
@@ -44,72 +36,72 @@ class Kind:
     next: str
 
 
-def _kind(packages: str, error: type[SwarmbookError], code: Code, what: str, next: str) -> Kind:
-    return Kind(frozenset(packages.split()), error, code, what, next)
+def _library_group(packages: str, error: type[SwarmbookError], code: Code, what: str, next: str) -> LibraryGroup:
+    return LibraryGroup(frozenset(packages.split()), error, code, what, next)
 
 
 #: An exception is matched by the package of its class, or else by the package of the code that raised it.
-KINDS = (
-    _kind("docker", EngineUnavailable, Code.ENGINE_UNAVAILABLE, "a request to a Docker Engine failed", "docker info"),
-    _kind(
+LIBRARY_GROUPS = (
+    _library_group("docker", EngineUnavailable, Code.ENGINE_UNAVAILABLE, "a request to a Docker Engine failed", "docker info"),
+    _library_group(
         "paramiko fabric invoke nacl bcrypt", HostUnreachable, Code.CONNECTION_BROKE, "an SSH connection failed",
         "swarmbook status PARAMS",
     ),
-    _kind(
+    _library_group(
         "pymysql", WorldError, Code.DATABASE_FAILED, "a request to a database member failed", "swarmbook status PARAMS"
     ),
-    _kind(
+    _library_group(
         "SoftLayer xmlrpc", ProviderError, Code.PROVIDER_FAILED, "the SoftLayer client failed", "slcli account summary"
     ),
-    _kind(
+    _library_group(
         "libcloud", ProviderError, Code.PROVIDER_FAILED, "the EC2 client (libcloud) failed",
         "aws sts get-caller-identity",
     ),
-    _kind(
+    _library_group(
         "requests urllib3 http urllib ssl socket", WorldError, Code.NO_ANSWER, "a service did not respond",
         "run it again; swarmbook status PARAMS",
     ),
-    _kind(
+    _library_group(
         "yaml json tomllib configparser csv xml tarfile zipfile gzip zlib lzma bz2 binascii cryptography pydantic "
         "pydantic_core pyexpat jsonschema zstandard",
         WorldError, Code.NOT_UNDERSTOOD, "a file or response has an invalid format",
         "restore the file, or check the program that wrote it",
     ),
-    _kind(
+    _library_group(
         "nbformat nbclient papermill jupyter_client zmq", WorldError, Code.NOTEBOOK_FAILED,
         "a notebook or its kernel failed", "for a traceback, run: swarmbook --debug run PARAMS",
     ),
-    _kind(
+    _library_group(
         "subprocess", WorldError, Code.PROGRAM_FAILED, "a program on this computer failed",
         "run the program manually and check its output",
     ),
-    _kind(
+    _library_group(
         "filelock", WorldError, Code.FILE_FAILED, "a local file cannot be locked",
         "wait for the process that holds the lock, then run again",
     ),
 )  # fmt: skip
 
 
-def _packages(error: BaseException) -> Iterator[str]:
+def _packages_of(error: BaseException) -> Iterator[str]:
     """Yield the top-level packages of an exception's classes, and then that of the code that raised it."""
     for cls in type(error).__mro__:
         if cls.__module__ != "builtins":
             yield cls.__module__.partition(".")[0]
-    frames = _frames(error)
+    frames = _traceback_frames(error)
     if frames:
         yield str(frames[-1][0].f_globals.get("__name__", "")).partition(".")[0]
 
 
-def _frames(error: BaseException) -> list[tuple[FrameType, int]]:
+def _traceback_frames(error: BaseException) -> list[tuple[FrameType, int]]:
     # Limit the walk: the traceback of an exception that two threads raised at once can contain a cycle.
     return list(itertools.islice(traceback.walk_tb(error.__traceback__), 2000))
 
 
-def _kind_of(error: BaseException) -> Kind | None:
+def _library_group_of(error: BaseException) -> LibraryGroup | None:
     if isinstance(error, OSError) and error.errno in (*_DISK_FULL, *_TOO_MANY_FILES):
         return None  # a local resource problem, whichever library reported it
-    for package in _packages(error):
-        for kind in KINDS:
+    for package in _packages_of(error):
+        for kind in LIBRARY_GROUPS:
             if package in kind.packages:
                 # A missing file is not a format error.
                 plain_file = kind.code is Code.NOT_UNDERSTOOD and type(error).__module__ == "builtins"
@@ -121,7 +113,7 @@ def is_external(error: BaseException) -> bool:
     """Tell whether an exception comes from a library, a codec or the system, rather than from swarmbook or its bugs."""
     if isinstance(error, SwarmbookError) or not isinstance(error, Exception):
         return False
-    return isinstance(error, (OSError, EOFError, UnicodeError)) or _kind_of(error) is not None
+    return isinstance(error, (OSError, EOFError, UnicodeError)) or _library_group_of(error) is not None
 
 
 def describe_error(error: BaseException) -> str:
@@ -152,12 +144,11 @@ def to_swarmbook_error(
         error: The exception. A ``SwarmbookError`` is returned unchanged.
         what: The message; the default depends on the kind of exception.
         where: The affected host, file or object; by default the file that the exception names.
-        wanted: The expected value.
         next: The next step; the default depends on the kind of exception.
     """
     if isinstance(error, SwarmbookError):
         return error
-    kind = _kind_of(error)
+    kind = _library_group_of(error)
     if kind is not None:
         cls, code, default_what, default_next = kind.error, kind.code, kind.what, kind.next
     elif isinstance(error, OSError):
@@ -208,7 +199,7 @@ def _raised_in(error: BaseException) -> str:
     """Return the module and line of the last swarmbook frame in the traceback."""
     own = [
         (frame, line)
-        for frame, line in _frames(error)
+        for frame, line in _traceback_frames(error)
         if str(frame.f_globals.get("__name__", "")).startswith("swarmbook.")
     ]
     if not own:

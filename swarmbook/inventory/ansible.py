@@ -15,25 +15,29 @@ from typing import Any
 import yaml
 
 from swarmbook.base.inputs import MAX_DEPTH, BadInput
-from swarmbook.inventory.host import MAX_HOSTS, MAX_NODES, InventoryHost, Problem, Reading, check_count, lines_of
-from swarmbook.inventory.nodes import entries, line_of, text_of
+from swarmbook.inventory.host import MAX_HOSTS, MAX_NODES, HostSelection, InventoryHost, Problem, check_count, lines_of
+from swarmbook.inventory.nodes import line_of, mapping_entries, text_of
 
 _SECTION = re.compile(r"\[(?P<group>[^\]:\s]+)(?::(?P<kind>\w+))?\]\s*(?:[#;].*)?")
 _RANGE = re.compile(r"\[(?P<first>\w{0,9}):(?P<last>\w{1,9})(?::(?P<step>[0-9]{1,9}))?\]")
-_WITH_PORT = re.compile(r"(?:\[(?P<six>[^]]*:[^]]*:[^]]*)\]|(?P<host>(?:[^:\[\]]|\[[^]]*\])+)):(?P<port>[0-9]+)")
+_HOST_WITH_PORT = re.compile(r"(?:\[(?P<six>[^]]*:[^]]*:[^]]*)\]|(?P<host>(?:[^:\[\]]|\[[^]]*\])+)):(?P<port>[0-9]+)")
 #: Ansible evaluates an INI value as a Python literal if it can, which drops quotes and a comment.
-_LITERAL = re.compile(r"""(?:"([^"]*)"|'([^']*)'|([0-9]+))\s*(?:#.*)?""")
+_PYTHON_LITERAL = re.compile(r"""(?:"([^"]*)"|'([^']*)'|([0-9]+))\s*(?:#.*)?""")
 #: The variables for each field, in the order of precedence of Ansible's SSH plugin.
-_VARIABLES = {
+_VARIABLES_BY_FIELD = {
     "address": ("ansible_ssh_host", "ansible_host"),
     "user": ("ansible_ssh_user", "ansible_user"),
     "port": ("ansible_ssh_port", "ansible_port"),
     "key": ("ansible_ssh_private_key_file", "ansible_private_key_file"),
 }
-_ARGUMENTS = ("ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args")
-_USED = {*sum(_VARIABLES.values(), _ARGUMENTS), "ansible_connection", "ansible_group_priority"}
-_JUMP = re.compile(r"""(?<!\S)(?:-J\s*|-o\s*['"]?(?i:ProxyJump)[= ]+)['"]?(?P<jump>[^\s'"]+)['"]?""")
-_SSH = ("ssh", "smart", "paramiko", "paramiko_ssh")
+_SSH_ARGUMENT_VARIABLES = ("ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args")
+_IMPORTED_VARIABLES = {
+    *sum(_VARIABLES_BY_FIELD.values(), _SSH_ARGUMENT_VARIABLES),
+    "ansible_connection",
+    "ansible_group_priority",
+}
+_JUMP_OPTION = re.compile(r"""(?<!\S)(?:-J\s*|-o\s*['"]?(?i:ProxyJump)[= ]+)['"]?(?P<jump>[^\s'"]+)['"]?""")
+_SSH_CONNECTION_TYPES = ("ssh", "smart", "paramiko", "paramiko_ssh")
 #: Shell-style words; shlex takes seconds for a large inventory.
 _QUOTED = re.compile(r"""'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)""")
 _WORD = re.compile(rf"""#.*|(?P<word>(?:{_QUOTED.pattern}|[^\s'"\\#]+)+)|(?P<open>\S)""")
@@ -64,8 +68,8 @@ class _Inventory:
         self._depths = {"all": 0}
         self._entries = 0
 
-    def add(self, group: str, pattern: str, line: int, variables: Variables) -> None:
-        if match := _WITH_PORT.fullmatch(pattern):
+    def add_hosts(self, group: str, pattern: str, line: int, variables: Variables) -> None:
+        if match := _HOST_WITH_PORT.fullmatch(pattern):
             pattern, variables = match["six"] or match["host"], {"ansible_port": (match["port"], line), **variables}
         members = self.groups[group].hosts
         for name in _expand_ranges(pattern, line):
@@ -79,7 +83,7 @@ class _Inventory:
         check_count(len(self.hosts), line)
         check_count(self._entries, line, "group memberships", 10 * MAX_HOSTS)
 
-    def reading(self, only: str) -> Reading:
+    def select_hosts(self, only: str) -> HostSelection:
         check_count(len(self.groups), 0, "groups")
         order = sorted(self.groups, key=lambda name: (self._depth(name), self._priority(name), name))
         selected = {only}
@@ -93,7 +97,7 @@ class _Inventory:
             if groups & selected or fnmatch.fnmatchcase(name, only or "*"):
                 matching.append((name, host, groups))
         if len(matching) > MAX_NODES:  # the caller refuses these, so their variables are not needed
-            return Reading([InventoryHost(name, host.line) for name, host, _ in matching])
+            return HostSelection([InventoryHost(name, host.line) for name, host, _ in matching])
         hosts = []
         for name, host, groups in matching:
             added = groups
@@ -101,7 +105,7 @@ class _Inventory:
                 groups |= added
             inherited = [self.groups[g].variables for g in sorted(groups | {"all"}, key=rank.__getitem__, reverse=True)]
             hosts.append(_resolve_host(name, host, dict(ChainMap(*host.variables, *inherited))))
-        return Reading(hosts, self.problems)
+        return HostSelection(hosts, self.problems)
 
     def _depth(self, group: str, level: int = 0) -> int:
         if group not in self._depths:
@@ -127,7 +131,7 @@ def _resolve_host(name: str, host: _Host, effective: Variables) -> InventoryHost
     """Convert a host's variables to its connection settings."""
     problems = list(host.problems)
     for variables in host.variables:  # a host can be in several groups, but its own settings must agree
-        for key in variables.keys() & _USED:
+        for key in variables.keys() & _IMPORTED_VARIABLES:
             (value, line), (first, at) = variables[key], effective[key]
             if value != first:
                 what = f"{name}: {key} is {value} here, but {first} on line {at}"
@@ -136,7 +140,7 @@ def _resolve_host(name: str, host: _Host, effective: Variables) -> InventoryHost
     def literal(*keys: str) -> str:
         key = next((key for key in keys if key in effective), "")
         value, line = effective.get(key, ("", 0))
-        if value and key not in _ARGUMENTS and re.search(r"\s[#;]", value):
+        if value and key not in _SSH_ARGUMENT_VARIABLES and re.search(r"\s[#;]", value):
             what = f"Ansible reads the comment as a part of the value of {key}"
             problems.append(Problem(line, what, "move the comment to a line of its own"))
             return ""
@@ -146,21 +150,21 @@ def _resolve_host(name: str, host: _Host, effective: Variables) -> InventoryHost
         problems.append(Problem(line, f"{name}: {what}", f"give {key} a literal value"))
         return ""
 
-    if (connection := literal("ansible_connection")) and connection.rpartition(".")[2] not in _SSH:
+    if (connection := literal("ansible_connection")) and connection.rpartition(".")[2] not in _SSH_CONNECTION_TYPES:
         what = f"{name} uses the connection type {connection}"
         problems.append(Problem(effective["ansible_connection"][1], what, "only SSH connections are supported"))
-    ignored = [f"variable {key}" for key in effective if key not in _USED]
+    ignored = [f"variable {key}" for key in effective if key not in _IMPORTED_VARIABLES]
     jump = ""
-    for key in _ARGUMENTS:
+    for key in _SSH_ARGUMENT_VARIABLES:
         arguments = literal(key)
-        if match := _JUMP.search(arguments):
+        if match := _JUMP_OPTION.search(arguments):
             jump = jump or match["jump"]
         elif "proxy" in arguments.lower():
             what = f"{name}: unsupported proxy option: {arguments}"
             problems.append(Problem(effective[key][1], what, "specify the jump host as -J HOST"))
-        if _JUMP.sub("", arguments).strip():
+        if _JUMP_OPTION.sub("", arguments).strip():
             ignored.append(f"options in {key} other than the jump host")
-    address, user, port, key = (literal(*keys) for keys in _VARIABLES.values())
+    address, user, port, key = (literal(*keys) for keys in _VARIABLES_BY_FIELD.values())
     jump = "" if jump == "none" else jump
     return InventoryHost(name, host.line, address or name, user, port, key, "", jump, problems, ignored)
 
@@ -187,7 +191,7 @@ def _expand_ranges(pattern: str, line: int) -> list[str]:
     return [name + pattern[end:] for name in names]
 
 
-def read_ini(text: str, only: str) -> Reading:
+def read_ini(text: str, only: str) -> HostSelection:
     """Read an inventory in INI format.
 
     Raises:
@@ -216,26 +220,26 @@ def read_ini(text: str, only: str) -> Reading:
             name, equals, value = written.partition("=")
             if not equals:
                 inventory.problems.append(Problem(line, "not a variable assignment", "write NAME=VALUE"))
-            inventory.groups[group].variables[name.strip()] = _literal(value.strip()), line
+            inventory.groups[group].variables[name.strip()] = _unquote(value.strip()), line
         elif kind == "children":
             child = written.partition("#")[0].strip()
             inventory.groups[child].parents[group] = line
             check_count(len(inventory.groups), line, "groups")
             mentioned.setdefault(child, line)
         else:
-            first, *rest = _words(written, line)
+            first, *rest = _split_words(written, line)
             if invalid := next((word for word in rest if "=" not in word), None):
                 fix = "write one host per line, followed by NAME=VALUE pairs"
                 inventory.problems.append(Problem(line, f"{invalid!r} is not a variable assignment", fix))
             pairs = (word.partition("=") for word in rest)
-            inventory.add(group, first, line, {name: (_literal(value), line) for name, _, value in pairs})
+            inventory.add_hosts(group, first, line, {name: (_unquote(value), line) for name, _, value in pairs})
     for name in mentioned.keys() - declared:
         fix = f"correct the name, or add a [{name}] section"
         inventory.problems.append(Problem(mentioned[name], f"the group {name} is not defined", fix))
-    return inventory.reading(only)
+    return inventory.select_hosts(only)
 
 
-def _words(written: str, line: int) -> list[str]:
+def _split_words(written: str, line: int) -> list[str]:
     def unquoted(match: re.Match[str]) -> str:
         return match[1] or match[3] or re.sub(r'\\(["\\])', r"\1", match[2] or "")
 
@@ -245,42 +249,42 @@ def _words(written: str, line: int) -> list[str]:
     return [_QUOTED.sub(unquoted, match["word"]) for match in matches if match["word"]]
 
 
-def _literal(value: str) -> str:
-    match = _LITERAL.fullmatch(value)
+def _unquote(value: str) -> str:
+    match = _PYTHON_LITERAL.fullmatch(value)
     return "".join(match.groups("")) if match else value
 
 
-def read_yaml(root: Any, only: str) -> Reading:
+def read_yaml(root: Any, only: str) -> HostSelection:
     """Read a parsed YAML inventory, or the output of ``ansible-inventory --list``.
 
     Raises:
         BadInput: The document does not have the structure of an inventory, or a limit is exceeded.
     """
     inventory = _Inventory()
-    groups = entries(root, "groups")
+    groups = mapping_entries(root, "groups")
     if "plugin" in groups and text_of(groups["plugin"][1]):
         fix = "import the output of `ansible-inventory -i FILE --list`"
         raise BadInput(groups["plugin"][0], "the file configures a dynamic inventory", fix)
     _, meta = groups.pop("_meta", (0, None))
     for name, (_, node) in groups.items():
         _read_group(inventory, name, node)
-    _, hostvars = entries(meta, "_meta").get("hostvars", (0, None))
-    for name, (_, node) in entries(hostvars, "hostvars").items():
+    _, hostvars = mapping_entries(meta, "_meta").get("hostvars", (0, None))
+    for name, (_, node) in mapping_entries(hostvars, "hostvars").items():
         if name in inventory.hosts:
-            inventory.hosts[name].variables.append(_variables(node, name))
-    return inventory.reading(only)
+            inventory.hosts[name].variables.append(_read_variables(node, name))
+    return inventory.select_hosts(only)
 
 
 def _read_group(inventory: _Inventory, name: str, node: Any) -> None:
     group = inventory.groups[name]
-    for key, (line, inner) in entries(node, f"group {name}").items():
+    for key, (line, inner) in mapping_entries(node, f"group {name}").items():
         if key == "hosts":
-            for host, (at, variables) in _members(inner, f"hosts of {name}").items():
-                inventory.add(name, host, at, _variables(variables, host))
+            for host, (at, variables) in _hosts_or_children(inner, f"hosts of {name}").items():
+                inventory.add_hosts(name, host, at, _read_variables(variables, host))
         elif key == "vars":
-            group.variables.update(_variables(inner, f"group {name}"))
+            group.variables.update(_read_variables(inner, f"group {name}"))
         elif key == "children":
-            for child, (at, below) in _members(inner, f"children of {name}").items():
+            for child, (at, below) in _hosts_or_children(inner, f"children of {name}").items():
                 inventory.groups[child].parents[name] = at
                 _read_group(inventory, child, below)
         else:
@@ -288,18 +292,18 @@ def _read_group(inventory: _Inventory, name: str, node: Any) -> None:
             inventory.problems.append(Problem(line, f"{key} is not a valid key in a group", fix))
 
 
-def _members(node: Any, of: str) -> dict[str, tuple[int, Any]]:
+def _hosts_or_children(node: Any, of: str) -> dict[str, tuple[int, Any]]:
     """Read hosts or children, which are a mapping, a list of names or a single name."""
     items = node.value if isinstance(node, yaml.SequenceNode) else [node]
-    names = {_text(item) or "": (line_of(item), None) for item in items}
-    return entries(node, of) if "" in names else dict(names)
+    names = {_scalar_text(item) or "": (line_of(item), None) for item in items}
+    return mapping_entries(node, of) if "" in names else dict(names)
 
 
-def _variables(node: Any, of: str) -> Variables:
-    return {key: (_text(value), line) for key, (line, value) in entries(node, of).items()}
+def _read_variables(node: Any, of: str) -> Variables:
+    return {key: (_scalar_text(value), line) for key, (line, value) in mapping_entries(node, of).items()}
 
 
-def _text(node: Any) -> str | None:
+def _scalar_text(node: Any) -> str | None:
     """Return a scalar as text. ``ansible-inventory`` wraps the strings from dynamic inventories in an object."""
     if isinstance(node, yaml.MappingNode) and len(node.value) == 1 and node.value[0][0].value == "__ansible_unsafe":
         node = node.value[0][1]

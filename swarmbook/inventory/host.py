@@ -8,13 +8,22 @@ from dataclasses import dataclass, field
 
 from swarmbook.base.inputs import BadInput, Problem
 
-__all__ = ["MAX_HOSTS", "MAX_NODES", "InventoryHost", "Problem", "Reading", "check_count", "fields_of", "lines_of"]
+__all__ = [
+    "MAX_HOSTS",
+    "MAX_NODES",
+    "HostSelection",
+    "InventoryHost",
+    "Problem",
+    "check_count",
+    "fields_of",
+    "lines_of",
+]
 
 #: The limits for a file, and for the hosts that are selected from it.
 MAX_HOSTS, MAX_NODES = 10_000, 100
-_MAX_LINES, _MAX_LINE = 200_000, 10_000
+_MAX_LINES, _MAX_LINE_LENGTH = 200_000, 10_000
 #: The titles of each field in tables and outputs, without separators, in order of preference.
-_TITLES = {
+_TITLES_BY_FIELD = {
     "name": "name node nodename hostname host server servername",
     "address": "address ansiblehost publicip publicipaddress ipv4address accessipv4 ipaddress ip ipv4 sshhost ssh host",
     "private": "privateaddress privateip privateipaddress ipv4addressprivate networkip internalip private",
@@ -29,10 +38,8 @@ class InventoryHost:
     """One host.
 
     Args:
-        name: Its name in the file.
         line: The line that names it.
         address: Its SSH address; empty if the file has none.
-        user: The login user; empty if the file has none.
         port: The SSH port; empty for 22.
         key: The file of the private key.
         private: Its address for traffic between nodes.
@@ -54,7 +61,7 @@ class InventoryHost:
 
 
 @dataclass
-class Reading:
+class HostSelection:
     """The selected hosts of a file, and the problems that affect the whole file."""
 
     hosts: list[InventoryHost] = field(default_factory=list)
@@ -81,8 +88,8 @@ def lines_of(text: str) -> list[str]:
     if len(lines) > _MAX_LINES:
         raise BadInput(0, f"the file has more than {_MAX_LINES:,} lines", "copy the cluster's hosts to a smaller file")
     for number, line in enumerate(lines, 1):
-        if len(line) > _MAX_LINE:
-            raise BadInput(number, f"the line is longer than {_MAX_LINE:,} characters", "shorten the line")
+        if len(line) > _MAX_LINE_LENGTH:
+            raise BadInput(number, f"the line is longer than {_MAX_LINE_LENGTH:,} characters", "shorten the line")
     return lines
 
 
@@ -93,7 +100,7 @@ def fields_of(titles: Sequence[str], *, named: bool = False) -> dict[str, int]:
     """
     plain = [re.sub(r"[\W_]", "", title).lower() for title in titles]
     positions: dict[str, int] = {}
-    for name, aliases in _TITLES.items():
+    for name, aliases in _TITLES_BY_FIELD.items():
         free = (plain.index(t) for t in aliases.split() if t in plain and plain.index(t) not in positions.values())
         if not (named and name == "name") and (index := next(free, None)) is not None:
             positions[name] = index

@@ -12,7 +12,7 @@ from swarmbook.base.inputs import BadInput, compose_yaml
 _MAX_VALUES = 250_000
 
 
-def compose(text: str) -> Any:
+def parse_document(text: str) -> Any:
     """Parse a YAML or JSON document, with libyaml if it is available, as Ansible does.
 
     Raises:
@@ -40,7 +40,7 @@ def text_of(node: Any) -> str | None:
     return "" if node.tag.endswith(":null") else str(node.value).strip()
 
 
-def entries(node: Any, of: str) -> dict[str, tuple[int, Any]]:
+def mapping_entries(node: Any, of: str) -> dict[str, tuple[int, Any]]:
     """Return the line and value of each key of a mapping, including the keys that ``<<`` merges into it.
 
     Raises:
@@ -56,7 +56,7 @@ def entries(node: Any, of: str) -> dict[str, tuple[int, Any]]:
         name, line = text_of(key) or "", line_of(key)
         if key.tag.endswith(":merge"):
             for source in reversed(value.value) if isinstance(value, yaml.SequenceNode) else [value]:
-                merged |= entries(source, of)
+                merged |= mapping_entries(source, of)
         elif name in own:
             raise BadInput(line, f"{name} is listed twice (first on line {own[name][0]})", "remove the duplicate")
         else:

@@ -16,8 +16,8 @@ from swarmbook.base.inputs import BadInput, listed, read_input
 from swarmbook.base.text import many, shell_quoted
 from swarmbook.base.translate import describe_error
 from swarmbook.inventory.ansible import read_ini, read_yaml
-from swarmbook.inventory.host import MAX_NODES, InventoryHost, Problem, Reading, check_count
-from swarmbook.inventory.nodes import compose, entries
+from swarmbook.inventory.host import MAX_NODES, HostSelection, InventoryHost, Problem, check_count
+from swarmbook.inventory.nodes import mapping_entries, parse_document
 from swarmbook.inventory.table import read_table
 from swarmbook.inventory.terraform import read_outputs
 from swarmbook.params import mistakes_in
@@ -26,7 +26,13 @@ from swarmbook.ssh.config_parser import look_up
 
 #: The values of ``--format``.
 FORMATS = ("ansible-ini", "ansible-yaml", "outputs", "ssh", "csv")
-_EXTENSIONS = {".json": "outputs", ".csv": "csv", ".tsv": "csv", ".yaml": "ansible-yaml", ".yml": "ansible-yaml"}
+_FORMAT_BY_EXTENSION = {
+    ".json": "outputs",
+    ".csv": "csv",
+    ".tsv": "csv",
+    ".yaml": "ansible-yaml",
+    ".yml": "ansible-yaml",
+}
 _MAX_BYTES = 4 << 20
 
 
@@ -45,7 +51,7 @@ def read_hosts(
     """
     try:
         text = read_input(path, _MAX_BYTES)
-        format, reading = _read(path, text, format or _format_of(path, text), only)
+        format, reading = _read_selection(path, text, format or _format_of(path, text), only)
     except OSError as error:
         raise UsageError(
             "the list of hosts cannot be read",
@@ -54,7 +60,7 @@ def read_hosts(
             next="specify an Ansible inventory, OpenTofu or Terraform outputs, an SSH configuration or a table",
         ) from None
     except BadInput as error:
-        reading = Reading(problems=[error.problem])
+        reading = HostSelection(problems=[error.problem])
     selected, problems = reading.hosts, reading.problems
     if len(selected) > MAX_NODES:
         what = f"more than {MAX_NODES} hosts are selected, which is the limit for a cluster"
@@ -63,7 +69,7 @@ def read_hosts(
         what = f"the file lists no host{' that matches ' + only if only else ''}"
         problems = [Problem(0, what, f"if the file's format is not {format}, specify the format with --format")]
     problems += [problem for host in selected for problem in host.problems]
-    values = _parameters(selected, problems, by_name=format == "ssh")
+    values = _to_parameters(selected, problems, by_name=format == "ssh")
     if problems:
         raise UsageError(
             f"{many(len(set(problems)), 'problem')} in the host list; nothing was written",
@@ -85,8 +91,8 @@ def read_hosts(
 
 
 def _format_of(path: Path, text: str) -> str:
-    if path.suffix.lower() in _EXTENSIONS:
-        return _EXTENSIONS[path.suffix.lower()]
+    if path.suffix.lower() in _FORMAT_BY_EXTENSION:
+        return _FORMAT_BY_EXTENSION[path.suffix.lower()]
     first = re.search(r"^[ \t]*(?!---)([^\s#;].*)", text, re.MULTILINE)
     line = first[1] if first else ""
     if line.startswith("{"):
@@ -98,7 +104,7 @@ def _format_of(path: Path, text: str) -> str:
     return "csv" if re.match(r"[^=#\[]*[,;|]|sep=", line) else "ansible-ini"
 
 
-def _read(path: Path, text: str, format: str, only: str) -> tuple[str, Reading]:
+def _read_selection(path: Path, text: str, format: str, only: str) -> tuple[str, HostSelection]:
     """Return the format and the selected hosts. A JSON file contains either outputs or an Ansible inventory."""
     if format == "ssh":
         return format, _read_ssh(path.absolute(), only)
@@ -106,10 +112,10 @@ def _read(path: Path, text: str, format: str, only: str) -> tuple[str, Reading]:
         return format, read_table(text, only)
     if format == "ansible-ini":
         return format, read_ini(text, only)
-    root = compose(text)
-    top = entries(root, "the file")
+    root = parse_document(text)
+    top = mapping_entries(root, "the file")
     if format == "outputs" and not any(
-        isinstance(node, yaml.MappingNode) and {"hosts", "hostvars", "children"} & entries(node, name).keys()
+        isinstance(node, yaml.MappingNode) and {"hosts", "hostvars", "children"} & mapping_entries(node, name).keys()
         for name, (_, node) in top.items()
         if name != "outputs"
     ):
@@ -118,22 +124,26 @@ def _read(path: Path, text: str, format: str, only: str) -> tuple[str, Reading]:
     return "list" if "_meta" in top else "ansible-yaml", read_yaml(root, only)
 
 
-def _read_ssh(path: Path, only: str) -> Reading:
+def _read_ssh(path: Path, only: str) -> HostSelection:
     """Read the hosts that an SSH configuration names, except for their jump hosts."""
-    lines = look_up(path, "-").names
+    lines = look_up(path, "-").host_lines
     check_count(len(lines), 0)
     names = fnmatch.filter(lines, only or "*")
     if len(names) > 2 * MAX_NODES:  # too many even if each host has its own jump host
-        return Reading([InventoryHost(name, lines[name]) for name in names])
+        return HostSelection([InventoryHost(name, lines[name]) for name in names])
     configured = [look_up(path, name) for name in names]
     proxies = [proxy.value for entry in configured if (proxy := entry.first("proxyjump"))]
     jumps = {re.sub(r"^.*@|:\d+$", "", hop) for proxy in proxies for hop in proxy.split(",")}
-    return Reading(
-        [InventoryHost(e.name, lines[e.name], e.name, ignored=e.ignored) for e in configured if e.name not in jumps]
+    return HostSelection(
+        [
+            InventoryHost(e.name, lines[e.name], e.name, ignored=e.ignored_keywords)
+            for e in configured
+            if e.name not in jumps
+        ]
     )
 
 
-def _parameters(selected: Iterable[InventoryHost], problems: list[Problem], *, by_name: bool) -> dict[str, Any]:
+def _to_parameters(selected: Iterable[InventoryHost], problems: list[Problem], *, by_name: bool) -> dict[str, Any]:
     """Convert hosts to parameters, and append their errors to ``problems``."""
     hosts: dict[str, InventoryHost] = {}
     addresses: dict[tuple[str, str], str] = {}
@@ -174,15 +184,15 @@ def _parameters(selected: Iterable[InventoryHost], problems: list[Problem], *, b
         addresses.setdefault(endpoint, host.name)
         entry = {
             "nodes": [name],
-            "hosts": [_entry(name, host)],
-            "private_addresses": _private(name, host),
+            "hosts": [_hosts_entry(name, host)],
+            "private_addresses": _private_address_entries(name, host),
             "ssh_jump": host.jump,
         }
         mistakes = mistakes_in({**entry, "provider": "generic", "ssh_key_file": "key", "swarm_managers": 1})
         problems += [Problem(host.line, f"{host.name}: {m.what}", m.fix) for m in mistakes if m.key in entry]
     values: dict[str, Any] = {"provider": "generic", "nodes": list(hosts)}
-    values["hosts"] = [_entry(name, host) for name, host in hosts.items()]
-    if private := [entry for name, host in hosts.items() for entry in _private(name, host)]:
+    values["hosts"] = [_hosts_entry(name, host) for name, host in hosts.items()]
+    if private := [entry for name, host in hosts.items() for entry in _private_address_entries(name, host)]:
         values["private_addresses"] = private
     if len(hosts) < 3:
         values["swarm_managers"] = 1
@@ -196,12 +206,12 @@ def _parameters(selected: Iterable[InventoryHost], problems: list[Problem], *, b
     return values
 
 
-def _entry(name: str, host: InventoryHost) -> str:
+def _hosts_entry(name: str, host: InventoryHost) -> str:
     address = (
         f"[{host.address.strip('[]')}]" if host.address.count(":") > 1 and "]:" not in host.address else host.address
     )
     return f"{name}={host.user + '@' if host.user else ''}{address}{':' + host.port if host.port not in ('', '22') else ''}"
 
 
-def _private(name: str, host: InventoryHost) -> list[str]:
+def _private_address_entries(name: str, host: InventoryHost) -> list[str]:
     return [f"{name}={host.private}"] if host.private and host.private != host.address else []

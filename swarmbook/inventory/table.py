@@ -10,27 +10,26 @@ from collections.abc import Iterator
 from typing import Any
 
 from swarmbook.base.inputs import BadInput, listed
-from swarmbook.inventory.host import InventoryHost, Problem, Reading, check_count, fields_of, lines_of
+from swarmbook.inventory.host import HostSelection, InventoryHost, Problem, check_count, fields_of, lines_of
 
-#: The header must be among this many lines at the top.
-_TOP = 50
+_MAX_HEADER_LINE = 50
 
 
-def read_table(text: str, only: str) -> Reading:
+def read_table(text: str, only: str) -> HostSelection:
     """Read one host from each row below the header.
 
     Raises:
         BadInput: The table has no usable header, or is malformed.
     """
     lines = lines_of(text)
-    start, delimiter, titles = _header(lines)
+    start, delimiter, titles = _find_header(lines)
     columns = fields_of(titles)
     for index in columns.values():
         if [title.lower() for title in titles].count(titles[index].lower()) > 1:
             raise BadInput(start, f"the column {titles[index]} appears twice", "remove or rename one of the two")
     ignored = [f"column {title or at + 1}" for at, title in enumerate(titles) if at not in columns.values()]
     hosts = []
-    for line, row in _rows(lines, start, delimiter):
+    for line, row in _numbered_rows(lines, start, delimiter):
         cells: dict[str, Any] = {name: row[at].strip() for name, at in columns.items() if at < len(row)}
         if not any(cells.values()) or row[0].startswith("#") or [cell.strip() for cell in row] == titles:
             continue
@@ -40,10 +39,10 @@ def read_table(text: str, only: str) -> Reading:
         problems = [extra] if "".join(row[len(titles) :]).strip() else []
         hosts.append(InventoryHost(line=line, problems=problems, ignored=ignored, **{"name": "", **cells}))
         check_count(len(hosts), line)
-    return Reading([host for host in hosts if fnmatch.fnmatchcase(host.name, only or "*")])
+    return HostSelection([host for host in hosts if fnmatch.fnmatchcase(host.name, only or "*")])
 
 
-def _rows(lines: list[str], start: int, delimiter: str) -> Iterator[tuple[int, list[str]]]:
+def _numbered_rows(lines: list[str], start: int, delimiter: str) -> Iterator[tuple[int, list[str]]]:
     """Yield each row with its first line. Strict parsing keeps an unclosed quote from swallowing the rows below it."""
     rows = csv.reader(
         (f"{each.rstrip(' ')}\n" for each in lines[start:]), delimiter=delimiter, skipinitialspace=True, strict=True
@@ -58,10 +57,10 @@ def _rows(lines: list[str], start: int, delimiter: str) -> Iterator[tuple[int, l
         raise BadInput(line, f"the row is malformed: {error}", "check the quotes in this row") from None
 
 
-def _header(lines: list[str]) -> tuple[int, str, list[str]]:
+def _find_header(lines: list[str]) -> tuple[int, str, list[str]]:
     """Find the header below any title, and return its line number, delimiter and titles."""
     declared = re.match('"?sep=(.)', lines[0], re.IGNORECASE)  # written for Excel
-    for number, line in enumerate(lines[:_TOP], 1):
+    for number, line in enumerate(lines[:_MAX_HEADER_LINE], 1):
         for delimiter in declared[1] if declared else ",;\t| ":
             with contextlib.suppress(csv.Error, ValueError):
                 titles = [each.strip() for each in next(csv.reader([line], delimiter=delimiter, skipinitialspace=True))]

@@ -8,23 +8,19 @@ from typing import Any
 import yaml
 
 from swarmbook.base.inputs import BadInput, listed
-from swarmbook.inventory.host import InventoryHost, Problem, Reading, check_count, fields_of
-from swarmbook.inventory.nodes import entries, line_of, text_of
+from swarmbook.inventory.host import HostSelection, InventoryHost, Problem, check_count, fields_of
+from swarmbook.inventory.nodes import line_of, mapping_entries, text_of
 
 
-def read_outputs(root: Any, only: str = "") -> Reading:
-    """Read hosts from outputs.
-
-    Args:
-        root: The parsed document.
-        only: The output that lists the hosts; by default ``hosts``, or the only output that contains addresses.
+def read_outputs(root: Any, only: str = "") -> HostSelection:
+    """Read hosts from the output ``only``; by default ``hosts``, or the only output that contains addresses.
 
     Raises:
         BadInput: No single output lists the hosts.
     """
-    top = entries(root, "the file").items()
-    outputs = {name: entries(node, name) for name, (_, node) in top if isinstance(node, yaml.MappingNode)}
-    values = {name: _hosts(output["value"][1]) for name, output in outputs.items() if "value" in output}
+    top = mapping_entries(root, "the file").items()
+    outputs = {name: mapping_entries(node, name) for name, (_, node) in top if isinstance(node, yaml.MappingNode)}
+    values = {name: _read_output_hosts(output["value"][1]) for name, output in outputs.items() if "value" in output}
     if not values:
         raise BadInput(0, "the file contains no outputs", "tofu output -json > FILE")
     candidates = [name for name, hosts in values.items() if hosts and all(re.search("[.:]", h.address) for h in hosts)]
@@ -38,16 +34,16 @@ def read_outputs(root: Any, only: str = "") -> Reading:
         fix = "select an output with --only OUTPUT; it must be a map such as { sw1 = server.sw1.public_ip }"
         raise BadInput(0, what, fix)
     if not values[chosen]:
-        return Reading(
+        return HostSelection(
             problems=[Problem(0, f"the output {chosen} contains no hosts", "use a map of names to addresses")]
         )
-    return Reading(values[chosen])
+    return HostSelection(values[chosen])
 
 
-def _hosts(node: Any) -> list[InventoryHost]:
+def _read_output_hosts(node: Any) -> list[InventoryHost]:
     """Read a map of names to addresses or objects, or a list of objects that have a name."""
     if isinstance(node, yaml.MappingNode):
-        named = [(name, line, value) for name, (line, value) in entries(node, "the output").items()]
+        named = [(name, line, value) for name, (line, value) in mapping_entries(node, "the output").items()]
     else:
         named = [("", line_of(value), value) for value in node.value] if isinstance(node, yaml.SequenceNode) else []
     check_count(len(named), line_of(node))
@@ -55,7 +51,7 @@ def _hosts(node: Any) -> list[InventoryHost]:
     for name, line, value in named:
         fields: dict[str, Any] = {"name": name, "address": text_of(value) or ""}
         if isinstance(value, yaml.MappingNode):
-            texts = {key: text_of(item) for key, (_, item) in entries(value, name).items()}
+            texts = {key: text_of(item) for key, (_, item) in mapping_entries(value, name).items()}
             keys = [key for key, text in texts.items() if text]
             # In an output, `key` is rarely a file on this computer, and can be the private key itself.
             used = {field: keys[at] for field, at in fields_of(keys, named=bool(name)).items() if field != "key"}

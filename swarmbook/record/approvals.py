@@ -16,10 +16,10 @@ from swarmbook.model.plan import DIGEST_PREFIX, FILE, Plan
 from swarmbook.model.record import Record
 from swarmbook.record.mismatch import AuditMismatch
 from swarmbook.record.policy import Policy
-from swarmbook.record.signing import CLUSTER_KEY, BadSignature, Signing, Unsigned, Verdict, verify
+from swarmbook.record.signing import CLUSTER_PRINCIPAL_PREFIX, BadSignature, Signing, Unsigned, Verdict, verify
 
 #: This differs from the namespace of records and plans, so that an author's signature cannot pass as an approval.
-NAMESPACE = "swarmbook-approval"
+APPROVAL_NAMESPACE = "swarmbook-approval"
 
 
 def sign_approval(file: Path, plan: Plan, signing: Signing) -> Path:
@@ -31,7 +31,7 @@ def sign_approval(file: Path, plan: Plan, signing: Signing) -> Path:
     try:
         if not signing.personal:
             raise Unsigned("no personal key was given, and the cluster's key is shared by all operators")
-        signature = signing.sign(plan.canonical(), NAMESPACE)
+        signature = signing.sign(plan.canonical(), APPROVAL_NAMESPACE)
         suffix = hashlib.sha256(signing.fingerprint().encode()).hexdigest()[:8]
     except Unsigned as reason:
         raise UsageError(
@@ -52,7 +52,7 @@ def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple
     approvals = []
     for path in sorted(each for each in file.parent.iterdir() if each.name.startswith(f"{file.name}.approval-")):
         try:
-            approvals.append((path, verify(plan.canonical(), path, signers, namespace=NAMESPACE)))
+            approvals.append((path, verify(plan.canonical(), path, signers, namespace=APPROVAL_NAMESPACE)))
         except BadSignature as error:
             raise UsageError(
                 "the approval is for a different plan; nothing was changed",
@@ -86,17 +86,12 @@ def missing_approval(file: Path | None, plan: Plan | None, signing: Signing, app
 
 
 def _is_second_person(approver: Verdict, operator: Verdict) -> bool:
-    is_person = bool(approver.principal) and not approver.principal.startswith(CLUSTER_KEY)
+    is_person = bool(approver.principal) and not approver.principal.startswith(CLUSTER_PRINCIPAL_PREFIX)
     return is_person and approver.key != operator.key and approver.principal != operator.principal
 
 
 def audit_approvals(record: Record, operator: Verdict, policy: Policy) -> tuple[str, ...]:
-    """Verify the signed approvals in a run's folder, and describe each.
-
-    Args:
-        record: The run.
-        operator: The signer of its record.
-        policy: The allowed signers, and whether a second approver is required.
+    """Verify the signed approvals in a run's folder, and describe each. ``operator`` signed the record.
 
     Raises:
         AuditMismatch: An approval is invalid or not allowed, or a required one is missing.
@@ -108,21 +103,21 @@ def audit_approvals(record: Record, operator: Verdict, policy: Policy) -> tuple[
     began, lines, independent = datetime.fromtimestamp(record.began, timezone.utc), [], False
     for path in files:
         try:
-            verdict = verify(plan, path, policy.signers, began, namespace=NAMESPACE)
+            verdict = verify(plan, path, policy.signers, began, namespace=APPROVAL_NAMESPACE)
         except BadSignature as error:
             raise AuditMismatch(f"{path.name} is not a signature of the run's plan ({error})") from None
-        if policy.named and not verdict.principal:
+        if policy.signers_given and not verdict.principal:
             raise AuditMismatch(
                 f"the plan was approved by {verdict.key}, which is not an allowed signer in {policy.signers[0]}",
                 code=Code.RECORD_FOREIGN_KEY,
-                next=f"if you trust the key, list it there, without a namespace or with {NAMESPACE}",
+                next=f"if you trust the key, list it there, without a namespace or with {APPROVAL_NAMESPACE}",
             )
         lines.append(
             f"by {verdict.principal}, {verdict.key}" if verdict.principal else f"by {verdict.key}, not checked"
         )
         independent |= _is_second_person(verdict, operator)
     if policy.second_approver and (record.unknown_effects or not record.checks_only):
-        anonymous = not operator.principal or operator.principal.startswith(CLUSTER_KEY)
+        anonymous = not operator.principal or operator.principal.startswith(CLUSTER_PRINCIPAL_PREFIX)
         if not files or anonymous or not independent:
             reason = (
                 "the run has no signed approval" if not files

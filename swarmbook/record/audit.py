@@ -141,7 +141,7 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
     data = path.read_bytes()
     if not data:
         raise AuditMismatch(f"{ledger.FILE} is empty: truncated", UNREADABLE)
-    _refuse_newer(ledger.format_of(data), ledger.FILE)
+    _refuse_newer_format(ledger.format_of(data), ledger.FILE)
     if leftovers := sorted(path.name for path in folder.rglob(".*") if path.is_file()):
         facts["notes"] = (
             f"{', '.join(leftovers)}: left over from an interrupted save and ignored; the original file is intact",
@@ -160,10 +160,10 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
     _note_torn_lines(chain, facts)
     links.check_identity(chain, policy)
     if manifest_data is None:
-        links.journaled_part(chain, policy)
+        links.ledger_up_to_journaled_head(chain, policy)
     _check_ledger(chain, manifest_data, facts)
     assert manifest_data is not None
-    _check_results(folder, chain)
+    _check_summary_and_notebooks_match_ledger(folder, chain)
     facts["signature"] = "unsigned"
     signer = Verdict(key)
     if key:
@@ -175,7 +175,7 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
         lists = ", ".join(map(str, policy.signers))
         raise AuditMismatch(f"unsigned, but a signature from a key in {lists} is required", code=Code.RECORD_UNSIGNED)
     facts["envelope"] = envelope.check(folder, raw, manifest_data, key)
-    links.journaled_part(chain, policy)
+    links.ledger_up_to_journaled_head(chain, policy)
     facts["before"] = links.check_previous_run(folder, chain, policy)
     facts["approvals"] = audit_approvals(from_chain(folder, chain), signer, policy)
     _require_trust(key, policy)
@@ -194,7 +194,7 @@ def _require_trust(key: str, policy: Policy) -> None:
         )
 
 
-def _refuse_newer(version: object, name: str) -> None:
+def _refuse_newer_format(version: object, name: str) -> None:
     if refusal := replace(RUN_FORMAT, what=name).refusal(version):
         raise AuditMismatch(refusal, UNREADABLE)
 
@@ -204,8 +204,8 @@ def _parse_manifest(folder: Path, raw: bytes) -> dict[str, Any]:
     try:
         data = json.loads(raw)
         if isinstance(data, dict):
-            _refuse_newer(data.get("format"), manifest.FILE)
-        valid = manifest.canonical(data) == raw and data.keys() == {
+            _refuse_newer_format(data.get("format"), manifest.FILE)
+        valid = manifest.canonical_json(data) == raw and data.keys() == {
             "format",
             "cluster",
             "run",
@@ -263,7 +263,7 @@ def _check_files(folder: Path, manifest_data: dict[str, Any], data: bytes) -> No
             raise AuditMismatch(f"{name} was added: it is not listed in the manifest")
         if actual[name].is_symlink() or not actual[name].is_file():
             raise AuditMismatch(f"{name} was replaced: it is not a regular file")
-        if manifest.hash_of(actual[name]) != (expected[name]["sha256"], expected[name]["size"]):
+        if manifest.hash_and_size(actual[name]) != (expected[name]["sha256"], expected[name]["size"]):
             raise AuditMismatch(
                 f"{name} was changed{_locate_ledger_change(data, manifest_data) if name == ledger.FILE else ''}"
             )
@@ -326,7 +326,7 @@ def _check_ledger(chain: Chain, manifest_data: dict[str, Any] | None, facts: dic
             )
 
 
-def _load(folder: Path, name: str) -> dict[str, Any]:
+def _load_json(folder: Path, name: str) -> dict[str, Any]:
     try:
         data = json.loads((folder / name).read_bytes())
     except FileNotFoundError:
@@ -338,12 +338,11 @@ def _load(folder: Path, name: str) -> dict[str, Any]:
     return data
 
 
-def _check_results(folder: Path, chain: Chain) -> None:
-    """Check that the summary and the notebooks agree with the ledger."""
+def _check_summary_and_notebooks_match_ledger(folder: Path, chain: Chain) -> None:
     end = chain.end or {}
     try:
         reported = {chapter.number: chapter.status for chapter in from_chain(folder, chain).reached}
-        summary = _load(folder, "summary.json")
+        summary = _load_json(folder, "summary.json")
         for name in ("status", "exit_code"):
             if summary[name] != end.get(name):
                 raise AuditMismatch(f"summary.json: {name} is {summary[name]}, but the ledger records {end.get(name)}")
@@ -358,7 +357,7 @@ def _check_results(folder: Path, chain: Chain) -> None:
                 and status != "not-run"
                 and (chapter["error"] is None or (folder / chapter["notebook"]).exists())
             ):
-                shown = _load(folder, chapter["notebook"])["metadata"]["papermill"]["status"]
+                shown = _load_json(folder, chapter["notebook"])["metadata"]["papermill"]["status"]
                 if shown != status and not (chapter["error"] and shown in ("completed", "running")):
                     raise AuditMismatch(f"{chapter['notebook']} is {shown}, but the ledger records {status}")
         if reported:

@@ -22,12 +22,7 @@ from swarmbook.record.runs import runs_in
 
 @dataclass(frozen=True)
 class HistoryAudit:
-    """The result of auditing all of a cluster's runs.
-
-    Args:
-        reports: Each run's report, in order.
-        findings: The inconsistencies between runs, each with its error code.
-    """
+    """The report of each of a cluster's runs, in order, and the inconsistencies between the runs, with their codes."""
 
     folder: str
     reports: tuple[Report, ...]
@@ -94,7 +89,7 @@ def audit_all(
             reports[at] = replace(report, exit_code=0, status="killed", signature="none", notes=(*report.notes, note))
     findings = [*_order_findings(list(chains), chains), *_key_findings(reports)]
     policy = policy_for(runs[0], root, signers=named, cluster=cluster)
-    if policy.in_place:
+    if policy.in_runs_folder:
         findings += [
             (f"{run} is missing: this computer recorded it", Code.RUN_BEFORE_MISSING)
             for run in Journal(root, policy.cluster).heads()

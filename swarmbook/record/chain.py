@@ -54,17 +54,17 @@ def check_identity(chain: Chain, policy: Policy) -> None:
         raise AuditMismatch(
             f"the record of another run: found {run}, expected {policy.run}; the directory was copied or renamed",
             code=Code.RECORD_REPLAYED,
-            next="" if policy.in_place else f"if you renamed the copy: swarmbook audit RUN --run {run[:40]}",
+            next="" if policy.in_runs_folder else f"if you renamed the copy: swarmbook audit RUN --run {run[:40]}",
         )
 
 
-def journaled_part(chain: Chain, policy: Policy) -> Chain | None:
+def ledger_up_to_journaled_head(chain: Chain, policy: Policy) -> Chain | None:
     """Return the ledger up to the last head in this computer's journal; None if the journal lacks the run.
 
     Raises:
         AuditMismatch: The ledger does not contain that head.
     """
-    head = Journal(policy.root, policy.cluster).heads().get(policy.run) if policy.in_place else None
+    head = Journal(policy.root, policy.cluster).heads().get(policy.run) if policy.in_runs_folder else None
     if head is None:
         return None
     if (recorded := chain.up_to(head)) is None:
@@ -92,7 +92,7 @@ def check_previous_run(folder: Path, chain: Chain, policy: Policy) -> str:
     if before is None:
         return "none: the first run of its cluster"
     name = str(before.get("run"))
-    if not policy.in_place:
+    if not policy.in_runs_folder:
         return f"{name}, not available for comparison"
     if not STAMP.fullmatch(name) or not (folder.resolve().parent / name).is_dir():
         raise AuditMismatch(f"the previous run is missing: {name}", code=Code.RUN_BEFORE_MISSING)

@@ -23,11 +23,11 @@ from swarmbook.model.results import NotebookRecord
 
 FILE = "ro-crate-metadata.json"
 _CONTEXT = ("https://w3id.org/ro/crate/1.1/context", "https://w3id.org/ro/terms/workflow-run/context")
-_SPECIFICATION = "https://w3id.org/ro/crate/1.1"
-_PROFILE = "https://w3id.org/ro/wfrun/process/0.5"
+_SPECIFICATION_URI = "https://w3id.org/ro/crate/1.1"
+_PROFILE_URI = "https://w3id.org/ro/wfrun/process/0.5"
 _MANIFEST = "manifest.json"
 #: Media types that the mimetypes module lacks.
-_TYPES = {
+_MEDIA_TYPES = {
     ".ipynb": "application/x-ipynb+json", ".jsonl": "application/jsonl", ".yaml": "application/yaml",
     ".pub": "text/plain",
 }  # fmt: skip
@@ -44,9 +44,9 @@ Entity = dict[str, Any]
 def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
     """Return the deterministic metadata document of a finished run, given its files' sizes in bytes by name."""
     files = {name: size for name, size in files.items() if name not in (FILE, _MANIFEST)}
-    parameters = list(_parameters(record))
-    notebooks = [entity for chapter in record.reached for entity in _notebook(record, chapter, files)]
-    deployed = list(_deployed(record))
+    parameters = list(_parameter_entities(record))
+    notebooks = [entity for chapter in record.reached for entity in _notebook_entities(record, chapter, files)]
+    deployed = list(_software_entities(record))
     actions = [entity for entity in notebooks if entity["@type"] == "CreateAction"]
     version = record.versions.get("swarmbook", "unknown")
     software = {
@@ -60,12 +60,12 @@ def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
         "@type": "CreateAction",
         "name": record.facts.get("command") or f"run {record.run}",
         "description": _describe_counts(record),
-        **_span(record.began, record.seconds),
-        **_status(record.status, "; ".join(failure.text() for failure in record.failures)),
+        **_start_and_end_times(record.began, record.seconds),
+        **_action_status(record.status, "; ".join(failure.text() for failure in record.failures)),
         "agent": _reference("#agent"),
         "instrument": _reference(software["@id"]),
         "object": _references(parameters),
-        "result": [_reference(_id(name)) for name in files],
+        "result": [_reference(quote(name)) for name in files],
     }
     cluster = record.cluster or "no cluster"
     root = {
@@ -74,17 +74,17 @@ def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
         "name": f"Run {record.run} of {cluster}: {record.status}",
         "description": record.note
         or f"Record of a swarmbook run on {cluster}: executed notebooks, a ledger and a report",
-        "datePublished": _time(record.began + record.seconds),
+        "datePublished": _iso_time(record.began + record.seconds),
         "author": _reference("#agent"),
         "license": _reference("#license"),
-        "conformsTo": _reference(_PROFILE),
-        "hasPart": [_reference(_id(name)) for name in (*files, _MANIFEST)],
+        "conformsTo": _reference(_PROFILE_URI),
+        "hasPart": [_reference(quote(name)) for name in (*files, _MANIFEST)],
         "mentions": _references([run, *actions, *deployed]),
     }
     graph: list[Entity] = [
-        {"@id": FILE, "@type": "CreativeWork", "conformsTo": _reference(_SPECIFICATION), "about": _reference("./")},
+        {"@id": FILE, "@type": "CreativeWork", "conformsTo": _reference(_SPECIFICATION_URI), "about": _reference("./")},
         root,
-        {"@id": _PROFILE, "@type": "CreativeWork", "name": "Process Run Crate", "version": "0.5"},
+        {"@id": _PROFILE_URI, "@type": "CreativeWork", "name": "Process Run Crate", "version": "0.5"},
         {
             "@id": "#license", "@type": "CreativeWork", "name": "No licence",
             "description": "The operator decides who may receive this record",
@@ -98,8 +98,8 @@ def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
         *notebooks,
         *parameters,
         *deployed,
-        *(_file(name, size) for name, size in files.items()),
-        _file(_MANIFEST, None),
+        *(_file_entity(name, size) for name, size in files.items()),
+        _file_entity(_MANIFEST, None),
     ]  # fmt: skip
     return {"@context": list(_CONTEXT), "@graph": graph}
 
@@ -114,7 +114,7 @@ def write(record: Record) -> None:
     write_atomic(record.folder / FILE, json.dumps(crate(record, files), indent=1) + "\n")
 
 
-def _notebook(record: Record, chapter: NotebookRecord, files: Mapping[str, int]) -> Iterator[Entity]:
+def _notebook_entities(record: Record, chapter: NotebookRecord, files: Mapping[str, int]) -> Iterator[Entity]:
     """Yield the entities for a notebook's source and for its execution."""
     source = f"urn:swarmbook:notebook:{quote(chapter.notebook)}"
     digest = record.notebooks.get(chapter.notebook, "")
@@ -132,21 +132,21 @@ def _notebook(record: Record, chapter: NotebookRecord, files: Mapping[str, int])
         "@type": "CreateAction",
         "name": f"{chapter.number} {chapter.name}",
         "description": _describe_counts(chapter),
-        **_span(began, chapter.seconds),
-        **_status(chapter.status, failed),
+        **_start_and_end_times(began, chapter.seconds),
+        **_action_status(chapter.status, failed),
         "agent": _reference("#agent"),
         "instrument": _reference(source),
-        **({"result": _reference(_id(chapter.notebook))} if chapter.notebook in files else {}),
+        **({"result": _reference(quote(chapter.notebook))} if chapter.notebook in files else {}),
     }
 
 
-def _parameters(record: Record) -> Iterator[Entity]:
+def _parameter_entities(record: Record) -> Iterator[Entity]:
     for name, value in sorted(record.parameters.items()):
         shown = value if isinstance(value, (str, int, float)) else json.dumps(value)
         yield {"@id": f"#parameter-{quote(name)}", "@type": "PropertyValue", "name": name, "value": shown}
 
 
-def _deployed(record: Record) -> Iterator[Entity]:
+def _software_entities(record: Record) -> Iterator[Entity]:
     """Yield one entity for each deployed software version, with its hosts."""
     hosts: dict[tuple[str, str, str], set[str]] = {}
     for material in record.materials:
@@ -162,13 +162,13 @@ def _deployed(record: Record) -> Iterator[Entity]:
         }
 
 
-def _file(name: str, size: int | None) -> Entity:
+def _file_entity(name: str, size: int | None) -> Entity:
     ending = Path(name).suffix
     return {
-        "@id": _id(name),
+        "@id": quote(name),
         "@type": "File",
         "name": name,
-        "encodingFormat": _TYPES.get(ending) or mimetypes.types_map.get(ending, "application/octet-stream"),
+        "encodingFormat": _MEDIA_TYPES.get(ending) or mimetypes.types_map.get(ending, "application/octet-stream"),
         **({"contentSize": str(size)} if size is not None else {}),
         **({"description": _DESCRIPTIONS[name]} if name in _DESCRIPTIONS else {}),
     }
@@ -180,22 +180,18 @@ def _describe_counts(part: Record | NotebookRecord) -> str:
     return f"{many(len(part.steps), 'step')}, {many(part.changes, 'change')}, {many(checks, 'check')}, of which {failed} failed"
 
 
-def _status(status: str, error: str) -> Entity:
+def _action_status(status: str, error: str) -> Entity:
     if status == states.COMPLETED:
         return {"actionStatus": "http://schema.org/CompletedActionStatus"}
     return {"actionStatus": "http://schema.org/FailedActionStatus", "error": error or status}
 
 
-def _span(began: float, seconds: float) -> Entity:
-    return {"startTime": _time(began), "endTime": _time(began + seconds)}
+def _start_and_end_times(began: float, seconds: float) -> Entity:
+    return {"startTime": _iso_time(began), "endTime": _iso_time(began + seconds)}
 
 
-def _time(seconds: float) -> str:
+def _iso_time(seconds: float) -> str:
     return datetime.fromtimestamp(seconds, timezone.utc).isoformat(timespec="seconds")
-
-
-def _id(name: str) -> str:
-    return quote(name)
 
 
 def _reference(id: str) -> Entity:

@@ -19,7 +19,7 @@ from swarmbook.model.released_checks import title_of
 from swarmbook.record.reader import read_unbroken
 
 
-class State(str, Enum):
+class ChangeKind(str, Enum):
     """How a check or a parameter changed between the earlier and the later run."""
 
     SAME = "same"
@@ -46,7 +46,7 @@ class Difference:
     """
 
     kind: str
-    state: State
+    state: ChangeKind
     chapter: str
     step: str
     host: str
@@ -68,13 +68,13 @@ class Difference:
             self,
             step=step_title(self.step),
             name=title_of("check", name) + self.name.removeprefix(name),
-            before=_displayed(self.before),
-            after=_displayed(self.after),
+            before=_display_value(self.before),
+            after=_display_value(self.after),
         )
 
 
-def _displayed(text: str) -> str:
-    """Reword a value from :func:`_text`, whose format is part of the JSON output."""
+def _display_value(text: str) -> str:
+    """Reword a value from :func:`_value_text`, whose format is part of the JSON output."""
     if match := re.fullmatch(r"(.*) \((ok|FAILED), wanted (.*)\)", text, re.DOTALL):
         return f"{title_of('value', match[1])} ({match[2]}, expected {title_of('value', match[3])})"
     return title_of("value", text)
@@ -82,18 +82,11 @@ def _displayed(text: str) -> str:
 
 @dataclass(frozen=True)
 class Comparison:
-    """The result of comparing two runs.
-
-    Args:
-        before: The earlier run's ID.
-        after: The later run's ID.
-        counts: The number of items, by kind and state.
-        differences: The items that differ, in notebook order.
-    """
+    """The IDs of two runs, the counts by kind and state, and the items that differ, in notebook order."""
 
     before: str
     after: str
-    counts: Mapping[str, Mapping[State, int]]
+    counts: Mapping[str, Mapping[ChangeKind, int]]
     differences: tuple[Difference, ...]
 
     @property
@@ -109,7 +102,7 @@ class Comparison:
         differences = [{**asdict(d), "state": d.state.value} for d in self.differences]
         return {"before": self.before, "after": self.after, "counts": counts, "differences": differences}
 
-    def counted(self, kind: str) -> str:
+    def describe_counts(self, kind: str) -> str:
         """Describe the counts of one kind, as in ``4 same, 0 changed, ...``."""
         return ", ".join(f"{number} {state}" for state, number in self.counts[kind].items())
 
@@ -117,12 +110,12 @@ class Comparison:
         """Render a table of the differences, followed by the counts."""
         columns = ["", "state", "where", "name", self.before, self.after]
         shown = (d.displayed() for d in self.differences)
-        rows = [[d.kind, d.state, d.where, d.name, _short(d.before), _short(d.after)] for d in shown]
+        rows = [[d.kind, d.state, d.where, d.name, _shorten(d.before), _shorten(d.after)] for d in shown]
         lines = [Table(columns, rows).to_text(), ""] if rows else []
-        return "\n".join([*lines, *(f"{kind}s: {self.counted(kind)}" for kind in self.counts)])
+        return "\n".join([*lines, *(f"{kind}s: {self.describe_counts(kind)}" for kind in self.counts)])
 
 
-def _short(text: str) -> str:
+def _shorten(text: str) -> str:
     return truncate(" ".join(text.split()), 60)
 
 
@@ -143,19 +136,23 @@ def compare_folders(before: Path, after: Path) -> Comparison:
 def compare(before: Record, after: Record, numbers: Collection[str] | None = None) -> Comparison:
     """Compare two runs. ``numbers`` limits the compared checks to those notebooks."""
     pairs: dict[str, tuple[Mapping[_Key, Any], Mapping[_Key, Any]]] = {
-        "parameter": (_parameters(before), _parameters(after)),
-        "check": (_checks(before, numbers), _checks(after, numbers)),
+        "parameter": (_parameters_by_key(before), _parameters_by_key(after)),
+        "check": (_checks_by_key(before, numbers), _checks_by_key(after, numbers)),
     }
-    counts: dict[str, dict[State, int]] = {}
+    counts: dict[str, dict[ChangeKind, int]] = {}
     differences: list[Difference] = []
     for kind, (old, new) in pairs.items():
         is_check = kind == "check"
-        states = Counter(dict.fromkeys((s for s in State if is_check or s not in (State.FIXED, State.BROKE)), 0))
-        for key in _in_order(new, old):
-            state = _state(old.get(key), new.get(key))
+        states = Counter(
+            dict.fromkeys((s for s in ChangeKind if is_check or s not in (ChangeKind.FIXED, ChangeKind.BROKE)), 0)
+        )
+        for key in _sorted_keys(new, old):
+            state = _change_kind(old.get(key), new.get(key))
             states[state] += 1
-            if state is not State.SAME:
-                differences.append(Difference(kind, state, *key, before=_text(old, key), after=_text(new, key)))
+            if state is not ChangeKind.SAME:
+                differences.append(
+                    Difference(kind, state, *key, before=_value_text(old, key), after=_value_text(new, key))
+                )
         counts[kind] = dict(states)
     earlier, later = (record.run or record.folder.name for record in (before, after))
     return Comparison(earlier, later, counts, tuple(differences))
@@ -164,19 +161,19 @@ def compare(before: Record, after: Record, numbers: Collection[str] | None = Non
 _Key = tuple[str, str, str, str]  # chapter, step, host, name
 
 
-def _state(old: Check | str | None, new: Check | str | None) -> State:
+def _change_kind(old: Check | str | None, new: Check | str | None) -> ChangeKind:
     if old is None:
-        return State.NEW
+        return ChangeKind.NEW
     if new is None:
-        return State.GONE
+        return ChangeKind.GONE
     if isinstance(old, Check) and isinstance(new, Check):
         if old.ok != new.ok:
-            return State.FIXED if new.ok else State.BROKE
-        return State.SAME if (old.wanted, old.seen) == (new.wanted, new.seen) else State.CHANGED
-    return State.SAME if old == new else State.CHANGED
+            return ChangeKind.FIXED if new.ok else ChangeKind.BROKE
+        return ChangeKind.SAME if (old.wanted, old.seen) == (new.wanted, new.seen) else ChangeKind.CHANGED
+    return ChangeKind.SAME if old == new else ChangeKind.CHANGED
 
 
-def _text(values: Mapping[_Key, Any], key: _Key) -> str:
+def _value_text(values: Mapping[_Key, Any], key: _Key) -> str:
     value = values.get(key, "")
     if not isinstance(value, Check):
         return str(value)
@@ -185,18 +182,18 @@ def _text(values: Mapping[_Key, Any], key: _Key) -> str:
     return f"{value.seen} ({'ok' if value.ok else 'FAILED'}, wanted {value.wanted})"
 
 
-def _in_order(new: Iterable[_Key], old: Iterable[_Key]) -> list[_Key]:
+def _sorted_keys(new: Iterable[_Key], old: Iterable[_Key]) -> list[_Key]:
     return sorted(dict.fromkeys([*new, *old]), key=lambda key: key[0])  # by notebook, then in original order
 
 
-def _parameters(record: Record) -> dict[_Key, str]:
+def _parameters_by_key(record: Record) -> dict[_Key, str]:
     return {
         ("", "", "", name): json.dumps(value, sort_keys=True, default=str)
         for name, value in sorted(record.parameters.items())
     }
 
 
-def _checks(record: Record, numbers: Collection[str] | None) -> dict[_Key, Check]:
+def _checks_by_key(record: Record, numbers: Collection[str] | None) -> dict[_Key, Check]:
     values: dict[_Key, Check] = {}
     occurrences: Counter[_Key] = Counter()
     for step, check in record.checks:

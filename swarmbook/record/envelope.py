@@ -30,11 +30,11 @@ from swarmbook.record.signing import Signing, fingerprint
 #: One envelope on one line, as in an in-toto bundle.
 FILE = "manifest.intoto.jsonl"
 PAYLOAD_TYPE = "application/vnd.in-toto+json"
-_STATEMENT = "https://in-toto.io/Statement/v1"
-_PREDICATE = "https://slsa.dev/provenance/v1"
+_STATEMENT_TYPE = "https://in-toto.io/Statement/v1"
+_PREDICATE_TYPE = "https://slsa.dev/provenance/v1"
 #: The build type, which defines the meaning of the parameters and dependencies; see docs/records.md.
-_BUILD = "urn:swarmbook:run:v1"
-_BUILDER = "urn:swarmbook"
+_BUILD_TYPE = "urn:swarmbook:run:v1"
+_BUILDER_ID = "urn:swarmbook"
 _MANIFEST, _SIGNER = "manifest.json", "signer.pub"
 
 
@@ -44,18 +44,18 @@ def pae(payload_type: str, payload: bytes) -> bytes:
     return b"DSSEv1 %d %s %d %s" % (len(kind), kind, len(payload), payload)
 
 
-def statement(raw: bytes, chain: Chain, materials: Iterable[Material]) -> dict[str, Any]:
+def build_statement(raw: bytes, chain: Chain, materials: Iterable[Material]) -> dict[str, Any]:
     """Build the statement of a sealed run from its manifest file's bytes, its ledger and the deployed software."""
     manifest, run, end = json.loads(raw), chain.run, chain.end or {}
     files = [(entry["path"], entry["sha256"]) for entry in manifest["files"]]
     subjects = [(_MANIFEST, hashlib.sha256(raw).hexdigest()), *files]
     return {
-        "_type": _STATEMENT,
+        "_type": _STATEMENT_TYPE,
         "subject": [{"name": name, "digest": {"sha256": digest}} for name, digest in subjects],
-        "predicateType": _PREDICATE,
+        "predicateType": _PREDICATE_TYPE,
         "predicate": {
             "buildDefinition": {
-                "buildType": _BUILD,
+                "buildType": _BUILD_TYPE,
                 "externalParameters": {
                     "cluster": manifest["cluster"],
                     "command": run.get("command"),
@@ -67,10 +67,14 @@ def statement(raw: bytes, chain: Chain, materials: Iterable[Material]) -> dict[s
                     "status": end.get("status"),
                     "exit_code": end.get("exit_code"),
                 },
-                "resolvedDependencies": [*_notebooks(run), *_python(run), *_deployed(materials)],
+                "resolvedDependencies": [
+                    *_notebook_dependencies(run),
+                    *_python_dependencies(run),
+                    *_deployed_dependencies(materials),
+                ],
             },
             "runDetails": {
-                "builder": {"id": _BUILDER, "version": {"swarmbook": str(run.get("swarmbook"))}},
+                "builder": {"id": _BUILDER_ID, "version": {"swarmbook": str(run.get("swarmbook"))}},
                 "metadata": {
                     "invocationId": manifest["run"],
                     "startedOn": run.get("time"),
@@ -81,7 +85,7 @@ def statement(raw: bytes, chain: Chain, materials: Iterable[Material]) -> dict[s
     }
 
 
-def _notebooks(run: Mapping[str, Any]) -> list[dict[str, Any]]:
+def _notebook_dependencies(run: Mapping[str, Any]) -> list[dict[str, Any]]:
     return [
         {"name": str(chapter["notebook"]), "digest": {"sha256": chapter["sha256"]}}
         for chapter in run.get("chapters") or ()
@@ -89,12 +93,12 @@ def _notebooks(run: Mapping[str, Any]) -> list[dict[str, Any]]:
     ]
 
 
-def _python(run: Mapping[str, Any]) -> list[dict[str, Any]]:
+def _python_dependencies(run: Mapping[str, Any]) -> list[dict[str, Any]]:
     packages = {"swarmbook": run.get("swarmbook"), **(run.get("packages") or {})}
     return [{"name": name, "uri": f"pkg:pypi/{name.lower()}@{version}"} for name, version in packages.items()]
 
 
-def _deployed(materials: Iterable[Material]) -> list[dict[str, Any]]:
+def _deployed_dependencies(materials: Iterable[Material]) -> list[dict[str, Any]]:
     """List each deployed artifact once, with its hosts."""
     hosts: dict[tuple[str, str, str], set[str]] = {}
     for material in materials:
@@ -117,7 +121,7 @@ def write(folder: Path, raw: bytes, signing: Signing) -> None:
         Unsigned: The key cannot sign an envelope, so none was written.
     """
     chain = read_chain((folder / ledger.FILE).read_bytes())
-    document = statement(raw, chain, from_chain(folder, chain).materials)
+    document = build_statement(raw, chain, from_chain(folder, chain).materials)
     payload = json.dumps(document, sort_keys=True, separators=(",", ":")).encode()
     signature = signing.sign_ed25519(pae(PAYLOAD_TYPE, payload))
     envelope = {
@@ -133,7 +137,6 @@ def check(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> st
 
     Args:
         raw: The bytes of the manifest, which has already been checked against the folder.
-        manifest: The parsed manifest.
         key: The fingerprint of the key that signed the manifest; empty if it is unsigned.
 
     Raises:
@@ -142,7 +145,7 @@ def check(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> st
     if not (folder / FILE).is_file():
         return ""
     if not key:
-        raise _invalid("it is signed, but the manifest is not")
+        raise _invalid_envelope_error("it is signed, but the manifest is not")
     try:
         envelope = json.loads((folder / FILE).read_bytes())
         kind, payload = envelope["payloadType"], base64.b64decode(envelope["payload"], validate=True)
@@ -152,7 +155,7 @@ def check(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> st
         if kind != PAYLOAD_TYPE or not isinstance(signer, Ed25519PublicKey):
             raise ValueError("no in-toto statement under an ed25519 key")
         if fingerprint(public) != key or signature["keyid"] != key:
-            raise _invalid(
+            raise _invalid_envelope_error(
                 f"it is signed by a different key than the manifest: {signature['keyid']}, {key or 'unsigned'}"
             )
         signer.verify(base64.b64decode(signature["sig"], validate=True), pae(kind, payload))
@@ -161,14 +164,14 @@ def check(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> st
         subjects = {entry["name"]: entry["digest"]["sha256"] for entry in document["subject"]}
         run_id = document["predicate"]["runDetails"]["metadata"]["invocationId"]
     except InvalidSignature:
-        raise _invalid("its signature does not match its payload") from None
+        raise _invalid_envelope_error("its signature does not match its payload") from None
     except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
-        raise _invalid("it is not in the format that swarmbook writes") from None
+        raise _invalid_envelope_error("it is not in the format that swarmbook writes") from None
     if run_id != manifest["run"]:
-        raise _invalid(f"it belongs to a different run: {run_id}")
+        raise _invalid_envelope_error(f"it belongs to a different run: {run_id}")
     expected = {entry["path"]: entry["sha256"] for entry in manifest["files"]}
     if subjects != {_MANIFEST: hashlib.sha256(raw).hexdigest(), **expected}:
-        raise _invalid("its file list differs from the manifest")
+        raise _invalid_envelope_error("its file list differs from the manifest")
     return f"{FILE} matches the manifest and is signed by the same key"
 
 
@@ -176,13 +179,13 @@ def _require_known_format(document: Mapping[str, Any]) -> None:
     """Refuse a statement of another type, whose fields may be structured differently."""
     build = document.get("predicate", {}).get("buildDefinition", {})
     for actual, expected in (
-        (document.get("_type"), _STATEMENT),
-        (document.get("predicateType"), _PREDICATE),
-        (build.get("buildType"), _BUILD),
+        (document.get("_type"), _STATEMENT_TYPE),
+        (document.get("predicateType"), _PREDICATE_TYPE),
+        (build.get("buildType"), _BUILD_TYPE),
     ):
         if actual != expected:
             raise AuditMismatch(f"{FILE} has an unsupported format: found {actual}, expected {expected}", UNREADABLE)
 
 
-def _invalid(reason: str) -> AuditMismatch:
+def _invalid_envelope_error(reason: str) -> AuditMismatch:
     return AuditMismatch(f"{FILE} is invalid: {reason}", code=Code.ENVELOPE_WRONG)

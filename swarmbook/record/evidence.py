@@ -50,11 +50,11 @@ def run_context(root: Path) -> dict[str, Any]:
         "hostname": socket.gethostname(),
         "command": shlex.join(sys.argv),
         "swarmbook": __version__,
-        "git": _git(root),
+        "git": _git_state(root),
         "python": platform.python_version(),
         "interpreter": sys.executable,
         "platform": platform.platform(),
-        "packages": _packages(),
+        "packages": _dependency_versions(),
     }
 
 
@@ -66,7 +66,7 @@ def user() -> str:
         return str(os.getuid())
 
 
-def _git(root: Path) -> dict[str, Any] | None:
+def _git_state(root: Path) -> dict[str, Any] | None:
     def git(*words: str) -> str:
         result = subprocess.run(
             ["git", "-C", str(root), *words],
@@ -84,7 +84,7 @@ def _git(root: Path) -> dict[str, Any] | None:
         return None
 
 
-def _packages() -> dict[str, str]:
+def _dependency_versions() -> dict[str, str]:
     try:
         requirements = metadata.requires("swarmbook") or []
     except metadata.PackageNotFoundError:
@@ -106,7 +106,6 @@ class Evidence:
     A failure to write the ledger does not stop the run. It is reported once, and the folder is not sealed.
 
     Args:
-        folder: The run's folder.
         cluster: The run's cluster; None for notebooks without one.
         signing: Signs the manifest; None leaves it unsigned.
         parent: The run that this one resumes.
@@ -136,7 +135,7 @@ class Evidence:
         self.ledger = Ledger(self.folder)
         self.trouble: SwarmbookError | None = None
         self._nodes: dict[str, dict[str, str]] = {"host_keys": {}, "addresses": {}}
-        self._existed = False
+        self._cluster_existed = False
 
     def _append(self, event: str, **fields: Any) -> None:
         if self.trouble is None:
@@ -163,7 +162,7 @@ class Evidence:
     def _save_head(self) -> None:
         """Save the ledger's head in the cluster's journal, so that a substituted ledger is detected."""
         if self.cluster is not None and self.trouble is None:
-            Journal(self.cluster.root, self.cluster.name).note(self.folder.name, self.ledger.head)
+            Journal(self.cluster.root, self.cluster.name).append_head(self.folder.name, self.ledger.head)
 
     # -- the run's events, in order ------------------------------------------------------------------------------------
 
@@ -179,7 +178,7 @@ class Evidence:
             for c in chapters
         ]
         root = self.cluster.root if self.cluster else Path.cwd()
-        self._existed = self.cluster is not None and self.cluster.exists()
+        self._cluster_existed = self.cluster is not None and self.cluster.exists()
         fields: dict[str, Any] = {
             "format": FORMAT,
             "run": self.folder.name,
@@ -296,7 +295,7 @@ class Evidence:
         if self.trouble is None:
             try:
                 outcome = seal(self.folder, self.cluster.name if self.cluster else "", self.signing)
-                if self.signing and self.cluster and self._existed and not self.cluster.exists():
+                if self.signing and self.cluster and self._cluster_existed and not self.cluster.exists():
                     self.signing.retire()
                 return outcome
             except OSError as error:

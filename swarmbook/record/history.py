@@ -21,7 +21,7 @@ from swarmbook.model.checks import Table
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.record import Record
 from swarmbook.record import page
-from swarmbook.record.approvals import NAMESPACE
+from swarmbook.record.approvals import APPROVAL_NAMESPACE
 from swarmbook.record.audit import Report, audit
 from swarmbook.record.audit_all import intact_chain
 from swarmbook.record.chain import previous_link
@@ -30,10 +30,10 @@ from swarmbook.record.mismatch import UNTRUSTED
 from swarmbook.record.policy import policy_for
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import STAMP, run_order, runs_in
-from swarmbook.record.signing import CLUSTER_KEY, BadSignature, verify
+from swarmbook.record.signing import CLUSTER_PRINCIPAL_PREFIX, BadSignature, verify
 
 VERIFIED, MISSING, ALTERED, UNFINISHED = "verified", "MISSING", "ALTERED", "unfinished"
-_INTEGRITY = {
+_INTEGRITY_BY_CODE = {
     "": VERIFIED,
     Code.RECORD_UNFINISHED.value: UNFINISHED,
     Code.RECORD_NOT_READ.value: "UNREADABLE",
@@ -54,8 +54,6 @@ class Entry:
         signer: The name of the personal key that signed the record.
         approver: The names of the keys that approved the plan. A key without a name appears as its fingerprint.
         changed: A description of the changes.
-        integrity: The result of the audit.
-        finding: The details of a failed audit.
     """
 
     started: datetime
@@ -100,7 +98,7 @@ def read_history(
         if since <= folder.name and folder.name[: len(until)] <= until
     ]
     with ThreadPoolExecutor(4) as pool:  # an audit mostly waits for ssh-keygen
-        entries = list(pool.map(lambda run: _entry(run[0], run[1], root, signers), runs))
+        entries = list(pool.map(lambda run: _audited_entry(run[0], run[1], root, signers), runs))
     return sorted(entries, key=lambda entry: (run_order(entry.folder.name), entry.started))
 
 
@@ -128,7 +126,7 @@ def _expected_runs(root: Path, cluster: str) -> Iterator[tuple[Path, str]]:
     return ((parent / name, problems.get(name, "")) for name in expected if STAMP.fullmatch(name))
 
 
-def _entry(folder: Path, order_problem: str, root: Path, signers: str | None) -> Entry:
+def _audited_entry(folder: Path, order_problem: str, root: Path, signers: str | None) -> Entry:
     started = datetime.fromtimestamp(0, timezone.utc)
     with contextlib.suppress(ValueError):
         started = datetime.strptime(folder.name[:20], "%Y-%m-%dT%H-%M-%S%z")
@@ -136,10 +134,12 @@ def _entry(folder: Path, order_problem: str, root: Path, signers: str | None) ->
     if not folder.is_dir():
         return replace(entry, finding="the run was recorded, but its directory no longer exists")
     report = audit(folder, root, signers)
-    integrity = "signer not checked" if report.exit_code == UNTRUSTED else _INTEGRITY.get(report.code, ALTERED)
+    integrity = "signer not checked" if report.exit_code == UNTRUSTED else _INTEGRITY_BY_CODE.get(report.code, ALTERED)
     if order_problem and integrity == VERIFIED:
         integrity = "OUT OF ORDER"
-    entry = replace(entry, integrity=integrity, finding=report.finding or order_problem, signer=_signer(report))
+    entry = replace(
+        entry, integrity=integrity, finding=report.finding or order_problem, signer=_personal_signer(report)
+    )
     try:
         record = read_record(folder)
     except SwarmbookError:  # the audit has reported why
@@ -162,16 +162,16 @@ def _entry(folder: Path, order_problem: str, root: Path, signers: str | None) ->
     )
 
 
-def _signer(report: Report) -> str:
+def _personal_signer(report: Report) -> str:
     found = re.match(r"by (.+?), SHA256:", report.signature)
-    return found[1] if found and not found[1].startswith(CLUSTER_KEY) else ""
+    return found[1] if found and not found[1].startswith(CLUSTER_PRINCIPAL_PREFIX) else ""
 
 
 def _approvers(folder: Path, when: datetime, signers: Sequence[Path]) -> Iterator[str]:
     """Identify the approvers from their signatures, because the operator wrote the names in the ledger."""
     for path in sorted(folder.glob(f"{PLAN_FILE}.approval-*")):
         try:
-            verdict = verify((folder / PLAN_FILE).read_bytes(), path, signers, when, namespace=NAMESPACE)
+            verdict = verify((folder / PLAN_FILE).read_bytes(), path, signers, when, namespace=APPROVAL_NAMESPACE)
         except (BadSignature, SwarmbookError, OSError):
             yield "unverified signature"
         else:
@@ -237,11 +237,11 @@ def history_html(entries: Sequence[Entry], period: str) -> str:
     ):
         good = entry.integrity == VERIFIED
         listed = (
-            page.folded(many(entry.changes or 0, "change"), "", changes, printed=True)
+            page.collapsible(many(entry.changes or 0, "change"), "", changes, printed=True)
             if len(changes) > 300
             else changes
         )
-        state = tag("div", page.note(good, integrity), page.muted(finding) if finding else "")
+        state = tag("div", page.result_badge(good, integrity), page.muted(finding) if finding else "")
         rows.append(("" if good else "bad", [time, f"{name}: {notebooks}".rstrip(": "), *middle, listed, state]))
     columns = ("time (UTC)", "notebooks", "operator", "approver", "reason", "result", "changes", "record")
     bad = sum(entry.integrity != VERIFIED for entry in entries)
@@ -249,4 +249,4 @@ def history_html(entries: Sequence[Entry], period: str) -> str:
         f"{many(len(entries), 'run')}, {bad} not verified. Audited on {datetime.now(timezone.utc):%Y-%m-%d %H:%M} UTC."
     )
     title = f"History of runs {period}".strip()
-    return page.framed(title, tag("main", tag("h1", title), tag("p", summary), page.table(columns, rows)))
+    return page.html_page(title, tag("main", tag("h1", title), tag("p", summary), page.table(columns, rows)))

@@ -11,7 +11,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.text import many
 from swarmbook.model import states
 from swarmbook.model.results import NotebookRecord, count_changes, unknown_effects_flag
-from swarmbook.record.page import framed, mark, note, table, verdict
+from swarmbook.record.page import html_page, result_badge, status_badge, status_style, table
 from swarmbook.record.reader import SUMMARY
 from swarmbook.record.runs import runs_in
 
@@ -20,10 +20,10 @@ _COLUMNS = ("run (UTC)", "notebooks", "result", "seconds", "changes", "failed ch
 
 def index_html(parent: Path) -> str:
     """Render the history of the runs in a cluster's runs directory, newest first."""
-    rows = [_row(folder) for folder in reversed(runs_in(parent))]
+    rows = [_run_row(folder) for folder in reversed(runs_in(parent))]
     title = f"Runs of {parent.name}"
     head = tag("h1", title), tag("p", f"{many(len(rows), 'run')}, newest first.")
-    return mask(framed(title, tag("main", *head, table(_COLUMNS, rows, (3, 4, 5)))))
+    return mask(html_page(title, tag("main", *head, table(_COLUMNS, rows, (3, 4, 5)))))
 
 
 def _overview_html(root: Path) -> str:
@@ -31,10 +31,10 @@ def _overview_html(root: Path) -> str:
     rows = []
     for parent in sorted(path for path in root.glob("[!.]*/")):
         if runs := runs_in(parent):
-            kind, (run, *cells) = _row(runs[-1], f"{parent.name}/")
+            kind, (run, *cells) = _run_row(runs[-1], f"{parent.name}/")
             rows.append((kind, [tag("a", parent.name, href=f"{parent.name}/index.html"), run, *cells]))
     head = tag("h1", "Runs"), tag("p", f"{many(len(rows), 'cluster')}, with the latest run of each.")
-    return mask(framed("Runs", tag("main", *head, table(("cluster", *_COLUMNS), rows, (4, 5, 6)))))
+    return mask(html_page("Runs", tag("main", *head, table(("cluster", *_COLUMNS), rows, (4, 5, 6)))))
 
 
 def write_index(parent: Path) -> Path:
@@ -49,7 +49,7 @@ def write_overview(root: Path) -> None:
     write_atomic(root / "index.html", _overview_html(root))
 
 
-def _row(folder: Path, prefix: str = "") -> tuple[str, list[object]]:
+def _run_row(folder: Path, prefix: str = "") -> tuple[str, list[object]]:
     """Render one run from its summary alone, because reading a thousand full records would be too slow."""
     try:
         summary = json.loads((folder / SUMMARY).read_text("utf-8"))
@@ -63,9 +63,9 @@ def _row(folder: Path, prefix: str = "") -> tuple[str, list[object]]:
     cells: list[object] = [
         tag("a", folder.name, href=prefix + page),
         " ".join(chapter.number for chapter in chapters) or "nothing recorded",
-        mark(status, steps),
+        status_badge(status, steps),
         f"{seconds:,.1f}",
         count_changes(steps, noun=False) if unknown_effects_flag(steps) else f"{changes:,}",
-        note(False, str(failed)) if failed else "0",
+        result_badge(False, str(failed)) if failed else "0",
     ]
-    return ("bad" if verdict(status)[0] == "bad" else ""), cells
+    return ("bad" if status_style(status)[0] == "bad" else ""), cells

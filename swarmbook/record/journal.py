@@ -14,7 +14,7 @@ from pathlib import Path
 
 from swarmbook.base.gitignore import ignore
 
-_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
+_SAFE_CLUSTER_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
 
 
 class Journal:
@@ -25,7 +25,7 @@ class Journal:
     """
 
     def __init__(self, root: Path, cluster: str) -> None:
-        if not _NAME.fullmatch(cluster):
+        if not _SAFE_CLUSTER_NAME.fullmatch(cluster):
             raise ValueError(f"invalid cluster name: {cluster!r}")
         self.folder = root / "clusters" / ".records" / cluster
         self._file = self.folder / "runs.jsonl"
@@ -35,7 +35,7 @@ class Journal:
         """The file of trusted keys: those that signed runs on this computer, and those from ``audit --remember``."""
         return self.folder / "allowed_signers"
 
-    def note(self, run: str, head: str) -> None:
+    def append_head(self, run: str, head: str) -> None:
         """Append a run's current ledger head. Write errors are ignored, so that the run continues."""
         with contextlib.suppress(OSError):
             self.folder.mkdir(parents=True, exist_ok=True, mode=0o700)

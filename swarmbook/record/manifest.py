@@ -13,14 +13,14 @@ from swarmbook.model import ledger
 from swarmbook.model.ledger import FORMAT, BrokenChain, read_chain
 from swarmbook.record import crate, envelope
 from swarmbook.record.reader import from_chain
-from swarmbook.record.signing import Signing, Unsigned, pem
+from swarmbook.record.signing import Signing, Unsigned, to_pem
 
 FILE, SIGNATURE = "manifest.json", "manifest.json.sig"
 #: The signer's public key, in OpenSSH and PEM format.
 SIGNER, SIGNER_PEM = "signer.pub", "signer.pem"
 
 
-def canonical(manifest: Mapping[str, Any]) -> bytes:
+def canonical_json(manifest: Mapping[str, Any]) -> bytes:
     """Encode a manifest in its canonical form."""
     return (json.dumps(manifest, sort_keys=True, indent=1) + "\n").encode()
 
@@ -35,7 +35,7 @@ def files_of(folder: Path) -> Iterator[tuple[str, Path]]:
     return iter(sorted((name, path) for name, path in entries if name not in (FILE, SIGNATURE, envelope.FILE)))
 
 
-def hash_of(path: Path) -> tuple[str, int]:
+def hash_and_size(path: Path) -> tuple[str, int]:
     """Return a file's SHA-256 and size."""
     digest, size = hashlib.sha256(), 0
     with path.open("rb") as stream:
@@ -45,16 +45,16 @@ def hash_of(path: Path) -> tuple[str, int]:
     return digest.hexdigest(), size
 
 
-def make(folder: Path, cluster: str, signer: str | None) -> bytes:
+def build_manifest(folder: Path, cluster: str, signer: str | None) -> bytes:
     """Build the manifest of a run's folder. ``signer`` is the fingerprint of the key that will sign it."""
     chain = read_chain((folder / ledger.FILE).read_bytes())
     files = []
     for name, path in files_of(folder):
         if path.is_file() and not path.is_symlink():
-            digest, size = hash_of(path)
+            digest, size = hash_and_size(path)
             files.append({"path": name, "sha256": digest, "size": size})
     header = {"format": FORMAT, "cluster": cluster, "run": chain.run.get("run"), "signer": signer}
-    return canonical({**header, "files": files, "ledger": {"head": chain.head, "lines": chain.lines}})
+    return canonical_json({**header, "files": files, "ledger": {"head": chain.head, "lines": chain.lines}})
 
 
 def seal(folder: Path, cluster: str, signing: Signing | None) -> str:
@@ -66,9 +66,9 @@ def seal(folder: Path, cluster: str, signing: Signing | None) -> str:
             try:
                 public = signing.public()
                 write_atomic(folder / SIGNER, public + "\n")
-                if text := pem(public):
+                if text := to_pem(public):
                     write_atomic(folder / SIGNER_PEM, text)
-                manifest = make(folder, cluster, signing.fingerprint())
+                manifest = build_manifest(folder, cluster, signing.fingerprint())
                 signature = signing.sign(manifest)
                 write_atomic(folder / FILE, manifest)
                 write_atomic(folder / SIGNATURE, signature)
@@ -82,7 +82,7 @@ def seal(folder: Path, cluster: str, signing: Signing | None) -> str:
                 unsigned_reason = str(reason)
                 for name in (SIGNER, SIGNER_PEM):
                     (folder / name).unlink(missing_ok=True)
-        write_atomic(folder / FILE, make(folder, cluster, None))
+        write_atomic(folder / FILE, build_manifest(folder, cluster, None))
     except BrokenChain as error:
         return f"no manifest: the ledger failed verification: {error}"
     return f"unsigned: {unsigned_reason}"

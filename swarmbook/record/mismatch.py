@@ -9,13 +9,9 @@ CHANGED, UNREADABLE, UNTRUSTED = 1, 2, 4
 
 
 class AuditMismatch(Exception):
-    """A mismatch that an audit found.
+    """A mismatch that an audit found, described in one sentence, with the audit's exit code and the next step.
 
-    Args:
-        finding: A one-sentence description.
-        exit_code: The audit's exit code.
-        code: The error code; by default ``record-changed`` or ``record-not-read``, depending on the exit code.
-        next: What to do about it.
+    ``code`` defaults to ``record-changed`` or ``record-not-read``, depending on the exit code.
     """
 
     def __init__(self, finding: str, exit_code: int = CHANGED, code: Code | None = None, next: str = "") -> None:

@@ -15,31 +15,31 @@ from swarmbook.base.markup import Markup, joined, tag
 from swarmbook.base.secrets import mask
 from swarmbook.model import states
 from swarmbook.record.notebooks import PARAMETER_TAGS, read_executed
-from swarmbook.record.page import folded, framed, mark, muted, span
+from swarmbook.record.page import collapsible, html_page, muted, span, status_badge
 
-_COLOURS = re.compile(r"\x1b\[[0-9;]*m")
+_COLOUR_SEQUENCE = re.compile(r"\x1b\[[0-9;]*m")
 
 
 def outputs_html(outputs: Sequence[Mapping[str, Any]]) -> Markup:
     """Render a cell's outputs."""
-    return joined(filter(None, map(_output, outputs)), "\n")
+    return joined(filter(None, map(_output_html, outputs)), "\n")
 
 
-def _output(output: Mapping[str, Any]) -> Markup:
+def _output_html(output: Mapping[str, Any]) -> Markup:
     if output["output_type"] == "error":
         message = "\n".join(output["traceback"]) or f"{output['ename']}: {output['evalue']}"
-        return tag("pre", _COLOURS.sub("", message), class_="error")
+        return tag("pre", _COLOUR_SEQUENCE.sub("", message), class_="error")
     if output["output_type"] == "stream":
-        return tag("pre", _COLOURS.sub("", _text(output["text"])))
+        return tag("pre", _COLOUR_SEQUENCE.sub("", _joined_text(output["text"])))
     data = output["data"]
     if "text/html" in data:
         # swarmbook's steps generate this HTML, and escape all host output in it.
-        return tag("div", Markup(_text(data["text/html"])), class_="output")
-    text = _text(data.get("text/plain", ""))
+        return tag("div", Markup(_joined_text(data["text/html"])), class_="output")
+    text = _joined_text(data.get("text/plain", ""))
     return tag("pre", text) if text.strip() else Markup("")  # a progress line is blank once its step ends
 
 
-def _text(value: str | Sequence[str]) -> str:
+def _joined_text(value: str | Sequence[str]) -> str:
     return value if isinstance(value, str) else "".join(value)
 
 
@@ -57,17 +57,17 @@ def notebook_html(notebook: Any, title: str, exists: Callable[[str], bool] = lam
                 _rewrite_links(token.children or (), exists)
             parts.append(Markup(markdown.renderer.render(tokens, markdown.options, {})))
         elif cell.cell_type == "code" and cell.source.strip():
-            parts.append(_code(cell))
-    return mask(framed(title, tag("main", joined(parts, "\n")), pictures=True))
+            parts.append(_code_cell_html(cell))
+    return mask(html_page(title, tag("main", joined(parts, "\n")), pictures=True))
 
 
-def _code(cell: Any) -> Markup:
+def _code_cell_html(cell: Any) -> Markup:
     source, tags = tag("pre", tag("code", cell.source)), cell.metadata.get("tags", [])
     if set(tags) & set(PARAMETER_TAGS):
-        return folded("Parameters" if "parameters" in tags else "Parameters of this run", "", source)
+        return collapsible("Parameters" if "parameters" in tags else "Parameters of this run", "", source)
     metadata = cell.metadata.get("papermill", {})
     status = str(metadata.get("status") or states.NOT_RUN)
-    badge = (mark(status), f" {span(float(metadata['duration']))}" if metadata.get("duration") else "")
+    badge = (status_badge(status), f" {span(float(metadata['duration']))}" if metadata.get("duration") else "")
     return joined((source, muted(joined(badge)), outputs_html(cell.outputs)), "\n")
 
 

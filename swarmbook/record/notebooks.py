@@ -22,7 +22,7 @@ from swarmbook.model.step_output import output_warning, read_outputs, uncalled_w
 
 PARAMETER_TAGS = ("parameters", "injected-parameters")
 #: The cell metadata key for the warnings found in the source of a user's cell.
-_CAVEATS = "swarmbook"
+_CAVEATS_KEY = "swarmbook"
 
 
 def read_notebook(path: Path) -> Any:
@@ -66,7 +66,7 @@ def recorded_step(cell: Any, number: str, chapter: str, title: str) -> StepRecor
         checked=shown.checks,
         commands=shown.commands,
     )
-    if isinstance(caveats := cell.metadata.get(_CAVEATS), Mapping) and step.status not in states.UNREACHED:
+    if isinstance(caveats := cell.metadata.get(_CAVEATS_KEY), Mapping) and step.status not in states.UNREACHED:
         step = step.with_caveats({"warning": output_warning(cell.get("outputs", [])), **caveats})
     return step.counted(shown.counts)
 
@@ -83,7 +83,7 @@ def mark_caveats(cells: Iterable[Any], notebook: OwnNotebook) -> None:
             caveats["unknown_effects"] = True
         if names := uncalled.get(numbers.get(source, 0)):
             caveats["warning"] = uncalled_warning(names[0])
-        cell.metadata[_CAVEATS] = caveats
+        cell.metadata[_CAVEATS_KEY] = caveats
 
 
 def recorded_steps(nb: Any, number: str, chapter: str) -> tuple[StepRecord, ...]:
@@ -105,18 +105,18 @@ def step_titles(nb: Any) -> list[str | None]:
     opened = False
     for index, cell in enumerate(nb.cells):
         if cell.cell_type == "markdown" and index > start:
-            title = _heading(cell.source) or title
+            title = _step_heading(cell.source) or title
         is_step = cell.cell_type == "code" and cell.source.strip() and "bootstrap" not in tags[index]
         if cell.cell_type == "code" and not opened and "open_book(" in cell.source:
             # A user's cell may also do work after opening the book, which the record must include.
             opened, is_step = True, re.search(r"\bbook\b", cell.source.partition("open_book(")[2])
         is_step = is_step and index > start and (title or opened)
         untitled = f"Code cell {1 + sum(map(bool, titles))}"
-        titles.append((title or untitled) if is_step or cell.metadata.get(_CAVEATS) else None)
+        titles.append((title or untitled) if is_step or cell.metadata.get(_CAVEATS_KEY) else None)
     return titles
 
 
-def _heading(source: str) -> str | None:
+def _step_heading(source: str) -> str | None:
     heading, fenced = None, False
     for line in source.splitlines():
         if line.lstrip().startswith(("```", "~~~")):

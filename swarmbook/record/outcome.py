@@ -12,10 +12,10 @@ from swarmbook.record.runs import runs_in
 
 #: A run's failures: each failed check as (notebook, host, name), and each aborted notebook as (notebook, "", error
 #: code).
-Outcome = frozenset[tuple[str, str, str]]
+FailureSet = frozenset[tuple[str, str, str]]
 
 
-def outcome(record: Record) -> Outcome:
+def failures_of(record: Record) -> FailureSet:
     """Return a run's failures; empty if it had none."""
     checks = {(step.number, check.host, check.name) for step, check in record.checks if not check.ok}
     aborted = {
@@ -41,5 +41,5 @@ def outcome_changed(folder: Path) -> bool:
         except SwarmbookError:  # skip a truncated record, or one in another format
             continue
         if [chapter.number for chapter in before.chapters] == numbers and before.status not in (INTERRUPTED, RUNNING):
-            return outcome(before) != outcome(record)
-    return bool(outcome(record))
+            return failures_of(before) != failures_of(record)
+    return bool(failures_of(record))

@@ -14,8 +14,8 @@ from swarmbook.model import states
 from swarmbook.model.results import StepRecord
 
 #: The number of characters that fit into the narrowest column.
-_LONG_WORD = 20
-_VERDICTS: Mapping[str, tuple[str, str, str]] = {
+_MAX_UNBROKEN_LENGTH = 20
+_STATUS_STYLES: Mapping[str, tuple[str, str, str]] = {
     states.COMPLETED: ("good", "✔", "Completed"),
     states.FAILED: ("bad", "✘", "Failed"),
     states.KERNEL_DIED: ("bad", "✘", "Failed: the kernel died"),
@@ -28,20 +28,20 @@ _VERDICTS: Mapping[str, tuple[str, str, str]] = {
 }
 
 
-def verdict(status: str, steps: Iterable[StepRecord] = ()) -> tuple[str, str, str]:
+def status_style(status: str, steps: Iterable[StepRecord] = ()) -> tuple[str, str, str]:
     """Return the CSS class, symbol and label of a status."""
     if status == states.COMPLETED and any(step.warning for step in steps):
         return "warn", "!", "Completed with a warning"
-    return _VERDICTS.get(status, ("warn", "?", status))
+    return _STATUS_STYLES.get(status, ("warn", "?", status))
 
 
-def mark(status: str, steps: Iterable[StepRecord] = ()) -> Markup:
+def status_badge(status: str, steps: Iterable[StepRecord] = ()) -> Markup:
     """Render a status as a coloured label."""
-    kind, sign, text = verdict(status, steps)
+    kind, sign, text = status_style(status, steps)
     return tag("span", f"{sign} {text if kind != 'good' else 'ok'}", class_=f"mark {kind}")
 
 
-def note(good: bool, text: str) -> Markup:
+def result_badge(good: bool, text: str) -> Markup:
     """Render text after a tick or a cross."""
     return tag("span", f"{'✔' if good else '✘'} {text}", class_=f"mark {'good' if good else 'bad'}")
 
@@ -52,7 +52,7 @@ def muted(text: object) -> Markup:
 
 
 #: The positions at which a long value may wrap: after the separators in options, paths and addresses.
-_BREAKS = re.compile(r"(?<=[,;:/=&|])(?=[^\s,;:/=&|])")
+_WRAP_POINTS = re.compile(r"(?<=[,;:/=&|])(?=[^\s,;:/=&|])")
 
 
 def code(text: object) -> Markup:
@@ -62,7 +62,11 @@ def code(text: object) -> Markup:
     """
     words = re.split(r"(\s+)", str(text))
     return tag(
-        "code", *(joined(_BREAKS.split(word), Markup("<wbr>")) if len(word) > _LONG_WORD else word for word in words)
+        "code",
+        *(
+            joined(_WRAP_POINTS.split(word), Markup("<wbr>")) if len(word) > _MAX_UNBROKEN_LENGTH else word
+            for word in words
+        ),
     )
 
 
@@ -79,28 +83,17 @@ def span(seconds: float) -> str:
     return f"{minutes} min {rest} s" if minutes < 60 else f"{minutes // 60} h {minutes % 60} min"
 
 
-def folded(head: object, tail: object, body: object, *, opened: bool = False, printed: bool = False) -> Markup:
-    """Render a collapsible section.
+def collapsible(head: object, tail: object, body: object, *, opened: bool = False, printed: bool = False) -> Markup:
+    """Render a collapsible section, whose summary line has ``head`` on the left and ``tail`` on the right.
 
-    Args:
-        head: The left part of its summary line.
-        tail: The right part of its summary line.
-        body: The content.
-        opened: Whether it is expanded initially.
-        printed: Whether it is expanded when printed.
+    ``opened`` expands it initially, and ``printed`` expands it on paper.
     """
     line = tag("summary", tag("span", head, class_="what"), tag("span", tail, class_="tail"))
     return tag("details", line, body, class_="open" if printed else None, open=opened)
 
 
 def table(columns: Sequence[str], rows: Iterable[tuple[str, Sequence[object]]], numbers: Sequence[int] = ()) -> Markup:
-    """Render a table.
-
-    Args:
-        columns: The column headings.
-        rows: Each row's CSS class, which may be empty, and its cells.
-        numbers: The indexes of the numeric columns.
-    """
+    """Render a table. Each row is a CSS class, which may be empty, and its cells. ``numbers`` lists numeric columns."""
     kinds = ["num" if at in numbers else None for at in range(len(columns))]
     head = tag("tr", *(tag("th", column, class_=kind) for column, kind in zip(columns, kinds)))
     lines = (
@@ -112,14 +105,14 @@ def table(columns: Sequence[str], rows: Iterable[tuple[str, Sequence[object]]], 
 
 def value_table(values: Mapping[str, Any]) -> Markup:
     """Return a table of names and values."""
-    return table(("name", "value"), (("", (key, code(_text(value)))) for key, value in values.items()))
+    return table(("name", "value"), (("", (key, code(_value_text(value)))) for key, value in values.items()))
 
 
-def _text(value: Any) -> str:
+def _value_text(value: Any) -> str:
     return value if isinstance(value, str) and value else json.dumps(value, sort_keys=True, default=str)
 
 
-def framed(title: str, body: Markup, *, pictures: bool = False) -> str:
+def html_page(title: str, body: Markup, *, pictures: bool = False) -> str:
     """Render a complete page that has no scripts and loads no resources. ``pictures`` allows embedded images."""
     style = files("swarmbook.record").joinpath("report.css").read_text(encoding="utf-8")
     images = "img-src data:; " if pictures else ""

@@ -13,14 +13,14 @@ from swarmbook.base.text import many, natural_sort_key
 from swarmbook.model import states
 from swarmbook.model.record import Record
 from swarmbook.model.results import StepRecord
-from swarmbook.record.page import muted, verdict
+from swarmbook.record.page import muted, status_style
 from swarmbook.render.drawing import CONTROL_HOST_LANE, merge_spans, subtract_spans, total_duration
 
 _WIDTH = 1000
 _NOT_FAILED = (states.COMPLETED, *states.UNREACHED)
 
 
-def _lane(name: str, bars: Iterable[tuple[float, float, str, str]], seconds: float, note: str) -> Markup:
+def _timeline_row(name: str, bars: Iterable[tuple[float, float, str, str]], seconds: float, note: str) -> Markup:
     """Draw one row of bars, stretched to the available width.
 
     A bar is (begin, end, CSS class, title), with times in seconds since the start of the run.
@@ -43,7 +43,7 @@ def _lane(name: str, bars: Iterable[tuple[float, float, str, str]], seconds: flo
     return tag("div", tag("span", name, class_="name"), picture, tag("span", note, class_="num"), class_="lane")
 
 
-def lanes(record: Record) -> Markup:
+def timeline_rows(record: Record) -> Markup:
     """Return the rows of the timeline.
 
     There is one row per notebook with its steps, one row per host with its commands, and one row for other local work.
@@ -60,10 +60,10 @@ def lanes(record: Record) -> Markup:
     parts: list[object] = [muted(caption)]
     for chapter in record.chapters:
         chapter_steps = [step for step in chapter.steps if step.began]
-        bars = [_bar(step, step.began - begin, at) for at, step in enumerate(chapter_steps)]
-        sign = "" if chapter.status in _NOT_FAILED else f" {verdict(chapter.status)[1]} {chapter.status}"
+        bars = [_step_bar(step, step.began - begin, at) for at, step in enumerate(chapter_steps)]
+        sign = "" if chapter.status in _NOT_FAILED else f" {status_style(chapter.status)[1]} {chapter.status}"
         took = f"{chapter.seconds:.1f} s" if chapter_steps else "not run"
-        parts.append(_lane(f"{chapter.number} {chapter.name}{sign}", bars, seconds, took))
+        parts.append(_timeline_row(f"{chapter.number} {chapter.name}{sign}", bars, seconds, took))
     hosts: dict[str, list[tuple[float, float]]] = {}
     for command in record.commands:
         hosts.setdefault(command.host, []).append((command.began - begin, command.began + command.seconds - begin))
@@ -76,16 +76,18 @@ def lanes(record: Record) -> Markup:
         steps = [(step.began - begin, step.began + step.seconds - begin) for step in timed]
         local_work = subtract_spans(steps, [span for spans in hosts.values() for span in spans])
         work = [(*bar, "work", "") for bar in merge_spans(local_work, seconds / _WIDTH)]
-        parts.append(_lane(CONTROL_HOST_LANE, work, seconds, f"{total_duration(local_work):.1f} s"))
+        parts.append(_timeline_row(CONTROL_HOST_LANE, work, seconds, f"{total_duration(local_work):.1f} s"))
     for host, spans in sorted(hosts.items(), key=lambda item: natural_sort_key(item[0])):
         work = [(*bar, "work", "") for bar in merge_spans(spans, seconds / _WIDTH)]
-        parts.append(_lane(f"{host}, {many(len(spans), 'command')}", work, seconds, f"{total_duration(spans):.1f} s"))
+        parts.append(
+            _timeline_row(f"{host}, {many(len(spans), 'command')}", work, seconds, f"{total_duration(spans):.1f} s")
+        )
     ticks = tag("span", *(tag("span", f"{seconds * part / 4:.0f} s") for part in range(5)), class_="axis")
     parts.append(tag("div", tag("span", class_="name"), ticks, tag("span"), class_="lane", aria_hidden="true"))
     return joined(parts)
 
 
-def _bar(step: StepRecord, start: float, at: int) -> tuple[float, float, str, str]:
+def _step_bar(step: StepRecord, start: float, at: int) -> tuple[float, float, str, str]:
     kind = "badstep" if step.status not in _NOT_FAILED else "step odd" if at % 2 else "step"
     title = f"{step.heading}: {step.status}, {step.seconds:.1f} s, started at {start:.1f} s"
     return start, start + step.seconds, kind, title

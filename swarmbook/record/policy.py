@@ -18,21 +18,19 @@ class Policy:
     """The requirements that a run's folder must meet.
 
     Args:
-        root: The project directory.
-        run: The expected run ID.
         cluster: The expected cluster; empty if neither the folder's location nor an option determines it.
-        in_place: The folder is in ``runs/CLUSTER``, so the previous run must be there too.
+        in_runs_folder: The folder is in ``runs/CLUSTER``, so the previous run must be there too.
         signers: The allowed_signers files that apply.
-        named: The auditor supplied the allowed_signers file, so every approver must be in it.
+        signers_given: The auditor supplied the allowed_signers file, so every approver must be in it.
         second_approver: Someone other than the operator must have signed the plan.
     """
 
     root: Path
     run: str
     cluster: str = ""
-    in_place: bool = False
+    in_runs_folder: bool = False
     signers: tuple[Path, ...] = ()
-    named: bool = False
+    signers_given: bool = False
     second_approver: bool = False
 
 
@@ -42,7 +40,6 @@ def policy_for(
     """Return the policy for a run's folder.
 
     Args:
-        root: The project directory.
         signers: The only allowed_signers file to use. By default it is SWARMBOOK_ALLOWED_SIGNERS, or else git's, the
             cluster's and the journal's files together.
         cluster: The expected cluster; by default the one in the path ``runs/CLUSTER``.

@@ -25,7 +25,7 @@ from swarmbook.model.transcript import Command
 __all__ = ["SUMMARY", "from_chain", "read_record", "read_unbroken"]
 
 SUMMARY = "summary.json"
-_FACTS = ("user", "sudo_user", "hostname", "command", "git", "platform")
+_CONTEXT_KEYS = ("user", "sudo_user", "hostname", "command", "git", "platform")
 Event = Mapping[str, Any]
 
 
@@ -45,7 +45,7 @@ def read_record(folder: Path) -> Record:
     """
     folder = folder.resolve()
     try:
-        return _read(folder)
+        return _read_run_folder(folder)
     except UsageError:
         raise
     except (LookupError, TypeError, ValueError, AttributeError) as error:
@@ -88,8 +88,8 @@ def from_chain(folder: Path, chain: Chain) -> Record:
     return replace(_RecordBuilder(chain.events).record(folder), head=chain.head)
 
 
-def _read(folder: Path) -> Record:
-    summary, events, broken, head = _json(folder / SUMMARY), *_events(folder / ledger.FILE)
+def _read_run_folder(folder: Path) -> Record:
+    summary, events, broken, head = _read_json_object(folder / SUMMARY), *_read_events(folder / ledger.FILE)
     if not summary and not events:
         raise UsageError(
             "this is not a run directory",
@@ -105,7 +105,7 @@ def _read(folder: Path) -> Record:
     return _with_notebooks(record)
 
 
-def _events(path: Path) -> tuple[Sequence[Event], str, str]:
+def _read_events(path: Path) -> tuple[Sequence[Event], str, str]:
     """Return the events, the reason if the hash chain is broken, and the head. A broken ledger is read leniently."""
     try:
         data = path.read_bytes()
@@ -115,10 +115,10 @@ def _events(path: Path) -> tuple[Sequence[Event], str, str]:
         chain = read_chain(data)
         return chain.events, "", chain.head
     except BrokenChain as error:
-        return tuple(_objects(data.decode("utf-8", "replace"))), str(error), ""
+        return tuple(_parse_json_lines(data.decode("utf-8", "replace"))), str(error), ""
 
 
-def _objects(text: str) -> Iterable[dict[str, Any]]:
+def _parse_json_lines(text: str) -> Iterable[dict[str, Any]]:
     for line in text.splitlines():
         try:
             data = json.loads(line)
@@ -128,7 +128,7 @@ def _objects(text: str) -> Iterable[dict[str, Any]]:
             yield data
 
 
-def _json(path: Path) -> dict[str, Any]:
+def _read_json_object(path: Path) -> dict[str, Any]:
     try:
         data = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError, RecursionError):
@@ -136,7 +136,7 @@ def _json(path: Path) -> dict[str, Any]:
     return data if isinstance(data, dict) else {}
 
 
-def _time(text: Any) -> float:
+def _parse_time(text: Any) -> float:
     try:
         parsed = datetime.fromisoformat(str(text).replace("Z", "+00:00"))
     except ValueError:
@@ -159,10 +159,10 @@ class _RecordBuilder:
         self._end: Event = {}
         self._chapters: dict[str, NotebookRecord] = {}
         self._steps: list[StepRecord] = []
-        self._open: int | None = None  # the index of the current step
-        self._checked: dict[int, list[Any]] = {}
-        self._planned: dict[int, list[RecordedChange]] = {}
-        self._ran: dict[int, list[Command]] = {}
+        self._current_step: int | None = None  # an index into _steps
+        self._checks_by_step: dict[int, list[Any]] = {}
+        self._changes_by_step: dict[int, list[RecordedChange]] = {}
+        self._commands_by_step: dict[int, list[Command]] = {}
         self._commands: list[Command] = []
         self._approvals: list[Approved] = []
         self._failures: list[Failure] = []
@@ -170,9 +170,9 @@ class _RecordBuilder:
         self._host_keys: dict[str, str] = {}
         self._addresses: dict[str, str] = {}
         self._materials: dict[tuple[str, str, str], Material] = {}
-        self._last = 0.0
+        self._last_event_time = 0.0
         for event in events:
-            self._last = _time(event.get("time")) or self._last
+            self._last_event_time = _parse_time(event.get("time")) or self._last_event_time
             getattr(self, f"_handle_{event.get('event')}", self._ignore)(event)
 
     def record(self, folder: Path) -> Record:
@@ -180,11 +180,11 @@ class _RecordBuilder:
         for at, step in enumerate(self._steps):
             self._steps[at] = replace(
                 step,
-                checked=tuple(self._checked.get(at, ())),
-                planned=tuple(self._planned.get(at, ())),
-                commands=tuple(self._ran.get(at, ())),
+                checked=tuple(self._checks_by_step.get(at, ())),
+                planned=tuple(self._changes_by_step.get(at, ())),
+                commands=tuple(self._commands_by_step.get(at, ())),
             )
-        began = _time(run.get("time")) or _folder_time(folder)
+        began = _parse_time(run.get("time")) or _folder_time(folder)
         parent, chapters = run.get("parent") or {}, run.get("chapters") or ()
         versions = {name: run[name] for name in ("swarmbook", "python", "interpreter") if run.get(name)}
         return Record(
@@ -194,7 +194,7 @@ class _RecordBuilder:
             str(end.get("status") or states.RUNNING),
             end.get("exit_code"),
             began,
-            float(end.get("seconds") or max(0.0, self._last - began if began else 0.0)),
+            float(end.get("seconds") or max(0.0, self._last_event_time - began if began else 0.0)),
             tuple(
                 replace(chapter, steps=tuple(step for step in self._steps if step.number == chapter.number))
                 for chapter in self._chapters.values()
@@ -206,9 +206,9 @@ class _RecordBuilder:
             tuple(self._failures),
             Link(*(str(parent.get(key) or "") for key in ("run", "status", "head"))) if parent else None,
             str(run.get("note") or ""),
-            _texts({key: run[key] for key in _FACTS if run.get(key)}),
-            _texts({**versions, **(run.get("packages") or {})}),
-            _texts(
+            _string_values({key: run[key] for key in _CONTEXT_KEYS if run.get(key)}),
+            _string_values({**versions, **(run.get("packages") or {})}),
+            _string_values(
                 {
                     name: sha
                     for c in chapters
@@ -237,9 +237,9 @@ class _RecordBuilder:
     def _handle_nodes(self, event: Event) -> None:
         """Update the nodes' host keys and addresses, which run and notebook events include when they have changed."""
         if "host_keys" in event:
-            self._host_keys = _texts(event["host_keys"] or {})
+            self._host_keys = _string_values(event["host_keys"] or {})
         if "addresses" in event:
-            self._addresses = _texts(event["addresses"] or {})
+            self._addresses = _string_values(event["addresses"] or {})
 
     def _handle_end(self, event: Event) -> None:
         self._end = event
@@ -254,7 +254,7 @@ class _RecordBuilder:
             proof=str(event.get("proof") or ""),
         )
         self._handle_nodes(event)
-        self._open = None
+        self._current_step = None
 
     def _handle_step(self, event: Event) -> None:
         title, status = str(event.get("title")), str(event.get("status") or states.COMPLETED)
@@ -262,39 +262,39 @@ class _RecordBuilder:
         if number not in self._chapters:
             notebook = f"{number}_{chapter}.ipynb"
             self._chapters[number] = NotebookRecord(number, chapter, states.RUNNING, notebook=notebook)
-        when, seconds = _time(event.get("time")), float(event.get("seconds") or 0)
-        current = self._steps[self._open] if self._open is not None else None
+        when, seconds = _parse_time(event.get("time")), float(event.get("seconds") or 0)
+        current = self._steps[self._current_step] if self._current_step is not None else None
         if current is None or (current.number, current.title) != (number, title) or status == states.RUNNING:
             self._steps.append(
                 StepRecord(number, chapter, title, states.RUNNING, began=when - seconds).with_caveats(event)
             )
-            self._open = len(self._steps) - 1
+            self._current_step = len(self._steps) - 1
         if status != states.RUNNING:
-            assert self._open is not None
-            step = replace(self._steps[self._open], status=status, seconds=seconds)
-            self._steps[self._open] = step.counted(Counts.from_json(event)).with_caveats(event)
-            self._open = None
+            assert self._current_step is not None
+            step = replace(self._steps[self._current_step], status=status, seconds=seconds)
+            self._steps[self._current_step] = step.counted(Counts.from_json(event)).with_caveats(event)
+            self._current_step = None
 
     def _handle_check(self, event: Event) -> None:
-        if self._open is not None:
-            self._checked.setdefault(self._open, []).append(read_check(event))
+        if self._current_step is not None:
+            self._checks_by_step.setdefault(self._current_step, []).append(read_check(event))
 
     def _handle_command(self, event: Event) -> None:
         seconds = float(event.get("seconds") or 0)
         host, text, tail = (str(event.get(key) or "") for key in ("host", "text", "tail"))
-        began = _time(event.get("time")) - seconds  # the event is written when the command has ended
+        began = _parse_time(event.get("time")) - seconds  # the event is written when the command has ended
         command = Command(host, text.strip(), int(event.get("exit") or 0), seconds, tail, began)
         self._commands.append(command)
-        if self._open is not None:
-            self._ran.setdefault(self._open, []).append(command)
+        if self._current_step is not None:
+            self._commands_by_step.setdefault(self._current_step, []).append(command)
 
     def _handle_plan(self, event: Event) -> None:
         if "digest" in event:
             changes = int(event.get("changes") or 0)
             self._plan = HeldPlan(str(event["digest"]), changes, bool(event.get("partial")))
-        elif self._open is not None:
+        elif self._current_step is not None:
             changed = (RecordedChange.from_json(change) for change in event.get("changes") or ())
-            self._planned.setdefault(self._open, []).extend(changed)
+            self._changes_by_step.setdefault(self._current_step, []).extend(changed)
 
     def _handle_material(self, event: Event) -> None:
         material = Material.from_json(event)
@@ -313,10 +313,10 @@ class _RecordBuilder:
 
 def _folder_time(folder: Path) -> float:
     match = re.match(r"(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d)Z", folder.name)
-    return _time(f"{match[1]}T{match[2]}:{match[3]}:{match[4]}Z") if match else 0.0
+    return _parse_time(f"{match[1]}T{match[2]}:{match[3]}:{match[4]}Z") if match else 0.0
 
 
-def _texts(values: Mapping[str, Any]) -> dict[str, str]:
+def _string_values(values: Mapping[str, Any]) -> dict[str, str]:
     return {
         str(key): value if isinstance(value, str) else json.dumps(value, sort_keys=True)
         for key, value in sorted(values.items())
@@ -391,16 +391,15 @@ def _with_notebooks(record: Record) -> Record:
     )
 
 
-def _merge_steps(reported: Sequence[StepRecord], shown: Sequence[StepRecord], has_ledger: bool) -> Iterable[StepRecord]:
-    """Yield the steps in the notebook's order, combining the ledger's data with the notebook's.
+def _merge_steps(
+    recorded_steps: Sequence[StepRecord], notebook_steps: Sequence[StepRecord], has_ledger: bool
+) -> Iterable[StepRecord]:
+    """Yield the steps in the notebook's order, combining the ledger's or the summary's data with the notebook's.
 
-    Args:
-        reported: The steps from the ledger or the summary.
-        shown: The steps from the notebook.
-        has_ledger: Whether there is a ledger. If so, details of steps that it lacks are discarded.
+    If there is a ledger, the details of steps that it lacks are discarded.
     """
-    remaining = list(reported)
-    for step in shown:
+    remaining = list(recorded_steps)
+    for step in notebook_steps:
         at = next((at for at, recorded in enumerate(remaining) if recorded.title == step.title), None)
         if at is None:  # the step was not reached, or is not in the ledger
             yield replace(step, planned=(), checked=(), commands=()) if has_ledger else step

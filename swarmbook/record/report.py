@@ -12,8 +12,8 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
 from swarmbook.model.record import Record
 from swarmbook.record import sections
-from swarmbook.record.page import framed, utc
-from swarmbook.record.pictures import lanes
+from swarmbook.record.page import html_page, utc
+from swarmbook.record.pictures import timeline_rows
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import previous_run
 
@@ -30,23 +30,23 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
     signature = signature or "unsigned"
     has_cluster = record.host_keys or len(record.paths) < len(record.chapters) or not record.chapters
     parts: dict[str, tuple[str, Markup]] = {
-        "difference": ("Changes since the last run", sections.difference(record, before)),
-        "approval": ("Plan and approval", sections.approval(record)),
-        "timeline": ("Timeline", lanes(record)),
+        "difference": ("Changes since the last run", sections.comparison_section(record, before)),
+        "approval": ("Plan and approval", sections.approval_section(record)),
+        "timeline": ("Timeline", timeline_rows(record)),
         "topology": ("Topology", extension("topology")(record) if has_cluster else Markup("")),
-        "checks": ("Checks", sections.checks(record)),
-        "steps": ("Steps and commands", sections.steps(record)),
-        "parameters": ("Parameters", sections.parameters(record)),
-        "record": ("Record", sections.evidence(record, signature)),
+        "checks": ("Checks", sections.checks_section(record)),
+        "steps": ("Steps and commands", sections.steps_section(record)),
+        "parameters": ("Parameters", sections.parameters_section(record)),
+        "record": ("Record", sections.record_section(record, signature)),
     }
     first = {"checks": parts["checks"]} if record.failed else {}
     parts = {key: (title, part) for key, (title, part) in (first | parts).items() if part}
     links = tag("nav", *(tag("a", title, href=f"#{key}") for key, (title, _) in parts.items()), aria_label="Sections")
-    top = tag("h1", f"Run of {cluster}, {utc(record.began)}"), sections.head(record, signature)
+    top = tag("h1", f"Run of {cluster}, {utc(record.began)}"), sections.summary_section(record, signature)
     body = joined((tag("section", tag("h2", title), part, id=key) for key, (title, part) in parts.items()), "\n")
     skip = tag("a", "Skip to the checks", class_="skip", href="#checks")
     page = joined((skip, tag("header", *top, links), tag("main", "\n", body, "\n")), "\n")
-    return mask(framed(f"{record.status}: run of {cluster}, {utc(record.began)}", page))
+    return mask(html_page(f"{record.status}: run of {cluster}, {utc(record.began)}", page))
 
 
 def write_report(folder: Path, *, before: Path | None = None, signature: str = "", out: Path | None = None) -> Path:

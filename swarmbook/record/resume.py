@@ -21,9 +21,6 @@ class Parent:
     """The parts of an earlier run's record that are needed to resume it.
 
     Args:
-        folder: The earlier run's folder.
-        run: Its ID.
-        cluster: Its cluster.
         status: How it ended; ``running`` if it was killed.
         head: The hash of its ledger's last line, which links the two records.
         parameters: Its resolved parameters, with secrets as references.

@@ -14,25 +14,36 @@ from swarmbook.model.checks import Check, alike
 from swarmbook.model.record import Record
 from swarmbook.model.results import StepRecord, count_changes
 from swarmbook.model.transcript import Command
-from swarmbook.record.diff import Difference, State, compare
-from swarmbook.record.page import code, folded, mark, muted, note, span, table, utc, value_table, verdict
+from swarmbook.record.diff import ChangeKind, Difference, compare
+from swarmbook.record.page import (
+    code,
+    collapsible,
+    muted,
+    result_badge,
+    span,
+    status_badge,
+    status_style,
+    table,
+    utc,
+    value_table,
+)
 
 #: The signature status in a report that is itself covered by the signature.
 LATER = "added after this report was written; to verify it, run: swarmbook audit FOLDER"
-_COMMANDS_LIMIT = 800_000  # in characters; beyond this, the report refers to the ledger
-_CHECKS_LIMIT = 700_000
-_ROWS_LIMIT = 60  # for the comparison with the previous run
+_MAX_COMMAND_CHARACTERS = 800_000  # beyond this, the report refers to the ledger
+_MAX_CHECK_CHARACTERS = 700_000
+_MAX_COMPARISON_ROWS = 60
 _MAX_TEXT_LENGTH = 4_000
-_PROOFS = {"verified": "unchanged since the earlier run", "drifted": "had drifted, and was fixed"}
-_SIGNS = {State.FIXED: "✔ ", State.BROKE: "✘ "}
+_RESUME_LABELS = {"verified": "unchanged since the earlier run", "drifted": "had drifted, and was fixed"}
+_CHANGE_SYMBOLS = {ChangeKind.FIXED: "✔ ", ChangeKind.BROKE: "✘ "}
 
 
 # -- the verdict -------------------------------------------------------------------------------------------------------
 
 
-def head(record: Record, signature: str) -> Markup:
+def summary_section(record: Record, signature: str) -> Markup:
     """Render the verdict, the failures and the key figures. ``signature`` describes the signature's status."""
-    kind, sign, words = verdict(record.status, record.steps)
+    kind, sign, words = status_style(record.status, record.steps)
     ended = next((c for c in record.reached if c.status != states.COMPLETED), None)
     where = f" in {ended.number} {ended.name}" if ended and record.status != states.COMPLETED else ""
     parts: list[object] = [tag("b", f"{sign} {words}{where}")]
@@ -48,7 +59,7 @@ def head(record: Record, signature: str) -> Markup:
     if record.broken:
         broken = tag("b", f"■ The ledger failed verification: {record.broken}.")
         parts.append(tag("p", broken, " The information below may have been modified."))
-    return joined((tag("div", *parts, class_=f"verdict {kind}"), _tiles(record, signature)))
+    return joined((tag("div", *parts, class_=f"verdict {kind}"), _key_figures(record, signature)))
 
 
 def _authorization(record: Record) -> str:
@@ -78,7 +89,7 @@ def _describe_counts(record: Record) -> str:
     return f"{words}; {count_changes(record.steps)}" + (f"; {many(missed, 'notebook')} not run" if missed else "") + "."
 
 
-def _tiles(record: Record, signature: str) -> Markup:
+def _key_figures(record: Record, signature: str) -> Markup:
     tiles = {
         "started": utc(record.began),
         "duration": span(record.seconds),
@@ -100,18 +111,20 @@ def _short_signature(signature: str) -> str:
 # -- the difference to an earlier run ----------------------------------------------------------------------------------
 
 
-def difference(record: Record, before: Record | None) -> Markup:
+def comparison_section(record: Record, before: Record | None) -> Markup:
     """Render the differences from an earlier run, in the notebooks that both ran."""
     if before is None:
         return muted("There is no earlier run of these notebooks to compare with.")
     both = {chapter.number for chapter in record.reached} & {chapter.number for chapter in before.reached}
     comparison = compare(before, record, both)
-    changed = [d for d in comparison.differences if d.kind == "check" and d.state not in (State.NEW, State.GONE)]
-    flipped = [d for d in changed if d.state is not State.CHANGED]
+    changed = [
+        d for d in comparison.differences if d.kind == "check" and d.state not in (ChangeKind.NEW, ChangeKind.GONE)
+    ]
+    flipped = [d for d in changed if d.state is not ChangeKind.CHANGED]
     # Measurements such as free space or latency: a different value with the same result.
-    measured = [d for d in changed if d.state is State.CHANGED]
+    measured = [d for d in changed if d.state is ChangeKind.CHANGED]
     # Different notebooks declare different parameters, so compare only those that both runs have.
-    changed_parameters = [d for d in comparison.differences if d.kind == "parameter" and d.state is State.CHANGED]
+    changed_parameters = [d for d in comparison.differences if d.kind == "parameter" and d.state is ChangeKind.CHANGED]
     name = before.folder.name
     link = tag("a", name, href=f"../{name}/report.html") if (before.folder / "report.html").exists() else name
     earlier = f" ({before.status}, {span(before.seconds)}, {count_changes(before.steps)}): "
@@ -119,12 +132,12 @@ def difference(record: Record, before: Record | None) -> Markup:
     ran = ", ".join(sorted(both)) or "none"
     return joined((
         tag("p", "Compared with ", link, earlier, now),
-        tag("p", f"Checks in the notebooks common to both runs ({ran}): {comparison.counted('check')}."),
+        tag("p", f"Checks in the notebooks common to both runs ({ran}): {comparison.describe_counts('check')}."),
         table(("parameter", "before", "after"), (("", (d.name, code(d.before), code(d.after))) for d in changed_parameters))
         if changed_parameters
         else tag("p", "Parameters: no difference."),
         _changed_checks(flipped),
-        folded("Different value, same result", many(len(measured), "check"), _changed_checks(measured)) if measured else "",
+        collapsible("Different value, same result", many(len(measured), "check"), _changed_checks(measured)) if measured else "",
     ))  # fmt: skip
 
 
@@ -135,17 +148,17 @@ def _changed_checks(differences: Sequence[Difference]) -> Markup:
         groups.setdefault(replace(difference.displayed(), host=""), []).append(difference.host)
     rows = [
         (
-            "bad" if d.state is State.BROKE else "",
+            "bad" if d.state is ChangeKind.BROKE else "",
             (
                 f"{d.chapter} {d.step}",
                 format_hosts(hosts),
                 d.name,
                 code(d.before),
                 code(d.after),
-                f"{_SIGNS.get(d.state, '')}{d.state}",
+                f"{_CHANGE_SYMBOLS.get(d.state, '')}{d.state}",
             ),
         )
-        for d, hosts in list(groups.items())[:_ROWS_LIMIT]
+        for d, hosts in list(groups.items())[:_MAX_COMPARISON_ROWS]
     ]
     left = muted(f"{len(groups) - len(rows)} more rows are not shown.") if len(groups) > len(rows) else ""
     return joined((table(("step", "hosts", "check", "before", "after", "state"), rows) if rows else "", left))
@@ -154,7 +167,7 @@ def _changed_checks(differences: Sequence[Difference]) -> Markup:
 # -- plan and approval -------------------------------------------------------------------------------------------------
 
 
-def approval(record: Record) -> Markup:
+def approval_section(record: Record) -> Markup:
     """Return the section on the run's approved plan, its approvers, and each step's planned changes.
 
     The section is empty if none of this is known.
@@ -190,7 +203,7 @@ def approval(record: Record) -> Markup:
                 hosts.setdefault(change.sentence, []).append(change.host)
             body = table(("hosts", "change"), (("", (format_hosts(where), what)) for what, where in hosts.items()))
             count = tag("span", many(len(step.planned), "change"))
-            parts.append(folded(f"{step.number} {step.heading}", count, body, printed=True))
+            parts.append(collapsible(f"{step.number} {step.heading}", count, body, printed=True))
     return joined(parts)
 
 
@@ -200,10 +213,10 @@ def _shorten_method(how: str) -> str:
 
 # -- checks ------------------------------------------------------------------------------------------------------------
 
-_CHECK = ("hosts", "check", "expected", "actual", "result")
+_CHECK_COLUMNS = ("hosts", "check", "expected", "actual", "result")
 
 
-def checks(record: Record) -> Markup:
+def checks_section(record: Record) -> Markup:
     """Return the checks, with failed checks first and the rest ordered by notebook and step.
 
     The same check on several hosts is shown as one row.
@@ -216,17 +229,21 @@ def checks(record: Record) -> Markup:
             for step, step_checks in _by_step(failed)
             for kind, cells in _check_rows(step_checks)
         ]
-        parts += [tag("h3", f"{many(len(failed), 'check')} failed"), table(("step", *_CHECK), rows)]
+        parts += [tag("h3", f"{many(len(failed), 'check')} failed"), table(("step", *_CHECK_COLUMNS), rows)]
     size = left = 0
     for step, step_checks in _by_step(record.checks):
         bad = sum(not check.ok for check in step_checks)
-        body = table(_CHECK, _check_rows(step_checks))
-        if size + len(body) > _CHECKS_LIMIT:
+        body = table(_CHECK_COLUMNS, _check_rows(step_checks))
+        if size + len(body) > _MAX_CHECK_CHARACTERS:
             left += len(step_checks)
             continue
         size += len(body)
-        count = note(False, f"{bad} of {len(step_checks)} failed") if bad else note(True, f"{len(step_checks)} ok")
-        parts.append(folded(f"{step.number} {step.heading}", count, body, opened=bool(bad), printed=True))
+        count = (
+            result_badge(False, f"{bad} of {len(step_checks)} failed")
+            if bad
+            else result_badge(True, f"{len(step_checks)} ok")
+        )
+        parts.append(collapsible(f"{step.number} {step.heading}", count, body, opened=bool(bad), printed=True))
     if left:
         parts.append(
             muted(f"{many(left, 'check')} not shown here. See the notebooks; the totals above include all checks.")
@@ -245,7 +262,7 @@ def _check_rows(step_checks: Iterable[Check]) -> list[tuple[str, tuple[object, .
     rows: list[tuple[str, tuple[object, ...]]] = []
     for hosts, check in alike(step_checks):
         title, expected, actual = check.displayed()
-        result = note(check.ok, "ok" if check.ok else "FAILED")
+        result = result_badge(check.ok, "ok" if check.ok else "FAILED")
         rows.append(("" if check.ok else "bad", (hosts, title, code(expected), code(actual), result)))
     return rows
 
@@ -253,32 +270,30 @@ def _check_rows(step_checks: Iterable[Check]) -> list[tuple[str, tuple[object, .
 # -- steps and commands ------------------------------------------------------------------------------------------------
 
 
-def steps(record: Record) -> Markup:
+def steps_section(record: Record) -> Markup:
     """Return the steps of each notebook with their commands."""
     parts: list[object] = []
-    budget = _Budget(_COMMANDS_LIMIT)
+    budget = _CharacterBudget(_MAX_COMMAND_CHARACTERS)
     for chapter in record.chapters:
-        proof, name = _PROOFS.get(chapter.proof, ""), f"{chapter.number} {chapter.name}"
+        proof, name = _RESUME_LABELS.get(chapter.proof, ""), f"{chapter.number} {chapter.name}"
         took = tag("small", span(chapter.seconds), class_="num")
         parts.append(
-            tag("h3", joined((name, mark(chapter.status, chapter.steps), tag("small", proof) if proof else "", took), " "))
+            tag("h3", joined((name, status_badge(chapter.status, chapter.steps), tag("small", proof) if proof else "", took), " "))
         )  # fmt: skip
         file = chapter.notebook or f"{chapter.number}_{chapter.name}.ipynb"
         pages = [name for name in (file.replace(".ipynb", ".html"), file) if (record.folder / name).exists()]
         if pages:
             parts.append(tag("p", joined((tag("a", name, href=name) for name in pages), " · ")))
-        parts += [_step(step, budget) for step in chapter.steps] or [muted("No steps were recorded.")]
+        parts += [_step_html(step, budget) for step in chapter.steps] or [muted("No steps were recorded.")]
     return joined(parts)
 
 
-class _Budget:
-    """The number of characters that remain for commands."""
-
+class _CharacterBudget:
     def __init__(self, left: int) -> None:
         self.left = left
 
 
-def _step(step: StepRecord, budget: _Budget) -> Markup:
+def _step_html(step: StepRecord, budget: _CharacterBudget) -> Markup:
     counts = [
         many(step.hosts, "host") if step.hosts else "",
         count_changes([step]),
@@ -287,13 +302,13 @@ def _step(step: StepRecord, budget: _Budget) -> Markup:
     ]
     tail = joined(tag("span", text) for text in counts if text)
     summary = tag("p", step.summary[:_MAX_TEXT_LENGTH]) if step.summary else ""
-    return folded(
-        joined((step.heading, mark(step.status, [step])), " "), tail, joined((summary, _commands(step.commands, budget))),
+    return collapsible(
+        joined((step.heading, status_badge(step.status, [step])), " "), tail, joined((summary, _commands_html(step.commands, budget))),
         printed=True
     )  # fmt: skip
 
 
-def _commands(commands: Sequence[Command], budget: _Budget) -> Markup:
+def _commands_html(commands: Sequence[Command], budget: _CharacterBudget) -> Markup:
     """Render the commands. The same command on several hosts appears once."""
     if not commands:
         return muted("No command was sent over SSH.")
@@ -329,16 +344,18 @@ def _commands(commands: Sequence[Command], budget: _Budget) -> Markup:
 # -- parameters --------------------------------------------------------------------------------------------------------
 
 
-def parameters(record: Record) -> Markup:
+def parameters_section(record: Record) -> Markup:
     """Render the parameters, collapsed because there are many and few readers need them."""
     values = dict(sorted(record.parameters.items()))
-    return folded("Values used by the notebooks", many(len(values), "parameter"), value_table(values), printed=True)
+    return collapsible(
+        "Values used by the notebooks", many(len(values), "parameter"), value_table(values), printed=True
+    )
 
 
 # -- the record itself -------------------------------------------------------------------------------------------------
 
 
-def evidence(record: Record, signature: str) -> Markup:
+def record_section(record: Record, signature: str) -> Markup:
     """Render the details for auditors: the operator, software versions, files and signature status."""
     parts: list[object] = [value_table({**record.facts, "signature": signature, "folder": record.folder.name})]
     if record.materials:
@@ -353,7 +370,7 @@ def evidence(record: Record, signature: str) -> Markup:
         ("Host keys", "host", record.host_keys),
     ):
         if values:
-            parts.append(folded(title, many(len(values), noun), value_table(values), printed=True))
+            parts.append(collapsible(title, many(len(values), noun), value_table(values), printed=True))
     files = sorted(p for p in record.folder.rglob("*") if p.is_file() and not p.name.startswith("."))
     rows = [
         ("", (tag("a", name, href=name), f"{path.stat().st_size:,}"))
@@ -361,5 +378,5 @@ def evidence(record: Record, signature: str) -> Markup:
         if (name := path.relative_to(record.folder).as_posix()) != "report.html"
     ]
     return joined(
-        (*parts, folded("Files", many(len(rows), "file"), table(("file", "bytes"), rows, (1,)), printed=True))
+        (*parts, collapsible("Files", many(len(rows), "file"), table(("file", "bytes"), rows, (1,)), printed=True))
     )

@@ -37,8 +37,8 @@ from swarmbook.state.cluster import Cluster
 NAMESPACE = "swarmbook-run"
 #: The prefix of the principal for a cluster's own key, followed by the cluster's name. Such a key is valid only for
 #: that cluster's runs.
-CLUSTER_KEY = "swarmbook@"
-_KEY = re.compile(r"(?:sk-)?(?:ssh|ecdsa)-[a-z0-9@.-]+ [A-Za-z0-9+/=]+")
+CLUSTER_PRINCIPAL_PREFIX = "swarmbook@"
+_PUBLIC_KEY = re.compile(r"(?:sk-)?(?:ssh|ecdsa)-[a-z0-9@.-]+ [A-Za-z0-9+/=]+")
 
 
 class Unsigned(Exception):
@@ -52,8 +52,7 @@ class BadSignature(Exception):
 def _ssh_keygen(*arguments: str, stdin: bytes = b"") -> bytes:
     """Run ssh-keygen detached from the terminal, so that it cannot prompt and Ctrl-C does not reach it.
 
-    Raises:
-        WorldError: ssh-keygen is missing, timed out or failed. ``seen`` has its message.
+    A failure raises a WorldError whose ``seen`` has ssh-keygen's message.
     """
     try:
         result = subprocess.run(
@@ -89,7 +88,7 @@ def fingerprint(public: str) -> str:
     return "SHA256:" + base64.b64encode(hashlib.sha256(blob).digest()).decode().rstrip("=")
 
 
-def pem(public: str) -> bytes:
+def to_pem(public: str) -> bytes:
     """Convert an OpenSSH public key to PEM, for other tools; empty if the key type has no PEM form."""
     try:
         key = load_ssh_public_key(public.encode())
@@ -105,7 +104,6 @@ class Signing:
     cluster's own key, which is created at the end of its first run. Given a public key, the SSH agent signs.
 
     Args:
-        cluster: The cluster whose runs are signed.
         key: A key's path; by default SWARMBOOK_SIGNING_KEY.
 
     Raises:
@@ -131,7 +129,7 @@ class Signing:
                     where=named,
                     next="create a key with ssh-keygen -t ed25519 -f KEY, or choose a different key with --signing-key KEY",
                 )
-        elif literal := _KEY.match(from_git.removeprefix("key::")):
+        elif literal := _PUBLIC_KEY.match(from_git.removeprefix("key::")):
             self._public, self.source = literal[0], "git's user.signingkey, through the SSH agent"
         elif from_git:
             self._path, self.source = Path(from_git).expanduser().absolute(), f"git's user.signingkey {from_git}"
@@ -191,7 +189,7 @@ class Signing:
                     if public_file.is_file()
                     else _ssh_keygen("-y", "-P", "", "-f", str(self._path)).decode()
                 )
-                match = _KEY.match(text.strip())
+                match = _PUBLIC_KEY.match(text.strip())
                 if match is None:
                     raise Unsigned(f"{public_file} is not an SSH public key")
                 self._public = match[0]
@@ -227,7 +225,7 @@ class Signing:
             except WorldError as error:
                 raise Unsigned(f"{self.source}: {_describe_error(error)}") from None
         if trust and namespace == NAMESPACE:
-            self._remember()
+            self._add_to_allowed_signers()
         return signature
 
     def sign_ed25519(self, message: bytes) -> bytes:
@@ -245,19 +243,19 @@ class Signing:
             raise Unsigned(f"{self.source} is not an ed25519 key")
         return key.sign(message)
 
-    def _remember(self) -> None:
+    def _add_to_allowed_signers(self) -> None:
         """Add the key to the allowed_signers files of the cluster and of the journal, which outlives the cluster."""
         who = (
-            f"{CLUSTER_KEY}{self.cluster.name}"
+            f"{CLUSTER_PRINCIPAL_PREFIX}{self.cluster.name}"
             if self._private
             else f"{os.environ.get('USER') or os.getuid()}@{socket.gethostname()}"
         )
         if self.cluster.exists():
-            remember(self.cluster.folder / "allowed_signers", who, self._public)
-        remember(Journal(self.cluster.root, self.cluster.name).signers, who, self._public)
+            add_allowed_signer(self.cluster.folder / "allowed_signers", who, self._public)
+        add_allowed_signer(Journal(self.cluster.root, self.cluster.name).signers, who, self._public)
 
 
-def remember(file: Path, who: str, public: str) -> None:
+def add_allowed_signer(file: Path, who: str, public: str) -> None:
     """Add a public key to an allowed_signers file as ``who``, valid for runs only, unless it is listed."""
     key = " ".join(public.split()[:2])
     known = file.read_text("utf-8") if file.exists() else ""
@@ -296,7 +294,6 @@ def allowed_signers(root: Path, cluster: str, named: str | None = None) -> list[
     """List the allowed_signers files that apply and exist.
 
     Args:
-        root: The project directory.
         cluster: The cluster whose files apply; empty for none.
         named: The only file to use. By default the project's, git's, the cluster's and the journal's files are used.
 
@@ -314,7 +311,7 @@ def allowed_signers(root: Path, cluster: str, named: str | None = None) -> list[
     return [file for file in files if file.is_file()]
 
 
-def _armoured(signature: bytes) -> bytes:
+def _canonical_signature(signature: bytes) -> bytes:
     """Re-encode a signature as ssh-keygen writes it, because altered base64 can decode to the same bytes."""
     try:
         blob = base64.b64decode(b"".join(signature.split(b"\n")[1:-2]))
@@ -338,12 +335,8 @@ def verify(
     """Verify a signature, and then look up its key among the allowed signers.
 
     Args:
-        message: The signed bytes.
-        signature: The signature's file.
-        signers: The allowed_signers files.
         when: The signing time, for keys with a validity period; by default now.
         cluster: The run's cluster, so that other clusters' own keys are rejected; empty to accept any.
-        namespace: The required signature namespace.
 
     Raises:
         BadSignature: The signature does not match the message, or has another namespace.
@@ -358,7 +351,7 @@ def verify(
         output = _ssh_keygen("-Y", "check-novalidate", *sign, stdin=message).decode("utf-8", "replace")
     except WorldError as error:
         raise BadSignature(error.seen or error.what) from None
-    if _armoured(raw := signature.read_bytes()) != raw:
+    if _canonical_signature(raw := signature.read_bytes()) != raw:
         raise BadSignature("it is not in the format that ssh-keygen writes")
     time_option = [f"-Overify-time={when.astimezone():%Y%m%d%H%M%S}"] if when else []  # in local time, as git passes it
     key = next(iter(re.findall(r"SHA256:[A-Za-z0-9+/]+", output)), "")
@@ -368,7 +361,7 @@ def verify(
         with contextlib.suppress(WorldError):  # the key is not listed
             principals = _ssh_keygen("-Y", "find-principals", *time_option, "-s", str(signature), "-f", str(file))
         for who in filter(None, (line.strip() for line in principals.decode("utf-8", "replace").split("\n"))):
-            if cluster and who.startswith(CLUSTER_KEY) and who != CLUSTER_KEY + cluster:
+            if cluster and who.startswith(CLUSTER_PRINCIPAL_PREFIX) and who != CLUSTER_PRINCIPAL_PREFIX + cluster:
                 elsewhere = who
                 continue
             with contextlib.suppress(WorldError):  # the key is listed for another namespace

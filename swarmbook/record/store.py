@@ -20,7 +20,7 @@ from swarmbook.record.reader import SUMMARY
 from swarmbook.record.runs import STAMP, runs_in
 
 #: The file that is copied last. Its presence in the store shows that the run is complete.
-_LAST = ledger.FILE
+_COMPLETION_MARKER = ledger.FILE
 
 
 def is_address(text: str) -> bool:
@@ -34,7 +34,6 @@ def copy_runs(parent: Path, address: str, limit_s: float) -> tuple[bool, str]:
     A run that is already in the store is never overwritten.
 
     Args:
-        parent: The cluster's runs directory.
         address: The store's URL. Each cluster has a folder in it.
         limit_s: The timeout. The next run copies whatever is still missing.
 
@@ -46,7 +45,7 @@ def copy_runs(parent: Path, address: str, limit_s: float) -> tuple[bool, str]:
     def work() -> None:
         nonlocal result
         try:
-            result = True, _copy(parent, address)
+            result = True, _copy_new_runs(parent, address)
         except UsageError as error:
             result = False, f"not copied: {error.seen}; {error.next}"
         except Exception as error:  # each kind of store has its own exceptions
@@ -59,12 +58,14 @@ def copy_runs(parent: Path, address: str, limit_s: float) -> tuple[bool, str]:
     return complete, f"runs in {address}: {message}"
 
 
-def _copy(parent: Path, address: str) -> str:
-    fs, root = _open(f"{address.rstrip('/')}/{parent.name}")
-    stored = {Path(path).parent.name for path in fs.glob(f"{root}/*/{_LAST}")}
+def _copy_new_runs(parent: Path, address: str) -> str:
+    fs, root = _open_store(f"{address.rstrip('/')}/{parent.name}")
+    stored = {Path(path).parent.name for path in fs.glob(f"{root}/*/{_COMPLETION_MARKER}")}
     new = [folder for folder in runs_in(parent) if folder.name not in stored and not _is_still_open(folder)]
     for folder in new:
-        files = sorted((path for path in folder.rglob("*") if path.is_file()), key=lambda path: path.name == _LAST)
+        files = sorted(
+            (path for path in folder.rglob("*") if path.is_file()), key=lambda path: path.name == _COMPLETION_MARKER
+        )
         targets = [f"{root}/{folder.name}/{path.relative_to(folder).as_posix()}" for path in files]
         if not getattr(fs, "async_impl", False):  # object stores have no folders
             for directory in {target.rpartition("/")[0] for target in targets}:
@@ -79,9 +80,9 @@ def _copy(parent: Path, address: str) -> str:
 def _is_still_open(folder: Path) -> bool:
     """Tell whether a run is an interactive session that is still open. A headless run without an end was killed."""
     try:
-        chain = read_chain((folder / _LAST).read_bytes())
+        chain = read_chain((folder / _COMPLETION_MARKER).read_bytes())
     except (OSError, BrokenChain):
-        return not (folder / _LAST).exists()
+        return not (folder / _COMPLETION_MARKER).exists()
     return chain.end is None and str(chain.run.get("note", "")).startswith(BY_HAND)
 
 
@@ -113,7 +114,7 @@ def fetched(address: str) -> Iterator[Path]:
         folder = Path(temporary, *parts[-2:]) if STAMP.fullmatch(parts[-1]) else Path(temporary, parts[-1])
         folder.parent.mkdir(exist_ok=True)
         try:
-            fs, root = _open(address)
+            fs, root = _open_store(address)
             if not fs.isdir(root):
                 raise FileNotFoundError("no files were found")
             fs.get(root, str(folder), recursive=True)
@@ -127,7 +128,7 @@ def fetched(address: str) -> Iterator[Path]:
         yield folder
 
 
-def _open(address: str) -> tuple[Any, str]:
+def _open_store(address: str) -> tuple[Any, str]:
     from fsspec.core import url_to_fs
 
     try:

@@ -23,11 +23,18 @@ from swarmbook.record.audit import audit
 from swarmbook.record.journal import Journal
 from swarmbook.record.mismatch import UNTRUSTED, AuditMismatch
 from swarmbook.record.policy import policy_for, signers_from_environment
-from swarmbook.record.signing import CLUSTER_KEY, BadSignature, Signing, allowed_signers, remember, verify
+from swarmbook.record.signing import (
+    CLUSTER_PRINCIPAL_PREFIX,
+    BadSignature,
+    Signing,
+    add_allowed_signer,
+    allowed_signers,
+    verify,
+)
 
 #: The suffix of a plan's signature file.
 SIGNATURE = ".sig"
-_REPLAN = "swarmbook plan PARAMS --out FILE"
+_REPLAN_COMMAND = "swarmbook plan PARAMS --out FILE"
 
 
 def require_trusted_run(folder: Path, root: Path, numbers: Iterable[str], cluster: str | None = None) -> Chain:
@@ -37,7 +44,6 @@ def require_trusted_run(folder: Path, root: Path, numbers: Iterable[str], cluste
     signature that an audit accepts.
 
     Args:
-        root: The project directory.
         numbers: The notebooks that resuming would run.
         cluster: The cluster in the operator's parameter file; None if no file was given.
 
@@ -49,10 +55,10 @@ def require_trusted_run(folder: Path, root: Path, numbers: Iterable[str], cluste
     chain = read_run(folder)
     try:
         links.check_identity(chain, policy)
-        if (journaled := links.journaled_part(chain, policy)) is not None:
+        if (journaled := links.ledger_up_to_journaled_head(chain, policy)) is not None:
             return journaled
     except AuditMismatch as mismatch:
-        raise _not_trusted(
+        raise _not_trusted_error(
             "the run", folder, str(mismatch), mismatch.code, f"swarmbook audit {shell_quoted(folder)}"
         ) from None
     if (folder / manifest.FILE).exists():
@@ -60,14 +66,14 @@ def require_trusted_run(folder: Path, root: Path, numbers: Iterable[str], cluste
         if report.exit_code == 0:
             return chain
         if report.exit_code != UNTRUSTED:
-            raise _not_trusted(
+            raise _not_trusted_error(
                 "the run", folder, report.finding, Code(report.code), f"swarmbook audit {shell_quoted(folder)}"
             )
         reason = report.finding
     else:
         reason = "it was killed before it was signed, and it was not started on this computer"
     if cluster is None or _is_destructive(numbers):
-        raise _not_trusted(
+        raise _not_trusted_error(
             "the run", folder, reason, Code.RECORD_NOT_VOUCHED, _resume_advice(f"--resume {folder}", cluster)
         )
     return chain
@@ -77,7 +83,6 @@ def require_trusted_plan(file: Path, plan: Plan, root: Path, *, given: bool, dig
     """Refuse an untrusted plan, because a plan contains the parameters for the run.
 
     Args:
-        root: The project directory.
         given: Whether the operator also gave a parameter file, with the same values.
         digest: Whether the operator gave the plan's digest, which is compared before the run starts.
     """
@@ -89,27 +94,33 @@ def require_trusted_plan(file: Path, plan: Plan, root: Path, *, given: bool, dig
         if report.exit_code == 0:
             return
         if report.exit_code != UNTRUSTED:
-            raise _not_trusted("the plan", file, report.finding, Code(report.code), f"swarmbook audit {file.parent}")
+            raise _not_trusted_error(
+                "the plan", file, report.finding, Code(report.code), f"swarmbook audit {file.parent}"
+            )
         reason = report.finding
     elif signature.exists():
         signer_files = allowed_signers(root, plan.cluster, signers_from_environment())
         try:
             verdict = verify(file.read_bytes(), signature, signer_files, cluster=plan.cluster)
         except BadSignature as error:
-            raise _not_trusted(
-                "the plan", signature, f"the signature does not match the plan ({error})", Code.RECORD_CHANGED, _REPLAN
+            raise _not_trusted_error(
+                "the plan",
+                signature,
+                f"the signature does not match the plan ({error})",
+                Code.RECORD_CHANGED,
+                _REPLAN_COMMAND,
             ) from None
         if verdict.principal or digest:
             return
         known = f" in {', '.join(map(str, signer_files))}" if signer_files else ": there is no allowed signers file"
         reason = f"signed by {verdict.key}, which is not an allowed signer of cluster {plan.cluster}{known}"
         if signer_files:
-            raise _not_trusted("the plan", file, reason, Code.RECORD_FOREIGN_KEY, _REPLAN)
+            raise _not_trusted_error("the plan", file, reason, Code.RECORD_FOREIGN_KEY, _REPLAN_COMMAND)
     else:
         reason = "unsigned"
     if not given or _is_destructive(plan.notebooks):
         next = f"review the plan (less {file}), then: swarmbook run --plan {file} --approve {plan.digest}"
-        raise _not_trusted("the plan", file, reason, Code.RECORD_NOT_VOUCHED, next)
+        raise _not_trusted_error("the plan", file, reason, Code.RECORD_NOT_VOUCHED, next)
 
 
 def sign_plan(file: Path, signing: Signing) -> str:
@@ -149,7 +160,7 @@ def remember_signer(folder: Path, root: Path, cluster: str | None = None) -> Non
             seen=str(error),
             next="swarmbook audit RUN --cluster NAME --remember",
         ) from None
-    remember(signers_file, f"{CLUSTER_KEY}{policy.cluster}", signer.read_text("utf-8"))
+    add_allowed_signer(signers_file, f"{CLUSTER_PRINCIPAL_PREFIX}{policy.cluster}", signer.read_text("utf-8"))
 
 
 def _is_destructive(numbers: Iterable[str]) -> bool:
@@ -163,7 +174,7 @@ def _resume_advice(option: str, cluster: str | None) -> str:
     return f"pass your own parameter file as well: swarmbook run PARAMS {option}"
 
 
-def _not_trusted(what: str, where: Path, reason: str, code: Code, next: str) -> UsageError:
+def _not_trusted_error(what: str, where: Path, reason: str, code: Code, next: str) -> UsageError:
     return UsageError(
         f"{what} is not trusted",
         where=str(where),

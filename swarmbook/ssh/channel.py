@@ -67,7 +67,7 @@ class _OutputReader:
         self._failures: list[Exception] = []
 
     def drain(self, read: Callable[[int], bytes], into: bytearray | Sink) -> None:
-        """Read a stream to its end. An error is saved for :meth:`check`, and closes the other stream too."""
+        """Read a stream to its end. An error is saved for later, and closes the other stream too."""
         try:
             while chunk := read(_CHUNK_BYTES):
                 # The channel's timeout applies only while it is idle, so it would never stop a command that keeps
@@ -89,8 +89,7 @@ class _OutputReader:
             with contextlib.suppress(EOFError, OSError):
                 self._channel.close()
 
-    def check(self) -> None:
-        """Raise the first saved error, if any."""
+    def raise_first_error(self) -> None:
         if self._failures:
             raise self._failures[0]
 
@@ -106,13 +105,11 @@ def execute(
 ) -> Output:
     """Run a command on a newly opened paramiko session. fabric's own runner polls, which adds 9 ms per command.
 
+    ``sent``, ``sink`` and ``stall_s`` are as in :class:`Flow`. An exception from the sink ends the command.
+
     Args:
         command: The command line for the remote login shell.
         timeout_s: The total timeout, even if the command keeps printing.
-        max_bytes: The output limit.
-        sent: The chunks for its standard input.
-        sink: Receives its standard output instead of the result. An exception from it ends the command.
-        stall_s: The longest time for which the command may accept no input.
 
     Raises:
         TimeoutError: The command did not finish in time.
@@ -139,13 +136,13 @@ def execute(
         reader.start()
         streams.drain(channel.recv, sink or out)
         reader.join(max(deadline - time.monotonic(), 0))
-        streams.check()
+        streams.raise_first_error()
         if not channel.status_event.wait(max(deadline - time.monotonic(), 0)):
             raise TimeoutError
-        return Output(channel.recv_exit_status(), _text(out), _text(err))
+        return Output(channel.recv_exit_status(), _decode_output(out), _decode_output(err))
 
 
-def _text(data: bytearray) -> str:
+def _decode_output(data: bytearray) -> str:
     return plain(data.decode(errors="replace"))
 
 

@@ -47,11 +47,13 @@ def sh(template: str, /, **values: object) -> Script:
     if unused:
         raise KeyError(f"not in the template: {', '.join(sorted(unused))}")
     return Script(
-        _PLACEHOLDER.sub(lambda match: _code(values[match[2]]) if match[1] else _quote(values[match[2]]), template)
+        _PLACEHOLDER.sub(
+            lambda match: _require_script(values[match[2]]) if match[1] else _quote(values[match[2]]), template
+        )
     )
 
 
-def _code(value: object) -> str:
+def _require_script(value: object) -> str:
     if not isinstance(value, Script):
         raise TypeError(f"only a Script can be inserted as code, not {type(value).__name__}")
     return value

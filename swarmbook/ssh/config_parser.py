@@ -23,7 +23,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.base.translate import describe_error
 
 #: The settings that determine how to reach a host. All others are ignored.
-_SUPPORTED = frozenset(
+_SUPPORTED_KEYWORDS = frozenset(
     [
         "hostname",
         "user",
@@ -38,7 +38,7 @@ _SUPPORTED = frozenset(
     ]
 )
 #: Whichever of these two comes first applies.
-_PROXIES = ("proxyjump", "proxycommand")
+_PROXY_KEYWORDS = ("proxyjump", "proxycommand")
 _MAX_INCLUDE_DEPTH = 16  # OpenSSH's own limit for nested includes
 #: Limits for a configuration together with the files that it includes.
 _MAX_BYTES, _MAX_FILES = 1 << 20, 1000
@@ -46,7 +46,7 @@ _QUOTED = r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*["]"""
 _WORD = re.compile(rf"""#.*|(?P<word>(?:{_QUOTED}|\\['"\\ ]|[^\s'"])+)|(?P<open>['"])""")
 _ESCAPED = re.compile(rf"""\\(['"\\ ])|{_QUOTED}""")
 _LINE = re.compile(r"\s*(?P<key>[A-Za-z0-9]+)(?:\s*=\s*|\s+|$)(?P<rest>.*)", re.DOTALL)
-_CRITERIA = ("host", "originalhost", "user", "localuser")
+_MATCH_CRITERIA = ("host", "originalhost", "user", "localuser")
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ class Setting:
 
 
 @dataclass
-class Entry:
+class HostConfig:
     """The settings that a configuration gives one host.
 
     Args:
@@ -66,18 +66,17 @@ class Entry:
         user: The login user, if the caller specified one.
         settings: The effective values, by keyword.
         matched_by: The first ``Host`` line that matches with a pattern other than ``*``; empty if none does.
-        names: The line of each host name in the configuration, without patterns; 0 for a name in an included file.
-        ignored: The keywords that apply to the host, but that swarmbook does not use.
-        sizes: The size of each file that was read.
+        host_lines: The line of each host name in the configuration, without patterns; 0 for a name in an included file.
+        ignored_keywords: The keywords that apply to the host, but that swarmbook does not use.
     """
 
     name: str
     user: str = ""
     settings: dict[str, list[Setting]] = field(default_factory=dict)
     matched_by: str = ""
-    names: dict[str, int] = field(default_factory=dict)
-    ignored: list[str] = field(default_factory=list)
-    sizes: list[int] = field(default_factory=list)
+    host_lines: dict[str, int] = field(default_factory=dict)
+    ignored_keywords: list[str] = field(default_factory=list)
+    file_sizes: list[int] = field(default_factory=list)
 
     def first(self, key: str) -> Setting | None:
         """Return a keyword's effective value."""
@@ -91,7 +90,7 @@ def config_error(what: str, where: str, *, wanted: str = "", seen: str = "", nex
     )
 
 
-def look_up(file: Path, name: str, user: str = "") -> Entry:
+def look_up(file: Path, name: str, user: str = "") -> HostConfig:
     """Read a host's settings from the configuration at the absolute path ``file``.
 
     ``user`` is the login user if it is specified elsewhere; ``Match user`` compares against it.
@@ -99,18 +98,17 @@ def look_up(file: Path, name: str, user: str = "") -> Entry:
     Raises:
         UsageError: The configuration cannot be read, or evaluating it would require running a command.
     """
-    entry = Entry(name, user)
-    _read(file, entry, active=True, never=False, depth=0, by="")
+    entry = HostConfig(name, user)
+    _read_config_file(file, entry, active=True, never=False, depth=0, by="")
     return entry
 
 
-def _read(file: Path, entry: Entry, *, active: bool, never: bool, depth: int, by: str) -> None:
+def _read_config_file(file: Path, entry: HostConfig, *, active: bool, never: bool, depth: int, by: str) -> None:
     """Add one file's settings to ``entry``.
 
     Args:
         active: Whether the lines before the first Host or Match block apply.
         never: Whether the file is included from an inactive block, so that none of its lines apply.
-        depth: The nesting depth of includes.
         by: The ``Include`` line; empty for the main file.
     """
     if depth > _MAX_INCLUDE_DEPTH:
@@ -120,7 +118,7 @@ def _read(file: Path, entry: Entry, *, active: bool, never: bool, depth: int, by
             next="remove one of the Include lines",
         )
     unknown = ""  # the current Match condition, if it cannot be evaluated
-    for number, line in enumerate(_lines(file, entry, by), 1):
+    for number, line in enumerate(_read_lines(file, entry, by), 1):
         if not line.strip() or line.lstrip().startswith("#"):
             continue
         match, where = _LINE.fullmatch(line), f"{file}, line {number}"
@@ -131,11 +129,11 @@ def _read(file: Path, entry: Entry, *, active: bool, never: bool, depth: int, by
         key = match["key"].lower()
         if not (active or unknown) and key not in ("host", "match", "include"):
             continue
-        arguments = _split(match["rest"], where)
+        arguments = _split_arguments(match["rest"], where)
         if key == "host":
             for name in arguments:
                 if not re.search(r"[*?!]", name):
-                    entry.names.setdefault(name, 0 if depth else number)
+                    entry.host_lines.setdefault(name, 0 if depth else number)
             active, unknown = _host_line_matches(entry, arguments, where) and not never, ""
         elif key == "match":
             matched, unknown = _evaluate_match(entry, arguments, where)
@@ -144,12 +142,12 @@ def _read(file: Path, entry: Entry, *, active: bool, never: bool, depth: int, by
         elif key == "include":
             if unknown:
                 raise _unsupported_match(entry, where, unknown)
-            for included in (each for pattern in arguments for each in _included(pattern)):
-                _read(included, entry, active=active, never=never or not active, depth=depth + 1, by=where)
-        elif key not in _SUPPORTED:
-            entry.ignored.append(match["key"])
-        elif len(arguments) == 1 or (arguments and key in _PROXIES):
-            _store(entry, key, arguments, where, unknown)
+            for included in (each for pattern in arguments for each in _included_files(pattern)):
+                _read_config_file(included, entry, active=active, never=never or not active, depth=depth + 1, by=where)
+        elif key not in _SUPPORTED_KEYWORDS:
+            entry.ignored_keywords.append(match["key"])
+        elif len(arguments) == 1 or (arguments and key in _PROXY_KEYWORDS):
+            _store_setting(entry, key, arguments, where, unknown)
         else:
             raise config_error(
                 f"{match['key']} requires exactly one value",
@@ -158,10 +156,10 @@ def _read(file: Path, entry: Entry, *, active: bool, never: bool, depth: int, by
             )
 
 
-def _store(entry: Entry, key: str, arguments: list[str], where: str, unknown: str) -> None:
+def _store_setting(entry: HostConfig, key: str, arguments: list[str], where: str, unknown: str) -> None:
     """Store a setting, unless an earlier line has set it."""
     several = key in ("identityfile", "certificatefile")
-    proxied = key in _PROXIES and any(each in entry.settings for each in _PROXIES)
+    proxied = key in _PROXY_KEYWORDS and any(each in entry.settings for each in _PROXY_KEYWORDS)
     if not several and (key in entry.settings or proxied):
         return
     if unknown:
@@ -170,7 +168,7 @@ def _store(entry: Entry, key: str, arguments: list[str], where: str, unknown: st
     entry.settings.setdefault(key, []).append(Setting(value, where))
 
 
-def _unsupported_match(entry: Entry, where: str, unknown: str) -> UsageError:
+def _unsupported_match(entry: HostConfig, where: str, unknown: str) -> UsageError:
     return config_error(
         f"cannot determine whether this line applies to {entry.name}, because its Match condition is not supported",
         where,
@@ -180,7 +178,7 @@ def _unsupported_match(entry: Entry, where: str, unknown: str) -> UsageError:
     )
 
 
-def _host_line_matches(entry: Entry, patterns: list[str], where: str) -> bool:
+def _host_line_matches(entry: HostConfig, patterns: list[str], where: str) -> bool:
     matched = _matches_patterns(entry.name, patterns)
     if (
         matched
@@ -204,7 +202,7 @@ def _matches_patterns(text: str, patterns: list[str]) -> bool:
     )
 
 
-def _evaluate_match(entry: Entry, arguments: list[str], where: str) -> tuple[bool, str]:
+def _evaluate_match(entry: HostConfig, arguments: list[str], where: str) -> tuple[bool, str]:
     """Return whether a ``Match`` line applies and, if it cannot be evaluated, the condition's text."""
     hostname = entry.first("hostname")
     user = entry.first("user")
@@ -220,7 +218,7 @@ def _evaluate_match(entry: Entry, arguments: list[str], where: str) -> tuple[boo
         negated, criterion = word.startswith("!"), word.lstrip("!").lower()
         if criterion == "all":
             holds = True
-        elif criterion in _CRITERIA and rest:
+        elif criterion in _MATCH_CRITERIA and rest:
             patterns = rest.pop(0)
             fold = str.lower if "host" in criterion else str  # unlike Host, Match ignores the case of host names
             holds = _matches_patterns(fold(facts[criterion]), fold(patterns).split(","))
@@ -237,7 +235,7 @@ def _evaluate_match(entry: Entry, arguments: list[str], where: str) -> tuple[boo
     return not unknown, unknown
 
 
-def _lines(file: Path, entry: Entry, by: str) -> list[str]:
+def _read_lines(file: Path, entry: HostConfig, by: str) -> list[str]:
     try:
         text = read_input(file, _MAX_BYTES, errors="surrogateescape")
     except BadInput as error:
@@ -249,21 +247,21 @@ def _lines(file: Path, entry: Entry, by: str) -> list[str]:
             seen=describe_error(error),
             next=f"ls -l {shell_quoted(file)}; correct {'the Include line' if by else 'ssh_config in the parameters'}",
         ) from None
-    entry.sizes.append(len(text))
-    if len(entry.sizes) > _MAX_FILES or sum(entry.sizes) > _MAX_BYTES:
+    entry.file_sizes.append(len(text))
+    if len(entry.file_sizes) > _MAX_FILES or sum(entry.file_sizes) > _MAX_BYTES:
         what = f"the SSH configuration and its included files exceed {_MAX_FILES:,} files or {_MAX_BYTES >> 10:,} KiB"
         raise config_error(what, by, next="copy the cluster's hosts to a smaller file")
     return text.split("\n")
 
 
-def _included(pattern: str) -> Iterator[Path]:
+def _included_files(pattern: str) -> Iterator[Path]:
     path = os.path.expanduser(pattern)
     if not os.path.isabs(path):
         path = os.path.join(os.path.expanduser("~/.ssh"), path)
     yield from map(Path, sorted(glob.glob(path)))
 
 
-def _split(text: str, where: str) -> list[str]:
+def _split_arguments(text: str, where: str) -> list[str]:
     """Split a line's arguments as OpenSSH does, with both kinds of quotes, escapes and a trailing comment."""
 
     def unquoted(match: re.Match[str]) -> str:

@@ -20,15 +20,15 @@ from enum import Enum
 from swarmbook.ssh.channel import Output, Sink
 
 _PRINT_MARKER = 'echo "$0"; echo "$0" >&2; exec "$@"'
-_READ = 's=$(cat); (eval "$s") </dev/null; r=$?; echo "$0"; exit $r'
+_RUN_STDIN = 's=$(cat); (eval "$s") </dev/null; r=$?; echo "$0"; exit $r'
 #: `read` consumes one byte at a time, so the input after the first line remains for the script.
-_READ_LINE = 'IFS= read -r s; s=$(printf %s "$s" | base64 -d); (eval "$s"); r=$?; echo "$0"; exit $r'
+_RUN_FIRST_LINE = 'IFS= read -r s; s=$(printf %s "$s" | base64 -d); (eval "$s"); r=$?; echo "$0"; exit $r'
 
 
-class Stage(Enum):
+class LoginStage(Enum):
     """How far a login got towards running the command."""
 
-    NOT_IN = "its login ran nothing of ours"
+    NOTHING_RAN = "its login ran nothing of ours"
     NOT_ROOT = "it ran, and did not become root"
     ROOT = "it ran as root"
 
@@ -61,7 +61,7 @@ class Frame:
 
     def reader(self, *, data: bool = False) -> tuple[str, ...]:
         """Return the arguments of a shell that runs the script from its standard input; see :meth:`stdin_chunks`."""
-        return ("sh", "-c", _READ_LINE if data else _READ, f"{self.mark}-end")
+        return ("sh", "-c", _RUN_FIRST_LINE if data else _RUN_STDIN, f"{self.mark}-end")
 
     @staticmethod
     def stdin_chunks(script: str, data: Iterable[bytes] | None = None) -> Iterator[bytes]:
@@ -83,7 +83,7 @@ class Frame:
         """The marker immediately after the command's output."""
         return f"{self.mark}-end\n".encode()
 
-    def extract(self, output: Output) -> tuple[Stage, Output]:
+    def extract(self, output: Output) -> tuple[LoginStage, Output]:
         """Return how far the login got, and the command's own output without the login's.
 
         If the command did not run, the output is the login's.
@@ -94,13 +94,13 @@ class Frame:
             before_end, end, _ = out.rpartition(f"{self.mark}-end\n")
             # Keep all of standard error after the marker, because the end marker is not printed there.
             err = output.stderr.partition(root)[2] if root in output.stderr else output.stderr
-            return Stage.ROOT, Output(output.exit, before_end if end else out, err)
+            return LoginStage.ROOT, Output(output.exit, before_end if end else out, err)
         if logged_in in output.stdout:
             out, err = (
                 text.partition(logged_in)[2] if logged_in in text else text for text in (output.stdout, output.stderr)
             )
-            return Stage.NOT_ROOT, Output(output.exit, out, err)
-        return Stage.NOT_IN, output
+            return LoginStage.NOT_ROOT, Output(output.exit, out, err)
+        return LoginStage.NOTHING_RAN, output
 
 
 class FrameFilter:
@@ -110,33 +110,33 @@ class FrameFilter:
     _MAX_LOGIN_BYTES = 64 << 10
 
     def __init__(self, frame: Frame, sink: Sink) -> None:
-        self._begins, self._ends, self._sink = frame.start_marker, frame.end_marker, sink
+        self._start_marker, self._end_marker, self._sink = frame.start_marker, frame.end_marker, sink
         self._head = bytearray()
         self._tail = deque[bytes]()
-        self._held = 0
-        self._began = False
+        self._tail_bytes = 0
+        self._started = False
 
     def __call__(self, chunk: bytes) -> None:
         """Process the next chunk of output."""
-        if not self._began:
+        if not self._started:
             self._head += chunk
-            before, mark, chunk = bytes(self._head).partition(self._begins)
+            before, mark, chunk = bytes(self._head).partition(self._start_marker)
             if not mark:
                 del self._head[self._MAX_LOGIN_BYTES :]
                 return
             self._head[:] = before + mark
-            self._began = True
+            self._started = True
         # Hold back the tail, because it may contain the end marker.
         self._tail.append(chunk)
-        self._held += len(chunk)
-        while self._held - len(self._tail[0]) >= self._MAX_LOGIN_BYTES:
-            self._held -= len(self._tail[0])
+        self._tail_bytes += len(chunk)
+        while self._tail_bytes - len(self._tail[0]) >= self._MAX_LOGIN_BYTES:
+            self._tail_bytes -= len(self._tail[0])
             self._sink(self._tail.popleft())
 
     def finish(self, output: Output) -> Output:
         """Flush the held-back data to the sink, and return the output with only the markers and the login's text."""
-        own, mark, after = b"".join(self._tail).rpartition(self._ends)
-        if self._began:
+        own, mark, after = b"".join(self._tail).rpartition(self._end_marker)
+        if self._started:
             self._sink(own if mark else after)
         surrounding = bytes(self._head) + (mark + after if mark else b"")
         return Output(output.exit, surrounding.decode(errors="replace"), output.stderr)

@@ -27,9 +27,9 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.ssh.channel import MAX_OUTPUT_BYTES, Flow, Output, OutputTooLarge, execute, read_chunks
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.forwarding import forwarded
-from swarmbook.ssh.framing import Frame, FrameFilter, Stage
+from swarmbook.ssh.framing import Frame, FrameFilter, LoginStage
 from swarmbook.ssh.identities import KeySequence
-from swarmbook.ssh.keys import is_forwarding_prohibited, pin
+from swarmbook.ssh.keys import is_forwarding_prohibited, load_pinned_keys
 from swarmbook.ssh.login_errors import (
     cannot_become_root,
     cannot_run_commands,
@@ -50,7 +50,7 @@ _LOGINS_PER_SERVER = 5
 _server_limits: defaultdict[Endpoint, threading.Semaphore] = defaultdict(
     lambda: threading.Semaphore(_LOGINS_PER_SERVER)
 )
-_opening = threading.Lock()
+_server_limits_lock = threading.Lock()
 #: The maximum number of concurrent logins overall. Each takes about 10 ms of local CPU, and must not queue until it
 #: times out.
 login_limit = threading.BoundedSemaphore(32)
@@ -58,14 +58,14 @@ login_limit = threading.BoundedSemaphore(32)
 T = TypeVar("T")
 _CONNECT_S = 10
 #: Extra seconds for the remote `timeout` to end a command before the channel is closed.
-GRACE_S = 5.0
+KILL_GRACE_S = 5.0
 #: The default command timeout in seconds. A book uses its ``wait_timeout`` if that is longer.
 DEFAULT_TIMEOUT_S = 60.0
 #: The lowest upload rate, in bytes per second, that the timeout for a large file allows.
 _MIN_UPLOAD_RATE = 64 << 10
-_NO_EXIT = -1  # paramiko's status for a command that was ended by a signal or a lost connection
+_NO_EXIT_STATUS = -1  # paramiko's status for a command that was ended by a signal or a lost connection
 #: The exit codes with which a shell or timeout(1) reports SIGINT, SIGKILL and SIGTERM. A race decides whether a killed
-#: command gives one of these or _NO_EXIT.
+#: command gives one of these or _NO_EXIT_STATUS.
 _SIGNAL_EXITS = (130, 137, 143)
 
 
@@ -176,7 +176,7 @@ class Host:
                 where=str(self._known_hosts),
                 next="restore the file; or, to pin the host keys again: swarmbook run PARAMS --only 01",
             ):
-                pin(connection.client, self._known_hosts, endpoint)
+                load_pinned_keys(connection.client, self._known_hosts, endpoint)
         try:
             connection.open()
         except paramiko.BadHostKeyException as error:
@@ -195,7 +195,7 @@ class Host:
             ) from None
         except FileNotFoundError as error:
             raise HostUnreachable(
-                "the cluster's SSH key is missing" if keys.own_key else f"the SSH key for {name} is missing",
+                "the cluster's SSH key is missing" if keys.only_cluster_key else f"the SSH key for {name} is missing",
                 where=str(error.filename),
                 next="restore the key file from a copy; or, to delete the cluster: swarmbook cancel PARAMS",
                 code=Code.KEY_GONE,
@@ -290,16 +290,16 @@ class Host:
         frame = Frame()
         bounded = ("timeout", "-k", "5", f"{timeout_s:g}", *frame.reader(data=flow.sent is not None))
         output_filter = FrameFilter(frame, flow.sink) if flow.sink else None
-        stage = Stage.ROOT
+        stage = LoginStage.ROOT
         progress = contextlib.nullcontext() if quiet else doing(self.name, command)
         try:
             with progress, timed_call(Kind.SSH, self.name):
                 channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.timeout_s))
                 line = frame.command(self.node.user, *bounded, root=self.as_root if root is None else root)
                 stdin = frame.stdin_chunks(command, flow.sent)
-                output = execute(channel, line, timeout_s + GRACE_S, most, stdin, output_filter, flow.stall_s)
+                output = execute(channel, line, timeout_s + KILL_GRACE_S, most, stdin, output_filter, flow.stall_s)
             stage, output = frame.extract(output_filter.finish(output) if output_filter else output)
-            if output.exit == _NO_EXIT and not self.connection().transport.is_active():
+            if output.exit == _NO_EXIT_STATUS and not self.connection().transport.is_active():
                 raise EOFError("the connection closed before the command finished")
         except OutputTooLarge:
             raise CommandFailed(
@@ -324,12 +324,15 @@ class Host:
                 code=Code.CONNECTION_BROKE,
             ) from None
         seconds = time.monotonic() - started
-        if stage is not Stage.ROOT and output.exit != _NO_EXIT:
-            login_error = cannot_run_commands if stage is Stage.NOT_IN else cannot_become_root
+        if stage is not LoginStage.ROOT and output.exit != _NO_EXIT_STATUS:
+            login_error = cannot_run_commands if stage is LoginStage.NOTHING_RAN else cannot_become_root
             raise login_error(self.name, self.node.user, self.node.ssh, output)
         if not quiet:
             self._transcript.record(self.name, command, output.exit, seconds, output.stderr or output.stdout)
-        if output.exit in (_NO_EXIT, *_SIGNAL_EXITS):  # otherwise empty output would be mistaken for a valid result
+        if output.exit in (
+            _NO_EXIT_STATUS,
+            *_SIGNAL_EXITS,
+        ):  # otherwise empty output would be mistaken for a valid result
             raise CommandFailed(
                 f"a command on {self.name} was killed before it finished",
                 where=f"{self.name}: {mask(command)[:500]}",
@@ -356,7 +359,6 @@ class Host:
         """Run a probe on the node, and return its parsed result.
 
         Args:
-            probe: The probe.
             timeout_s: The timeout; by default the host's timeout.
             quiet: Omit the probe from the transcript, as for polling.
 
@@ -472,5 +474,5 @@ def server_login_limit(endpoint: Endpoint) -> threading.Semaphore:
 
     A jump host receives one login for each node behind it.
     """
-    with _opening:
+    with _server_limits_lock:
         return _server_limits[endpoint]

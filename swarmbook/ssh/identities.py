@@ -111,19 +111,15 @@ def _agent_keys(agent: str) -> Iterator[Sequence[Any]]:
 
 
 class KeySequence:
-    """SSH keys that are tried in turn within one connection.
+    """SSH keys that are tried in turn within one connection, because a server may penalize failed connections."""
 
-    A single connection is used because the server may penalize repeated failed connections. ``own`` is the path of the
-    cluster's own key.
-    """
-
-    def __init__(self, user: str, identities: Sequence[Identity], own: Path) -> None:
-        self.user, self._identities, self.own = user, identities, own
+    def __init__(self, user: str, identities: Sequence[Identity], cluster_key_file: Path) -> None:
+        self.user, self._identities, self.cluster_key_file = user, identities, cluster_key_file
         self.accepted: Identity | None = None
-        self.tried = 0
+        self.tried_count = 0
 
     @property
-    def own_key(self) -> bool:
+    def only_cluster_key(self) -> bool:
         """Whether the cluster's own key is the only one."""
         return all(identity.own for identity in self._identities)
 
@@ -144,7 +140,7 @@ class KeySequence:
         with contextlib.ExitStack() as stack:
             agents: dict[str, dict[str, Any]] = {}
             for identity in self._identities:
-                self.tried += 1
+                self.tried_count += 1
                 try:
                     further_methods = transport.auth_publickey(self.user, self._key(identity, agents, stack))
                 except paramiko.AuthenticationException as error:
@@ -174,7 +170,7 @@ class KeySequence:
         import paramiko
 
         if not identity.public:
-            return paramiko.PKey.from_path(Path(identity.file) if identity.file else self.own)
+            return paramiko.PKey.from_path(Path(identity.file) if identity.file else self.cluster_key_file)
         if identity.agent not in agents:
             keys = stack.enter_context(_agent_keys(identity.agent))
             agents[identity.agent] = {base64.b64encode(key.blob).decode(): key for key in keys}

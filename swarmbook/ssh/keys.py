@@ -21,13 +21,13 @@ from swarmbook.ssh.login_errors import describe_no_response, forwarding_refused
 
 #: The messages with which OpenSSH's server temporarily refuses a client, if it sends any (``sshd.c``).
 _TEMPORARY_REFUSALS = (b"Not allowed at this time", b"Exceeded MaxStartups")
-_PUBLIC = re.compile(rb"(ssh-|ecdsa-|sk-)[a-z0-9@.-]+ [A-Za-z0-9+/]+=*")
-_OPENSSH = re.compile(rb"-----BEGIN OPENSSH PRIVATE KEY-----([A-Za-z0-9+/=\s]+)-----END")
-_MAGIC = b"openssh-key-v1\0"
-_PROHIBITED = 1  # SSH_OPEN_ADMINISTRATIVELY_PROHIBITED, RFC 4254
+_PUBLIC_KEY = re.compile(rb"(ssh-|ecdsa-|sk-)[a-z0-9@.-]+ [A-Za-z0-9+/]+=*")
+_OPENSSH_PRIVATE_KEY = re.compile(rb"-----BEGIN OPENSSH PRIVATE KEY-----([A-Za-z0-9+/=\s]+)-----END")
+_OPENSSH_KEY_MAGIC = b"openssh-key-v1\0"
+_FORWARDING_PROHIBITED = 1  # SSH_OPEN_ADMINISTRATIVELY_PROHIBITED, RFC 4254
 
 
-def read_private(path: Path) -> Any:
+def read_private_key(path: Path) -> Any:
     """Read a private key in OpenSSH or PEM format.
 
     Raises:
@@ -62,10 +62,10 @@ def read_private(path: Path) -> Any:
         ) from None
 
 
-def usable(path: Path) -> bool:
+def is_usable_key(path: Path) -> bool:
     """Tell whether a file is a private key that needs no passphrase."""
     try:
-        read_private(path)
+        read_private_key(path)
     except UsageError:
         return False
     return True
@@ -80,12 +80,12 @@ def find_public_key(path: Path) -> str:
     for file in (path, path.with_name(path.name + ".pub")):
         with contextlib.suppress(OSError, ValueError):
             data = file.read_bytes()
-            if match := _PUBLIC.match(data):
+            if match := _PUBLIC_KEY.match(data):
                 return match[0].decode()
-            block = _OPENSSH.search(data)
+            block = _OPENSSH_PRIVATE_KEY.search(data)
             inner = base64.b64decode(b"".join(block[1].split())) if block else b""
-            if inner.startswith(_MAGIC):
-                offset = len(_MAGIC)
+            if inner.startswith(_OPENSSH_KEY_MAGIC):
+                offset = len(_OPENSSH_KEY_MAGIC)
                 for _ in range(3):  # cipher, kdf and its options
                     offset += 4 + int.from_bytes(inner[offset : offset + 4], "big")
                 offset += 4  # the number of keys
@@ -99,7 +99,7 @@ def public_part(path: Path) -> str:
     """Return a private key's public key in ``authorized_keys`` format, without a comment."""
     from cryptography.hazmat.primitives import serialization
 
-    public = read_private(path).public_key()
+    public = read_private_key(path).public_key()
     return bytes(public.public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)).decode()
 
 
@@ -107,7 +107,7 @@ def import_key(source: Path, target: Path, comment: str) -> None:
     """Copy a private key into the cluster's folder, and write its public key next to it."""
     from cryptography.hazmat.primitives import serialization
 
-    private = read_private(source).private_bytes(
+    private = read_private_key(source).private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH, serialization.NoEncryption()
     )
     write_atomic(target.with_suffix(".pub"), f"{public_part(source)} {comment}\n")
@@ -174,7 +174,7 @@ def scan_host_key(endpoint: Endpoint, timeout_s: float = 10, *, by: Any = None) 
             raise forwarding_refused(
                 "the jump host", by.get_username(), Endpoint(*by.getpeername()[:2]), str(error)
             ) from None
-        raise _unreachable(endpoint, timeout_s, error) from None
+        raise _no_host_key_error(endpoint, timeout_s, error) from None
     transport, throttled = None, False
     try:
         throttled = by is None and _closes_at_once(connection, timeout_s)
@@ -185,7 +185,7 @@ def scan_host_key(endpoint: Endpoint, timeout_s: float = 10, *, by: Any = None) 
     except Exception as error:
         if not is_external(error):
             raise
-        raise _unreachable(endpoint, timeout_s, error, throttled=throttled) from None
+        raise _no_host_key_error(endpoint, timeout_s, error, throttled=throttled) from None
     finally:
         if transport is not None:
             transport.close()
@@ -193,7 +193,7 @@ def scan_host_key(endpoint: Endpoint, timeout_s: float = 10, *, by: Any = None) 
     return f"{key.get_name()} {key.get_base64()}"
 
 
-def pin(client: Any, file: Path, endpoint: Endpoint) -> None:
+def load_pinned_keys(client: Any, file: Path, endpoint: Endpoint) -> None:
     """Load the pinned host keys for one address from a ``known_hosts`` file into a paramiko ``SSHClient``.
 
     Other lines are skipped. paramiko compares each line with all earlier ones, which for a hundred hosts takes longer
@@ -219,7 +219,7 @@ def is_forwarding_prohibited(error: Exception) -> bool:
     """Tell whether a forwarding error means that the server forbids it, rather than that nothing was listening."""
     import paramiko
 
-    return isinstance(error, paramiko.ChannelException) and error.code == _PROHIBITED
+    return isinstance(error, paramiko.ChannelException) and error.code == _FORWARDING_PROHIBITED
 
 
 def _closes_at_once(connection: socket.socket, timeout_s: float) -> bool:
@@ -232,7 +232,9 @@ def _closes_at_once(connection: socket.socket, timeout_s: float) -> bool:
         return True
 
 
-def _unreachable(endpoint: Endpoint, timeout_s: float, error: Exception, *, throttled: bool = False) -> HostUnreachable:
+def _no_host_key_error(
+    endpoint: Endpoint, timeout_s: float, error: Exception, *, throttled: bool = False
+) -> HostUnreachable:
     """Build the error for a server that sent no host key.
 
     ``throttled`` means that it accepted the connection and closed it at once, as a busy sshd does. Other kinds of

@@ -27,7 +27,7 @@ _RESPONSE_TIMEOUT_S = 30.0
 #: The maximum number of bytes that the login may print before the response.
 _MAX_BANNER_BYTES = 1 << 20
 #: The note is empty for a moment while a holder acquires or releases the lock, so an empty note is read again.
-_SCRIPT = """exec 9>>@{file} || exit
+_LEASE_SCRIPT = """exec 9>>@{file} || exit
 tries=0
 until flock -n 9; do
   holder=$(head -c 400 @{note} 2>/dev/null | tr -d '\\n')
@@ -57,7 +57,7 @@ class Lease:
     ) -> None:
         self._released = threading.Event()
         path = f"{_FOLDER}/swarmbook-{cluster}.lease"
-        script = sh(_SCRIPT, file=path, note=f"{path}.holder", holder=f"{folder} {holder}", silence=silence_s)
+        script = sh(_LEASE_SCRIPT, file=path, note=f"{path}.holder", holder=f"{folder} {holder}", silence=silence_s)
         frame = Frame()
         command = frame.command(host.node.user, *frame.reader(data=True))
         connection = host.connection()

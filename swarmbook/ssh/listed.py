@@ -23,9 +23,9 @@ from swarmbook.ssh.routes import Route, RouteSettings, identities_of
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.ssh_config import ENVIRONMENT
 
-_DEFAULT_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")
-_SCAN_S = 10
-_pinning = threading.Lock()
+_DEFAULT_KEY_FILES = ("id_ed25519", "id_ecdsa", "id_rsa")
+_SCAN_TIMEOUT_S = 10
+_known_hosts_lock = threading.Lock()
 
 
 def with_openssh_defaults(settings: RouteSettings) -> RouteSettings:
@@ -49,7 +49,7 @@ class ListedHost(Host):
         end = route.login.endpoint
         node = Node(name, "", "", end.host, end, "", route.login.user, tunnel=True)
         super().__init__(node, cluster, transcript, **options)
-        defaults = [str(Path.home() / ".ssh" / key) for key in _DEFAULT_KEYS]
+        defaults = [str(Path.home() / ".ssh" / key) for key in _DEFAULT_KEY_FILES]
         # Unlike a cluster, a runbook uses ssh_key_file in place, and keeps no copy.
         files = tuple(Setting(path, "key file") for path in [each.value for each in route.files] or defaults)
         self._route = replace(route, files=files)
@@ -86,8 +86,8 @@ class ListedHost(Host):
         for line in self._cluster.pinned().splitlines():
             if line.startswith(f"{name} "):
                 return line.removeprefix(f"{name} ")
-        key = scan_host_key(self.node.ssh, scaled(_SCAN_S, self.timeout_s), by=transport)
-        with _pinning:
+        key = scan_host_key(self.node.ssh, scaled(_SCAN_TIMEOUT_S, self.timeout_s), by=transport)
+        with _known_hosts_lock:
             lines = dict.fromkeys([*self._cluster.pinned().splitlines(), f"{name} {key}"])
             write_private(self._known_hosts, "\n".join(lines) + "\n")
         return key

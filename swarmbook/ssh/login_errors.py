@@ -13,12 +13,12 @@ from swarmbook.model.node import Endpoint, known_name
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.identities import KeySequence
 
-_MAX_LENGTH = 300
+_MAX_EXCERPT_LENGTH = 300
 #: paramiko's message when a server closes the connection before sending its banner.
 NO_GREETING = "Error reading SSH protocol banner"
 #: Messages of PAM, sshd, the shadow suite and cloud images. They only select the advice; the error always quotes the
 #: original.
-_STARTING = re.compile(r"pam_nologin|system is booting up|system is going down", re.IGNORECASE)
+_BOOTING_OR_STOPPING = re.compile(r"pam_nologin|system is booting up|system is going down", re.IGNORECASE)
 _EXPIRED_PASSWORD = re.compile(r"password .{0,20}expired|password change required|change your password", re.IGNORECASE)
 _EXPIRED_ACCOUNT = re.compile(r"account .{0,20}expired", re.IGNORECASE)
 _ANOTHER_USER = re.compile(r"log ?in as the user [\"'`]?(?P<user>[A-Za-z_][A-Za-z0-9_.-]{0,31})", re.IGNORECASE)
@@ -26,24 +26,18 @@ _NO_SHELL = re.compile(r"account is currently not available|nologin", re.IGNOREC
 
 
 def _excerpt(*texts: str) -> str:
-    return mask("\n".join(text.strip() for text in texts if text.strip()))[:_MAX_LENGTH]
+    return mask("\n".join(text.strip() for text in texts if text.strip()))[:_MAX_EXCERPT_LENGTH]
 
 
 def is_booting(banner: str) -> bool:
     """Tell whether a login is refused only temporarily, because the machine is booting or shutting down."""
-    return bool(_STARTING.search(banner))
+    return bool(_BOOTING_OR_STOPPING.search(banner))
 
 
 def key_refused(
     name: str, user: str, endpoint: Endpoint, keys: KeySequence, banner: str, allowed: str
 ) -> SwarmbookError:
-    """Build the error for a login that sshd rejected.
-
-    Args:
-        keys: The keys that were tried.
-        banner: The server's authentication banner.
-        allowed: The authentication methods that the server offers; empty if unknown.
-    """
+    """Build the error for a login that sshd rejected. ``allowed`` lists the server's login methods, if known."""
     where, message = f"{name} ({user}@{endpoint})", _excerpt(banner)
     if is_booting(banner):
         return HostUnreachable(
@@ -64,16 +58,16 @@ def key_refused(
             code=Code.LOGIN_RUNS_NOTHING,
         )
     actual = _excerpt(f"permission denied ({allowed or 'publickey'})", banner)
-    if keys.own_key:
+    if keys.only_cluster_key:
         return LoginRefused(
             f"{name} does not accept the cluster's SSH key",
             where=where,
-            wanted=f"{keys.own}.pub in {user}'s authorized_keys, and an sshd that allows this user to log in",
+            wanted=f"{keys.cluster_key_file}.pub in {user}'s authorized_keys, and an sshd that allows this user to log in",
             seen=actual,
-            next=f"restore {shell_quoted(keys.own)}; if you replaced the key on purpose: swarmbook run PARAMS --only 01",
+            next=f"restore {shell_quoted(keys.cluster_key_file)}; if you replaced the key on purpose: swarmbook run PARAMS --only 01",
         )
     return LoginRefused(
-        f"{name} accepts none of the {keys.tried} keys that were tried",
+        f"{name} accepts none of the {keys.tried_count} keys that were tried",
         where=where,
         wanted=f"an sshd that allows {user} to log in, and one of these keys in that user's authorized_keys: {keys}",
         seen=actual,
@@ -106,7 +100,7 @@ def no_common_algorithms(name: str, user: str, endpoint: Endpoint, actual: str) 
         f"{name} and this computer have no SSH algorithms in common",
         where=f"{name} ({user}@{endpoint})",
         wanted="a key exchange, a cipher and a host key type (ed25519, ECDSA or RSA) that both sides support",
-        seen=actual[:_MAX_LENGTH],
+        seen=actual[:_MAX_EXCERPT_LENGTH],
         next=(
             "check KexAlgorithms and HostKeyAlgorithms in the host's sshd_config; "
             f"to list its algorithms: ssh -vv -p {endpoint.port} {user}@{endpoint.host}"
@@ -175,7 +169,7 @@ def forwarding_refused(name: str, user: str, endpoint: Endpoint, actual: str) ->
         f"the SSH server of {name} does not allow port forwarding",
         where=f"{name} ({user}@{endpoint})",
         wanted="AllowTcpForwarding yes (or local), no DisableForwarding, and no PermitOpen that excludes the cluster's ports",
-        seen=actual[:_MAX_LENGTH],
+        seen=actual[:_MAX_EXCERPT_LENGTH],
         next=(
             f"on {name}, correct sshd_config and remove restrict or no-port-forwarding from {user}'s authorized_keys, "
             "then: systemctl reload ssh"

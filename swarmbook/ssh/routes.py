@@ -16,9 +16,9 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.text import shell_quoted
 from swarmbook.model.node import Endpoint, Identity
-from swarmbook.ssh.config_parser import Entry, Setting, config_error, expand_tokens, look_up
+from swarmbook.ssh.config_parser import HostConfig, Setting, config_error, expand_tokens, look_up
 from swarmbook.ssh.identities import agent_error, list_agent_keys
-from swarmbook.ssh.keys import find_public_key, read_private
+from swarmbook.ssh.keys import find_public_key, read_private_key
 from swarmbook.ssh.logins import Login
 from swarmbook.state.ssh_config import ENVIRONMENT
 
@@ -39,7 +39,6 @@ class Route:
     """How to log in to a host.
 
     Args:
-        login: The user and the endpoint.
         files: The configured key files, each with the place that configures it.
         identities_only: Whether only those keys may be tried (``IdentitiesOnly``).
         agent: The SSH agent's socket; empty for no agent.
@@ -61,15 +60,7 @@ class Route:
 
 @dataclass(frozen=True)
 class RouteSettings:
-    """The parameters that determine SSH routes.
-
-    Args:
-        root: The project directory, against which relative paths are resolved.
-        config: ``ssh_config``.
-        key: ``ssh_key_file``.
-        agent: ``ssh_agent``.
-        jump: ``ssh_jump``.
-    """
+    """The parameters ``ssh_config``, ``ssh_key_file``, ``ssh_agent`` and ``ssh_jump``. Paths start at ``root``."""
 
     root: Path
     config: str = ""
@@ -100,7 +91,7 @@ class RouteSettings:
             jump = self.jump
         if not self.config:
             route = Route(Login(user or "root", Endpoint(host, int(port or 22))), agent=self._agent)
-            return self._with_key(route, jump, depth)
+            return self._with_key_and_jump(route, jump, depth)
         file = self._path(self.config)
         entry = look_up(file, host, user)
         number = int(port) if port else self._port(entry)
@@ -116,13 +107,13 @@ class RouteSettings:
         by = f"{host} in {entry.matched_by}" if entry.matched_by else ""
         route = Route(Login(user, Endpoint(address, number)), files, only, self._agent_of(entry), by)
         if jump is None:
-            jump = _jump(entry)
-        route = self._with_key(route, jump, depth)
+            jump = _jump_hosts(entry)
+        route = self._with_key_and_jump(route, jump, depth)
         if route.jump is None and entry.first("hostname") is None:
-            _refuse_unknown(entry, file)
+            _refuse_unresolvable_alias(entry, file)
         return route
 
-    def _with_key(self, route: Route, jump: str | None, depth: int) -> Route:
+    def _with_key_and_jump(self, route: Route, jump: str | None, depth: int) -> Route:
         if not route.files and self.key:
             route = replace(route, files=(Setting(str(self._path(self.key)), "ssh_key_file"),))
         if not jump:
@@ -144,7 +135,7 @@ class RouteSettings:
     def _agent(self) -> str:
         return self.agent if self.agent in ("", ENVIRONMENT) else str(self._path(self.agent))
 
-    def _agent_of(self, entry: Entry) -> str:
+    def _agent_of(self, entry: HostConfig) -> str:
         """Return the agent from the parameters, unless the host's entry disables it or names another."""
         setting = entry.first("identityagent")
         if setting is None or not self.agent:
@@ -163,7 +154,7 @@ class RouteSettings:
         return named
 
     @staticmethod
-    def _port(entry: Entry) -> int:
+    def _port(entry: HostConfig) -> int:
         setting = entry.first("port")
         if setting is None:
             return 22
@@ -172,7 +163,7 @@ class RouteSettings:
         return int(setting.value)
 
     @staticmethod
-    def _address(entry: Entry, file: Path) -> str:
+    def _address(entry: HostConfig, file: Path) -> str:
         setting = entry.first("hostname")
         value = expand_tokens(setting, entry.name, entry.name, 0, "", only="%h") if setting is not None else entry.name
         canonical = entry.first("canonicalizehostname")
@@ -195,7 +186,7 @@ def _validated(setting: Setting | None, pattern: re.Pattern[str], what: str) -> 
     return setting.value if setting is not None else ""
 
 
-def _check_certificates(entry: Entry, files: Iterable[Setting], fill: Callable[[Setting], str]) -> None:
+def _check_certificates(entry: HostConfig, files: Iterable[Setting], fill: Callable[[Setting], str]) -> None:
     for setting in entry.settings.get("certificatefile", ()):
         expected = [f"{each.value}-cert.pub" for each in files]
         if setting.value != "none" and os.path.expanduser(fill(setting)) not in expected:
@@ -208,7 +199,7 @@ def _check_certificates(entry: Entry, files: Iterable[Setting], fill: Callable[[
             )
 
 
-def _jump(entry: Entry) -> str | None:
+def _jump_hosts(entry: HostConfig) -> str | None:
     """Return an entry's comma-separated jump hosts; None for a direct connection."""
     setting = entry.first("proxyjump")
     if setting is None:
@@ -236,7 +227,7 @@ def _jump(entry: Entry) -> str | None:
     return ",".join(each)
 
 
-def _refuse_unknown(entry: Entry, file: Path) -> None:
+def _refuse_unresolvable_alias(entry: HostConfig, file: Path) -> None:
     """Refuse an alias without a HostName unless it is an address or resolves in DNS."""
     try:
         ipaddress.ip_address(entry.name)
@@ -247,7 +238,7 @@ def _refuse_unknown(entry: Entry, file: Path) -> None:
     try:
         socket.getaddrinfo(entry.name, None)
     except OSError as error:
-        similar = difflib.get_close_matches(entry.name, entry.names, 3)
+        similar = difflib.get_close_matches(entry.name, entry.host_lines, 3)
         raise config_error(
             f"the address of {entry.name} cannot be resolved",
             entry.matched_by or str(file),
@@ -283,7 +274,7 @@ def identities_of(route: Route, name: str) -> list[Identity]:
     for setting in route.files:
         path = Path(setting.value)
         try:
-            read_private(path)
+            read_private_key(path)
             identities.append(Identity() if setting.where == "ssh_key_file" else Identity(str(path)))
             continue
         except UsageError as error:

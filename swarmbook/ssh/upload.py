@@ -14,23 +14,20 @@ if TYPE_CHECKING:
 
 
 # A lost connection looks like end of file on the node, so check every file's size before replacing any.
-_RECEIVE = """(umask 022; mkdir -p @{folder}) && umask 077 && rm -f @{new} && head -c @{size} > @{new} || exit 1
+_RECEIVE_SCRIPT = """(umask 022; mkdir -p @{folder}) && umask 077 && rm -f @{new} && head -c @{size} > @{new} || exit 1
 [ "$(stat -c %s @{new})" = @{size} ] || { rm -f @{new}; echo 'the file was truncated in transit' >&2; exit 1; }
 chmod @{mode} @{new} || exit 1"""
 
 
 def receive_command(files: Mapping[str, tuple[int, int]]) -> Script:
-    """Build the command that reads consecutive files from standard input.
+    """Build the command that reads consecutive files from standard input, given each path's size in bytes and mode.
 
     Each file is written under a temporary name, given its mode, synced and renamed. A power cut therefore leaves the
     old file or the new one, but never an empty one.
-
-    Args:
-        files: Each file's size in bytes and permissions, by absolute path.
     """
     folders = {path: str(PurePosixPath(path).parent) for path in files}
     receive = [
-        sh(_RECEIVE, folder=folders[path], new=f"{path}.new", size=size, mode=f"{mode:04o}")
+        sh(_RECEIVE_SCRIPT, folder=folders[path], new=f"{path}.new", size=size, mode=f"{mode:04o}")
         for path, (size, mode) in files.items()
     ]
     return lines(
@@ -42,10 +39,6 @@ def receive_command(files: Mapping[str, tuple[int, int]]) -> Script:
 
 
 def put_all(host: Host, files: Mapping[str, tuple[bytes, int]]) -> None:
-    """Write several small files on a node as root, with one command.
-
-    Args:
-        files: Each file's content, which is never logged, and permissions, by absolute path.
-    """
+    """Write small files on a node as root, with one command. ``files`` maps a path to its unlogged content and mode."""
     sizes = {path: (len(content), mode) for path, (content, mode) in files.items()}
     host.run(receive_command(sizes), flow=Flow([content for content, _ in files.values()]))

@@ -44,9 +44,9 @@ from swarmbook.ssh.keys import (
     fingerprint,
     generate_key,
     import_key,
+    is_usable_key,
     public_part,
     same_key,
-    usable,
 )
 from swarmbook.ssh.probe import Probe, line, word
 from swarmbook.state.billing import record_orders
@@ -147,7 +147,7 @@ def _key_to_import(book: Book) -> Path | None:
     p = book.params
     path = book.cluster.root / Path(p.ssh_key_file).expanduser() if p.ssh_key_file else None
     uses_agent = p.provider == "generic" and p.ssh_agent
-    return None if path is not None and uses_agent and not usable(path) and find_public_key(path) else path
+    return None if path is not None and uses_agent and not is_usable_key(path) and find_public_key(path) else path
 
 
 key = ProvideSshKey()

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from swarmbook.base.catalog import CatalogEntry, find, known, recognise
+from swarmbook.base.catalog import CatalogEntry, find_entry, known, recognise
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import (
     CommandFailed,
@@ -75,7 +75,7 @@ def test_no_code_belongs_to_two_entries() -> None:
     ],
 )
 def test_an_entry_is_found_by_code_and_not_by_swarmbooks_own_message(error: SwarmbookError, name: str) -> None:
-    found = find(error.code, error.seen)
+    found = find_entry(error.code, error.seen)
     assert (found.name if found else "") == name
 
 

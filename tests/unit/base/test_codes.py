@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook.base import errors
-from swarmbook.base.catalog import find
+from swarmbook.base.catalog import find_entry
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError
 from swarmbook.model.checks import Check, CheckTable
@@ -68,6 +68,6 @@ def test_a_failed_check_passes_its_code_to_the_error() -> None:
         with pytest.raises(CheckFailed) as caught:
             CheckTable(rows).raise_for_failures("swarmbook run")
         assert caught.value.code is code
-    found = find(Code.CLOCKS_DIFFER)
+    found = find_entry(Code.CLOCKS_DIFFER)
     assert found is not None and found.name == "clocks-differ"
     assert "code" not in plain.to_json() and clock.to_json()["code"] == "clocks-differ"

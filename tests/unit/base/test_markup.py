@@ -31,7 +31,7 @@ def test_no_text_can_inject_an_element(text: str) -> None:
     assert page.count("<") == 2 and page.count(">") == 2 and page.count('"') == 2
 
 
-def test_empty_elements_and_boolean_attributes() -> None:
+def test_empty_elements_self_close_and_true_attributes_have_no_value() -> None:
     assert tag("rect", x=1, text_anchor=None, open=False) == '<rect x="1"/>'
     assert tag("rect", tag("title", "t")) == "<rect><title>t</title></rect>"
     assert tag("span") == "<span></span>" and tag("details", open=True) == "<details open></details>"

@@ -53,7 +53,7 @@ def test_control_sequences_are_neutralized(payload: str) -> None:
 
 
 @given(st.text())
-def test_any_text_becomes_harmless(text: str) -> None:
+def test_sanitized_text_never_contains_control_characters(text: str) -> None:
     assert harmless(plain(text))
     assert not harmless(text) or plain(text) == text, "harmless text is unchanged"
 

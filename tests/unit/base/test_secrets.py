@@ -96,7 +96,7 @@ def test_a_secret_is_read_from_the_first_line_of_a_file(tmp_path: Path) -> None:
     [None, b"", b"\n", b"  \nsecond\n", b"\xff\xfe\xfd\n"],
     ids=["missing", "empty", "blank", "blank line first", "not text"],
 )
-def test_a_file_without_a_secret_is_refused(tmp_path: Path, content: bytes | None) -> None:
+def test_a_missing_or_empty_secret_file_is_refused(tmp_path: Path, content: bytes | None) -> None:
     file = tmp_path / "pw"
     if content is not None:
         file.write_bytes(content)

@@ -58,4 +58,4 @@ def test_no_message_has_a_fixed_verb_after_a_list_of_names(root: Path) -> None:
         for file in sorted((root / "swarmbook").rglob("*.py"))
         if (lines := verbs_after_lists(file.read_text(encoding="utf-8")))
     }
-    assert not found, "use swarmbook.base.text.subject to choose the verb"
+    assert not found, "use swarmbook.base.text.join_with_verb to choose the verb"

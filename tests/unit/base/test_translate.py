@@ -32,7 +32,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError
 from swarmbook.base.secrets import Secret
 from swarmbook.base.translate import (
-    KINDS,
+    LIBRARY_GROUPS,
     describe_error,
     internal_error,
     is_external,
@@ -284,7 +284,7 @@ def test_every_module_that_imports_a_library_is_listed() -> None:
 
 
 def test_translation_covers_every_library_in_use() -> None:
-    named = set().union(*(kind.packages for kind in KINDS))
+    named = set().union(*(kind.packages for kind in LIBRARY_GROUPS))
     assert named >= _LIBRARY_PACKAGES and LIBRARIES.keys() - {"system"} <= named
 
 
@@ -662,7 +662,7 @@ def test_a_failing_credential_helper_is_reported(tmp_path: Path, monkeypatch: py
         )
 
 
-def test_an_invalid_docker_config_is_reported_as_such(
+def test_an_invalid_docker_config_is_named_in_the_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, open_book: Callable[..., Book]
 ) -> None:
     (tmp_path / "config.json").write_text('{"auths": {"a.example": "not a mapping"}}')

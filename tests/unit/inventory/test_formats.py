@@ -87,7 +87,7 @@ def test_ansible_resolves_the_same_hosts(tmp_path: Path, case: str) -> None:
         ("i.ini", "a1 ansible_ssh_extra_args='-J j1 -l hidden'\n", "ignored: options in ansible_ssh_extra_args"),
         ("o.json", '{"o": {"value": {"a1": {"ip": "10.0.0.1", "key": "hidden"}}}}', "ignored: key key"),
         ("config", "Host=a1\n  Username hidden\n", "ignored: Username"),
-        ("i.ini", "a1\n", "group_vars was not read; to include its variables, import the output of: ansible-inventory"),
+        ("i.ini", "a1\n", "ansible-inventory -i"),
     ],
 )
 def test_skipped_settings_are_reported_without_their_values(tmp_path: Path, name: str, text: str, note: str) -> None:

@@ -115,49 +115,49 @@ def test_an_ssh_config_is_referenced_instead_of_copied(tmp_path: Path) -> None:
 
 
 REFUSED = {
-    "a port with a leading zero": ("i.yaml", "db:\n  hosts:\n    a1: {ansible_port: 022}\n", "line 3: a1: 022 is not a port"),
-    "a port out of range": ("t.csv", "name,ip,port\na1,10.0.0.1,70000\n", "line 2: a1: a1=10.0.0.1:70000: the port is out of range"),
-    "an address saved as a number": ("t.csv", "name,ip\na1,192168100101\n", "line 2: a1: 192168100101 is not an IPv4 address"),
-    "an unclosed quote": ("t.csv", 'name,ip,note\na1,10.0.0.1,"old\na2,10.0.0.2,\n', "line 2: the row is malformed"),
-    "an extra cell": ("t.csv", "name,ip\na1,10.0.0.1,deploy\n", "line 2: the row has more cells"),
-    "a repeated column": ("t.csv", "name,ip,IP\na1,10.0.0.1,10.0.0.2\n", "line 1: the column ip appears twice"),
-    "a misspelled group": ("i.ini", "[db]\na1\n[bd:vars]\nansible_user=x\n", "line 3: the group bd is not defined"),
-    "a group that contains itself": ("i.ini", "[a:children]\nb\n[b:children]\na\n", "contains itself"),
-    "two jump hosts": ("i.ini", "a1 ansible_ssh_common_args='-J j1,j2'\n", "line 1: a1: not [USER@]ADDRESS[:PORT]"),
-    "an encrypted value": ("i.yaml", "db:\n  hosts:\n    a1:\n      ansible_user: !vault x\n", "line 4: a1: ansible_user is encrypted"),
-    "a dynamic inventory": ("i.yaml", "plugin: aws_ec2\n", "ansible-inventory -i FILE --list"),
-    "a workbook": ("t.csv", "PK\x03\x04\0", "the file is not text"),
-    "no address in a table": ("t.csv", "name,address\nsw1,\n", "line 2: sw1 has no address"),
-    "no address in an output": ("o.json", outputs(hosts={"sw1": None}), "line 6: sw1 has no address"),
-    "a duplicate host": ("i.ini", "[db]\na1 ansible_host=10.0.0.1\na1 ansible_host=10.0.0.2\n", "line 3: a1 is listed twice (first on line 2)"),
-    "a duplicate host in YAML": ("i.yaml", "db:\n  hosts:\n    a.x:\n    a.x:\n", "line 4: a.x is listed twice (first on line 3)"),
-    "a duplicate node name": ("t.csv", "name,address\nDB_1,10.0.0.1\ndb-1,10.0.0.2\n", "line 3: db-1: the name db-1 is used twice (first on line 2)"),
-    "in two groups that disagree": ("i.ini", "[a]\na1 ansible_host=10.0.0.1\n[b]\na1 ansible_host=10.0.0.2\n", "line 4: a1: ansible_host is 10.0.0.2 here, but 10.0.0.1 on line 2"),
-    "a duplicate address": ("t.csv", "name,address\na1,10.0.0.1\na2,10.0.0.1\n", "line 3: a2 has the same address as a1"),
-    "an invalid address": ("t.csv", "name,address\na1,$(reboot)\n", "line 2: a1: [0] not NAME=[USER@]ADDRESS[:PORT]"),
-    "a connection other than SSH": ("i.ini", "a1 ansible_host=10.0.0.1 ansible_connection=winrm\n", "line 1: a1 uses the connection type winrm"),
-    "a template": ("i.ini", "a1 ansible_host={{ip}}\n", "line 1: a1: the template {{ip}} cannot be evaluated"),
-    "a proxy command": ("i.ini", "a.x\n[all:vars]\nansible_ssh_common_args=-o ProxyCommand=nc\n", "line 3: a.x: unsupported proxy option"),
-    "different keys": ("t.csv", "name,address,key\na1,10.0.0.1,k1\na2,10.0.0.2,k2\n", "line 3: a2 has a different key"),
-    "an invalid range": ("i.ini", "a[3:1].x\n", "line 1: [3:1] is not a valid range"),
-    "an extra word": ("i.ini", "a.x b.x\n", "line 1: 'b.x' is not a variable assignment"),
-    "an invalid section": ("i.ini", "[db:hosts]\n", "line 1: [db:hosts] is not a valid section"),
-    "hosts right under all": ("i.yaml", "all:\n  db1:\n", "line 2: db1 is not a valid key in a group"),
+    "a port with a leading zero": ("i.yaml", "db:\n  hosts:\n    a1: {ansible_port: 022}\n", ["line 3:", "022"]),
+    "a port out of range": ("t.csv", "name,ip,port\na1,10.0.0.1,70000\n", ["line 2:", "70000"]),
+    "an address saved as a number": ("t.csv", "name,ip\na1,192168100101\n", ["line 2:", "192168100101", "IPv4"]),
+    "an unclosed quote": ("t.csv", 'name,ip,note\na1,10.0.0.1,"old\na2,10.0.0.2,\n', ["line 2:", "quote"]),
+    "an extra cell": ("t.csv", "name,ip\na1,10.0.0.1,deploy\n", ["line 2:", "','"]),
+    "a repeated column": ("t.csv", "name,ip,IP\na1,10.0.0.1,10.0.0.2\n", ["line 1:", "column ip"]),
+    "a misspelled group": ("i.ini", "[db]\na1\n[bd:vars]\nansible_user=x\n", ["line 3:", "[bd]"]),
+    "a group that contains itself": ("i.ini", "[a:children]\nb\n[b:children]\na\n", ["the group ", "children"]),
+    "two jump hosts": ("i.ini", "a1 ansible_ssh_common_args='-J j1,j2'\n", ["line 1:", "[USER@]ADDRESS[:PORT]"]),
+    "an encrypted value": ("i.yaml", "db:\n  hosts:\n    a1:\n      ansible_user: !vault x\n", ["line 4:", "ansible_user"]),
+    "a dynamic inventory": ("i.yaml", "plugin: aws_ec2\n", ["ansible-inventory -i FILE --list"]),
+    "a workbook": ("t.csv", "PK\x03\x04\0", ["UTF-8"]),
+    "no address in a table": ("t.csv", "name,address\nsw1,\n", ["line 2:", "sw1", "address"]),
+    "no address in an output": ("o.json", outputs(hosts={"sw1": None}), ["line 6:", "sw1", "address"]),
+    "a duplicate host": ("i.ini", "[db]\na1 ansible_host=10.0.0.1\na1 ansible_host=10.0.0.2\n", ["line 3:", "a1", "line 2", "duplicate"]),
+    "a duplicate host in YAML": ("i.yaml", "db:\n  hosts:\n    a.x:\n    a.x:\n", ["line 4:", "a.x", "line 3"]),
+    "a duplicate node name": ("t.csv", "name,address\nDB_1,10.0.0.1\ndb-1,10.0.0.2\n", ["line 3:", "db-1", "line 2"]),
+    "in two groups that disagree": ("i.ini", "[a]\na1 ansible_host=10.0.0.1\n[b]\na1 ansible_host=10.0.0.2\n", ["line 4:", "ansible_host", "10.0.0.2", "10.0.0.1", "line 2"]),
+    "a duplicate address": ("t.csv", "name,address\na1,10.0.0.1\na2,10.0.0.1\n", ["line 3:", "a2", "a1"]),
+    "an invalid address": ("t.csv", "name,address\na1,$(reboot)\n", ["line 2:", "NAME=[USER@]ADDRESS[:PORT]"]),
+    "a connection other than SSH": ("i.ini", "a1 ansible_host=10.0.0.1 ansible_connection=winrm\n", ["line 1:", "winrm"]),
+    "a template": ("i.ini", "a1 ansible_host={{ip}}\n", ["line 1:", "{{ip}}", "ansible_host"]),
+    "a proxy command": ("i.ini", "a.x\n[all:vars]\nansible_ssh_common_args=-o ProxyCommand=nc\n", ["line 3:", "ProxyCommand=nc", "-J HOST"]),
+    "different keys": ("t.csv", "name,address,key\na1,10.0.0.1,k1\na2,10.0.0.2,k2\n", ["line 3:", "a2", "--from ~/.ssh/config"]),
+    "an invalid range": ("i.ini", "a[3:1].x\n", ["line 1:", "[3:1]"]),
+    "an extra word": ("i.ini", "a.x b.x\n", ["line 1:", "'b.x'"]),
+    "an invalid section": ("i.ini", "[db:hosts]\n", ["line 1:", "[db:hosts]"]),
+    "hosts right under all": ("i.yaml", "all:\n  db1:\n", ["line 2:", "db1", "hosts:"]),
     "not YAML": ("i.yaml", "a: [\n", "line 2: syntax error"),
-    "an ambiguous output": ("o.json", outputs(a={"a1": "10.0.0.1"}, b={"b1": "10.0.0.2"}), "cannot determine which output lists the hosts: the candidates are a, b"),
-    "no output": ("o.json", "{}", "the file contains no outputs"),
-    "no columns": ("t.csv", "a1,10.0.0.1\n", "line 1: the columns name and address are required"),
-    "no hosts": ("i.ini", "# soon\n", "the file lists no host"),
+    "an ambiguous output": ("o.json", outputs(a={"a1": "10.0.0.1"}, b={"b1": "10.0.0.2"}), ["a, b", "--only OUTPUT"]),
+    "no output": ("o.json", "{}", ["tofu output -json"]),
+    "no columns": ("t.csv", "a1,10.0.0.1\n", ["line 1:", "name,address"]),
+    "no hosts": ("i.ini", "# soon\n", ["--format"]),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("case", REFUSED)
 def test_an_invalid_file_is_refused_with_its_line(case: str, tmp_path: Path) -> None:
-    name, text, words = REFUSED[case]
+    name, text, details = REFUSED[case]
     (tmp_path / name).write_text(text)
     with pytest.raises(UsageError) as caught:
         read_hosts(tmp_path / name)
-    assert words in str(caught.value) and "fix: " in str(caught.value)
+    assert all(detail in str(caught.value) for detail in (*details, "fix: ")), caught.value
 
 
 def cli(*arguments: str) -> tuple[int, str]:

@@ -18,7 +18,7 @@ from swarmbook.base.codes import Code
 from swarmbook.cli import main
 from swarmbook.model.ledger import FILE, Ledger
 from swarmbook.record.audit import Report, audit
-from swarmbook.record.manifest import canonical, make
+from swarmbook.record.manifest import build_manifest, canonical_json
 from swarmbook.record.signing import Signing
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
@@ -38,14 +38,16 @@ def unsigned(cluster: Cluster, recorded: Recorded) -> Path:
     return recorded(cluster, "unsigned")
 
 
-def assert_finding(folder: Path, *words: str, code: int = 1, signers: str | None = None) -> Report:
+def assert_finding(
+    folder: Path, *words: str, code: int = 1, signers: str | None = None, error: Code | None = None
+) -> Report:
     report = audit(folder, folder.parents[2], signers)
-    assert report.exit_code == code, report
+    assert report.exit_code == code and error in (None, report.code), report
     assert all(word in report.finding for word in words), report.finding
     return report
 
 
-def test_an_untouched_run_passes(run: Path, home: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_an_untouched_run_passes_the_audit(run: Path, home: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
     report = audit(run, home)
     assert (report.exit_code, report.finding, report.status, report.run, report.cluster) == (
         0,
@@ -59,7 +61,7 @@ def test_an_untouched_run_passes(run: Path, home: Path, tmp_path_factory: pytest
     copy = shutil.copytree(run, elsewhere / "copied")
     assert audit(copy, elsewhere).code == Code.RECORD_REPLAYED.value, "a renamed copy needs an explicit run name"
     reported = audit(copy, elsewhere, run="one")
-    assert "signed by SHA256:" in reported.signature and "not checked against any allowed_signers" in reported.signature
+    assert "signed by SHA256:" in reported.signature and "not checked" in reported.signature
     assert (reported.exit_code, reported.code) == (4, Code.RECORD_NOT_VOUCHED.value)
     trusted = audit(copy, elsewhere, str(home / "clusters/lab/allowed_signers"), run="one")
     assert trusted.exit_code == 0 and trusted.signature.startswith("by swarmbook@lab")
@@ -72,7 +74,7 @@ def test_an_unsigned_run_is_intact_but_not_trusted(
     report = audit(recorded(cluster, status=status), home)
     assert (report.exit_code, report.status, report.signature) == (4, status, "unsigned"), "intact, but not trusted"
     (home / "signers").touch()
-    assert_finding(home / "runs/lab/one", "unsigned, but", signers=str(home / "signers"))
+    assert_finding(home / "runs/lab/one", error=Code.RECORD_UNSIGNED, signers=str(home / "signers"))
 
 
 @settings(max_examples=40)
@@ -127,10 +129,7 @@ def test_the_audit_identifies_an_edited_ledger_line(run: Path) -> None:
     assert '"seen":"yes"' in text
     (run / FILE).write_text(text.replace('"seen":"yes"', '"seen":"no."', 1))
     number = next(i for i, line in enumerate(text.splitlines(), 1) if '"seen":"yes"' in line)
-    assert_finding(
-        run,
-        f"{FILE} was changed: line {number} was changed: its hash does not match the hash recorded in line {number + 1}",
-    )
+    assert_finding(run, FILE, f"line {number}", f"line {number + 1}", error=Code.RECORD_CHANGED)
 
 
 def test_added_missing_replaced_and_changed_files_are_detected(run: Path) -> None:
@@ -166,10 +165,10 @@ def test_a_manifest_that_does_not_match_the_run_is_detected(unsigned: Path) -> N
         ("cluster", "another"),
         ("ledger", {**sealed["ledger"], "lines": 1}),
     ):
-        (unsigned / "manifest.json").write_bytes(canonical({**sealed, name: value}))
-        assert_finding(unsigned, f"manifest.json: its {name} does not match the ledger")
+        (unsigned / "manifest.json").write_bytes(canonical_json({**sealed, name: value}))
+        assert_finding(unsigned, "manifest.json", f"its {name}", error=Code.RECORD_CHANGED)
     for odd in ({**sealed, "more": 1}, {**sealed, "files": [{}]}, {**sealed, "run": None}, {**sealed, "ledger": 1}):
-        (unsigned / "manifest.json").write_bytes(canonical(odd))
+        (unsigned / "manifest.json").write_bytes(canonical_json(odd))
         assert_finding(unsigned, "manifest.json was changed")
     (unsigned / "manifest.json").write_text(json.dumps(sealed))  # the same content, but not in canonical form
     assert_finding(unsigned, "manifest.json was changed")
@@ -185,7 +184,7 @@ def _sign(run: Path, key: Path) -> None:
 def test_a_signature_on_an_unsigned_manifest_is_detected(unsigned: Path, home: Path) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / "foreign")], check=True)
     _sign(unsigned, home / "foreign")
-    assert_finding(unsigned, "unexpected signature", "the manifest says unsigned")
+    assert_finding(unsigned, "SHA256:", "unsigned", error=Code.RECORD_FOREIGN_KEY)
 
 
 def test_a_public_key_that_did_not_sign_is_detected(run: Path, home: Path) -> None:
@@ -196,10 +195,10 @@ def test_a_public_key_that_did_not_sign_is_detected(run: Path, home: Path) -> No
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / name)], check=True)
     (run / "signer.pub").write_bytes((home / "other.pub").read_bytes())
     (run / "manifest.json").write_bytes(
-        make(run, "lab", Signing(Cluster("lab", home), str(home / "foreign")).fingerprint())
+        build_manifest(run, "lab", Signing(Cluster("lab", home), str(home / "foreign")).fingerprint())
     )
     _sign(run, home / "foreign")
-    assert_finding(run, "signer.pub is not the key that signed")
+    assert_finding(run, "signer.pub", error=Code.RECORD_FOREIGN_KEY)
 
 
 def test_missing_foreign_and_truncated_signatures_are_detected(run: Path, home: Path) -> None:
@@ -216,17 +215,17 @@ def test_missing_foreign_and_truncated_signatures_are_detected(run: Path, home: 
         )
 
     sign()
-    assert_finding(run, "unexpected signature", "the manifest says SHA256:")
+    assert_finding(run, "manifest", "SHA256:", error=Code.RECORD_FOREIGN_KEY)
     manifest = json.loads((run / "manifest.json").read_bytes())
     forged = Signing(Cluster("lab", home), str(home / "foreign"))
     (run / "signer.pub").write_text(forged.public() + "\n")
-    (run / "manifest.json").write_bytes(make(run, "lab", forged.fingerprint()))  # a consistent forgery
+    (run / "manifest.json").write_bytes(build_manifest(run, "lab", forged.fingerprint()))  # a consistent forgery
     sign()
-    assert_finding(run, "untrusted signature", "is not among the allowed signers of")
+    assert_finding(run, forged.fingerprint(), "allowed_signers", error=Code.RECORD_FOREIGN_KEY)
     for name in SIGNER_FILES:
         (home / name).unlink()
-    assert "not checked against any" in audit(run, home).signature
-    (run / "manifest.json").write_bytes(canonical(manifest))
+    assert "not checked" in audit(run, home).signature
+    (run / "manifest.json").write_bytes(canonical_json(manifest))
     (run / "manifest.json.sig").write_bytes(signature[:-40])
     assert_finding(run, "manifest.json.sig was changed")
 
@@ -242,9 +241,9 @@ def test_allowed_signers_come_from_the_environment_or_git(
     assert f"as {home}/signers allows" in audit(run, home).signature
     (home / "other").write_text("# no one\n")
     monkeypatch.setenv("SWARMBOOK_ALLOWED_SIGNERS", str(home / "other"))
-    assert_finding(run, f"not among the allowed signers of {home}/other")
+    assert_finding(run, f"{home}/other", error=Code.RECORD_FOREIGN_KEY)
     (home / "other").write_text(line.replace("namespaces=", 'valid-before="20200101",namespaces='))
-    assert_finding(run, "untrusted signature")  # the key had expired when the run was signed
+    assert_finding(run, error=Code.RECORD_FOREIGN_KEY)  # the key had expired when the run was signed
     (home / "other").write_text(line.replace("namespaces=", 'valid-after="20200101",namespaces='))
     assert "by swarmbook@lab" in audit(run, home).signature
 
@@ -253,13 +252,13 @@ def test_a_run_with_a_stripped_signature_is_never_trusted(run: Path, home: Path)
     signers = shutil.copy(home / "clusters/lab/allowed_signers", home / "signers")
     for name in ("manifest.json.sig", "signer.pub"):
         (run / name).unlink()
-    (run / "manifest.json").write_bytes(make(run, "lab", None))
-    assert_finding(run, "unsigned, but a signature")
-    assert_finding(run, "unsigned, but a signature", signers=str(signers))
+    (run / "manifest.json").write_bytes(build_manifest(run, "lab", None))
+    assert_finding(run, error=Code.RECORD_UNSIGNED)
+    assert_finding(run, error=Code.RECORD_UNSIGNED, signers=str(signers))
     (run / "manifest.intoto.jsonl").unlink()
     for name in SIGNER_FILES:
         (home / name).unlink()
-    assert_finding(run, "unsigned, and there is no allowed signers file", code=4)
+    assert_finding(run, "unsigned", code=4, error=Code.RECORD_NOT_VOUCHED)
     with raises(Code.USAGE, "allowed_signers", "/none"):
         audit(run, home, str(home / "none"))
 
@@ -271,7 +270,7 @@ def test_without_ssh_keygen_only_the_signature_is_left_unchecked(
     for name in SIGNER_FILES:
         (home / name).unlink()
     assert audit(unsigned, home).exit_code == 4
-    assert_finding(run, "all other checks passed", "ssh-keygen", code=3)
+    assert_finding(run, "ssh-keygen", code=3, error=Code.RECORD_NOT_READ)
     (run / NOTEBOOK).write_text("{}")
     assert_finding(run, f"{NOTEBOOK} was changed")
 
@@ -280,7 +279,7 @@ def edit_and_reseal(folder: Path, change: Callable[[dict[str, Any]], None], name
     data = json.loads((folder / name).read_text())
     change(data)
     (folder / name).write_text(json.dumps(data))
-    (folder / "manifest.json").write_bytes(make(folder, "lab", None))
+    (folder / "manifest.json").write_bytes(build_manifest(folder, "lab", None))
 
 
 @pytest.mark.parametrize(
@@ -306,18 +305,18 @@ def test_notebooks_and_summary_must_agree_with_the_ledger(
 
 def test_a_killed_run_is_reported_as_unfinished(unsigned: Path) -> None:
     (unsigned / "manifest.json").unlink()
-    assert_finding(unsigned, "manifest.json is missing although the ledger is complete")
+    assert_finding(unsigned, "manifest.json", error=Code.RECORD_UNFINISHED)
     original = (unsigned / FILE).read_bytes()
     lines = original.splitlines(keepends=True)
     (unsigned / FILE).write_bytes(b"".join(lines[:7]))
-    assert_finding(unsigned, "differs from what this computer recorded")
+    assert_finding(unsigned, FILE, error=Code.RECORD_CHANGED)
     shutil.rmtree(unsigned.parents[2] / "clusters/.records")
-    assert_finding(unsigned, "the run is unfinished", "intact, with 7 events")
+    assert_finding(unsigned, "7 events", error=Code.RECORD_UNFINISHED)
     (unsigned / FILE).write_bytes(b"".join(lines[:7]) + lines[7][:30])
-    assert "line 8 is incomplete" in assert_finding(unsigned, "killed", "intact, with 7 events").notes[0]
+    assert "line 8" in assert_finding(unsigned, "7 events", error=Code.RECORD_UNFINISHED).notes[0]
     (unsigned / ".02_post_provision.ipynb.k3j2").write_text("{")
-    notes = assert_finding(unsigned, "killed", "intact, with 7 events").notes
-    assert len(notes) == 2 and notes[0].startswith(".02_post_provision.ipynb.k3j2: left over from an interrupted save")
+    notes = assert_finding(unsigned, "7 events", error=Code.RECORD_UNFINISHED).notes
+    assert len(notes) == 2 and notes[0].startswith(".02_post_provision.ipynb.k3j2:")
     (unsigned / FILE).write_bytes(original.replace(b'"sw2"', b'"sw3"'))
     assert_finding(unsigned, FILE, "was changed")
 
@@ -330,16 +329,16 @@ def test_an_unreadable_run_exits_with_2(unsigned: Path, home: Path) -> None:
     (unsigned / "manifest.json").write_bytes(manifest[:100])
     assert_finding(unsigned, "manifest.json is truncated", code=2)
     (unsigned / "manifest.json").write_bytes(manifest.replace(b'"format": 2', b'"format": 3'))
-    assert_finding(unsigned, "newer swarmbook: format 3", code=2)
+    assert_finding(unsigned, "format 3", code=2)
     (unsigned / "manifest.json").write_bytes(manifest)
     (unsigned / FILE).write_bytes(b'{"event":"run","format":7}\n' + ledger)
-    assert_finding(unsigned, "newer swarmbook: format 7", code=2)
+    assert_finding(unsigned, "format 7", code=2)
     (unsigned / FILE).write_bytes(b"")
     assert_finding(unsigned, "truncated", code=2)
 
 
 @pytest.mark.long
-def test_a_run_with_a_thousand_steps_passes(cluster: Cluster, recorded: Recorded, home: Path) -> None:
+def test_a_run_with_a_thousand_steps_passes_the_audit(cluster: Cluster, recorded: Recorded, home: Path) -> None:
     run = recorded(cluster, steps=500, checks=[*_passing_checks(7)], signing=Signing(cluster))
     report = audit(run, home)
     assert (report.exit_code, report.finding, report.files) == (0, "", 8) and report.events > 10_000

@@ -16,7 +16,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.cli import main
 from swarmbook.model.checks import Check
 from swarmbook.model.ledger import FILE
-from swarmbook.record.diff import State
+from swarmbook.record.diff import ChangeKind
 from swarmbook.record.diff import compare_folders as compare
 from swarmbook.record.reader import read_record
 from swarmbook.record.report import report_html
@@ -102,10 +102,10 @@ def test_the_diff_counts_every_check_of_both_runs(
     root = tmp_path_factory.mktemp("home")
     found = compare(recorded(Cluster("c", root), "a", checks=old), recorded(Cluster("c", root), "b", checks=new))
     counts = found.counts["check"]
-    both = sum(counts[state] for state in (State.SAME, State.CHANGED, State.FIXED, State.BROKE))
-    assert both + counts[State.GONE] == 2 * len(old)
-    assert both + counts[State.NEW] == 2 * len(new)
-    assert sum(counts.values()) - counts[State.SAME] == len(found.differences)
+    both = sum(counts[state] for state in (ChangeKind.SAME, ChangeKind.CHANGED, ChangeKind.FIXED, ChangeKind.BROKE))
+    assert both + counts[ChangeKind.GONE] == 2 * len(old)
+    assert both + counts[ChangeKind.NEW] == 2 * len(new)
+    assert sum(counts.values()) - counts[ChangeKind.SAME] == len(found.differences)
     assert found.exit_code == int(by_name(old) != by_name(new))
 
 
@@ -120,23 +120,23 @@ def by_name(checks: list[Check]) -> dict[tuple[str, str], list[Check]]:
 @pytest.mark.parametrize(
     ("old", "new", "state"),
     [
-        (PASSED, PASSED, State.SAME),
-        (PASSED, replace(PASSED, seen="no", ok=False), State.BROKE),
-        (replace(PASSED, seen="no", ok=False), PASSED, State.FIXED),
-        (replace(PASSED, wanted="2", seen="2"), replace(PASSED, wanted="3", seen="3"), State.CHANGED),
-        (replace(PASSED, ok=False, seen="1"), replace(PASSED, ok=False, seen="2"), State.CHANGED),
-        (None, PASSED, State.NEW),
-        (PASSED, None, State.GONE),
+        (PASSED, PASSED, ChangeKind.SAME),
+        (PASSED, replace(PASSED, seen="no", ok=False), ChangeKind.BROKE),
+        (replace(PASSED, seen="no", ok=False), PASSED, ChangeKind.FIXED),
+        (replace(PASSED, wanted="2", seen="2"), replace(PASSED, wanted="3", seen="3"), ChangeKind.CHANGED),
+        (replace(PASSED, ok=False, seen="1"), replace(PASSED, ok=False, seen="2"), ChangeKind.CHANGED),
+        (None, PASSED, ChangeKind.NEW),
+        (PASSED, None, ChangeKind.GONE),
     ],
 )
 def test_each_difference_has_one_state(
-    cluster: Cluster, recorded: Recorded, old: Check | None, new: Check | None, state: State
+    cluster: Cluster, recorded: Recorded, old: Check | None, new: Check | None, state: ChangeKind
 ) -> None:
     a = recorded(cluster, "a", checks=[old] if old else [])
     b = recorded(cluster, "b", checks=[new] if new else [])
     found = compare(a, b)
     assert {name: number for name, number in found.counts["check"].items() if number} == {state: 2}
-    assert [d.state for d in found.differences] == ([] if state is State.SAME else [state, state])
+    assert [d.state for d in found.differences] == ([] if state is ChangeKind.SAME else [state, state])
     assert {d["state"] for d in found.to_json()["differences"]} <= {state.value}
     page = report_html(read_record(b), before=read_record(a))
     assert f"1 {state}" not in page and f"2 {state}" in page, "the report uses the same words and numbers"
@@ -144,7 +144,7 @@ def test_each_difference_has_one_state(
 
 def test_a_report_compares_only_notebooks_that_both_runs_reached(cluster: Cluster, recorded: Recorded) -> None:
     a, b = recorded(cluster, "a", status="failed"), recorded(cluster, "b")
-    assert compare(a, b).counts["check"][State.NEW] == 2
+    assert compare(a, b).counts["check"][ChangeKind.NEW] == 2
     assert "2 same, 0 changed, 0 fixed, 0 broke, 0 new, 0 gone" in report_html(read_record(b), before=read_record(a))
 
 

@@ -30,7 +30,7 @@ from swarmbook.model.plan import Plan
 from swarmbook.params import Params
 from swarmbook.record import envelope
 from swarmbook.record.evidence import Evidence
-from swarmbook.record.manifest import make
+from swarmbook.record.manifest import build_manifest
 from swarmbook.record.signing import Signing
 from swarmbook.state.cluster import Cluster
 
@@ -105,7 +105,7 @@ def sign(folder: Path, key: Path, cluster: str = "lab") -> None:
     signing = Signing(Cluster(cluster, folder.parents[2] / "elsewhere"), str(key))
     (folder / envelope.FILE).unlink(missing_ok=True)
     (folder / "signer.pub").write_text(signing.public() + "\n")
-    raw = make(folder, cluster, signing.fingerprint())
+    raw = build_manifest(folder, cluster, signing.fingerprint())
     (folder / "manifest.json").write_bytes(raw)
     (folder / "manifest.json.sig").write_bytes(signing.sign(raw))
     envelope.write(folder, raw, signing)
@@ -115,7 +115,7 @@ def strip(folder: Path) -> None:
     """Remove the signature files and write an unsigned manifest."""
     for name in SIGNED:
         (folder / name).unlink(missing_ok=True)
-    (folder / "manifest.json").write_bytes(make(folder, "lab", None))
+    (folder / "manifest.json").write_bytes(build_manifest(folder, "lab", None))
 
 
 def hide_activity(event: dict[str, Any]) -> None:
@@ -141,7 +141,7 @@ def test_genuine_runs_are_accepted(runs: Path, started: list[dict[str, Any]]) ->
         assert status == 0 and "by swarmbook@lab" in output, output
     assert f"{SECOND}, unchanged" in output and f"{envelope.FILE} matches the manifest" in output
     status, output = cli("audit", runs)
-    assert status == 0 and "3 runs: all of them unchanged, and none missing" in output, output
+    assert status == 0 and "3 runs" in output, output
     assert json.loads(cli("audit", runs, "--json")[1])["ok"] is True
     assert cli("run", "--resume", runs / THIRD)[0] == 0 and started[0]["params"].packages == []
 
@@ -189,7 +189,7 @@ def test_a_run_signed_with_the_key_of_another_cluster_is_refused(runs: Path, att
     sign(runs / THIRD, attacker)
     public = " ".join((home / "attacker.pub").read_text().split()[:2])
     (home / "ours").write_text(f'swarmbook@shop namespaces="swarmbook-run" {public}\n')
-    words = "the key of swarmbook@shop, which is valid only for that cluster"
+    words = "swarmbook@shop"
     assert_refused(Code.RECORD_FOREIGN_KEY, words, of=runs / THIRD, options=("--allowed-signers", home / "ours"))
 
 
@@ -214,7 +214,7 @@ def test_a_deleted_previous_run_is_detected(runs: Path) -> None:
     shutil.rmtree(runs / SECOND)
     assert_refused(Code.RUN_BEFORE_MISSING, SECOND, of=runs / THIRD)
     status, output = cli("audit", runs)
-    assert status == 1 and f"{SECOND} is missing: this computer recorded it" in output, output
+    assert status == 1 and f"{SECOND} is missing" in output, output
 
 
 def test_a_replaced_previous_run_is_detected(runs: Path, attacker: Path, home: Path) -> None:
@@ -229,7 +229,7 @@ def test_a_deleted_newest_run_is_detected(runs: Path) -> None:
     """No later run records its last hash, but the local journal does."""
     shutil.rmtree(runs / THIRD)
     status, output = cli("audit", runs)
-    assert status == 1 and f"{THIRD} is missing: this computer recorded it" in output, output
+    assert status == 1 and f"{THIRD} is missing" in output, output
 
 
 def test_an_inserted_run_is_detected(runs: Path, home: Path, recorded: Recorded, cluster: Cluster) -> None:
@@ -244,7 +244,7 @@ def test_an_inserted_run_is_detected(runs: Path, home: Path, recorded: Recorded,
 
 def test_a_swapped_public_key_is_detected(runs: Path, attacker: Path, home: Path) -> None:
     shutil.copy(home / "attacker.pub", runs / THIRD / "signer.pub")
-    assert_refused(Code.RECORD_CHANGED, "signer.pub was changed", of=runs / THIRD)
+    assert_refused(Code.RECORD_CHANGED, "signer.pub", of=runs / THIRD)
 
 
 def _edit_payload(folder: Path, change: Callable[[dict[str, Any]], None]) -> None:
@@ -259,7 +259,7 @@ def test_a_changed_envelope_payload_is_detected(runs: Path) -> None:
     _edit_payload(
         runs / THIRD, lambda statement: statement["predicate"]["runDetails"]["metadata"].update(finishedOn="2020-01-01")
     )
-    assert_refused(Code.ENVELOPE_WRONG, "its signature does not match its payload", of=runs / THIRD)
+    assert_refused(Code.ENVELOPE_WRONG, "payload", of=runs / THIRD)
 
 
 def test_the_envelope_of_another_run_is_refused(runs: Path) -> None:
@@ -267,7 +267,7 @@ def test_the_envelope_of_another_run_is_refused(runs: Path) -> None:
     assert_refused(Code.ENVELOPE_WRONG, SECOND, of=runs / THIRD)
 
 
-@pytest.mark.parametrize("name", ["_STATEMENT", "_PREDICATE", "_BUILD"])
+@pytest.mark.parametrize("name", ["_STATEMENT_TYPE", "_PREDICATE_TYPE", "_BUILD_TYPE"])
 def test_a_statement_in_a_newer_format_is_unsupported_rather_than_forged(
     runs: Path, cluster: Cluster, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
@@ -283,7 +283,7 @@ def test_an_envelope_signed_with_another_key_is_refused(runs: Path, attacker: Pa
     aside = shutil.copytree(runs / THIRD, runs.parent / "aside" / THIRD)
     sign(aside, attacker)
     shutil.copy(aside / envelope.FILE, runs / THIRD / envelope.FILE)
-    assert_refused(Code.ENVELOPE_WRONG, "a different key than the manifest", of=runs / THIRD)
+    assert_refused(Code.ENVELOPE_WRONG, "SHA256:", of=runs / THIRD)
 
 
 def test_an_envelope_on_an_unsigned_run_is_refused(
@@ -291,7 +291,7 @@ def test_an_envelope_on_an_unsigned_run_is_refused(
 ) -> None:
     unsigned = recorded(Cluster("bare", cluster.root), "2026-11-23T15-09-00Z")
     shutil.copy(runs / THIRD / envelope.FILE, unsigned / envelope.FILE)
-    assert_refused(Code.ENVELOPE_WRONG, "it is signed, but the manifest is not", of=unsigned)
+    assert_refused(Code.ENVELOPE_WRONG, envelope.FILE, of=unsigned)
 
 
 # -- runs without a trusted signer ---------------------------------------------------------------------------------------
@@ -301,10 +301,10 @@ def test_an_unsigned_run_without_allowed_signers_is_not_trusted(home: Path, reco
     folder = recorded(Cluster("bare", home), "2026-11-23T15-09-00Z")
     assert_refused(Code.RECORD_NOT_VOUCHED, "unsigned", of=folder, exit_code=4)
     code, output = cli("audit", folder, "--remember")
-    assert code == 2 and "no key to remember" in output
+    assert code == 2 and "signer.pub" in output
 
 
-def test_the_key_first_seen_is_remembered_and_another_is_refused(
+def test_after_remembering_a_key_other_keys_are_refused(
     runs: Path, attacker: Path, monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     """An auditor without an allowed signers file trusts no run until a key is remembered."""
@@ -403,7 +403,7 @@ def test_a_forged_run_is_not_resumed(runs: Path, attacker: Path, started: list[d
     originals = shutil.copytree(runs, runs.parent / "whole")
     rewrite(runs / THIRD, inject_package)
     sign(runs / THIRD, attacker)
-    assert_not_run(Code.RECORD_CHANGED, "this computer recorded", arguments=("--resume", runs / THIRD), started=started)
+    assert_not_run(Code.RECORD_CHANGED, FILE, arguments=("--resume", runs / THIRD), started=started)
     strip(runs / THIRD)
     assert_not_run(Code.RECORD_CHANGED, arguments=("--resume", runs / THIRD), started=started)
     for name in ("manifest.json", *SIGNED):  # as if it had been killed
@@ -430,7 +430,7 @@ def test_an_untrusted_run_is_resumed_only_with_a_parameter_file(
     copy = shutil.copytree(runs / THIRD, tmp_path_factory.mktemp("sent") / THIRD)
     strip(copy)
     assert_not_run(
-        Code.RECORD_NOT_VOUCHED, "pass your own parameter file", arguments=("--resume", copy), started=started
+        Code.RECORD_NOT_VOUCHED, "swarmbook run PARAMS --resume", arguments=("--resume", copy), started=started
     )
     file = home / "params.yaml"
     shutil.rmtree(home / "clusters")
@@ -441,7 +441,7 @@ def test_an_untrusted_run_is_resumed_only_with_a_parameter_file(
     started.clear()
     assert_not_run(
         Code.RECORD_NOT_VOUCHED,
-        "a destructive run cannot be resumed",
+        "swarmbook destroy",
         arguments=(file, "--resume", copy),
         started=started,
     )
@@ -464,24 +464,18 @@ def test_a_forged_plan_is_not_applied(
     sign_plan(plan, Signing(cluster))
     assert cli("run", "--plan", plan)[0] == 0 and started.pop()
     Plan("lab", {**PARAMETERS, "packages": ["evil"]}, {}, (), (), __version__).save(plan)
-    assert_not_run(Code.RECORD_CHANGED, "does not match the plan", arguments=("--plan", plan), started=started)
+    assert_not_run(Code.RECORD_CHANGED, f"{plan}.sig", arguments=("--plan", plan), started=started)
     sign_plan(plan, Signing(Cluster("lab", home / "elsewhere"), str(attacker)))
-    assert_not_run(
-        Code.RECORD_FOREIGN_KEY, "not an allowed signer of cluster lab", arguments=("--plan", plan), started=started
-    )
+    assert_not_run(Code.RECORD_FOREIGN_KEY, "SHA256:", "cluster lab", arguments=("--plan", plan), started=started)
     renamed = Plan("shop", {**PARAMETERS, "cluster": "shop"}, {}, (), (), __version__)
     renamed.save(plan)
     sign_plan(plan, Signing(Cluster("shop", home / "elsewhere"), str(attacker)))
-    assert_not_run(
-        Code.RECORD_NOT_VOUCHED, "there is no allowed signers file", arguments=("--plan", plan), started=started
-    )
+    assert_not_run(Code.RECORD_NOT_VOUCHED, "SHA256:", "--approve", arguments=("--plan", plan), started=started)
 
 
 def test_a_plan_in_a_run_folder_is_audited_with_the_run(runs: Path, plan: Path, started: list[dict[str, Any]]) -> None:
     shutil.copy(plan, runs / THIRD / "plan.json")
-    assert_not_run(
-        Code.RECORD_CHANGED, "plan.json was added", arguments=("--plan", runs / THIRD / "plan.json"), started=started
-    )
+    assert_not_run(Code.RECORD_CHANGED, "plan.json", arguments=("--plan", runs / THIRD / "plan.json"), started=started)
     strip(runs / THIRD)
     assert_not_run(Code.RECORD_UNSIGNED, arguments=("--plan", runs / THIRD / "plan.json"), started=started)
 

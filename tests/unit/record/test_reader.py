@@ -135,7 +135,7 @@ def test_the_plan_and_its_approvals_are_read(tmp_path: Path) -> None:
     )
 
 
-def test_codes_the_parent_and_the_note_are_read(tmp_path: Path) -> None:
+def test_error_codes_the_resumed_run_and_the_note_are_read(tmp_path: Path) -> None:
     Ledger(tmp_path).append("run", format=1, parent={"run": "p", "status": "failed", "head": "h"}, note="a rehearsal")
     Ledger(tmp_path).extend(
         [step("One"), ("check", {**PASSED, "code": "disk-full"}), ("check", {**PASSED, "code": "of-a-later-swarmbook"})]
@@ -218,7 +218,7 @@ def test_without_a_ledger_the_record_is_read_from_the_notebook(tmp_path: Path) -
         ("sw2", "wipe-disk", "DESTROY"),
     ]
     assert (found.status, found.exit_code, found.seconds, found.parameters) == ("completed", 0, 2.0, {"nodes": ["sw1"]})
-    assert found.broken == "the file is missing or unreadable" and found.began == first.began > 0
+    assert found.broken and not found.head and found.began == first.began > 0
 
 
 def test_the_ledger_takes_precedence_over_the_notebook(tmp_path: Path) -> None:

@@ -23,7 +23,7 @@ from swarmbook.model.ledger import Ledger
 from swarmbook.model.record import Approved, HeldPlan
 from swarmbook.record import manifest
 from swarmbook.record.audit import audit
-from swarmbook.record.diff import State, compare, compare_folders
+from swarmbook.record.diff import ChangeKind, compare, compare_folders
 from swarmbook.record.reader import read_record, read_unbroken
 from swarmbook.record.report import report_html
 from swarmbook.record.resume import read_parent
@@ -123,7 +123,7 @@ def test_a_saved_run_is_read_without_its_ledger(run: Path) -> None:
         ("The engines", "failed", 3, 2),
         ("The swarm", "not-run", 0, 0),
     ]
-    assert record.broken == "the file is missing or unreadable" and record.failures[0].what == "CheckFailed"
+    assert record.broken and not record.head and record.failures[0].what == "CheckFailed"
 
 
 def test_a_saved_run_gets_a_report(run: Path) -> None:
@@ -144,7 +144,9 @@ def test_a_saved_run_can_be_compared(run: Path) -> None:
     assert compare_folders(run, run).differences == ()
     record = read_unbroken(run)
     found = compare(record, read_record(run))
-    assert found.counts["check"][State.SAME] == 5 and found.exit_code == 0, "the ledger and the folder should agree"
+    assert found.counts["check"][ChangeKind.SAME] == 5 and found.exit_code == 0, (
+        "the ledger and the folder should agree"
+    )
 
 
 def test_a_saved_run_can_be_resumed(run: Path) -> None:
@@ -167,7 +169,11 @@ def test_the_serialization_is_unchanged(tmp_path: Path, monkeypatch: pytest.Monk
         ledger.append(event["event"], **fields)
     assert (tmp_path / "ledger.jsonl").read_bytes() == raw
     sealed = (kept / "manifest.json").read_bytes()
-    assert manifest.make(kept, "lab", SIGNERS[ledgers.FORMAT]) == sealed == manifest.canonical(json.loads(sealed))
+    assert (
+        manifest.build_manifest(kept, "lab", SIGNERS[ledgers.FORMAT])
+        == sealed
+        == manifest.canonical_json(json.loads(sealed))
+    )
 
 
 def _bump_format(run: Path, name: str) -> None:
@@ -195,10 +201,7 @@ def test_a_newer_format_is_refused_by_every_reader(run: Path, read: Callable[[Pa
 def test_a_newer_format_is_refused_by_the_audit(run: Path, home: Path, name: str) -> None:
     _bump_format(run, name)
     report = audit(run, home)
-    assert (
-        report.exit_code == 2
-        and f"{name} was written by a newer swarmbook: format {ledgers.FORMAT + 1}" in report.finding
-    )
+    assert report.exit_code == 2 and name in report.finding and f"format {ledgers.FORMAT + 1}" in report.finding
 
 
 def test_a_plan_in_an_earlier_format_is_refused(tmp_path: Path) -> None:

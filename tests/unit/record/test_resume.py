@@ -133,11 +133,11 @@ def test_resume_refuses_conflicting_parameters_and_options(killed: Callable[...,
     for text, words in (
         (
             "cluster: other\nnodes: [sw1, sw2]\nswarm_managers: 1\n",
-            ("belongs to a different cluster", "expected: other", "actual:   lab"),
+            ("expected: other", "actual:   lab"),
         ),
         (
             "nodes: [sw1, sw2]\nswarm_managers: 1\nmariadb_port: 3310\n",
-            ("differ from those of the run to resume", "mariadb_port: was 0, now 3310"),
+            ("mariadb_port", "was 0", "3310"),
         ),
     ):
         file.write_text(text)

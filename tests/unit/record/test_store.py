@@ -119,7 +119,7 @@ def test_an_object_name_that_escapes_the_run_folder_is_refused(
 def test_an_unavailable_store_does_not_block_the_run(runs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert "install gcsfs" in copy_runs(runs, "gs://bucket/runs", 60)[1]
     assert "not copied: " in copy_runs(runs, "nothing://bucket/runs", 60)[1]
-    monkeypatch.setattr("swarmbook.record.store._copy", lambda *_: time.sleep(60))
+    monkeypatch.setattr("swarmbook.record.store._copy_new_runs", lambda *_: time.sleep(60))
     assert copy_runs(runs, "s3://bucket/runs", 0.1) == (
         False, "runs in s3://bucket/runs: not copied within 0.1 s",
     )  # fmt: skip

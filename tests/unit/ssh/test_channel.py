@@ -27,4 +27,4 @@ def test_the_first_error_is_kept_when_closing_the_channel_fails(
     chunks = iter([b"some", b"more", b""])
     reader.drain(lambda _: next(chunks), bytearray())
     with pytest.raises(expected):
-        reader.check()
+        reader.raise_first_error()

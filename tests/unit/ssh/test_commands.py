@@ -44,7 +44,7 @@ def test_invalid_templates_are_refused() -> None:
         sh("rm @{path}")
     with pytest.raises(KeyError, match="other"):
         sh("rm @{path}", path="/x", other=1)
-    with pytest.raises(TypeError, match="only a Script"):
+    with pytest.raises(TypeError, match="str"):
         sh("@!{code}", code="rm -rf /")
 
 

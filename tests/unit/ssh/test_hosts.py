@@ -233,7 +233,7 @@ def test_a_truncated_upload_does_not_replace_the_file(
     monkeypatch.setattr(hosts, "execute", lambda *given: cut(*given[:4], [b"".join(given[4])[:-3]]))
     with raises(Code.COMMAND_FAILED, "sw1") as caught:
         host.put(str(target), "after, and whole")
-    assert "truncated in transit" in str(caught.value)
+    assert "truncated" in str(caught.value)
     assert target.read_text() == "before" and not (tmp_path / "settings.new").exists()
 
 
@@ -287,7 +287,7 @@ def test_a_changed_host_key_is_refused(fleet: Callable[..., Fleet], tmp_path: Pa
         fleet(host_key=other)["sw1"].run("true")
     assert caught.value.wanted == other
     assert caught.value.seen == server.key
-    assert "verify which machine is" in str(caught.value)
+    assert "ssh-keygen -f" in str(caught.value)
 
 
 def test_a_host_without_a_pinned_key_is_refused(fleet: Callable[..., Fleet]) -> None:
@@ -456,7 +456,7 @@ def test_logins_use_the_configured_users_of_the_node_and_the_jump_host(
     assert asked == [("alice", "192.0.2.7", 2207), ("eve", "192.0.2.9", 22)]
 
 
-def test_fan_out_finishes_all_and_keeps_every_error() -> None:
+def test_fan_out_finishes_all_calls_and_reports_every_error() -> None:
     done = []
 
     def work(number: int) -> int:
@@ -473,7 +473,7 @@ def test_fan_out_finishes_all_and_keeps_every_error() -> None:
     assert caught.value.seen == "n2: number 2 is even\nn4: number 4 is even"
 
 
-def test_fan_out_leaves_a_single_error_as_it_is() -> None:
+def test_fan_out_raises_a_single_error_unchanged() -> None:
     def work(number: int) -> None:
         if number:
             raise WorldError("it is odd", where="n1", seen="one")
@@ -541,7 +541,7 @@ def test_a_secret_is_masked_before_output_is_cut(node: MakeNode, monkeypatch: py
     with pytest.raises(LoginRefused) as refused:
         host.run("false")
     assert "vvvvvv" not in str(refused.value)
-    monkeypatch.setattr(hosts.Frame, "extract", lambda self, output: (hosts.Stage.ROOT, Output(1, "", text)))
+    monkeypatch.setattr(hosts.Frame, "extract", lambda self, output: (hosts.LoginStage.ROOT, Output(1, "", text)))
     with pytest.raises(CommandFailed) as caught:
         host.run("false")
     assert "vvvvvv" not in str(caught.value)

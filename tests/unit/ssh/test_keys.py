@@ -53,10 +53,10 @@ def test_unusable_keys_are_refused_without_being_quoted(tmp_path: Path) -> None:
     (tmp_path / "noise").write_text("not a key, but a password perhaps")
     for path in (locked, public, tmp_path / "noise"):
         with raises(Code.SSH_KEY_UNUSABLE) as caught:
-            keys.read_private(path)
+            keys.read_private_key(path)
         assert "password perhaps" not in str(caught.value) and "ssh-add" in str(caught.value)
     with raises(Code.SSH_KEY_NOT_READ):
-        keys.read_private(tmp_path / "absent")
+        keys.read_private_key(tmp_path / "absent")
 
 
 def test_the_key_step_imports_the_configured_key_once(tmp_path: Path, home: Path) -> None:
@@ -140,7 +140,7 @@ def test_scan_host_key_reports_a_non_ssh_server_and_a_closed_port(listener: sock
         (b"HTTP/1.1 400 Bad Request\r\n\r\n" * 100, False),
     ],
 )
-def test_a_close_before_the_banner_means_not_ready_yet(greeting: bytes, temporary: bool) -> None:
+def test_a_server_that_closes_before_its_banner_counts_as_not_ready(greeting: bytes, temporary: bool) -> None:
     """sshd does this while starting, or after too many failures from this address. Other servers send text first."""
     with socket.create_server(("127.0.0.1", 0)) as server:
 

@@ -72,7 +72,7 @@ def test_a_lease_is_released_when_its_session_ends(take: Callable[..., Lease]) -
     assert acquire_when_free(take).holder is None
 
 
-def test_a_holder_from_the_same_folder_is_marked_as_lost(take: Callable[..., Lease]) -> None:
+def test_a_lease_held_from_the_same_folder_is_marked_as_stale(take: Callable[..., Lease]) -> None:
     first = take("me", folder="a1b2")
     assert (first.holder, first.lost) == (None, False)
     again = take("me again", folder="a1b2")

@@ -20,7 +20,7 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.ssh import lease
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.commands import sh
-from swarmbook.ssh.framing import Frame, Stage
+from swarmbook.ssh.framing import Frame, LoginStage
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.identities import KeySequence
 from swarmbook.ssh.keys import generate_key
@@ -149,16 +149,16 @@ def test_login_noise_is_skipped_for_leases_and_engine_tunnels(
 @pytest.mark.parametrize(
     ("out", "err", "stage", "own"),
     [
-        ("", "", Stage.NOT_IN, ("", "")),
-        ("m-root", "", Stage.NOT_IN, ("m-root", "")),
-        ("hi\nm-in\n", "hey\nm-in\nsudo: no\n", Stage.NOT_ROOT, ("", "sudo: no\n")),
-        ("hi m-in\nm-root\nout\nm-end\nbye\n", "m-in\nm-root\nerr\n", Stage.ROOT, ("out\n", "err\n")),
-        ("m-in\nm-root\nhalf", "", Stage.ROOT, ("half", "")),
-        ("m-in\nm-root\nhalfm-end\n", "", Stage.ROOT, ("half", "")),
-        ("m-in\nm-root\nm-root\nm-end\nm-end\n", "", Stage.ROOT, ("m-root\nm-end\n", "")),
+        ("", "", LoginStage.NOTHING_RAN, ("", "")),
+        ("m-root", "", LoginStage.NOTHING_RAN, ("m-root", "")),
+        ("hi\nm-in\n", "hey\nm-in\nsudo: no\n", LoginStage.NOT_ROOT, ("", "sudo: no\n")),
+        ("hi m-in\nm-root\nout\nm-end\nbye\n", "m-in\nm-root\nerr\n", LoginStage.ROOT, ("out\n", "err\n")),
+        ("m-in\nm-root\nhalf", "", LoginStage.ROOT, ("half", "")),
+        ("m-in\nm-root\nhalfm-end\n", "", LoginStage.ROOT, ("half", "")),
+        ("m-in\nm-root\nm-root\nm-end\nm-end\n", "", LoginStage.ROOT, ("m-root\nm-end\n", "")),
     ],
 )
-def test_a_frame_extracts_the_commands_own_output(out: str, err: str, stage: Stage, own: tuple[str, str]) -> None:
+def test_a_frame_extracts_the_commands_own_output(out: str, err: str, stage: LoginStage, own: tuple[str, str]) -> None:
     assert Frame("m").extract(Output(1, out, err)) == (stage, Output(1, *own))
 
 
@@ -171,16 +171,16 @@ def test_frame_markers_are_unique() -> None:
 REFUSED_LOGINS = {
     "a cloud image's root": (
         """echo 'Please login as the user "debian" rather than the user "root".'; sleep 0.1; exit 142""",
-        ["requires a login as a user other than", "debian@127.0.0.1"],
+        ["hosts:", "debian@127.0.0.1"],
     ),
     "an expired password": (
         "echo 'WARNING: Your password has expired.'; echo 'Password change required but no TTY available.' >&2; exit 1",
-        ["the password of", "has expired", "ssh -t -p"],
+        ["chage -M -1", "ssh -t -p"],
     ),
-    "no shell": ("echo 'This account is currently not available.'; exit 1", ["has no login shell", "chsh -s /bin/sh"]),
-    "a forced command": ("exec date", ["but cannot run commands", "command=... in authorized_keys"]),
-    "one that says nothing": ("exit 0", ["but cannot run commands", "no output, exit 0"]),
-    "a menu that reads": ("cat >/dev/null; echo 'Choose: 1) reboot 2) exit'", ["1) reboot"]),
+    "no shell": ("echo 'This account is currently not available.'; exit 1", ["chsh -s /bin/sh"]),
+    "a forced command": ("exec date", ["ForceCommand", "authorized_keys"]),
+    "a silent login": ("exit 0", ["ForceCommand", "exit 0"]),
+    "an interactive menu": ("cat >/dev/null; echo 'Choose: 1) reboot 2) exit'", ["1) reboot"]),
 }
 
 
@@ -198,7 +198,7 @@ def test_a_user_without_passwordless_sudo_is_explained() -> None:
     frame = Frame("m")
     stage, output = frame.extract(Output(1, "welcome\nm-in\n", "noise\nm-in\nsudo: a password is required\n"))
     error = cannot_become_root("sw1", "deploy", END, output)
-    assert stage is Stage.NOT_ROOT and error.code is Code.SUDO_ASKS
+    assert stage is LoginStage.NOT_ROOT and error.code is Code.SUDO_ASKS
     assert error.seen == "sudo: a password is required" and "visudo -f /etc/sudoers.d/deploy" in str(error)
 
 

@@ -13,7 +13,6 @@ from typing import Any
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.model.node import Identity, Node
 from swarmbook.model.transcript import Transcript
@@ -210,7 +209,7 @@ def test_agent_keys_are_tried_and_agent_errors_are_explained(
     with raises(Code.SSH_AGENT_LACKS_KEY, "ssh-add"):
         named.wait(["n1"])
     agent.stop()
-    with raises(Code.SSH_AGENT_LACKS_KEY, "does not respond"):
+    with raises(Code.SSH_AGENT_LACKS_KEY, "ssh-add -l;"):
         named.wait(["n1"])
     assert not named.prerequisites()[0].ok
 
@@ -245,7 +244,7 @@ def test_the_key_step_shows_which_key_logs_in(
     agent.add(create_key(tmp_path / "mine"))
     book = provider(ssh_agent="SSH_AUTH_SOCK", hosts=["n1=a.example", "n2=b.example"])._book
     shown = provision.key(book)
-    assert not shown.changes and "of the agent at $SSH_AUTH_SOCK" in str(shown.table)
+    assert not shown.changes and "$SSH_AUTH_SOCK" in str(shown.table)
     (adopted, _) = generic.GenericProvider(book).plan(["n1", "n2"], [])
     assert sentence(adopted).endswith("(root@a.example:22)")
     (tmp_path / "plain").write_bytes((tmp_path / "mine").read_bytes())
@@ -260,7 +259,7 @@ def test_a_missing_agent_or_key_is_reported(tmp_path: Path, monkeypatch: pytest.
     with raises(Code.SSH_AGENT_LACKS_KEY, 'eval "$(ssh-agent)"'):
         list_agent_keys("SSH_AUTH_SOCK")
     way = RouteSettings(tmp_path).route("a.example")
-    with pytest.raises(UsageError, match="no usable SSH key was found for n1"):
+    with raises(Code.SSH_KEY_UNUSABLE, "n1"):
         identities_of(way, "n1")
 
 

@@ -373,7 +373,7 @@ def test_a_hundred_megabytes_of_output_are_cut_off(host: Host, malicious_server:
 
 def test_endless_slow_output_times_out(host: Host, malicious_server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
     """The output stays below the size limit, and never pauses long enough for an idle timeout."""
-    monkeypatch.setattr(hosts, "GRACE_S", 0.2)
+    monkeypatch.setattr(hosts, "KILL_GRACE_S", 0.2)
     respond_with(malicious_server, "while :; do echo x; sleep 0.1; done")
     for ask in (
         lambda: host.ask(next(iter(PROBES.values())), timeout_s=0.5),
