@@ -166,8 +166,8 @@ class Form(Step[Swarm, Params]):
                 )
             if todo.take(Action.SWARM_CERTIFICATE_DAYS):
                 # Only a rotation replaces the existing certificates, which last 90 days. It waits for every node.
-                rotate = "docker swarm ca --rotate --quiet --cert-expiry @{hours}h >/dev/null"
-                script.append(sh(rotate, hours=24 * wanted.certificate_days))
+                hours = 24 * wanted.certificate_days
+                script.append(sh("docker swarm ca --rotate --quiet --cert-expiry @{hours}h >/dev/null", hours=hours))
             if script[1:]:
                 book.fleet[leader].run(lines(*script))
             todo.take(Action.AWAIT_NODE)

@@ -97,10 +97,10 @@ def servers(tmp_path: Path, server: Server) -> Iterator[Callable[..., Server]]:
 @pytest.fixture
 def provider(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., GenericProvider]:
     monkeypatch.setenv("HOME", str(tmp_path))
-    ask = GenericProvider._ask
+    ask = GenericProvider._read_host_info
     monkeypatch.setattr(
         GenericProvider,
-        "_ask",
+        "_read_host_info",
         lambda self, host, login: (ask(self, host, login), HostInfo("f" * 32, ("127.0.0.1",)))[1],
     )
 
