@@ -15,7 +15,7 @@ from itertools import pairwise
 from typing import Any
 
 from benchmarks.sampler import Sample
-from swarmbook.base.calls import Call, Kind
+from swarmbook.base.calls import Call, CallKind
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.text import natural_sort_key, truncate
 from swarmbook.model.phases import step_title
@@ -142,7 +142,7 @@ def profile(record: Record, counted: Measurements, cores: int) -> Profile:
         if step.began
     )
     whole = _cost("all", counted.samples[0].at, counted.samples[-1].at, counted)
-    late_s = (call.seconds for call in counted.calls if call.kind is Kind.LAST_PAUSE)
+    late_s = (call.seconds for call in counted.calls if call.kind is CallKind.LAST_PAUSE)
     return Profile(cores, whole, tuple(steps), tuple(late_s))
 
 
@@ -159,7 +159,7 @@ def _cost(what: str, begin: float, end: float, counted: Measurements) -> Cost:
         before, after = (_interpolate(samples or [Sample(0, 0, 0)], timestamp) for timestamp in (begin, end))
         kinds = Counter(call.kind for call in calls)
         used = round(seconds, 3), round(after.cpu_s - before.cpu_s, 3), round(after.sent - before.sent)
-        return Work(*used, kinds[Kind.LOGIN], kinds[Kind.SSH], kinds[Kind.DOCKER])
+        return Work(*used, kinds[CallKind.LOGIN], kinds[CallKind.SSH], kinds[CallKind.DOCKER])
 
     calls = [call for call in counted.calls if begin <= call.began < end]
     host_calls = _by_host(calls)

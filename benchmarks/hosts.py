@@ -30,7 +30,7 @@ import paramiko
 import yaml
 
 from benchmarks.simulated_hosts import MirroringResponder, Recorded, simulated
-from swarmbook.base.calls import Kind, read_calls
+from swarmbook.base.calls import CallKind, read_calls
 from swarmbook.base.files import write_atomic
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.transcript import Transcript
@@ -86,7 +86,7 @@ def run_all(like: Lab, hosts: int, delay_s: float) -> dict[str, float]:
             report = (lab.newest / "report.html").stat().st_size / 1e6
         finally:
             lab.end()
-    logins, commands = calls[Kind.LOGIN] // hosts, calls[Kind.SSH] // hosts
+    logins, commands = calls[CallKind.LOGIN] // hosts, calls[CallKind.SSH] // hosts
     return {
         "plan_s": plan,
         "first_s": first,

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 from typing import Literal, get_args, get_origin
 
-from swarmbook.base.catalog import known
+from swarmbook.base.catalog import catalog_entries
 from swarmbook.params import Params
 from swarmbook.params.groups import by_topic
 
@@ -51,7 +51,7 @@ def troubleshooting() -> str:
         "After a fix, repeat the command that failed. `PARAMS` stands for your parameter file.\n\n"
     )
     parts = []
-    for failure in known():
+    for failure in catalog_entries():
         codes = ", ".join(f"`{code}`" for code in failure.codes)
         parts.append(
             f'<a id="{failure.name}"></a>\n## {failure.title}\n\n{codes}: {failure.means}\n\n**Fix.** {failure.fix}\n'

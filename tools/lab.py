@@ -110,7 +110,7 @@ class Lab:
             child = subprocess.Popen(
                 [str(program), verb, str(self.params), *options],
                 cwd=self.home,
-                env={**environment, "SWARMBOOK_HOME": str(self.home), calls.FILE: str(self.calls)},
+                env={**environment, "SWARMBOOK_HOME": str(self.home), calls.CALL_LOG_VARIABLE: str(self.calls)},
                 stdin=subprocess.DEVNULL,
                 stdout=stream,
                 stderr=subprocess.STDOUT,

@@ -43,7 +43,7 @@ from swarmbook.state.cluster import Cluster
 if TYPE_CHECKING:
     from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult
     from swarmbook.record.resume import Parent
-    from swarmbook.record.signing import Verdict
+    from swarmbook.record.signing import SignatureInfo
     from swarmbook.runner.console import Console
     from swarmbook.runner.failure import LogCollector
 
@@ -209,9 +209,9 @@ class Session:
                 if declared.secret and (reference := given.get(name, declared.default)) != "generate":
                     cluster.secret(name, reference)  # fails now if it is missing, and is masked from now on
         before = self.parent is not None and number in self.parent.completed
-        return replace(chapter, before=before, file=current_file(), checks_only=self.checks_only)
+        return replace(chapter, already_completed=before, file=current_file(), checks_only=self.checks_only)
 
-    def _plan_signatures(self, cluster: Cluster) -> list[tuple[Path, Verdict]]:
+    def _plan_signatures(self, cluster: Cluster) -> list[tuple[Path, SignatureInfo]]:
         from swarmbook.record.approvals import signatures_of
         from swarmbook.record.policy import signers_from_environment
         from swarmbook.record.signing import allowed_signers
@@ -245,7 +245,7 @@ class Session:
         chapters: list[NotebookJob],
         plan: Plan | None,
         approvals: list[Approval],
-        signatures: list[tuple[Path, Verdict]],
+        signatures: list[tuple[Path, SignatureInfo]],
     ) -> RunResult:
         from swarmbook.record.evidence import Evidence
         from swarmbook.record.runs import new_folder

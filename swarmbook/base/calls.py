@@ -15,10 +15,10 @@ from enum import Enum
 from pathlib import Path
 
 #: The environment variable that names the file to which all processes of a run append. If unset, nothing is logged.
-FILE = "SWARMBOOK_CALLS"
+CALL_LOG_VARIABLE = "SWARMBOOK_CALLS"
 
 
-class Kind(str, Enum):
+class CallKind(str, Enum):
     """The kind of a call."""
 
     LOGIN = "login"
@@ -32,30 +32,30 @@ class Kind(str, Enum):
 class Call:
     """One call: its kind, its host (empty for a pause), its start as Unix time, and its duration."""
 
-    kind: Kind
+    kind: CallKind
     host: str
     began: float
     seconds: float
 
 
-def note(kind: Kind, host: str, seconds: float) -> None:
+def log_call(kind: CallKind, host: str, seconds: float) -> None:
     """Log a call that has just ended."""
-    if file := os.environ.get(FILE):
+    if file := os.environ.get(CALL_LOG_VARIABLE):
         # One short append needs no lock between threads or processes. A logging error must not fail the run.
         with contextlib.suppress(OSError), Path(file).open("a", encoding="utf-8") as stream:
             stream.write(json.dumps([kind.value, host, time.time() - seconds, seconds]) + "\n")
 
 
 @contextlib.contextmanager
-def timed_call(kind: Kind, host: str) -> Iterator[None]:
+def timed_call(kind: CallKind, host: str) -> Iterator[None]:
     """Log the duration of the context as a call, even if it raises an error."""
     began = time.monotonic()
     try:
         yield
     finally:
-        note(kind, host, time.monotonic() - began)
+        log_call(kind, host, time.monotonic() - began)
 
 
 def read_calls(text: str) -> list[Call]:
     """Parse the contents of a call log. The calls are in the order in which they ended."""
-    return [Call(Kind(kind), *rest) for kind, *rest in map(json.loads, text.splitlines())]
+    return [Call(CallKind(kind), *rest) for kind, *rest in map(json.loads, text.splitlines())]

@@ -37,7 +37,7 @@ class CatalogEntry:
 
 
 @functools.cache
-def known() -> tuple[CatalogEntry, ...]:
+def catalog_entries() -> tuple[CatalogEntry, ...]:
     """List all known failures, in the order in which a run could encounter them."""
     import yaml
 
@@ -56,7 +56,7 @@ def _parse_entries(data: dict[str, dict[str, Any]]) -> Iterator[CatalogEntry]:
 def find_entry(code: Code, seen: str | None = None) -> CatalogEntry | None:
     """Find the entry for an error code. If the code has none, match ``seen``, a message from a host or server."""
     for candidate in (code, recognise(seen or "")):
-        for failure in known():
+        for failure in catalog_entries():
             if candidate in failure.codes:
                 return failure
     return None
@@ -74,7 +74,7 @@ def recognise(foreign: str) -> Code | None:
     return next(
         (
             failure.codes[0]
-            for failure in known()
+            for failure in catalog_entries()
             if any(re.search(pattern, foreign, re.IGNORECASE) for pattern in failure.foreign)
         ),
         None,

@@ -32,7 +32,7 @@ import contextlib
 from typing import Any
 
 from swarmbook.base.codes import Code
-from swarmbook.base.hints import with_file
+from swarmbook.base.hints import insert_params_file
 from swarmbook.base.sanitize import plain
 
 __all__ = [
@@ -133,7 +133,7 @@ class SwarmbookError(Exception):
         _display_error_code(self)
         if os.environ.get("SWARMBOOK_DEBUG"):
             return traceback.format_exception(self)
-        return with_file(f"{type(self).__name__}: {self}").splitlines()
+        return insert_params_file(f"{type(self).__name__}: {self}").splitlines()
 
 
 def _display_error_code(error: SwarmbookError) -> None:

@@ -36,7 +36,7 @@ notebook-invalid:
   means: swarmbook checks your notebook before it runs it.
   fix: |
     Correct the notebook. To see a working notebook, run `swarmbook new NAME`.
-  test: tests/runbook/test_runbook_own_notebooks.py::test_a_mistake_gets_one_message
+  test: tests/runbook/test_runbook_own_notebooks.py::test_a_mistake_in_a_notebook_is_reported_without_a_traceback
 
 secret-not-there:
   title: A secret was not found

@@ -6,7 +6,7 @@ import contextlib
 from pathlib import Path
 
 
-def ignore(folder: Path, pattern: str = "*") -> None:
+def add_to_gitignore(folder: Path, pattern: str = "*") -> None:
     """Add a pattern to the ``.gitignore`` of a folder. A missing or read-only folder is skipped."""
     file = folder / ".gitignore"
     with contextlib.suppress(OSError):
@@ -20,8 +20,8 @@ def ignore_keys(root: Path) -> None:
     clusters = root / "clusters"
     # A command may run in an unrelated directory that has a clusters/ of its own.
     if (root / ".swarmbook.json").exists() or any(any(clusters.glob(each)) for each in (".records", "*/id_ed25519")):
-        ignore(clusters)
+        add_to_gitignore(clusters)
     if (root / "hosts" / "id_ed25519").exists():  # the key that lab-hosts generates for the sample parameters
-        ignore(root / "hosts", "/id_ed25519")
+        add_to_gitignore(root / "hosts", "/id_ed25519")
     if (root / "rehearsal" / "account.json").exists():
-        ignore(root / "rehearsal")
+        add_to_gitignore(root / "rehearsal")

@@ -28,13 +28,13 @@ def current_file() -> str:
     return _file
 
 
-def with_file(text: str, file: str = "") -> str:
+def insert_params_file(text: str, file: str = "") -> str:
     """Insert the parameter file into each swarmbook command in a text. If the file is unknown, PARAMS stays.
 
     ``file`` overrides the file that :func:`use_file` set.
 
     Example:
-        >>> with_file("next: swarmbook run PARAMS --from 03", "my lab.yaml")
+        >>> insert_params_file("next: swarmbook run PARAMS --from 03", "my lab.yaml")
         "next: swarmbook run 'my lab.yaml' --from 03"
     """
     file = file or _file

@@ -44,7 +44,7 @@ class BadInput(ValueError):
         super().__init__(str(self.problem))
 
 
-def listed(items: Sequence[object], separator: str = "\n") -> str:
+def join_truncated(items: Sequence[object], separator: str = "\n") -> str:
     """Join items for a message of bounded length, and count the items that are left out."""
     shown = ["\n".join(truncate(line, 400) for line in str(item).split("\n")[:2]) for item in items[:_MAX_LISTED_ITEMS]]
     more = len(items) - len(shown)

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 #: The environment variable that names the kernels' shared private folder. If unset, nothing is cached.
-FOLDER = "SWARMBOOK_LATELY"
+CACHE_FOLDER_VARIABLE = "SWARMBOOK_LATELY"
 #: Seconds for which a result is valid.
 _TTL_S = 10.0
 _LAST_CHANGE_FILE = "changed"
@@ -52,7 +52,7 @@ def invalidate() -> None:
 
 
 def _folder() -> Path | None:
-    folder = os.environ.get(FOLDER)
+    folder = os.environ.get(CACHE_FOLDER_VARIABLE)
     return Path(folder) if folder else None
 
 

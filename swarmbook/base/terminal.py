@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from swarmbook.base.hints import with_file
+from swarmbook.base.hints import insert_params_file
 from swarmbook.base.sanitize import plain
 
 
@@ -15,4 +15,4 @@ def say(text: str, *, err: bool = False, nl: bool = True) -> None:
     """
     context = click.get_current_context(silent=True)
     is_json = not err and context is not None and context.params.get("as_json")
-    click.echo(plain(text if is_json else with_file(text)), err=err, nl=nl)
+    click.echo(plain(text if is_json else insert_params_file(text)), err=err, nl=nl)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from swarmbook.base.activity import doing
-from swarmbook.base.calls import Kind, note
+from swarmbook.base.calls import CallKind, log_call
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout
 
@@ -88,7 +88,7 @@ def wait_for(
             done, state = probe()
             if done:
                 if slept:
-                    note(Kind.LAST_PAUSE, "", slept)
+                    log_call(CallKind.LAST_PAUSE, "", slept)
                 return state
             now = clock()
             if progress and now >= min(measured_at + _PROGRESS_INTERVAL_S, deadline):

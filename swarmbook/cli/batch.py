@@ -19,7 +19,7 @@ from swarmbook.api.selection import default_notebooks, selected_notebooks
 from swarmbook.api.session import needs_approval, plan_with_progress, register_secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, Interrupted, ParameterError, SwarmbookError, UsageError
-from swarmbook.base.hints import with_file
+from swarmbook.base.hints import insert_params_file
 from swarmbook.base.text import many, truncate
 from swarmbook.cli.common import example, json_option, overrides_option, say, terminal_width
 from swarmbook.cli.run import only_option, reason_option
@@ -255,7 +255,7 @@ def _print_results_and_exit(outcomes: Sequence[Outcome], files: Mapping[str, str
         say("\n" + Table(["cluster", "result", "changes", "seconds", "record or plan"], rows).to_text(terminal_width()))
         for outcome in outcomes:
             if outcome.status not in (states.COMPLETED, states.NOT_RUN):
-                reason = with_file(_failure_reason(outcome, results[outcome.cluster]), files[outcome.cluster])
+                reason = insert_params_file(_failure_reason(outcome, results[outcome.cluster]), files[outcome.cluster])
                 say(f"\n{outcome.cluster}:\n{reason}")
     codes = [outcome.exit_code for outcome in outcomes]
     sys.exit(Interrupted.exit_code if Interrupted.exit_code in codes else max(codes))

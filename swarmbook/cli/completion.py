@@ -31,6 +31,6 @@ def node_names(ctx: click.Context, param: click.Parameter, incomplete: str) -> l
 
 def failure_names(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """List the known failures."""
-    from swarmbook.base.catalog import known
+    from swarmbook.base.catalog import catalog_entries
 
-    return _starting_with((failure.name for failure in known()), incomplete)
+    return _starting_with((failure.name for failure in catalog_entries()), incomplete)

@@ -29,11 +29,11 @@ class _RunLocation(click.Path):
     """A run's local folder or store address. A remote run is downloaded, and deleted when the command ends."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        from swarmbook.record.store import fetched, is_address
+        from swarmbook.record.store import downloaded_runs, is_address
 
         if ctx is not None and isinstance(value, str) and is_address(value):
             ctx.meta[_FETCHED_ADDRESS_KEY] = value
-            return ctx.with_resource(fetched(value))
+            return ctx.with_resource(downloaded_runs(value))
         return super().convert(value, param, ctx)
 
 
@@ -66,7 +66,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
     from swarmbook.record.manifest import FILE
     from swarmbook.record.mismatch import UNTRUSTED
     from swarmbook.record.report import write_report
-    from swarmbook.record.runs import STAMP
+    from swarmbook.record.runs import RUN_FOLDER_NAME
 
     address = click.get_current_context().meta.get(_FETCHED_ADDRESS_KEY)
     if address and out is None:
@@ -81,7 +81,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
         )
     try:
         written = {"report": os.path.relpath(write_report(run, before=before, out=out, signature=signature))}
-        if STAMP.fullmatch(run.resolve().name):
+        if RUN_FOLDER_NAME.fullmatch(run.resolve().name):
             written["index"] = os.path.relpath(write_index(run.resolve().parent))
     except OSError as error:
         raise WorldError(

@@ -226,14 +226,14 @@ def plan(
 
 def _sign_plan_file(file: Path, cluster: Cluster, key: str | None) -> None:
     """Sign the plan file if a signing key is available."""
-    from swarmbook.record.signing import Signing, Unsigned
+    from swarmbook.record.signing import CannotSign, Signing
     from swarmbook.record.trust import SIGNATURE, sign_plan
 
     file.with_name(file.name + SIGNATURE).unlink(missing_ok=True)  # the signature of an earlier plan
     signing = Signing(cluster, key)
     try:
         message = sign_plan(file, signing) if signing.has_key() else "unsigned: there is no signing key yet"
-    except Unsigned as reason:
+    except CannotSign as reason:
         message = f"unsigned: {reason}"
     say(f"{file}: {message}", err=True)
 
@@ -257,12 +257,12 @@ def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_jso
     """
     from swarmbook.record.approvals import sign_approval
     from swarmbook.record.review import inputs_text, source_texts
-    from swarmbook.record.signing import Signing, Unsigned
+    from swarmbook.record.signing import CannotSign, Signing
 
     made = read_plan(file)
     signing = Signing(Cluster(made.cluster), signing_key)
     key = ""
-    with contextlib.suppress(Unsigned):  # sign_approval reports an unusable key
+    with contextlib.suppress(CannotSign):  # sign_approval reports an unusable key
         key = signing.fingerprint() if signing.personal else ""
     code = source_texts(made, home(), key, whole=source)
     say("\n\n".join([*code, inputs_text(made), plan_text(made, terminal_width())]), err=as_json)

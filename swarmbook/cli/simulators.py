@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from swarmbook.base.errors import ForeignData, UsageError
-from swarmbook.base.gitignore import ignore
+from swarmbook.base.gitignore import add_to_gitignore
 from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, say, with_parameters
 from swarmbook.model.rundir import home
@@ -166,5 +166,5 @@ def lab_hosts(params: Params, down: bool) -> None:
         lines = remove_hosts(params, home()) if down else create_hosts(params, home())
     finally:
         if is_new and key.exists():
-            ignore(key.parent, f"/{key.name}")
+            add_to_gitignore(key.parent, f"/{key.name}")
     say("\n".join(lines) or ("nothing to remove" if down else "the machines already exist"))

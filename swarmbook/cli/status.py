@@ -315,11 +315,15 @@ def explain(name: str | None, as_json: bool) -> None:
 
     NAME is an error code or the name of a known failure. Without NAME, lists all known failures.
     """
-    from swarmbook.base.catalog import known
+    from swarmbook.base.catalog import catalog_entries
     from swarmbook.model.checks import Table
 
-    failures = {failure.name: failure for failure in known()}
-    name = next((failure.name for failure in known() if name in failure.codes), name) if name not in failures else name
+    failures = {failure.name: failure for failure in catalog_entries()}
+    name = (
+        next((failure.name for failure in catalog_entries() if name in failure.codes), name)
+        if name not in failures
+        else name
+    )
     if name is None:
         table = Table(["name", "what"], [[failure.name, failure.title] for failure in failures.values()])
         say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(terminal_width()))

@@ -24,7 +24,7 @@ from swarmbook.components.galera.members import (
     service_name,
 )
 from swarmbook.components.galera.sizing import machine_probe, sizes_for
-from swarmbook.components.monitoring.alertmanager import deliveries
+from swarmbook.components.monitoring.alertmanager import deliveries_probe
 from swarmbook.components.monitoring.api import locate_prometheus
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.ssh.hosts import Host
@@ -99,7 +99,7 @@ class Facts:
     def receivers(self) -> list[str]:
         """The receivers of the running Alertmanager."""
         host = self.book.fleet[locate_prometheus(self.book)[0]]
-        counters, _ = host.ask(deliveries(monitoring_service(self.params, "prometheus")))
+        counters, _ = host.ask(deliveries_probe(monitoring_service(self.params, "prometheus")))
         return sorted({name for name, _ in counters})
 
     @cached_property

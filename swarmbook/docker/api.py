@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from swarmbook.base.calls import Kind, note
+from swarmbook.base.calls import CallKind, log_call
 from swarmbook.base.catalog import recognise
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
@@ -306,7 +306,9 @@ def local_engine() -> Engine | None:
 
 
 def _record_calls(client: Any, name: str) -> None:
-    client.api.hooks["response"].append(lambda response, **_: note(Kind.DOCKER, name, response.elapsed.total_seconds()))
+    client.api.hooks["response"].append(
+        lambda response, **_: log_call(CallKind.DOCKER, name, response.elapsed.total_seconds())
+    )
 
 
 def _negotiate_api_version(client: Any) -> None:

@@ -11,7 +11,7 @@ from swarmbook.api import functions
 from swarmbook.api.selection import for_command
 from swarmbook.api.session import Session, plan_with_progress
 from swarmbook.base.errors import ConfirmationMissing, LockHeld, UsageError, WaitTimeout, WorldError
-from swarmbook.base.hints import with_file
+from swarmbook.base.hints import insert_params_file
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.exercises.challenge_lab import Lab, require_lab
@@ -42,7 +42,7 @@ def _current_attempt(book: Book) -> Attempt:
 
 
 def _paragraph(book: Book, attempt: Attempt, text: str) -> str:
-    filled = with_file(attempt.fill(text, book.params))
+    filled = insert_params_file(attempt.fill(text, book.params))
     return textwrap.fill(filled, 100, break_long_words=False, break_on_hyphens=False)
 
 
@@ -110,7 +110,9 @@ def debrief(book: Book) -> str:
     attempt.spoiled = attempt.spoiled or not attempt.solved
     attempt.save(book.cluster.folder)
     commands = [
-        ("In a terminal:" if host == "local" else f"On {host}:") + "\n" + textwrap.indent(with_file(script), "  ")
+        ("In a terminal:" if host == "local" else f"On {host}:")
+        + "\n"
+        + textwrap.indent(insert_params_file(script), "  ")
         for host, script in attempt.commands(attempt.incident.solution, book.params)
     ]
     return "\n\n".join([f"Debrief: {attempt.name}", _paragraph(book, attempt, attempt.incident.debrief), *commands])

@@ -12,7 +12,7 @@ from typing import Any
 import yaml
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.inputs import BadInput, listed, read_input
+from swarmbook.base.inputs import BadInput, join_truncated, read_input
 from swarmbook.base.text import many, shell_quoted
 from swarmbook.base.translate import describe_error
 from swarmbook.inventory.ansible import read_ini, read_yaml
@@ -74,13 +74,13 @@ def read_hosts(
         raise UsageError(
             f"{many(len(set(problems)), 'problem')} in the host list; nothing was written",
             where=str(path),
-            seen=listed(sorted(set(problems))),
+            seen=join_truncated(sorted(set(problems))),
             next="correct the file and run the command again" + ("" if only else ", or select hosts with --only NAME"),
         )
     if ignored := list(dict.fromkeys(name for host in selected for name in host.ignored)):
-        note(f"ignored: {listed(ignored, ', ')}")
+        note(f"ignored: {join_truncated(ignored, ', ')}")
     if renamed := [f"{host.name} as {suggest_node_name(host.name)}" for host in selected if not host.name.isascii()]:
-        note(f"node names must be ASCII; imported {listed(renamed, ', ')}")
+        note(f"node names must be ASCII; imported {join_truncated(renamed, ', ')}")
     for folder in ("group_vars", "host_vars"):
         if format.startswith("ansible") and (path.parent / folder).is_dir():
             note(

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from swarmbook.base.inputs import BadInput, listed
+from swarmbook.base.inputs import BadInput, join_truncated
 from swarmbook.inventory.host import HostSelection, InventoryHost, Problem, check_count, fields_of, lines_of
 
 _MAX_HEADER_LINE = 50
@@ -68,5 +68,5 @@ def _find_header(lines: list[str]) -> tuple[int, str, list[str]]:
                 # With spaces as the delimiter, a title such as "Server IP list" must not pass for the header.
                 if {"name", "address"} <= columns.keys() and (delimiter != " " or len(columns) == len(titles)):
                     return number, delimiter, titles
-    what = f"the columns name and address are required; found: {listed([lines[0] or 'nothing'])}"
+    what = f"the columns name and address are required; found: {join_truncated([lines[0] or 'nothing'])}"
     raise BadInput(1, what, "add a header row such as name,address,user,port")

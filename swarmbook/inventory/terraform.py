@@ -7,7 +7,7 @@ from typing import Any
 
 import yaml
 
-from swarmbook.base.inputs import BadInput, listed
+from swarmbook.base.inputs import BadInput, join_truncated
 from swarmbook.inventory.host import HostSelection, InventoryHost, Problem, check_count, fields_of
 from swarmbook.inventory.nodes import line_of, mapping_entries, text_of
 
@@ -26,7 +26,7 @@ def read_outputs(root: Any, only: str = "") -> HostSelection:
     candidates = [name for name, hosts in values.items() if hosts and all(re.search("[.:]", h.address) for h in hosts)]
     chosen = only or ("hosts" if "hosts" in values else candidates[0] if len(candidates) == 1 else "")
     if chosen not in values:
-        names = listed(candidates or list(values), ", ")
+        names = join_truncated(candidates or list(values), ", ")
         several = f"the candidates are {names}" if candidates else f"no addresses in {names}"
         what = (
             f"there is no output named {only}" if only else f"cannot determine which output lists the hosts: {several}"

@@ -68,7 +68,7 @@ class Segment:
     scheduled: bool = False
 
     @property
-    def short(self) -> str:
+    def short_id(self) -> str:
         """The ID as restic shows it."""
         return self.id[:8]
 

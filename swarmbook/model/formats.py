@@ -13,7 +13,7 @@ class Format:
     """A versioned file format.
 
     Args:
-        what: The file's description in messages, such as ``the run``.
+        description: The file's description in messages, such as ``the run``.
         newest: The version that this swarmbook writes.
         oldest: The oldest version that it reads.
         next: The advice for an unsupported version.
@@ -23,7 +23,7 @@ class Format:
         'the run was written by a newer swarmbook: format 2; the newest supported format is 1'
     """
 
-    what: str
+    description: str
     newest: int
     oldest: int = 1
     next: str = "install the version of swarmbook that wrote it, or a later one (see docs/compatibility.md)"
@@ -32,11 +32,11 @@ class Format:
         """Return the reason why a format version is unsupported, or an empty string. None means the oldest version."""
         number = self.oldest if found is None else found
         if not isinstance(number, int) or isinstance(number, bool):
-            return f"{self.what} has an invalid format number: {found!r:.40}"
+            return f"{self.description} has an invalid format number: {found!r:.40}"
         if number > self.newest:
-            return f"{self.what} was written by a newer swarmbook: format {number}; the newest supported format is {self.newest}"
+            return f"{self.description} was written by a newer swarmbook: format {number}; the newest supported format is {self.newest}"
         if number < self.oldest:
-            return f"{self.what} was written by an older swarmbook: format {number}; the oldest supported format is {self.oldest}"
+            return f"{self.description} was written by an older swarmbook: format {number}; the oldest supported format is {self.oldest}"
         return ""
 
     def require(

@@ -51,7 +51,7 @@ class NotebookJob:
     Args:
         number: Such as ``04``. For a user's notebook without a number, the stem of its file name.
         name: Such as ``deploy_consul``; empty for a user's notebook without a number.
-        before: The run that is being resumed had completed this notebook. It is executed again to verify that.
+        already_completed: The run that is being resumed had completed this notebook. It is executed again to verify that.
         file: The parameter file's path, for the commands that the notebook shows.
         own: The parsed notebook, if it is a user's.
         checks_only: The steps of a user's notebook must not apply changes.
@@ -61,7 +61,7 @@ class NotebookJob:
     parameters: Mapping[str, Any]
     number: str
     name: str
-    before: bool = False
+    already_completed: bool = False
     file: str = ""
     own: OwnNotebook | None = None
     checks_only: bool = False

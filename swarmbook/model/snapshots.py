@@ -76,7 +76,7 @@ class Snapshot:
         return f"{self.gtid},{self.replicated_gtids}"
 
     @property
-    def short(self) -> str:
+    def short_id(self) -> str:
         """The short ID that restic shows."""
         return self.id[:8]
 

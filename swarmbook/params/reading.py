@@ -13,7 +13,7 @@ from pydantic import ValidationError
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ParameterError
 from swarmbook.base.extensions import extension
-from swarmbook.base.inputs import BadInput, listed, read_input
+from swarmbook.base.inputs import BadInput, join_truncated, read_input
 from swarmbook.base.secrets import REFERENCE
 from swarmbook.base.text import many, shell_quoted, truncate
 from swarmbook.model.notebooks import NotebookSelection, OwnNotebook, reference, references
@@ -308,7 +308,7 @@ def _validate_all(
 def _raise_for_mistakes(mistakes: list[Mistake], source: str) -> None:
     if not mistakes:
         return
-    listing = listed([f"{_location(m)}: {m.what}\n    fix: {m.fix}" for m in sorted(mistakes)])
+    listing = join_truncated([f"{_location(m)}: {m.what}\n    fix: {m.fix}" for m in sorted(mistakes)])
     raise ParameterError(
         f"{many(len(mistakes), 'mistake')} in the parameters; nothing was changed",
         where=source,

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.base.hints import with_file
+from swarmbook.base.hints import insert_params_file
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
 from swarmbook.base.wait import scaled
@@ -26,7 +26,7 @@ from swarmbook.ssh.commands import Script, sh
 __all__ = ["shell", "show", "show_file", "show_member", "sql", "terminal"]
 
 _SHOW_TIMEOUT_S = 10
-_HEADLESS = "This cell runs only in an interactive session, such as JupyterLab."
+_HEADLESS_NOTICE = "This cell runs only in an interactive session, such as JupyterLab."
 
 
 def show(book: Book, command: str) -> None:
@@ -57,7 +57,7 @@ def show_file(path: Path) -> None:
 def shell(book: Book, command: str, node: str = "") -> None:
     """Run the reader's command as root on a node, by default the first. A headless run skips it."""
     if not book.interactive:
-        _print(_HEADLESS)
+        _print(_HEADLESS_NOTICE)
         return
     with _printing_errors():
         (done,) = book.run(command, node or book.params.nodes[0], check=False).to_dict("records")
@@ -67,7 +67,7 @@ def shell(book: Book, command: str, node: str = "") -> None:
 def sql(book: Book, query: str, member: str = "all") -> None:
     """Run the reader's SQL statement, as :meth:`Book.sql` does. A headless run skips it."""
     if not book.interactive:
-        _print(_HEADLESS)
+        _print(_HEADLESS_NOTICE)
         return
     with _printing_errors():
         _print(book.sql(query, member=member).to_string(index=False, max_rows=200))
@@ -79,7 +79,7 @@ def terminal(book: Book, command: str) -> None:
     ``$PARAMS`` is the parameter file, ``$CLUSTER`` is the cluster's name, and ``$NODE`` is its first node.
     """
     if not book.interactive:
-        _print(_HEADLESS)
+        _print(_HEADLESS_NOTICE)
         return
     variables = {
         "PARAMS": str(book.file or f"params/{book.cluster.name}.yaml"),
@@ -128,7 +128,7 @@ def _printing_errors() -> Iterator[None]:
     try:
         yield
     except (SwarmbookError, OSError, subprocess.TimeoutExpired) as error:
-        _print(with_file(f"No result: {error}"))
+        _print(insert_params_file(f"No result: {error}"))
 
 
 def _print(text: str) -> None:

@@ -16,7 +16,7 @@ from swarmbook.model.plan import DIGEST_PREFIX, FILE, Plan
 from swarmbook.model.record import Record
 from swarmbook.record.mismatch import AuditMismatch
 from swarmbook.record.policy import Policy
-from swarmbook.record.signing import CLUSTER_PRINCIPAL_PREFIX, BadSignature, Signing, Unsigned, Verdict, verify
+from swarmbook.record.signing import CLUSTER_PRINCIPAL_PREFIX, BadSignature, CannotSign, SignatureInfo, Signing, verify
 
 #: This differs from the namespace of records and plans, so that an author's signature cannot pass as an approval.
 APPROVAL_NAMESPACE = "swarmbook-approval"
@@ -30,10 +30,10 @@ def sign_approval(file: Path, plan: Plan, signing: Signing) -> Path:
     """
     try:
         if not signing.personal:
-            raise Unsigned("no personal key was given, and the cluster's key is shared by all operators")
+            raise CannotSign("no personal key was given, and the cluster's key is shared by all operators")
         signature = signing.sign(plan.canonical(), APPROVAL_NAMESPACE)
         suffix = hashlib.sha256(signing.fingerprint().encode()).hexdigest()[:8]
-    except Unsigned as reason:
+    except CannotSign as reason:
         raise UsageError(
             "the plan was not approved", seen=str(reason),
             next=f"swarmbook approve {shell_quoted(file)} --signing-key ~/.ssh/id_ed25519"
@@ -43,7 +43,7 @@ def sign_approval(file: Path, plan: Plan, signing: Signing) -> Path:
     return target
 
 
-def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple[Path, Verdict]]:
+def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple[Path, SignatureInfo]]:
     """Return the approvals beside a plan's file, each with its key and, if ``signers`` list it, its owner.
 
     Raises:
@@ -75,7 +75,7 @@ def missing_approval(file: Path | None, plan: Plan | None, signing: Signing, app
         proof, message = Path(folder, "proof"), b"operator"
         try:
             proof.write_bytes(signing.sign(message, trust=False))
-        except Unsigned as reason:
+        except CannotSign as reason:
             return f"the operator's key cannot sign: {reason}"
         operator = verify(message, proof, [approvers])
     if not operator.principal:
@@ -85,12 +85,12 @@ def missing_approval(file: Path | None, plan: Plan | None, signing: Signing, app
     return ""
 
 
-def _is_second_person(approver: Verdict, operator: Verdict) -> bool:
+def _is_second_person(approver: SignatureInfo, operator: SignatureInfo) -> bool:
     is_person = bool(approver.principal) and not approver.principal.startswith(CLUSTER_PRINCIPAL_PREFIX)
     return is_person and approver.key != operator.key and approver.principal != operator.principal
 
 
-def audit_approvals(record: Record, operator: Verdict, policy: Policy) -> tuple[str, ...]:
+def audit_approvals(record: Record, operator: SignatureInfo, policy: Policy) -> tuple[str, ...]:
     """Verify the signed approvals in a run's folder, and describe each. ``operator`` signed the record.
 
     Raises:

@@ -20,7 +20,7 @@ from swarmbook.record.approvals import audit_approvals
 from swarmbook.record.mismatch import CHANGED, UNREADABLE, UNTRUSTED, AuditMismatch
 from swarmbook.record.policy import Policy, policy_for
 from swarmbook.record.reader import from_chain
-from swarmbook.record.signing import BadSignature, Verdict, fingerprint, verify
+from swarmbook.record.signing import BadSignature, SignatureInfo, fingerprint, verify
 
 __all__ = ["Report", "audit"]
 
@@ -165,7 +165,7 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
     assert manifest_data is not None
     _check_summary_and_notebooks_match_ledger(folder, chain)
     facts["signature"] = "unsigned"
-    signer = Verdict(key)
+    signer = SignatureInfo(key)
     if key:
         facts["signature"] = f"signed by {key}, not checked against any allowed_signers"
         signer = _identify_signer(folder, raw, manifest_data, chain, policy)
@@ -195,7 +195,7 @@ def _require_trust(key: str, policy: Policy) -> None:
 
 
 def _refuse_newer_format(version: object, name: str) -> None:
-    if refusal := replace(RUN_FORMAT, what=name).refusal(version):
+    if refusal := replace(RUN_FORMAT, description=name).refusal(version):
         raise AuditMismatch(refusal, UNREADABLE)
 
 
@@ -370,7 +370,9 @@ def _check_summary_and_notebooks_match_ledger(folder: Path, chain: Chain) -> Non
         ) from None
 
 
-def _identify_signer(folder: Path, raw: bytes, manifest_data: dict[str, Any], chain: Chain, policy: Policy) -> Verdict:
+def _identify_signer(
+    folder: Path, raw: bytes, manifest_data: dict[str, Any], chain: Chain, policy: Policy
+) -> SignatureInfo:
     """Identify the signer from the allowed_signers files. Without such a file, the verdict has only the key."""
     cluster = policy.cluster or manifest_data["cluster"]
     try:

@@ -12,7 +12,7 @@ from swarmbook.model.ledger import BrokenChain, Chain, read_chain
 from swarmbook.record.journal import Journal
 from swarmbook.record.mismatch import AuditMismatch
 from swarmbook.record.policy import Policy
-from swarmbook.record.runs import STAMP, runs_in
+from swarmbook.record.runs import RUN_FOLDER_NAME, runs_in
 
 
 def link_to_previous(folder: Path) -> dict[str, str] | None:
@@ -94,7 +94,7 @@ def check_previous_run(folder: Path, chain: Chain, policy: Policy) -> str:
     name = str(before.get("run"))
     if not policy.in_runs_folder:
         return f"{name}, not available for comparison"
-    if not STAMP.fullmatch(name) or not (folder.resolve().parent / name).is_dir():
+    if not RUN_FOLDER_NAME.fullmatch(name) or not (folder.resolve().parent / name).is_dir():
         raise AuditMismatch(f"the previous run is missing: {name}", code=Code.RUN_BEFORE_MISSING)
     other = folder.resolve().parent / name
     actual = _ledger_digest(other)

@@ -31,7 +31,7 @@ from swarmbook.record.chain import link_to_previous
 from swarmbook.record.journal import Journal
 from swarmbook.record.manifest import seal
 from swarmbook.record.resume import Parent
-from swarmbook.record.signing import Signing, Verdict
+from swarmbook.record.signing import SignatureInfo, Signing
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -122,7 +122,7 @@ class Evidence:
         parent: Parent | None = None,
         note: str = "",
         reason: str = "",
-        signatures: Sequence[tuple[Path, Verdict]] = (),
+        signatures: Sequence[tuple[Path, SignatureInfo]] = (),
     ) -> None:
         self._reason, self._signatures = reason or os.environ.get("SWARMBOOK_REASON", ""), signatures
         self.folder, self.cluster, self.signing, self.parent, self.note = (

@@ -29,7 +29,7 @@ from swarmbook.record.journal import Journal
 from swarmbook.record.mismatch import UNTRUSTED
 from swarmbook.record.policy import policy_for
 from swarmbook.record.reader import read_record
-from swarmbook.record.runs import STAMP, run_order, runs_in
+from swarmbook.record.runs import RUN_FOLDER_NAME, run_order, runs_in
 from swarmbook.record.signing import CLUSTER_PRINCIPAL_PREFIX, BadSignature, verify
 
 VERIFIED, MISSING, ALTERED, UNFINISHED = "verified", "MISSING", "ALTERED", "unfinished"
@@ -123,7 +123,7 @@ def _expected_runs(root: Path, cluster: str) -> Iterator[tuple[Path, str]]:
             expected.add(linked)
             if linked != before and (not linked or linked in present):
                 problems[name] = f"its previous run should be {linked or 'none'}, but is {before or 'none'}"
-    return ((parent / name, problems.get(name, "")) for name in expected if STAMP.fullmatch(name))
+    return ((parent / name, problems.get(name, "")) for name in expected if RUN_FOLDER_NAME.fullmatch(name))
 
 
 def _audited_entry(folder: Path, order_problem: str, root: Path, signers: str | None) -> Entry:

@@ -12,7 +12,7 @@ import os
 import re
 from pathlib import Path
 
-from swarmbook.base.gitignore import ignore
+from swarmbook.base.gitignore import add_to_gitignore
 
 _SAFE_CLUSTER_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
 
@@ -40,7 +40,7 @@ class Journal:
         with contextlib.suppress(OSError):
             self.folder.mkdir(parents=True, exist_ok=True, mode=0o700)
             self.folder.parent.chmod(0o700)
-            ignore(self.folder.parents[1])
+            add_to_gitignore(self.folder.parents[1])
             file = os.open(self._file, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
             try:
                 # The leading newline separates this entry from one that a full disk truncated.

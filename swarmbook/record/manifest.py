@@ -13,7 +13,7 @@ from swarmbook.model import ledger
 from swarmbook.model.ledger import FORMAT, BrokenChain, read_chain
 from swarmbook.record import crate, envelope
 from swarmbook.record.reader import from_chain
-from swarmbook.record.signing import Signing, Unsigned, to_pem
+from swarmbook.record.signing import CannotSign, Signing, to_pem
 
 FILE, SIGNATURE = "manifest.json", "manifest.json.sig"
 #: The signer's public key, in OpenSSH and PEM format.
@@ -75,10 +75,10 @@ def seal(folder: Path, cluster: str, signing: Signing | None) -> str:
                 outcome = f"signed by {signing.fingerprint()} ({signing.source})"
                 try:
                     envelope.write(folder, manifest, signing)
-                except Unsigned as reason:
+                except CannotSign as reason:
                     return f"{outcome}; no {envelope.FILE}: {reason}"
                 return outcome
-            except Unsigned as reason:
+            except CannotSign as reason:
                 unsigned_reason = str(reason)
                 for name in (SIGNER, SIGNER_PEM):
                     (folder / name).unlink(missing_ok=True)

@@ -15,7 +15,7 @@ from swarmbook.base.markup import Markup, joined, tag
 from swarmbook.base.secrets import mask
 from swarmbook.model import states
 from swarmbook.record.notebooks import PARAMETER_TAGS, read_executed
-from swarmbook.record.page import collapsible, html_page, muted, span, status_badge
+from swarmbook.record.page import collapsible, format_duration, html_page, muted, status_badge
 
 _COLOUR_SEQUENCE = re.compile(r"\x1b\[[0-9;]*m")
 
@@ -67,7 +67,10 @@ def _code_cell_html(cell: Any) -> Markup:
         return collapsible("Parameters" if "parameters" in tags else "Parameters of this run", "", source)
     metadata = cell.metadata.get("papermill", {})
     status = str(metadata.get("status") or states.NOT_RUN)
-    badge = (status_badge(status), f" {span(float(metadata['duration']))}" if metadata.get("duration") else "")
+    badge = (
+        status_badge(status),
+        f" {format_duration(float(metadata['duration']))}" if metadata.get("duration") else "",
+    )
     return joined((source, muted(joined(badge)), outputs_html(cell.outputs)), "\n")
 
 

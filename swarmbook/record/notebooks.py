@@ -146,12 +146,12 @@ def parameter_names(nb: Any, path: Path) -> set[str]:
     return names
 
 
-def plain(value: Any) -> Any:
+def to_injectable(value: Any) -> Any:
     """Convert a value so that papermill can inject it. It rejects paths and dates, and turns tuples into strings."""
     if isinstance(value, Mapping):
-        return {str(key): plain(item) for key, item in value.items()}
+        return {str(key): to_injectable(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [plain(item) for item in value]
+        return [to_injectable(item) for item in value]
     if isinstance(value, (os.PathLike, date)):
         return str(value)
     return value

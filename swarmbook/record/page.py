@@ -70,12 +70,12 @@ def code(text: object) -> Markup:
     )
 
 
-def utc(timestamp: float) -> str:
+def format_utc(timestamp: float) -> str:
     """Format a timestamp as a UTC date and time."""
     return datetime.fromtimestamp(timestamp, timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC") if timestamp else "unknown"
 
 
-def span(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Format a duration."""
     if seconds < 60:
         return f"{seconds:.1f} s"

@@ -12,7 +12,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
 from swarmbook.model.record import Record
 from swarmbook.record import sections
-from swarmbook.record.page import html_page, utc
+from swarmbook.record.page import format_utc, html_page
 from swarmbook.record.pictures import timeline_rows
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import previous_run
@@ -24,7 +24,7 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
     Args:
         before: The run to compare with.
         signature: A description of the run's signature: empty if it is unsigned, or
-            :data:`~swarmbook.record.sections.LATER` if the run is not sealed yet.
+            :data:`~swarmbook.record.sections.SIGNATURE_PENDING` if the run is not sealed yet.
     """
     cluster = str(record.parameters.get("cluster") or record.folder.parent.name)
     signature = signature or "unsigned"
@@ -42,11 +42,11 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
     first = {"checks": parts["checks"]} if record.failed else {}
     parts = {key: (title, part) for key, (title, part) in (first | parts).items() if part}
     links = tag("nav", *(tag("a", title, href=f"#{key}") for key, (title, _) in parts.items()), aria_label="Sections")
-    top = tag("h1", f"Run of {cluster}, {utc(record.began)}"), sections.summary_section(record, signature)
+    top = tag("h1", f"Run of {cluster}, {format_utc(record.began)}"), sections.summary_section(record, signature)
     body = joined((tag("section", tag("h2", title), part, id=key) for key, (title, part) in parts.items()), "\n")
     skip = tag("a", "Skip to the checks", class_="skip", href="#checks")
     page = joined((skip, tag("header", *top, links), tag("main", "\n", body, "\n")), "\n")
-    return mask(html_page(f"{record.status}: run of {cluster}, {utc(record.began)}", page))
+    return mask(html_page(f"{record.status}: run of {cluster}, {format_utc(record.began)}", page))
 
 
 def write_report(folder: Path, *, before: Path | None = None, signature: str = "", out: Path | None = None) -> Path:

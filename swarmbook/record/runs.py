@@ -13,7 +13,7 @@ from swarmbook.model.states import UNREACHED
 from swarmbook.record.reader import SUMMARY, read_record
 
 #: Matches the name of a run's folder.
-STAMP = re.compile(r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ(-\d+)?")
+RUN_FOLDER_NAME = re.compile(r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ(-\d+)?")
 
 
 def runs_in(parent: Path) -> list[Path]:
@@ -23,7 +23,7 @@ def runs_in(parent: Path) -> list[Path]:
     folders = (
         path
         for path in parent.iterdir()
-        if STAMP.fullmatch(path.name) and any((path / name).exists() for name in (SUMMARY, ledger.FILE))
+        if RUN_FOLDER_NAME.fullmatch(path.name) and any((path / name).exists() for name in (SUMMARY, ledger.FILE))
     )
     return sorted(folders, key=lambda path: run_order(path.name))
 

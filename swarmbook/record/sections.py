@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from swarmbook.base.hints import with_file
+from swarmbook.base.hints import insert_params_file
 from swarmbook.base.markup import Markup, joined, tag
 from swarmbook.base.text import format_hosts, many
 from swarmbook.model import states
@@ -18,18 +18,18 @@ from swarmbook.record.diff import ChangeKind, Difference, compare
 from swarmbook.record.page import (
     code,
     collapsible,
+    format_duration,
+    format_utc,
     muted,
     result_badge,
-    span,
     status_badge,
     status_style,
     table,
-    utc,
     value_table,
 )
 
 #: The signature status in a report that is itself covered by the signature.
-LATER = "added after this report was written; to verify it, run: swarmbook audit FOLDER"
+SIGNATURE_PENDING = "added after this report was written; to verify it, run: swarmbook audit FOLDER"
 _MAX_COMMAND_CHARACTERS = 800_000  # beyond this, the report refers to the ledger
 _MAX_CHECK_CHARACTERS = 700_000
 _MAX_COMPARISON_ROWS = 60
@@ -55,7 +55,7 @@ def summary_section(record: Record, signature: str) -> Markup:
     ]:
         parts.append(tag("p", f"Skipped: {'; '.join(skipped)}."))
     parts += [tag("p", f"{step.heading}: {step.warning}.") for step in record.steps if step.warning]
-    parts += [tag("pre", with_file(failure.text())) for failure in record.failures]
+    parts += [tag("pre", insert_params_file(failure.text())) for failure in record.failures]
     if record.broken:
         broken = tag("b", f"■ The ledger failed verification: {record.broken}.")
         parts.append(tag("p", broken, " The information below may have been modified."))
@@ -91,12 +91,12 @@ def _describe_counts(record: Record) -> str:
 
 def _key_figures(record: Record, signature: str) -> Markup:
     tiles = {
-        "started": utc(record.began),
-        "duration": span(record.seconds),
+        "started": format_utc(record.began),
+        "duration": format_duration(record.seconds),
         "exit code": "none" if record.exit_code is None else record.exit_code,
         "notebooks run": ", ".join(chapter.number for chapter in record.reached) or "none",
         "commands on hosts": f"{len(record.commands):,}",
-        **({} if signature == LATER else {"signature": _short_signature(signature)}),
+        **({} if signature == SIGNATURE_PENDING else {"signature": _short_signature(signature)}),
     }
     return tag("dl", *(tag("div", tag("dt", name), tag("dd", value)) for name, value in tiles.items()), class_="tiles")
 
@@ -127,8 +127,8 @@ def comparison_section(record: Record, before: Record | None) -> Markup:
     changed_parameters = [d for d in comparison.differences if d.kind == "parameter" and d.state is ChangeKind.CHANGED]
     name = before.folder.name
     link = tag("a", name, href=f"../{name}/report.html") if (before.folder / "report.html").exists() else name
-    earlier = f" ({before.status}, {span(before.seconds)}, {count_changes(before.steps)}): "
-    now = f"this run took {span(record.seconds)} and {'had' if record.unknown_effects else 'made'} {count_changes(record.steps)}."
+    earlier = f" ({before.status}, {format_duration(before.seconds)}, {count_changes(before.steps)}): "
+    now = f"this run took {format_duration(record.seconds)} and {'had' if record.unknown_effects else 'made'} {count_changes(record.steps)}."
     ran = ", ".join(sorted(both)) or "none"
     return joined((
         tag("p", "Compared with ", link, earlier, now),
@@ -276,7 +276,7 @@ def steps_section(record: Record) -> Markup:
     budget = _CharacterBudget(_MAX_COMMAND_CHARACTERS)
     for chapter in record.chapters:
         proof, name = _RESUME_LABELS.get(chapter.proof, ""), f"{chapter.number} {chapter.name}"
-        took = tag("small", span(chapter.seconds), class_="num")
+        took = tag("small", format_duration(chapter.seconds), class_="num")
         parts.append(
             tag("h3", joined((name, status_badge(chapter.status, chapter.steps), tag("small", proof) if proof else "", took), " "))
         )  # fmt: skip
@@ -298,7 +298,7 @@ def _step_html(step: StepRecord, budget: _CharacterBudget) -> Markup:
         many(step.hosts, "host") if step.hosts else "",
         count_changes([step]),
         many(step.checks, "check") if step.checks else "",
-        span(step.seconds),
+        format_duration(step.seconds),
     ]
     tail = joined(tag("span", text) for text in counts if text)
     summary = tag("p", step.summary[:_MAX_TEXT_LENGTH]) if step.summary else ""

@@ -41,7 +41,7 @@ CLUSTER_PRINCIPAL_PREFIX = "swarmbook@"
 _PUBLIC_KEY = re.compile(r"(?:sk-)?(?:ssh|ecdsa)-[a-z0-9@.-]+ [A-Za-z0-9+/=]+")
 
 
-class Unsigned(Exception):
+class CannotSign(Exception):
     """Signing was not possible. The message briefly says why."""
 
 
@@ -191,7 +191,7 @@ class Signing:
                 )
                 match = _PUBLIC_KEY.match(text.strip())
                 if match is None:
-                    raise Unsigned(f"{public_file} is not an SSH public key")
+                    raise CannotSign(f"{public_file} is not an SSH public key")
                 self._public = match[0]
             else:
                 self.own_key.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -201,7 +201,7 @@ class Signing:
                 )
                 self._load_own_key()
         except (WorldError, OSError, UnicodeDecodeError) as error:
-            raise Unsigned(_describe_error(error)) from None
+            raise CannotSign(_describe_error(error)) from None
         return self._public
 
     def fingerprint(self) -> str:
@@ -223,7 +223,7 @@ class Signing:
             try:
                 signature = _ssh_keygen("-Y", "sign", "-q", "-n", namespace, "-f", str(key), stdin=message)
             except WorldError as error:
-                raise Unsigned(f"{self.source}: {_describe_error(error)}") from None
+                raise CannotSign(f"{self.source}: {_describe_error(error)}") from None
         if trust and namespace == NAMESPACE:
             self._add_to_allowed_signers()
         return signature
@@ -238,9 +238,9 @@ class Signing:
             secret = self._private or (self._path.read_bytes() if self._path is not None else b"")
             key = load_ssh_private_key(secret, None)
         except (OSError, ValueError, TypeError, UnsupportedAlgorithm):  # TypeError: it has a passphrase
-            raise Unsigned(f"{self.source} is not available as a key file without a passphrase") from None
+            raise CannotSign(f"{self.source} is not available as a key file without a passphrase") from None
         if not isinstance(key, Ed25519PrivateKey):
-            raise Unsigned(f"{self.source} is not an ed25519 key")
+            raise CannotSign(f"{self.source} is not an ed25519 key")
         return key.sign(message)
 
     def _add_to_allowed_signers(self) -> None:
@@ -274,7 +274,7 @@ def _describe_error(error: Exception) -> str:
 
 
 @dataclass(frozen=True)
-class Verdict:
+class SignatureInfo:
     """A valid signature and its signer.
 
     Args:
@@ -331,7 +331,7 @@ def verify(
     when: datetime | None = None,
     cluster: str = "",
     namespace: str = NAMESPACE,
-) -> Verdict:
+) -> SignatureInfo:
     """Verify a signature, and then look up its key among the allowed signers.
 
     Args:
@@ -366,5 +366,5 @@ def verify(
                 continue
             with contextlib.suppress(WorldError):  # the key is listed for another namespace
                 _ssh_keygen("-Y", "verify", *time_option, *sign, "-f", str(file), "-I", who, stdin=message)
-                return Verdict(key, who, str(file))
-    return Verdict(key, other_cluster_principal=elsewhere)
+                return SignatureInfo(key, who, str(file))
+    return SignatureInfo(key, other_cluster_principal=elsewhere)

@@ -17,7 +17,7 @@ from swarmbook.model.ledger import BrokenChain, read_chain
 from swarmbook.record.evidence import BY_HAND
 from swarmbook.record.index import index_html
 from swarmbook.record.reader import SUMMARY
-from swarmbook.record.runs import STAMP, runs_in
+from swarmbook.record.runs import RUN_FOLDER_NAME, runs_in
 
 #: The file that is copied last. Its presence in the store shows that the run is complete.
 _COMPLETION_MARKER = ledger.FILE
@@ -92,7 +92,7 @@ def _write_index(fs: Any, root: str, cluster: str) -> None:
         parent = Path(temporary) / cluster
         for path, data in fs.cat(fs.glob(f"{root}/*/{SUMMARY}"), on_error="omit").items():
             folder = parent / Path(path).parent.name
-            if not STAMP.fullmatch(folder.name):
+            if not RUN_FOLDER_NAME.fullmatch(folder.name):
                 continue
             folder.mkdir(parents=True)
             (folder / SUMMARY).write_bytes(data)
@@ -102,7 +102,7 @@ def _write_index(fs: Any, root: str, cluster: str) -> None:
 
 
 @contextlib.contextmanager
-def fetched(address: str) -> Iterator[Path]:
+def downloaded_runs(address: str) -> Iterator[Path]:
     """Download a run, or all runs of a cluster, into a temporary folder, and yield its path.
 
     Raises:
@@ -111,7 +111,7 @@ def fetched(address: str) -> Iterator[Path]:
     with tempfile.TemporaryDirectory(prefix="swarmbook-") as temporary:
         parts = address.rstrip("/").split("/")
         # Keep the layout CLUSTER/RUN of the local runs directory.
-        folder = Path(temporary, *parts[-2:]) if STAMP.fullmatch(parts[-1]) else Path(temporary, parts[-1])
+        folder = Path(temporary, *parts[-2:]) if RUN_FOLDER_NAME.fullmatch(parts[-1]) else Path(temporary, parts[-1])
         folder.parent.mkdir(exist_ok=True)
         try:
             fs, root = _open_store(address)

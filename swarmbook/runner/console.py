@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
-from swarmbook.base.hints import with_file
+from swarmbook.base.hints import insert_params_file
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import many, truncate
@@ -161,7 +161,7 @@ class Console:
             return
         self._last_output = time.monotonic()
         encoding = getattr(self.stream, "encoding", None) or "utf-8"
-        text = mask(plain(with_file(text))).encode(encoding, "replace").decode(encoding)
+        text = mask(plain(insert_params_file(text))).encode(encoding, "replace").decode(encoding)
         try:
             if self._bar is not None:
                 self._bar.write(text, file=self.stream)

@@ -16,7 +16,7 @@ from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernel
 
 from swarmbook.base.errors import Interrupted, WorldError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.hints import with_file
+from swarmbook.base.hints import insert_params_file
 from swarmbook.base.secrets import StreamMask, mask, mask_data
 from swarmbook.base.text import shell_quoted
 from swarmbook.model.states import COMPLETED, FAILED, INTERRUPTED, KERNEL_DIED, NOT_RUN, PENDING, RUNNING, TIMEOUT
@@ -113,7 +113,7 @@ class _MaskingClient(NotebookClient):
 
 def _masked_lines(lines: Any) -> Any:
     """Mask a traceback as one text, because a secret may span several of IPython's lines."""
-    whole = with_file("\n".join(map(str, lines)))
+    whole = insert_params_file("\n".join(map(str, lines)))
     return mask(whole).split("\n") if "\n" in whole else mask_data(lines)
 
 

@@ -316,7 +316,7 @@ class KernelPool:
         shared = self._socket_folder() / "lately"
         shared.mkdir(mode=0o700, exist_ok=True)
         try:
-            await kernel.spawn({**self._env, probe_cache.FOLDER: str(shared)}, self._cwd)
+            await kernel.spawn({**self._env, probe_cache.CACHE_FOLDER_VARIABLE: str(shared)}, self._cwd)
             await kernel.ready(timeout)
             if warm_up and name == DEFAULT_KERNEL:
                 request_id = kernel.kc.execute(warm_up, silent=True, store_history=False)

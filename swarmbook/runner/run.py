@@ -37,11 +37,11 @@ from swarmbook.record.notebooks import (
     count_steps,
     mark_caveats,
     parameter_names,
-    plain,
     read_notebook,
     recorded_step,
     recorded_steps,
     step_titles,
+    to_injectable,
 )
 from swarmbook.runner.console import Console
 from swarmbook.runner.failure import LogCollector, collect_failure_logs
@@ -158,7 +158,12 @@ def run_notebooks(
                 pool.warm()  # boots while the notebooks are read
             evidence.began(
                 chapters,
-                {key: plain(value) for c in chapters for key, value in c.parameters.items() if key != "confirm"},
+                {
+                    key: to_injectable(value)
+                    for c in chapters
+                    for key, value in c.parameters.items()
+                    if key != "confirm"
+                },
             )
             evidence.planned(plan, approvals)
             console.run_started(
@@ -209,8 +214,8 @@ def _write_reports(folder: Path, console: Console) -> None:
     from swarmbook.record.index import write_index, write_overview
     from swarmbook.record.notebook_page import write_notebooks
     from swarmbook.record.report import write_report
-    from swarmbook.record.runs import STAMP
-    from swarmbook.record.sections import LATER
+    from swarmbook.record.runs import RUN_FOLDER_NAME
+    from swarmbook.record.sections import SIGNATURE_PENDING
 
     try:
         write_notebooks(folder)
@@ -219,8 +224,8 @@ def _write_reports(folder: Path, console: Console) -> None:
         console.note(f"the notebooks' pages could not be written: {error}")
     try:
         # The signature covers the whole folder, including the report, so the report cannot show the signature.
-        write_report(folder, signature=LATER)
-        if STAMP.fullmatch(folder.name):
+        write_report(folder, signature=SIGNATURE_PENDING)
+        if RUN_FOLDER_NAME.fullmatch(folder.name):
             write_index(folder.parent)
             write_overview(folder.parent.parent)
     except Exception as error:
@@ -244,12 +249,12 @@ def _injected_parameters(chapter: NotebookJob, cluster: str) -> dict[str, Any]:
     if own is None:
         # A notebook from an earlier release does not declare the parameters that its phase has gained since.
         known = {*parameter_names(read_notebook(chapter.path), chapter.path), *phase_params(chapter.number)}
-        return {key: plain(value) for key, value in stored.items() if key in known}
+        return {key: to_injectable(value) for key, value in stored.items() if key in known}
     values = notebook_values(own, stored, cluster)
     if not own.is_plain:
         given = {key: value for key, value in stored.items() if not is_default(key, value)} | {"cluster": cluster}
         values[RUN_VARIABLE] = {"notebook": own.reference, "checks_only": chapter.checks_only, "parameters": given}
-    return dict(plain(values))
+    return dict(to_injectable(values))
 
 
 def _execute(
@@ -318,7 +323,7 @@ def _execute(
     record = NotebookRecord(chapter.number, chapter.name, status, notebook=chapter.notebook, error=error)
     record = _complete_from_notebook(record, target, since)
     record = replace(record, seconds=round(time.monotonic() - began, 3))
-    if chapter.before and record.status == states.COMPLETED and not unknown_effects_flag(record.steps):
+    if chapter.already_completed and record.status == states.COMPLETED and not unknown_effects_flag(record.steps):
         record = replace(record, proof="drifted" if record.changes else "verified")
     if error is not None:
         console.notebook_failed(record, target)

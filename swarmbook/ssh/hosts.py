@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from swarmbook.base.activity import doing
-from swarmbook.base.calls import Kind, timed_call
+from swarmbook.base.calls import CallKind, timed_call
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostKeyMismatch, HostUnreachable, SwarmbookError
 from swarmbook.base.secrets import mask
@@ -56,7 +56,7 @@ _server_limits_lock = threading.Lock()
 login_limit = threading.BoundedSemaphore(32)
 
 T = TypeVar("T")
-_CONNECT_S = 10
+_CONNECT_TIMEOUT_S = 10
 #: Extra seconds for the remote `timeout` to end a command before the channel is closed.
 KILL_GRACE_S = 5.0
 #: The default command timeout in seconds. A book uses its ``wait_timeout`` if that is longer.
@@ -120,7 +120,7 @@ class Host:
 
     def _open(self) -> Any:
         keys = KeySequence(self.node.user, self._identities, self._cluster.key_file)
-        with timed_call(Kind.LOGIN, self.name):
+        with timed_call(CallKind.LOGIN, self.name):
             connection = self._connect_via(self.node.jump, self.name, self.node.ssh, keys)
         self.identity = keys.accepted or self.identity
         return connection
@@ -151,7 +151,7 @@ class Host:
         import fabric
         import paramiko
 
-        user, connect_s = keys.user, scaled(_CONNECT_S, self.timeout_s)
+        user, connect_s = keys.user, scaled(_CONNECT_TIMEOUT_S, self.timeout_s)
         connection = fabric.Connection(
             endpoint.host,
             user=user,
@@ -293,8 +293,8 @@ class Host:
         stage = LoginStage.ROOT
         progress = contextlib.nullcontext() if quiet else doing(self.name, command)
         try:
-            with progress, timed_call(Kind.SSH, self.name):
-                channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.timeout_s))
+            with progress, timed_call(CallKind.SSH, self.name):
+                channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_TIMEOUT_S, self.timeout_s))
                 line = frame.command(self.node.user, *bounded, root=self.as_root if root is None else root)
                 stdin = frame.stdin_chunks(command, flow.sent)
                 output = execute(channel, line, timeout_s + KILL_GRACE_S, most, stdin, output_filter, flow.stall_s)
@@ -400,7 +400,7 @@ class Host:
         """
         try:
             channel = self.connection().transport.open_channel(
-                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_S, self.timeout_s)
+                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_TIMEOUT_S, self.timeout_s)
             )
         except Exception as error:  # paramiko raises many exception types
             return (str(error) or type(error).__name__) if is_forwarding_prohibited(error) else ""
@@ -420,7 +420,7 @@ class Host:
 
         def open_channel() -> Any:  # uses the new transport after a reconnect
             return self.connection().transport.open_channel(
-                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_S, self.timeout_s)
+                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_TIMEOUT_S, self.timeout_s)
             )
 
         with forwarded(open_channel) as local:
@@ -430,7 +430,7 @@ class Host:
     def stream(self, *words: str) -> Iterator[Any]:
         """Start a command, and yield a socket-like object for its standard input and output."""
         frame = Frame()
-        channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.timeout_s))
+        channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_TIMEOUT_S, self.timeout_s))
         with contextlib.closing(channel):
             channel.settimeout(self.timeout_s)
             channel.exec_command(frame.command(self.node.user, *words, root=self.as_root))

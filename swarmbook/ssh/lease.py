@@ -11,7 +11,7 @@ import contextlib
 import threading
 from typing import Any
 
-from swarmbook.base.calls import Kind, timed_call
+from swarmbook.base.calls import CallKind, timed_call
 from swarmbook.base.errors import HostUnreachable
 from swarmbook.base.translate import describe_error
 from swarmbook.ssh.commands import sh
@@ -66,7 +66,7 @@ class Lease:
             self._channel.settimeout(_RESPONSE_TIMEOUT_S)
             self._channel.exec_command(command)
             self._channel.sendall(b"".join(frame.stdin_chunks(sh("exec bash -c @{script}", script=script), ())))
-            with timed_call(Kind.SSH, host.name):
+            with timed_call(CallKind.SSH, host.name):
                 answer = _first_line(self._channel, frame.start_marker)
         except Exception as error:  # paramiko raises many exception types, as when sshd refuses another session
             raise HostUnreachable(

@@ -83,11 +83,11 @@ class ListedHost(Host):
 
     def _pin_host_key(self, transport: Any) -> str:
         name = known_name(self.node.ssh)
-        for line in self._cluster.pinned().splitlines():
+        for line in self._cluster.read_known_hosts().splitlines():
             if line.startswith(f"{name} "):
                 return line.removeprefix(f"{name} ")
         key = scan_host_key(self.node.ssh, scaled(_SCAN_TIMEOUT_S, self.timeout_s), by=transport)
         with _known_hosts_lock:
-            lines = dict.fromkeys([*self._cluster.pinned().splitlines(), f"{name} {key}"])
+            lines = dict.fromkeys([*self._cluster.read_known_hosts().splitlines(), f"{name} {key}"])
             write_private(self._known_hosts, "\n".join(lines) + "\n")
         return key

@@ -38,7 +38,7 @@ from swarmbook.base import secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import LockHeld, OutOfOrder, WorldError
 from swarmbook.base.files import write_atomic, write_private
-from swarmbook.base.gitignore import ignore
+from swarmbook.base.gitignore import add_to_gitignore
 from swarmbook.base.text import join_with_verb
 from swarmbook.model.formats import Format
 from swarmbook.model.node import Identity, Jump, Node, known_name
@@ -128,7 +128,7 @@ class Cluster:
         """Return the known_hosts lines of a node and its jump hosts."""
         return (self.known_hosts_lines(node.jump) if node.jump is not None else "") + self.known_hosts_line(node)
 
-    def pinned(self) -> str:
+    def read_known_hosts(self) -> str:
         """Read the pinned host keys as they are on disk."""
         return self.known_hosts.read_text() if self.known_hosts.exists() else ""
 
@@ -137,7 +137,7 @@ class Cluster:
 
         An operator removes a pin (``ssh-keygen -R``) to have the key fetched again.
         """
-        return self.known_hosts_line(node) in self.pinned()
+        return self.known_hosts_line(node) in self.read_known_hosts()
 
     @property
     def ssh_config(self) -> Path:
@@ -224,7 +224,7 @@ class Cluster:
         """Return a secret of this cluster; see :func:`swarmbook.base.secrets.resolve`."""
         secret = secrets.resolve(name, reference, self.secrets_folder, make)
         if reference == "generate" and self._staging is None:
-            ignore(self.folder.parent)
+            add_to_gitignore(self.folder.parent)
         return secret
 
     def replace_secret(self, name: str, make: Callable[[], str], *, keep: bool = False) -> None:
@@ -352,7 +352,7 @@ class Cluster:
             return
         self.folder.mkdir(parents=True, exist_ok=True)
         self.folder.chmod(0o700)  # even if the folder already existed
-        ignore(self.folder.parent)
+        add_to_gitignore(self.folder.parent)
         lock = filelock.FileLock(self.folder / "lock", mode=0o600)
         try:
             lock.acquire(timeout=0)

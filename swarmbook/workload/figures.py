@@ -77,7 +77,7 @@ def percentile(values: Sequence[float], percent: float) -> float:
 
 def gaps(commits: Iterable[Commit], seconds: float, longer_s: float = MIN_GAP_S) -> list[tuple[float, float]]:
     """List the (start, end) of each period longer than ``longer_s`` without a commit, including at either end."""
-    times = [0.0, *sorted(commit.at for commit in commits if commit.at < seconds), seconds]
+    times = [0.0, *sorted(commit.elapsed_s for commit in commits if commit.elapsed_s < seconds), seconds]
     return [(start, end) for start, end in itertools.pairwise(times) if end - start > longer_s]
 
 
@@ -93,7 +93,7 @@ def writer_changes(connections: Iterable[tuple[float, str]]) -> tuple[tuple[floa
 def figures(counters: Counters) -> Figures:
     """Compute the figures from a run's counters."""
     latencies = [commit.seconds for commit in counters.commits]
-    within = sum(commit.at < counters.seconds for commit in counters.commits)
+    within = sum(commit.elapsed_s < counters.seconds for commit in counters.commits)
     pauses = gaps(counters.commits, counters.seconds, 0.0)
     begin, end = max(pauses, key=lambda gap: gap[1] - gap[0], default=(0.0, 0.0))
     return Figures(
@@ -125,7 +125,7 @@ def split_into_intervals(
     ``commits`` must be sorted by time.
     """
     width = next(each for each in _INTERVAL_WIDTHS_S if (end - begin) / each <= most)
-    times = [commit.at for commit in commits]
+    times = [commit.elapsed_s for commit in commits]
     result = []
     for number in range(max(1, math.ceil((end - begin) / width))):
         at = begin + number * width

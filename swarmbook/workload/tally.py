@@ -13,12 +13,12 @@ class Commit:
     """An acknowledged transfer.
 
     Args:
-        at: Its time, in seconds since the workload started.
+        elapsed_s: Its time, in seconds since the workload started.
         seconds: Its latency, including any retry.
         member: The member that acknowledged it.
     """
 
-    at: float
+    elapsed_s: float
     seconds: float
     retried: bool = False
     member: str = ""
@@ -120,5 +120,5 @@ class Tally:
     def snapshot(self) -> Counters:
         """Return a snapshot of the counters."""
         with self._lock:
-            commits = tuple(sorted(self._commits, key=lambda commit: commit.at))
+            commits = tuple(sorted(self._commits, key=lambda commit: commit.elapsed_s))
             return Counters(self.now(), commits, tuple(self._reads), tuple(self._connections), **self._count)

@@ -589,7 +589,7 @@ def test_a_flushed_firewall_is_detected_and_restored(lab: Lab) -> None:
 
 def test_a_firewall_that_blocks_ssh_is_rolled_back_automatically(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Runs the normal step with one extra rule. The run fails, and the node restores its previous rules."""
-    monkeypatch.setattr(hosts, "_CONNECT_S", 3)
+    monkeypatch.setattr(hosts, "_CONNECT_TIMEOUT_S", 3)
     params = Params(**{**lab.params, **WITH_FIREWALL, "nodes": NODES})
     book = Book("03", params, cluster=Cluster(lab.name, lab.home))
     shut: dict[str, list[str]] = {}

@@ -10,7 +10,7 @@ from collections.abc import Callable
 import pytest
 
 import swarmbook
-from swarmbook.base.calls import FILE, Kind, read_calls
+from swarmbook.base.calls import CALL_LOG_VARIABLE, CallKind, read_calls
 from swarmbook.record.reader import read_record
 
 from .conftest import ROOT, Done, Lab
@@ -112,9 +112,9 @@ with swarmbook.open_book({lab.file()!r}) as book:
 def test_profiling_records_the_calls_to_every_node(lab: Lab) -> None:
     built(lab)
     calls_file = lab.home / "calls"
-    lab.book("run", "--only", "03", env={FILE: str(calls_file)}).expect(0)
+    lab.book("run", "--only", "03", env={CALL_LOG_VARIABLE: str(calls_file)}).expect(0)
     called = {(call.host, call.kind) for call in read_calls(calls_file.read_text())}
-    assert called >= {(node, kind) for node in NODES for kind in (Kind.LOGIN, Kind.SSH, Kind.DOCKER)}
+    assert called >= {(node, kind) for node in NODES for kind in (CallKind.LOGIN, CallKind.SSH, CallKind.DOCKER)}
 
 
 def test_image_contents_are_listed_by_size(lab: Lab) -> None:

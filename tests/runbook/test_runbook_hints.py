@@ -20,9 +20,9 @@ HINT = "swarmbook run PARAMS --from 03"
 
 
 def test_the_params_placeholder_is_replaced_only_in_commands() -> None:
-    assert hints.with_file(f"{HINT}; swarmbook --debug run PARAMS", r"a\1.yaml").count(r"run 'a\1.yaml'") == 2
+    assert hints.insert_params_file(f"{HINT}; swarmbook --debug run PARAMS", r"a\1.yaml").count(r"run 'a\1.yaml'") == 2
     for text in ("Override a value in PARAMS", "export SWARMBOOK_PARAMS=x", "swarmbook batch PARAMS... --what plan"):
-        assert hints.with_file(text, "a.yaml") == text
+        assert hints.insert_params_file(text, "a.yaml") == text
 
 
 @pytest.mark.parametrize(("options", "shown"), [([], "'my lab.yaml'"), (["-p", "cluster=other"], "PARAMS")])
@@ -38,7 +38,7 @@ def test_an_error_names_the_file_unless_the_cluster_is_overridden(
     [run] = tmp_path.glob("runs/*/2*")
     for page in ("report.html", "05_verify_swarm.html"):
         assert f"swarmbook run {shown} " in html.unescape((run / page).read_text("utf-8"))
-    assert hints.with_file(HINT) == HINT, "the file applies to one command only"
+    assert hints.insert_params_file(HINT) == HINT, "the file applies to one command only"
 
 
 def test_terminal_and_notebook_name_the_file_but_json_does_not(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -64,5 +64,5 @@ def test_terminal_and_notebook_name_the_file_but_json_does_not(monkeypatch: pyte
 def test_suggested_ssh_commands_use_sudo_if_the_user_may_not_be_root(monkeypatch, provider, option):
     monkeypatch.setattr(hints, "_sudo", False)
     hints.use_provider(provider)
-    once = hints.with_file("next: swarmbook ssh sw1 docker ps")
-    assert once == hints.with_file(once) == f"next: swarmbook ssh {option}sw1 docker ps"
+    once = hints.insert_params_file("next: swarmbook ssh sw1 docker ps")
+    assert once == hints.insert_params_file(once) == f"next: swarmbook ssh {option}sw1 docker ps"

@@ -11,7 +11,7 @@ from swarmbook.base.text import many
 from swarmbook.model.phases import PHASES
 from swarmbook.model.rundir import home
 from swarmbook.record.audit import audit
-from swarmbook.record.page import span, utc
+from swarmbook.record.page import format_duration, format_utc
 from swarmbook.record.reader import read_record
 
 #: Matches a report's link to the report of the previous or the resumed run.
@@ -64,12 +64,12 @@ def _describe_run(run: Path) -> str:
             for c in record.reached
         ),
         "cluster": f"{record.cluster}, {many(len(nodes), 'node')}" if isinstance(nodes, list) else record.cluster,
-        "result": f"{record.status} in {span(record.seconds)}",
+        "result": f"{record.status} in {format_duration(record.seconds)}",
         "recorded": f"{many(len(record.commands), 'command')}, {many(len(record.checks), 'check')}, {many(report.files, 'file')}",
         "signed by": "{0}<br>`{2}`".format(*report.signature.partition(", as ")[0].removeprefix("by ").partition(", ")),
         "files": f'<a href="{location}/report.html">report</a>, <a href="{location}.zip">run directory</a> (zip)',
     }
-    return f"## Run of {utc(record.began)}\n\n| | |\n|---|---|\n" + "\n".join(
+    return f"## Run of {format_utc(record.began)}\n\n| | |\n|---|---|\n" + "\n".join(
         f"| {key} | {value} |" for key, value in rows.items()
     )
 

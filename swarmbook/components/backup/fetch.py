@@ -60,7 +60,7 @@ def require_series(series: str, snapshot: Snapshot, repository: str) -> None:
     """Raise UsageError if the snapshot is from another MariaDB series, which mariadb-backup cannot prepare."""
     if snapshot.series and snapshot.series != series:
         raise UsageError(
-            f"the snapshot {snapshot.short} was taken with MariaDB {snapshot.series} and cannot be restored with "
+            f"the snapshot {snapshot.short_id} was taken with MariaDB {snapshot.series} and cannot be restored with "
             f"{series}; nothing was changed",
             where=repository,
             wanted=f"a snapshot of MariaDB {series}, or mariadb_version: '{snapshot.series}'",
@@ -195,11 +195,11 @@ def stream_segment(
         reader.end()
     except binlog.InvalidStream as error:
         raise WorldError(
-            f"the archive segment {segment.short} is damaged; the database was not changed",
-            where=f"snapshot {segment.short}",
+            f"the archive segment {segment.short_id} is damaged; the database was not changed",
+            where=f"snapshot {segment.short_id}",
             wanted="complete binary logs",
             seen=str(error),
-            next=f"remove it with: restic -r {shell_quoted(restic.repository)} forget {segment.short}; "
+            next=f"remove it with: restic -r {shell_quoted(restic.repository)} forget {segment.short_id}; "
             "then fetch the logs again from the members: swarmbook archive PARAMS",
             code=Code.SNAPSHOT_DAMAGED,
         ) from None
@@ -215,8 +215,8 @@ def read_segment(restic: Restic, segment: Segment, reader: binlog.Reader) -> bin
 def damaged_snapshot_error(snapshot: Snapshot, detail: str) -> WorldError:
     """Build the error for a damaged or truncated snapshot."""
     return WorldError(
-        f"the snapshot {snapshot.short} is damaged; the database was not changed",
-        where=f"snapshot {snapshot.short}",
+        f"the snapshot {snapshot.short_id} is damaged; the database was not changed",
+        where=f"snapshot {snapshot.short_id}",
         wanted="a complete mariadb-backup stream",
         seen=detail,
         next="restore another snapshot: swarmbook restore PARAMS --snapshot ID; use restic check to find other damage",

@@ -134,14 +134,14 @@ def describe_snapshot(snapshot: Snapshot) -> str:
     """Describe a snapshot by its ID, owner, time and position."""
     gtid = f", GTID {snapshot.gtid}" if snapshot.gtid else ""
     when = snapshot.time.astimezone(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
-    return f"{snapshot.short} of {snapshot.owner}, {when}, at {snapshot.position or 'an unknown position'}{gtid}"
+    return f"{snapshot.short_id} of {snapshot.owner}, {when}, at {snapshot.position or 'an unknown position'}{gtid}"
 
 
 def snapshots_table(snapshots: list[Snapshot]) -> Table:
     """Return a table of snapshots, newest first."""
     rows = [
         [
-            snapshot.short,
+            snapshot.short_id,
             snapshot.time.strftime("%Y-%m-%d %H:%M:%S"),
             snapshot.owner,
             snapshot.member,

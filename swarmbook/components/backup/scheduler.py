@@ -284,9 +284,9 @@ class Scheduler:
         with _announce_busy():
             stream = self._restic.stream(backup.id, BACKUP_FILE, schedule.wait_s)
             report = restore_and_check(backup, stream, schedule.settings, schedule.timeout_s)
-            tags, sums = [TEST_RESTORE_TAG, f"backup={backup.short}"], json.dumps(report.checksums).encode()
+            tags, sums = [TEST_RESTORE_TAG, f"backup={backup.short_id}"], json.dumps(report.checksums).encode()
             self._restic.save(schedule.cluster, tags, "checksums.json", lambda write: write(sums))
-        logging.info("test restore of %s complete: %d tables", backup.short, len(report.tables))
+        logging.info("test restore of %s complete: %d tables", backup.short_id, len(report.tables))
 
     def _position(self) -> BinlogPosition | None:
         return self.ask(self.schedule.node, position_probe("", wait=True))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.base.inputs import BadInput, listed, read_input
+from swarmbook.base.inputs import BadInput, join_truncated, read_input
 from swarmbook.base.translate import translate_errors
 from swarmbook.params import Params
 from swarmbook.params.server_settings import canonical_name, refused_settings
@@ -134,7 +134,7 @@ def _settings_error(where: str, refused: list[str]) -> UsageError:
         "these server settings are not allowed",
         where=where,
         wanted="settings that are safe in this cluster",
-        seen=listed(refused),
+        seen=join_truncated(refused),
         next="correct or remove them, and run the command again; nothing was changed",
         code=Code.SETTINGS_REFUSED,
     )

@@ -108,7 +108,7 @@ def _without_resolved(config: Mapping[str, Any]) -> dict[str, Any]:
     return {key: [{**each, "send_resolved": False} for each in entries] for key, entries in config.items()}
 
 
-def deliveries(service: str) -> Probe[tuple[Counter[tuple[str, bool]], list[str]]]:
+def deliveries_probe(service: str) -> Probe[tuple[Counter[tuple[str, bool]], list[str]]]:
     """Count the attempts to notify each test receiver, by receiver and failure, and read the logged errors."""
 
     def read(facts: Facts) -> tuple[Counter[tuple[str, bool]], list[str]]:
@@ -135,7 +135,7 @@ def send_test_alert(book: Book) -> list[Check]:
     params, service = book.params, monitoring_service(book.params, "prometheus")
     names = receivers(params)
     host = book.fleet[locate_prometheus(book)[0]]
-    before, _ = host.ask(deliveries(service), quiet=True)
+    before, _ = host.ask(deliveries_probe(service), quiet=True)
     if not names or any((name, False) not in before for name in names):
         raise UsageError(
             "Alertmanager is not running with these receivers" if names else "no alert receiver is configured",
@@ -156,7 +156,7 @@ def send_test_alert(book: Book) -> list[Check]:
 
     def settled() -> tuple[bool, str]:
         nonlocal last
-        now, errors = host.ask(deliveries(service), quiet=True)
+        now, errors = host.ask(deliveries_probe(service), quiet=True)
         # Alertmanager does not update an attempt's two counters atomically, so wait for two identical readings.
         steady, last = now == last, now
         for name in names if steady else ():

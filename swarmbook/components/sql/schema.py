@@ -76,7 +76,7 @@ def objects_of(server: Server, databases: Iterable[str]) -> list[SchemaObject]:
 
 def definition_of(server: Server, item: SchemaObject) -> Definition:
     """Read an object's definition. Its text is empty if the session may not see it."""
-    row = server.record(f"SHOW CREATE {item.kind} {item.quoted}")
+    row = server.first_row(f"SHOW CREATE {item.kind} {item.quoted}")
     sql = next(text for name, text in row.items() if name.startswith(("Create ", "SQL Original")))
     return Definition(sql or "", row.get("sql_mode", ""), row.get("time_zone", "+00:00"))
 

@@ -64,7 +64,7 @@ class Server:
         """Return the first value of a query, or None if it has no rows."""
         return next((row[0] for row in self.rows(sql, *arguments)), None)
 
-    def record(self, sql: str) -> dict[str, Any]:
+    def first_row(self, sql: str) -> dict[str, Any]:
         """Return the first row of a query by column name, or an empty dictionary."""
         with self.errors(), self.connection.cursor(pymysql.cursors.DictCursor) as cursor:
             cursor.execute(sql)

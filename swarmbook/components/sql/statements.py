@@ -144,7 +144,7 @@ def qualified(name: str, database: str) -> tuple[str, str]:
     return database, table
 
 
-def for_galera(statement: Statement, definer_for: Callable[[str], str]) -> Statement:
+def rewrite_for_galera(statement: Statement, definer_for: Callable[[str], str]) -> Statement:
     """Make tables InnoDB and sequences uncached, and set the definer. ``definer_for`` maps the old user to a new user."""
     if statement.match(r"(CREATE|ALTER) (OR REPLACE )?TABLE"):
         text = substitute(r"\bENGINE\s*=\s*(MyISAM|Aria|MEMORY|CSV|ARCHIVE)\b", "ENGINE=InnoDB", statement.text)

@@ -43,7 +43,7 @@ class Target:
         rows = self.server.rows("SELECT id, entry FROM swarmbook.journal") if self.server.value(_HAS_JOURNAL) else []
         return {id: json.loads(entry) for id, entry in rows}
 
-    def note(self, id: str, **entry: object) -> None:
+    def write_journal_entry(self, id: str, **entry: object) -> None:
         """Replace an entry of the journal."""
         if not self.server.value(_HAS_JOURNAL):
             self.server.rows("CREATE DATABASE IF NOT EXISTS swarmbook")

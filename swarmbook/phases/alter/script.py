@@ -17,9 +17,9 @@ from swarmbook.components.sql.statements import (
     NAME,
     TABLE,
     Statement,
-    for_galera,
     names_in,
     qualified,
+    rewrite_for_galera,
     split,
     substitute,
 )
@@ -85,7 +85,7 @@ def table_change(statement: Statement, database: str) -> tuple[SchemaObject | No
 
     Example:
         >>> table_change(Statement(b"CREATE INDEX i ON shop.t (a) LOCK=NONE"), "app")
-        (Object(database='shop', name='t', kind='TABLE'), 'ADD INDEX i (a)')
+        (SchemaObject(database='shop', name='t', kind='TABLE'), 'ADD INDEX i (a)')
     """
     if found := statement.match(rf"ALTER (?:ONLINE )?TABLE (?!IF )(?P<table>{TABLE})(.+)"):
         clauses = found[2]
@@ -138,7 +138,7 @@ def read_script(target: Target) -> list[ScriptStatement]:
         elif statement.match(_SETTING):
             settings.append(statement.text)
         elif statement.match(f"{_DDL}|{_DML}") or statement.has_definer:
-            adapted = for_galera(statement, partial(target.definer, database))
+            adapted = rewrite_for_galera(statement, partial(target.definer, database))
             session = (*([f"USE `{database.replace('`', '``')}`"] if database else []), *settings)
             items.append(
                 ScriptStatement(

@@ -130,7 +130,7 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
         with open_target(book) as target:
             for id, table in seen.state.unfinished_copies.items():
                 remove_leftovers(target.server, table)
-                target.note(id, **{**seen.journal[id], "copying": None})
+                target.write_journal_entry(id, **{**seen.journal[id], "copying": None})
             for count, analysis in enumerate(seen.analyses, len(seen.state.applied)):
                 try:
                     _run(target, analysis, methods[analysis.item.id])
@@ -161,7 +161,7 @@ def _run(target: Target, analysis: Analysis, method: str) -> None:
     item, server, started = analysis.item, target.server, time.monotonic()
     entry = {"method": method, "before": analysis.before, "after": analysis.after}
     table = item.table if method == COPY else None
-    target.note(item.id, **entry, done=False, copying=table and [table.database, table.name])
+    target.write_journal_entry(item.id, **entry, done=False, copying=table and [table.database, table.name])
     if table:
         try:
             change_through_copy(target, table, item.clauses)
@@ -178,5 +178,5 @@ def _run(target: Target, analysis: Analysis, method: str) -> None:
             target.node, f"mariadb   # statement {item.number}", 0, time.monotonic() - started
         )
     after = fingerprint(named_definitions(server, [item]))
-    target.note(item.id, method=f"{method}, {time.monotonic() - started:.1f} s", after=after, done=True)
+    target.write_journal_entry(item.id, method=f"{method}, {time.monotonic() - started:.1f} s", after=after, done=True)
     server.rows("COMMIT")

@@ -108,11 +108,11 @@ def try_on_backup(book: Book) -> CheckTable:
         target.require_capacity(snapshot.size)
     node = choose_backup_source(target.agents, len(book.params.members()), target.node)
     hours = (datetime.now(timezone.utc) - snapshot.time).total_seconds() / 3600
-    setting = f"snapshot {snapshot.short}, {hours:.0f} h old, on {node} with {book.fleet[node].ask(_HARDWARE)}"
+    setting = f"snapshot {snapshot.short_id}, {hours:.0f} h old, on {node} with {book.fleet[node].ask(_HARDWARE)}"
     with book.cluster.lock(f"{book.phase}: trial"), _restored_server(book, node, snapshot) as server:
         if fingerprint(named_definitions(server, state.items)) != current:
             raise refusal_error(
-                f"snapshot {snapshot.short}", "the schema has changed since this backup", "swarmbook backup PARAMS"
+                f"snapshot {snapshot.short_id}", "the schema has changed since this backup", "swarmbook backup PARAMS"
             )
         trial = _measure(server, state, setting)
     write_atomic(_result_file(book, state), json.dumps(asdict(trial)))

@@ -148,7 +148,7 @@ class TakeBackup(Step[RepositoryState, Params]):
             changes.append(Change(seen.source, Action.BACKUP, (seen.repository,)))
         if wanted.with_backups:
             backups, segments = seen.expired_entries(wanted)
-            details = (str(len(segments)), *(each.short for each in backups))
+            details = (str(len(segments)), *(each.short_id for each in backups))
             return changes + ([Change("here", Action.EXPIRE_BACKUPS, details)] if backups or segments else [])
         if not changes:
             return []
@@ -157,7 +157,7 @@ class TakeBackup(Step[RepositoryState, Params]):
         if seen.superseded:
             changes.append(Change("here", Action.REMOVE_MERGED, (str(len(seen.superseded)),)))
         # A killed run can leave incomplete backups.
-        incomplete = tuple(each.short for each in seen.own_backups if not each.complete)
+        incomplete = tuple(each.short_id for each in seen.own_backups if not each.complete)
         return changes + ([Change("here", Action.REMOVE_BROKEN, incomplete)] if incomplete else [])
 
     def apply(self, book: Book, wanted: Params, seen: RepositoryState, changes: list[Change]) -> None:

@@ -102,7 +102,7 @@ def longest_writer_overlap(commits: Iterable[Commit]) -> float:
         0.0
     """
     by_member: dict[str, list[Commit]] = {}
-    for commit in sorted(commits, key=lambda commit: commit.at):
+    for commit in sorted(commits, key=lambda commit: commit.elapsed_s):
         by_member.setdefault(commit.member, []).append(commit)
     spans = [_spans(each) for each in by_member.values()]
     together = (
@@ -123,10 +123,10 @@ def _spans(commits: Sequence[Commit]) -> list[tuple[float, float]]:
     spans: list[tuple[float, float]] = []
     last = 0.0
     for commit in commits:
-        begun = commit.at - commit.seconds
-        if spans and commit.at - last <= _TERM_GAP_S:
+        begun = commit.elapsed_s - commit.seconds
+        if spans and commit.elapsed_s - last <= _TERM_GAP_S:
             spans[-1] = (spans[-1][0], max(begun, spans[-1][1]))
         else:
-            spans.append((commit.at, begun))
-        last = commit.at
+            spans.append((commit.elapsed_s, begun))
+        last = commit.elapsed_s
     return spans

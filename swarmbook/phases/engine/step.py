@@ -46,7 +46,7 @@ from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, r
 
 _SETTINGS_BACKUP = f"{SETTINGS}.before-swarmbook"
 #: Records the engine's state before swarmbook configured it (:class:`OriginalEngineState`).
-_RECORD = "/etc/swarmbook/engine-before"
+_ORIGINAL_STATE_FILE = "/etc/swarmbook/engine-before"
 
 
 @dataclass(frozen=True)
@@ -309,12 +309,12 @@ was=@{was}
 [ -e @{record} ] || { echo "$was" > @{record} && sync @{record}; }
 [ ! -e @{settings} ] || [ -e @{before} ] || grep -qF @{ours} @{settings} || { cp @{settings} @{before} && sync @{before}; }""",
         ours=f"{FOLDER}/",
-        folder=_RECORD.rpartition("/")[0],
+        folder=_ORIGINAL_STATE_FILE.rpartition("/")[0],
         data=MOUNT_POINT,
         was=OriginalEngineState.RUNNING if engine.active else was,
         stopped=OriginalEngineState.STOPPED,
         kept=OriginalEngineState.HELD,
-        record=_RECORD,
+        record=_ORIGINAL_STATE_FILE,
         settings=SETTINGS,
         before=_SETTINGS_BACKUP,
     )

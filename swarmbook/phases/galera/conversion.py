@@ -53,7 +53,7 @@ END//
 
 
 @dataclass(frozen=True)
-class Unconverted:
+class PendingConversions:
     """The tables to convert, by name, and the node whose rows are copied."""
 
     tables: dict[str, Table]
@@ -84,7 +84,7 @@ def _convert_command(service: str, table: Table, counter: int) -> Script:
     )
 
 
-class ConvertTables(Step[Unconverted, Params]):
+class ConvertTables(Step[PendingConversions, Params]):
     """Convert MyISAM and Aria tables to InnoDB if ``mariadb_convert_tables`` is set.
 
     Each new table holds the writer's rows.
@@ -99,10 +99,10 @@ class ConvertTables(Step[Unconverted, Params]):
     def hosts(self, book: Book) -> int:
         return 1
 
-    def observe(self, book: Book) -> Unconverted:
+    def observe(self, book: Book) -> PendingConversions:
         params = book.params
         if not params.mariadb_convert_tables:
-            return Unconverted({})
+            return PendingConversions({})
         for node in book.ready(params.members()):
             host, service = book.fleet[node], service_name(params, node)
             if host.ask(query_probe(service, "SELECT JSON_ARRAY(@@read_only IN ('0', 'OFF'))", bool)) != (True,):
@@ -113,17 +113,19 @@ class ConvertTables(Step[Unconverted, Params]):
                     for t in candidates
                     if t.engine in ("MyISAM", "Aria", CONVERTING) and not t.table.endswith(ORIGINAL_SUFFIX)
                 )
-                return Unconverted({t.name: t for t in tables if t.name not in params.mariadb_unreplicated}, node)
+                return PendingConversions(
+                    {t.name: t for t in tables if t.name not in params.mariadb_unreplicated}, node
+                )
         raise OutOfOrder(
             "no member accepts writes, so no table can be converted",
             where=", ".join(params.members()),
             next="swarmbook status PARAMS; on a standby, set mariadb_convert_tables: false",
         )
 
-    def want(self, book: Book, seen: Unconverted) -> Params:
+    def want(self, book: Book, seen: PendingConversions) -> Params:
         return book.params
 
-    def plan(self, wanted: Params, seen: Unconverted) -> list[Change]:
+    def plan(self, wanted: Params, seen: PendingConversions) -> list[Change]:
         if refused := [t.name for t in seen.tables.values() if not t.convertible or len(t.table) > _MAX_NAME_LENGTH]:
             raise UsageError(
                 "some tables cannot be converted; no table was changed",
@@ -134,7 +136,7 @@ class ConvertTables(Step[Unconverted, Params]):
             )
         return [Change(seen.node, Action.CONVERT_TABLE, (name,)) for name in seen.tables]
 
-    def apply(self, book: Book, wanted: Params, seen: Unconverted, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: Params, seen: PendingConversions, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             for change in todo.take(Action.CONVERT_TABLE):
                 table = seen.tables[change.table]
@@ -143,12 +145,12 @@ class ConvertTables(Step[Unconverted, Params]):
                 )
                 book.fleet[change.host].run(script, timeout_s=wanted.verify_timeout)
 
-    def verify(self, wanted: Params, seen: Unconverted) -> list[Check]:
+    def verify(self, wanted: Params, seen: PendingConversions) -> list[Check]:
         remaining = ", ".join(seen.tables) or "none"
         return [equal("cluster", "tables to convert", "none", remaining)] if wanted.mariadb_convert_tables else []
 
-    def assume(self, ahead: Forecast, params: Params, seen: Unconverted | None) -> Unconverted:
-        return seen or Unconverted({})
+    def assume(self, ahead: Forecast, params: Params, seen: PendingConversions | None) -> PendingConversions:
+        return seen or PendingConversions({})
 
 
 convert = ConvertTables()

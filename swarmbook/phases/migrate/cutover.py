@@ -49,7 +49,7 @@ def require_fenceable(source: Source) -> None:
         raise _source_writable_error(
             "migrate_from", f"the source has {size} members, and migrate_from must list them all"
         )
-    if source.server.record("SHOW ALL SLAVES STATUS").get("Slave_SQL_Running") == "Yes":
+    if source.server.first_row("SHOW ALL SLAVES STATUS").get("Slave_SQL_Running") == "Yes":
         raise _source_writable_error(str(source.address), "it is a replica of another server")
 
 
@@ -115,7 +115,7 @@ def start_way_back(source: Source, target: Target, position: str) -> None:
     target.server.rows(f"GRANT REPLICATION SLAVE ON *.* TO {account}")
     server.rows("STOP SLAVE")
     server.rows("SET GLOBAL replicate_wild_do_table = %s", table_patterns(source.databases))
-    if server.record("SHOW SLAVE STATUS").get("Master_User") != _REPLICA_USER:  # otherwise it has a later position
+    if server.first_row("SHOW SLAVE STATUS").get("Master_User") != _REPLICA_USER:  # otherwise it has a later position
         server.rows(
             "SET GLOBAL gtid_strict_mode = OFF"
         )  # it rejects a position that omits the other databases' commits

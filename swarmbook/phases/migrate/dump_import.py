@@ -103,12 +103,12 @@ class ImportDump(Step[_Import | None, Params]):
         assert seen is not None
         replaced = (each for each in seen.existing if (each.database, each.name) in seen.contents.replaced)
         with open_target(book) as target:
-            target.note(seen.id, file=seen.file.name)
+            target.write_journal_entry(seen.id, file=seen.file.name)
             statements = read_dump(seen.file, seen.database, loaded := DumpContents())
             load(target, itertools.chain(drop_statements(replaced), statements), seen.contents.size)
             if loaded.digest != seen.contents.digest:
                 raise invalid_dump_error(seen.file, "it was modified during the import")
-            target.note(seen.id, file=seen.file.name, tables=len(_existing(target, loaded)))
+            target.write_journal_entry(seen.id, file=seen.file.name, tables=len(_existing(target, loaded)))
 
     def verify(self, wanted: Params, seen: _Import | None) -> list[Check]:
         if seen is None:

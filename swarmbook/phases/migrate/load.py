@@ -14,7 +14,7 @@ from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.text import describe_progress
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.server import SqlFailed, without_values
-from swarmbook.components.sql.statements import Statement, for_galera, quote
+from swarmbook.components.sql.statements import Statement, quote, rewrite_for_galera
 from swarmbook.components.sql.target import Target
 
 #: In binary mode, the client runs none of its own commands, such as `system`. A failed statement is not printed.
@@ -29,7 +29,7 @@ def _script(target: Target, statements: Iterable[tuple[str, Statement]]) -> Iter
     current, definer = "", cache(target.definer)
     buffer = bytearray(b"DELIMITER %s\n" % _DELIMITER)
     for database, statement in statements:
-        parts = [for_galera(statement, partial(definer, database)).data]
+        parts = [rewrite_for_galera(statement, partial(definer, database)).data]
         if database not in ("", current):
             current, name = database, quote(database).encode()
             parts[:0] = [b"CREATE DATABASE IF NOT EXISTS " + name, b"USE " + name]

@@ -99,7 +99,7 @@ def catch_up(target: Target, position: str, timeout_s: float = 0) -> None:
         return str(server.value("SELECT @@gtid_slave_pos"))
 
     def advanced() -> tuple[bool, str]:
-        status = server.record("SHOW SLAVE STATUS")
+        status = server.first_row("SHOW SLAVE STATUS")
         errors = status.get("Last_SQL_Errno"), status.get("Last_IO_Errno")
         if errors[0] or errors[1] == 1236:
             raise WorldError(
@@ -120,7 +120,7 @@ def catch_up(target: Target, position: str, timeout_s: float = 0) -> None:
 
 def replica_state(server: Server) -> str:
     """Return ``running`` if a server replicates, and otherwise the reason why it does not."""
-    status = server.record("SHOW SLAVE STATUS")
+    status = server.first_row("SHOW SLAVE STATUS")
     if (status.get("Slave_IO_Running"), status.get("Slave_SQL_Running")) == ("Yes", "Yes"):
         return "running"
     return line(f"stopped: {status.get('Last_IO_Error') or status.get('Last_SQL_Errno') or 'no error'}")

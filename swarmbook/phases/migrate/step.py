@@ -128,7 +128,7 @@ def _current_checks(source: Source, target: Target, progress: MigrationProgress)
 
 
 def _save(target: Target, progress: MigrationProgress) -> MigrationProgress:
-    target.note(_ID, **asdict(progress))
+    target.write_journal_entry(_ID, **asdict(progress))
     return progress
 
 

@@ -28,7 +28,7 @@ _DISK_APPEAR_TIMEOUT_S = 10
 
 
 @dataclass(frozen=True)
-class Target:
+class DesiredDisk:
     """The desired state of one node's disk.
 
     Args:
@@ -47,7 +47,7 @@ class DesiredDisks:
     """The desired state of all disks. There are no targets with ``storage_layout: existing``."""
 
     params: Params
-    targets: Mapping[str, Target] = field(default_factory=dict)
+    targets: Mapping[str, DesiredDisk] = field(default_factory=dict)
 
 
 def configured_devices(book: Book) -> dict[str, str]:
@@ -89,12 +89,12 @@ class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
         ]
 
     def apply(self, book: Book, wanted: DesiredDisks, seen: Mapping[str, Disk], changes: list[Change]) -> None:
-        refuse_unknown(changes, COMMANDS)
+        refuse_unknown(changes, DISK_COMMANDS)
         hosts = by_host(changes)
 
         def apply_to_host(host: Host) -> None:
             for change in hosts[host.name]:
-                for command in COMMANDS[change.action](wanted.targets[host.name], change):
+                for command in DISK_COMMANDS[change.action](wanted.targets[host.name], change):
                     host.run(command, timeout_s=book.params.wait_timeout)
 
         book.fleet.each(apply_to_host, hosts)
@@ -145,7 +145,7 @@ def keeps_existing_filesystem(params: Params, name: str, disk: Disk) -> bool:
     return params.storage_layout == "existing"
 
 
-def _desired_disk(params: Params, name: str, disk: Disk) -> Target:
+def _desired_disk(params: Params, name: str, disk: Disk) -> DesiredDisk:
     _require_second_disk(name, disk)
     layout = _choose_layout(params, name, disk)
     whole_disk, content, unfinished = disk.ignores_partitions, disk.content, disk.unfinished
@@ -158,10 +158,10 @@ def _desired_disk(params: Params, name: str, disk: Disk) -> Target:
     missing = layout.layers_for(whole_disk)[len(layouts.complete_layers(content, unfinished)) :]
     if missing:
         _require_layout_support(params, name, disk, layout, whole_disk)
-    return Target(layout, whole_disk, missing, wipe)
+    return DesiredDisk(layout, whole_disk, missing, wipe)
 
 
-def _plan_disk(params: Params, name: str, target: Target, disk: Disk) -> list[Change]:
+def _plan_disk(params: Params, name: str, target: DesiredDisk, disk: Disk) -> list[Change]:
     layout, device = target.layout, disk.device
     changes = []
     if target.wipe:
@@ -213,30 +213,30 @@ def _plan_disk(params: Params, name: str, target: Target, disk: Disk) -> list[Ch
 # -- commands for each change; they use the device that the approved change names ---
 
 
-def _wipe(target: Target, change: Change) -> list[Script]:
+def _wipe(target: DesiredDisk, change: Change) -> list[Script]:
     return layouts.wipe_commands(change.device)
 
 
-def _create_layout(target: Target, change: Change) -> list[Script]:
+def _create_layout(target: DesiredDisk, change: Change) -> list[Script]:
     device = change.device
     # A plan made before the kernel was probed names only the device. The target has the layers by now.
     layers = change.layers or target.layers
     return layouts.make_commands(target.layout, device, layers, target.whole_disk)
 
 
-def _mount(target: Target, change: Change) -> list[Script]:
+def _mount(target: DesiredDisk, change: Change) -> list[Script]:
     return layouts.mount_commands(target.layout, change.device, target.whole_disk, "mount")
 
 
-def _remount(target: Target, change: Change) -> list[Script]:
+def _remount(target: DesiredDisk, change: Change) -> list[Script]:
     return layouts.mount_commands(target.layout, change.device, target.whole_disk, "remount")
 
 
-def _write_fstab(target: Target, change: Change) -> list[Script]:
+def _write_fstab(target: DesiredDisk, change: Change) -> list[Script]:
     return layouts.mount_commands(target.layout, change.device, target.whole_disk, "")
 
 
-COMMANDS: Mapping[Action, Callable[[Target, Change], list[Script]]] = {
+DISK_COMMANDS: Mapping[Action, Callable[[DesiredDisk, Change], list[Script]]] = {
     Action.WIPE_DISK: _wipe,
     Action.LAY_OUT: _create_layout,
     Action.MOUNT: _mount,

@@ -148,7 +148,7 @@ true""",
     return Probe(script, read)
 
 
-def _versions(family: Family, packages: tuple[str, ...]) -> Probe[list[tuple[str, str]]]:
+def _package_versions_probe(family: Family, packages: tuple[str, ...]) -> Probe[list[tuple[str, str]]]:
     """Build a probe for the names and versions of installed packages."""
 
     def read(facts: Facts) -> list[tuple[str, str]]:
@@ -217,7 +217,9 @@ class InstallSoftware(Step[Mapping[str, System], DesiredSoftware]):
     def materials(self, book: Book, wanted: DesiredSoftware, seen: Mapping[str, System]) -> list[Material]:
         def host_materials(host: Host) -> list[Material]:
             family, release = wanted.families[host.name], seen[host.name].release
-            versions = host.ask(_versions(family, wanted.packages[host.name]), timeout_s=book.params.wait_timeout)
+            versions = host.ask(
+                _package_versions_probe(family, wanted.packages[host.name]), timeout_s=book.params.wait_timeout
+            )
             id, kind = release.get("ID", ""), Kind.DEB if family.name == "debian" else Kind.RPM
             # Debian testing has no version number.
             system = parse_deployed_software(

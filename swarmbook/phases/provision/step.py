@@ -206,7 +206,7 @@ class ProvideMachines(Step[MachinesState, DesiredMachines]):
         found = tuple(provider.machines())
         missing = provider.plan(book.params.nodes, found)
         nodes = () if missing else tuple(provider.wait(book.params.nodes))
-        return MachinesState(found, tuple(book.cluster.nodes), nodes, book.cluster.pinned())
+        return MachinesState(found, tuple(book.cluster.nodes), nodes, book.cluster.read_known_hosts())
 
     def want(self, book: Book, seen: MachinesState) -> DesiredMachines:
         provider = provider_for(book)

@@ -21,7 +21,7 @@ _GRASTATE = "# GALERA saved state\nversion: 2.1\nuuid:    {uuid}\nseqno:   0\nsa
 
 def restore_marker(snapshot: Snapshot, restore_to: str) -> str:
     """Return the marker that identifies a restore by its snapshot and its target point in time."""
-    return f"{snapshot.short}~{parse_target(restore_to).slug}" if restore_to else snapshot.id
+    return f"{snapshot.short_id}~{parse_target(restore_to).slug}" if restore_to else snapshot.id
 
 
 def install_datadir(book: Book, node: str, mark: str, reached: str, gtid: str) -> None:

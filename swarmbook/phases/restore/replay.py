@@ -230,7 +230,7 @@ def _require_continuity(
         return
     raise UsageError(
         "the archive cannot restore this point exactly; nothing was changed",
-        where=f"snapshot {part.segment.short}",
+        where=f"snapshot {part.segment.short_id}",
         wanted="one unbroken history from the backup to the target",
         seen=actual,
         next=(

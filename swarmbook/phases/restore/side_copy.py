@@ -92,7 +92,7 @@ class RestoreCopy(Step[_CopyState, Params]):
                 next=f"choose a new name: swarmbook restore PARAMS --only {wanted.restore_only} --into NAME",
             )
         require_room({seen.node: seen.free - (2 * seen.replay_plan.size if seen.replay_plan else 0)}, seen.snapshot, {})
-        source = " up to ".join(filter(None, [f"snapshot {seen.snapshot.short}", wanted.restore_to]))
+        source = " up to ".join(filter(None, [f"snapshot {seen.snapshot.short_id}", wanted.restore_to]))
         return [Change(seen.node, Action.RESTORE_COPY, (wanted.restore_only, _target_database(wanted), source))]
 
     def apply(self, book: Book, wanted: Params, seen: _CopyState, changes: list[Change]) -> None:

@@ -176,7 +176,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
             for name, directory in seen.directories.items()
             if not directory.folder and name == first
         ]
-        changes.append(Change(first, Action.FETCH, (snapshot.short, snapshot.owner, snapshot.position)))
+        changes.append(Change(first, Action.FETCH, (snapshot.short_id, snapshot.owner, snapshot.position)))
         if isinstance(seen.replay_plan, RestorePlan):
             details = str(parse_target(wanted.params.restore_to)), str(len(seen.replay_plan.ranges))
             changes.append(
@@ -189,7 +189,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
             for name, directory in seen.directories.items()
             if directory.data
         ]
-        return [*changes, Change(first, Action.PUT_IN_PLACE, (snapshot.short,))]
+        return [*changes, Change(first, Action.PUT_IN_PLACE, (snapshot.short_id,))]
 
     def apply(self, book: Book, wanted: DesiredRestore, seen: RestoreState, changes: list[Change]) -> None:
         snapshot = selected_snapshot(wanted, seen)
@@ -287,11 +287,11 @@ def selected_snapshot(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
         )
     if snapshot.owner != wanted.owner:
         raise UsageError(
-            f"the snapshot {snapshot.short} belongs to another cluster",
+            f"the snapshot {snapshot.short_id} belongs to another cluster",
             where=seen.repository,
             wanted=wanted.owner,
             seen=describe_snapshot(snapshot),
-            next=f"to restore another cluster's snapshot: swarmbook restore PARAMS --snapshot {snapshot.short} --of CLUSTER",
+            next=f"to restore another cluster's snapshot: swarmbook restore PARAMS --snapshot {snapshot.short_id} --of CLUSTER",
             code=Code.SNAPSHOT_OF_ANOTHER,
         )
     require_series(wanted.params.mariadb_version, snapshot, seen.repository)

@@ -101,7 +101,7 @@ class _Removal:
             for change in todo.take(Action.LEAVE_SWARM):
                 self._leave_swarm(change.host)
             for change in todo.take(Action.FORGET):
-                self._forget(change.node_id)
+                self._remove_swarm_node(change.node_id)
             for change in todo.take(Action.REMOVE_SECRETS):
                 stack.remove_secrets(self._book, self._manager, change.names)
             if removed := sorted({change.host for change in todo.take(Action.REMOVE)}):
@@ -233,7 +233,7 @@ class _Removal:
             host.run(sh("docker swarm leave >/dev/null"), timeout_s=self._params.wait_timeout)
             host.run(RELEASE_NODE)
 
-    def _forget(self, id: str) -> None:
+    def _remove_swarm_node(self, id: str) -> None:
         """Remove a node's entry from the swarm.
 
         The node has already left, but the swarm would take a minute to notice. Raft needs a moment to release the node.

@@ -6,33 +6,33 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.base.calls import FILE, Kind, note, read_calls, timed_call
+from swarmbook.base.calls import CALL_LOG_VARIABLE, CallKind, log_call, read_calls, timed_call
 from swarmbook.base.wait import wait_for
 from swarmbook.ssh.fleet import fan_out
 
 
 @pytest.fixture
 def log_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    monkeypatch.setenv(FILE, str(tmp_path / "calls"))
+    monkeypatch.setenv(CALL_LOG_VARIABLE, str(tmp_path / "calls"))
     return tmp_path / "calls"
 
 
 def test_concurrent_calls_are_all_logged(log_file: Path) -> None:
     hosts = {f"h{at}": f"h{at}" for at in range(200)}
-    fan_out(lambda host: note(Kind.SSH, host, 0.1), hosts)
+    fan_out(lambda host: log_call(CallKind.SSH, host, 0.1), hosts)
     assert sorted(call.host for call in read_calls(log_file.read_text())) == sorted(hosts)
 
 
 def test_a_failed_call_is_logged_without_its_error_message(log_file: Path) -> None:
-    with pytest.raises(EOFError), timed_call(Kind.LOGIN, "sw1"):
+    with pytest.raises(EOFError), timed_call(CallKind.LOGIN, "sw1"):
         raise EOFError("hunter2")
-    assert [call.kind for call in read_calls(log_file.read_text())] == [Kind.LOGIN]
+    assert [call.kind for call in read_calls(log_file.read_text())] == [CallKind.LOGIN]
     assert "hunter2" not in log_file.read_text()
 
 
 def test_an_unwritable_log_is_ignored(log_file: Path) -> None:
     log_file.mkdir()
-    note(Kind.SSH, "sw1", 0.1)
+    log_call(CallKind.SSH, "sw1", 0.1)
 
 
 def test_a_wait_logs_its_last_pause(log_file: Path) -> None:
@@ -40,4 +40,4 @@ def test_a_wait_logs_its_last_pause(log_file: Path) -> None:
     for _ in range(2):
         wait_for("x", lambda: (next(answers), ""), timeout_s=9, clock=lambda: 0.0, sleep=lambda _: None)
     (call,) = read_calls(log_file.read_text())
-    assert (call.kind, call.seconds) == (Kind.LAST_PAUSE, pytest.approx(0.075))
+    assert (call.kind, call.seconds) == (CallKind.LAST_PAUSE, pytest.approx(0.075))

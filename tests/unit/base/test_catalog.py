@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from swarmbook.base.catalog import CatalogEntry, find_entry, known, recognise
+from swarmbook.base.catalog import CatalogEntry, catalog_entries, find_entry, recognise
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import (
     CommandFailed,
@@ -25,18 +25,18 @@ from swarmbook.base.errors import (
 )
 from swarmbook.cli import main
 
-FAILURES = {failure.name: failure for failure in known()}
+FAILURES = {failure.name: failure for failure in catalog_entries()}
 
 
 def test_the_catalogue_has_at_least_25_well_formed_entries() -> None:
     assert len(FAILURES) >= 25
-    for failure in known():
+    for failure in catalog_entries():
         assert re.fullmatch(r"[a-z][a-z-]+[a-z]", failure.name)
         assert failure.title[0].isupper() and not failure.title.endswith(".") and failure.means.endswith(".")
         assert failure.codes and "\n" not in failure.means and failure.fix
 
 
-@pytest.mark.parametrize("failure", known(), ids=FAILURES)
+@pytest.mark.parametrize("failure", catalog_entries(), ids=FAILURES)
 def test_each_entry_names_a_test_that_expects_its_explain_command(failure: CatalogEntry, root: Path) -> None:
     path, _, name = failure.test.partition("::")
     source = (root / path).read_text()
@@ -55,7 +55,7 @@ def test_an_error_message_includes_its_catalogue_entry() -> None:
 
 
 def test_no_code_belongs_to_two_entries() -> None:
-    codes = [code for failure in known() for code in failure.codes]
+    codes = [code for failure in catalog_entries() for code in failure.codes]
     assert len(codes) == len(set(codes)) and all(isinstance(code, Code) for code in codes)
 
 

@@ -40,7 +40,7 @@ def book(phase: str) -> tuple[Book, list[str]]:
 
 @pytest.fixture
 def shared(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    monkeypatch.setenv(probe_cache.FOLDER, str(tmp_path))
+    monkeypatch.setenv(probe_cache.CACHE_FOLDER_VARIABLE, str(tmp_path))
     return tmp_path
 
 
@@ -86,7 +86,7 @@ def test_maintenance_and_interactive_notebooks_do_not_use_the_cache(
     node = Node()
     ask("03", node)
     assert ask("25", node)[0] == 2
-    monkeypatch.delenv(probe_cache.FOLDER)
+    monkeypatch.delenv(probe_cache.CACHE_FOLDER_VARIABLE)
     assert ask("05", node)[0] == 3 and ask("05", node)[0] == 4
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from benchmarks.costs import Measurements, Work, critical_path, profile, svg, text
 from benchmarks.sampler import Sample, cpu_file, read_cpu, read_sent, read_usage
-from swarmbook.base.calls import Call, Kind
+from swarmbook.base.calls import Call, CallKind
 from swarmbook.model.record import Record
 from swarmbook.model.results import NotebookRecord, StepRecord
 
@@ -45,11 +45,11 @@ SAMPLES = [
     Sample(110.0, 15.0, 8e6),
 ]
 CALLS = [
-    Call(Kind.LOGIN, "sw1", 101.0, 0.5),
-    Call(Kind.SSH, "sw1", 101.0, 1.0),
-    Call(Kind.SSH, "sw2", 101.0, 3.0),
-    Call(Kind.LAST_PAUSE, "", 104.0, 0.2),
-    Call(Kind.DOCKER, "sw1", 106.5, 0.5),
+    Call(CallKind.LOGIN, "sw1", 101.0, 0.5),
+    Call(CallKind.SSH, "sw1", 101.0, 1.0),
+    Call(CallKind.SSH, "sw2", 101.0, 3.0),
+    Call(CallKind.LAST_PAUSE, "", 104.0, 0.2),
+    Call(CallKind.DOCKER, "sw1", 106.5, 0.5),
 ]
 COUNTED = Measurements(SAMPLES, {"sw1": [Sample(100.0, 50.0, 0), Sample(110.0, 55.0, 1000)]}, CALLS)
 

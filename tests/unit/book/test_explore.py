@@ -65,7 +65,7 @@ def test_exploration_cells_are_not_steps_and_survive_an_unreachable_node(
             exec(each.source, {"book": book_with(run, number), "explore": explore})
     *configurations, tried = shown
     assert configurations and all(text.startswith("No result: ") for text in configurations)
-    assert explore._HEADLESS in tried
+    assert explore._HEADLESS_NOTICE in tried
 
 
 def test_other_settings_of_the_engine_are_not_shown(root: Path, tmp_path: Path, shown: list[str]) -> None:

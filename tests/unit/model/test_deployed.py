@@ -24,7 +24,7 @@ from swarmbook.model.rundir import RunFolder
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.phases.engine.step import configure
-from swarmbook.phases.post_provision.software import System, _versions, desired_software, system
+from swarmbook.phases.post_provision.software import System, _package_versions_probe, desired_software, system
 from swarmbook.record import envelope
 from swarmbook.record.evidence import Evidence
 from swarmbook.record.reader import read_record
@@ -105,7 +105,7 @@ def test_packages_are_recorded_with_their_versions() -> None:
 def test_the_version_probe_works_with_the_local_dpkg() -> None:
     if subprocess.run(["sh", "-c", "command -v dpkg-query"], capture_output=True).returncode:
         pytest.skip("no dpkg here")
-    probe = _versions(FAMILIES["debian"], ("dpkg", "there-is-no-such-package"))
+    probe = _package_versions_probe(FAMILIES["debian"], ("dpkg", "there-is-no-such-package"))
     done = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=False)
     ((package, version),) = probe.answer(done.stdout, "sw1")
     assert package == "dpkg" and version[0].isdigit()

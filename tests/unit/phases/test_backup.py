@@ -294,7 +294,7 @@ def test_the_backup_plan_creates_backs_up_and_cleans_up_as_needed() -> None:
     assert plan(Params(backup_keep=""), backups(snapshot(-1))) == [Change("sw3", Action.BACKUP, ("/b",))]
     assert plan(Params(), backups(snapshot(1))) == [], "this run has already taken a backup"
     broken = snapshot(2, complete=False)
-    assert Change("here", Action.REMOVE_BROKEN, (broken.short,)) in plan(Params(), backups(broken))
+    assert Change("here", Action.REMOVE_BROKEN, (broken.short_id,)) in plan(Params(), backups(broken))
     assert not any(
         change.action is Action.REMOVE_BROKEN for change in plan(Params(), backups(replace(broken, cluster="b")))
     )

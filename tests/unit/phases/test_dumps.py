@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from pymysql.converters import escape_string
 
 from swarmbook.base.codes import Code
-from swarmbook.components.sql.statements import Statement, for_galera, split
+from swarmbook.components.sql.statements import Statement, rewrite_for_galera, split
 from swarmbook.phases.migrate.dump import DumpContents, read_dump, scan_dump
 from swarmbook.testing.errors import raises
 
@@ -76,7 +76,7 @@ def test_strings_survive_any_chunk_size(rows, size):
     ]
     script = b"".join(each + b";\n" for each in expected)
     found = split(script[start : start + size] for start in range(0, len(script), size))
-    assert [for_galera(each, str).data for each in found] == [*expected, b""]
+    assert [rewrite_for_galera(each, str).data for each in found] == [*expected, b""]
 
 
 @pytest.mark.parametrize(
@@ -92,4 +92,4 @@ def test_strings_survive_any_chunk_size(rows, size):
     ],
 )
 def test_statements_are_adapted_to_galera(old, new):
-    assert for_galera(Statement(old.encode()), "new {}".format).text == new
+    assert rewrite_for_galera(Statement(old.encode()), "new {}".format).text == new

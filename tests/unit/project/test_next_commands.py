@@ -11,7 +11,7 @@ from pathlib import Path
 import click
 import pytest
 
-from swarmbook.base.catalog import known
+from swarmbook.base.catalog import catalog_entries
 from swarmbook.cli import main
 from swarmbook.model.phases import PHASES
 
@@ -63,7 +63,7 @@ def suggestions() -> Iterator[tuple[str, str]]:
                 if keyword.arg == "next":
                     for text in texts(keyword.value):
                         yield f"{path.relative_to(ROOT)}:{node.lineno}", text
-    for failure in known():
+    for failure in catalog_entries():
         for code in re.findall("`([^`]+)`", f"{failure.means} {failure.fix}"):
             yield f"failures.yaml: {failure.name}", code
 

@@ -16,7 +16,7 @@ import nbformat
 import pytest
 from click.testing import CliRunner
 
-from swarmbook.base.catalog import known
+from swarmbook.base.catalog import catalog_entries
 from swarmbook.cli import main, status
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -26,7 +26,7 @@ VALUES = {"NN": "07", "WHAT": "database", "@{verify}": "--verify", "COMMAND": "r
 
 def texts() -> Iterator[tuple[str, str]]:
     """Yield each example and each piece of inline code, with its source."""
-    prose = [(failure.name, f"{failure.means}\n{failure.fix}") for failure in known()]
+    prose = [(failure.name, f"{failure.means}\n{failure.fix}") for failure in catalog_entries()]
     for name, command in [("swarmbook", main), *main.commands.items()]:
         options = [each.help or "" for each in command.params if isinstance(each, click.Option)]
         prose.append((f"{name} --help", " ".join(" ".join([command.help or "", *options]).split())))

@@ -535,11 +535,11 @@ def test_pae_matches_the_example_in_the_dsse_specification() -> None:
 def test_an_unsuitable_key_writes_no_envelope_and_gives_the_reason(
     cluster: Cluster, home: Path, recorded: Recorded, kind: str, passphrase: str
 ) -> None:
-    from swarmbook.record.signing import Unsigned
+    from swarmbook.record.signing import CannotSign
 
     subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", passphrase, "-f", str(home / "odd")], check=True)
     signing = Signing(cluster, str(home / "odd"))
-    with pytest.raises(Unsigned, match=r"not an ed25519 key|without a passphrase"):
+    with pytest.raises(CannotSign, match=r"not an ed25519 key|without a passphrase"):
         signing.sign_ed25519(b"m")
     if not passphrase:
         folder = recorded(cluster, THIRD, signing=signing)

@@ -20,7 +20,7 @@ from swarmbook.record import signing as signing_module
 from swarmbook.record.evidence import Evidence, run_context
 from swarmbook.record.manifest import SIGNER, files_of, hash_and_size, seal
 from swarmbook.record.reader import read_record
-from swarmbook.record.signing import BadSignature, Signing, Unsigned, fingerprint, verify
+from swarmbook.record.signing import BadSignature, CannotSign, Signing, fingerprint, verify
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
@@ -212,7 +212,7 @@ def test_the_signing_key_of_git_is_used(cluster: Cluster, home: Path, monkeypatc
 def test_a_key_in_an_ssh_agent_is_used(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     public = key(home / "a", "a passphrase")
     without = Signing(cluster, str(home / "a"))
-    with pytest.raises(Unsigned, match="ssh-keygen"):
+    with pytest.raises(CannotSign, match="ssh-keygen"):
         without.sign(b"m")
     output = subprocess.run(
         ["ssh-agent", "-a", str(home / "agent"), "-s"], check=True, capture_output=True, text=True

@@ -158,7 +158,7 @@ def test_the_new_run_links_to_the_resumed_one(killed: Callable[..., Path], clust
     folder = home / "runs" / "lab" / "again"
     folder.mkdir()
     evidence = Evidence(folder, cluster, None, parent)
-    evidence.began([NotebookJob(home / "none.ipynb", {}, "01", "a", before=True)], PARAMETERS)
+    evidence.began([NotebookJob(home / "none.ipynb", {}, "01", "a", already_completed=True)], PARAMETERS)
     evidence.notebook_ended(NotebookRecord("01", "a", "completed", proof="drifted"))
     run, chapter = read_chain((folder / FILE).read_bytes()).events
     assert run["parent"] == asdict(parent.link())

@@ -15,7 +15,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.record import signing
 from swarmbook.record.audit import audit
-from swarmbook.record.signing import BadSignature, Signing, Unsigned, allowed_signers, fingerprint, verify
+from swarmbook.record.signing import BadSignature, CannotSign, Signing, allowed_signers, fingerprint, verify
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
@@ -146,7 +146,7 @@ def test_an_invalid_public_key_is_refused(cluster: Cluster, home: Path, text: st
     with pytest.raises(ValueError):
         fingerprint(text)
     (home / "odd.pub").write_text(text + "\n")
-    with pytest.raises(Unsigned):
+    with pytest.raises(CannotSign):
         Signing(cluster, str(home / "odd.pub")).public()
 
 

@@ -66,7 +66,7 @@ def test_a_node_is_reached_through_a_jump_host(fleet: Callable[..., Fleet], serv
         )
         cluster = Cluster("lab")
         assert cluster.nodes == [host.node for host in opened], "the inventory stores the jump host"
-        assert cluster.pinned().count(before.key) == 1
+        assert cluster.read_known_hosts().count(before.key) == 1
         typed = subprocess.run(
             ["ssh", "-F", str(cluster.ssh_config), "sw2", "echo typed"], capture_output=True, text=True, timeout=120
         )
@@ -400,7 +400,7 @@ def test_a_server_without_a_banner_times_out(fleet: Callable[..., Fleet], monkey
         return connect(*arguments, **options)
 
     monkeypatch.setattr(fabric, "Connection", recording_connection)
-    monkeypatch.setattr(hosts, "_CONNECT_S", 0.5)
+    monkeypatch.setattr(hosts, "_CONNECT_TIMEOUT_S", 0.5)
     with socket.create_server(("127.0.0.1", 0)) as silent, raises(Code.HOST_UNREACHABLE):
         fleet(port=silent.getsockname()[1])["sw1"].run("true")
     bounds = [

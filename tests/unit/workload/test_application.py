@@ -375,7 +375,7 @@ def test_an_internal_error_stops_the_workload_and_is_raised(tmp_path: Path) -> N
 
 COMMITS = st.lists(
     st.builds(Commit, st.floats(0, 100), st.floats(0, 20), st.booleans()).map(lambda each: each), max_size=50
-).map(lambda several: tuple(sorted(several, key=lambda commit: commit.at)))
+).map(lambda several: tuple(sorted(several, key=lambda commit: commit.elapsed_s)))
 
 
 @given(COMMITS)

@@ -155,7 +155,7 @@ def test_the_original_engine_state_is_recorded_once(
 ) -> None:
     record = tmp_path / "etc" / "engine-before"
     for name, path in {
-        "MOUNT_POINT": tmp_path / "data", "_RECORD": record, "SETTINGS": tmp_path / "daemon.json", "_SETTINGS_BACKUP": tmp_path / "before",
+        "MOUNT_POINT": tmp_path / "data", "_ORIGINAL_STATE_FILE": record, "SETTINGS": tmp_path / "daemon.json", "_SETTINGS_BACKUP": tmp_path / "before",
     }.items():  # fmt: skip
         monkeypatch.setattr(step, name, str(path))
     if file:

@@ -7,7 +7,7 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.tables import CONVERTING, Table, check_replicated, unsafe_tables_probe
 from swarmbook.params import Params
-from swarmbook.phases.galera.conversion import Unconverted, convert
+from swarmbook.phases.galera.conversion import PendingConversions, convert
 from swarmbook.testing.errors import raises
 
 M, P = Table("app", "m", "MyISAM"), Table("app", "p", "InnoDB")
@@ -44,4 +44,4 @@ def test_an_interrupted_conversion_fails_the_check():
 )
 def test_nothing_is_converted_if_one_table_cannot_be(table):
     with raises(Code.TABLES_NOT_REPLICATED, table.name):
-        convert.plan(Params(), Unconverted({M.name: M, table.name: table}, "sw1"))
+        convert.plan(Params(), PendingConversions({M.name: M, table.name: table}, "sw1"))

@@ -12,29 +12,29 @@ from swarmbook.components.host.disk_probe import Disk
 from swarmbook.components.host.distros import FAMILIES
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.params import Params
-from swarmbook.phases.post_provision.disks import COMMANDS, Target, desired_disks, lay_out
+from swarmbook.phases.post_provision.disks import DISK_COMMANDS, DesiredDisk, desired_disks, lay_out
 from swarmbook.phases.post_provision.software import command_for
 from tests.unit.doubles import Fleet, Host
 
 BTRFS, XFS, THIN = (layouts.LAYOUTS[name] for name in ("btrfs", "lvm-xfs", "lvm-thin"))
 
 
-def commands(target: Target, action: Action, *things: str) -> str:
-    return "\n".join(COMMANDS[action](target, Change("sw1", action, things)))
+def commands(target: DesiredDisk, action: Action, *things: str) -> str:
+    return "\n".join(DISK_COMMANDS[action](target, Change("sw1", action, things)))
 
 
 @pytest.mark.parametrize("action", [Action.WIPE_DISK, Action.LAY_OUT])
 @pytest.mark.parametrize("layout", [BTRFS, XFS, THIN], ids=lambda layout: layout.name)
 def test_only_the_approved_disk_is_written(action: Action, layout: layouts.Layout) -> None:
     rest = (layout.name, *layout.layers) if action is Action.LAY_OUT else ("ext4",)
-    written = commands(Target(layout, False, layout.layers), action, "/dev/disk/by-id/b", *rest)
+    written = commands(DesiredDisk(layout, False, layout.layers), action, "/dev/disk/by-id/b", *rest)
     assert "/dev/disk/by-id/b" in written
-    other = commands(Target(layout, False, layout.layers), action, "/dev/disk/by-id/c", *rest)
+    other = commands(DesiredDisk(layout, False, layout.layers), action, "/dev/disk/by-id/c", *rest)
     assert written.replace("/by-id/b", "/by-id/c") == other, "only the change determines the disk"
 
 
 def test_only_the_approved_layers_are_created() -> None:
-    target = Target(XFS, False, XFS.layers)
+    target = DesiredDisk(XFS, False, XFS.layers)
     all_layers = commands(target, Action.LAY_OUT, "/dev/b", "lvm-xfs", *XFS.layers)
     assert all(tool in all_layers for tool in ("sfdisk", "pvcreate", "vgcreate", "lvcreate", "mkfs.xfs"))
     last_layer = commands(target, Action.LAY_OUT, "/dev/b", "lvm-xfs", layouts.XFS)
@@ -45,7 +45,7 @@ def test_only_the_approved_layers_are_created() -> None:
 
 def test_a_device_path_is_quoted() -> None:
     for action in (Action.WIPE_DISK, Action.MOUNT):
-        text = commands(Target(BTRFS, True, ()), action, "/dev/x; rm -rf /", "/var/lib/docker")
+        text = commands(DesiredDisk(BTRFS, True, ()), action, "/dev/x; rm -rf /", "/var/lib/docker")
         assert "'/dev/x; rm -rf /'" in text and "readlink -f /dev/x;" not in text
 
 
@@ -59,10 +59,10 @@ def test_wiping_touches_only_the_given_disk() -> None:
 
 
 def test_mounting_never_formats() -> None:
-    text = commands(Target(BTRFS, False, ()), Action.MOUNT, "/dev/b", "/var/lib/docker")
+    text = commands(DesiredDisk(BTRFS, False, ()), Action.MOUNT, "/dev/b", "/var/lib/docker")
     assert "mkfs" not in text and "wipefs" not in text and text.endswith("mount /var/lib/docker")
-    assert "mount" not in commands(Target(BTRFS, False, ()), Action.GUARD, "/dev/b").splitlines()[-1]
-    assert "remount,noatime,noautodefrag" in commands(Target(BTRFS, False, ()), Action.REMOUNT, "/dev/b", "x")
+    assert "mount" not in commands(DesiredDisk(BTRFS, False, ()), Action.GUARD, "/dev/b").splitlines()[-1]
+    assert "remount,noatime,noautodefrag" in commands(DesiredDisk(BTRFS, False, ()), Action.REMOUNT, "/dev/b", "x")
 
 
 def test_apply_runs_only_the_planned_changes_on_the_planned_hosts() -> None:

@@ -65,7 +65,7 @@ def test_node_removal_is_not_confirmed_without_a_leader(monkeypatch: pytest.Monk
     def forget(*, leader: bool) -> None:
         book: Any = SimpleNamespace(fleet={"sw1": Manager(leader=leader)}, params=SimpleNamespace(wait_timeout=0))
         nothing: Any = None
-        scale._Removal(book, nothing, nothing)._forget("a" * 25)
+        scale._Removal(book, nothing, nothing)._remove_swarm_node("a" * 25)
 
     monkeypatch.setattr(scale, "require_swarm", lambda _: "sw1")
     forget(leader=True)
