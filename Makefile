@@ -62,7 +62,7 @@ test: $(DEV) ## run the unit tests, and build a temporary lab cluster
 .PHONY: test-live
 test-live: $(DEV) ## run the live tests of the safety-critical paths (requires root)
 	@tools/needs.sh root restic rclone age ssh sshd ps docker mmdebstrap nft
-	@$(PYTEST) -n $(AT_ONCE) --dist loadfile -m 'not (long or systems or vm)' tests/live --ignore=tests/live/test_main_job.py --durations=20
+	@$(PYTEST) -n $(AT_ONCE) --dist loadfile --no-loadscope-reorder -m 'not (long or systems or vm)' tests/live --ignore=tests/live/test_main_job.py --durations=20
 
 .PHONY: test-long
 test-long: $(DEV) $(BOOK) ## run the slow unit tests and the remaining live tests (over 2 hours; requires root)

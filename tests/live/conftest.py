@@ -44,10 +44,15 @@ from swarmbook.providers.softlayer.simulator.service import lab_name
 # The tests use the installed package and the notebooks next to it.
 ROOT = Path(swarmbook.__file__).resolve().parents[1]
 LABEL = "swarmbook.cluster"
+#: These files start first, so that `make test-live` does not end with one process working alone.
+SLOWEST_FILES = {
+    f"test_{name}" for name in ("destructive", "endpoint", "production", "recovery", "released_production")
+}
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     here = Path(__file__).parent
+    items.sort(key=lambda item: item.path.stem not in SLOWEST_FILES)
     for item in items:
         if here in item.path.parents:
             item.add_marker(pytest.mark.live)

@@ -13,9 +13,8 @@ from swarmbook.params import Params
 
 from .conftest import Done, Lab
 
+pytestmark = pytest.mark.long
 NODES = ["c1", "c2", "c3"]
-#: The challenge that also runs without the mark `long`.
-SAMPLE = "locked-account"
 #: For each challenge: where a typical wrong answer runs, the answer, and what the check then reports.
 WRONG = {
     "locked-account": (
@@ -66,9 +65,7 @@ def check(lab: Lab, *options: str) -> Done:
     return lab.book("challenge", "--check", *options)
 
 
-@pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=() if name == SAMPLE else pytest.mark.long) for name in WRONG]
-)
+@pytest.mark.parametrize("name", WRONG)
 def test_only_the_solution_passes(lab: Lab, name: str) -> None:
     assert WRONG.keys() == incidents().keys()
     at, answer, message = WRONG[name]
@@ -92,7 +89,6 @@ def test_only_the_solution_passes(lab: Lab, name: str) -> None:
     assert (row["result"], row["hints"], row["commits lost"][:5]) == ("solved", "1 of 3", "0 of ")
 
 
-@pytest.mark.long
 def test_a_reset_removes_an_unsolved_fault(lab: Lab) -> None:
     lab.book("challenge", "--name", "held-lock").expect(0)
     lab.book("challenge", "--seed", "1").refused(2, "--check", "--reset")

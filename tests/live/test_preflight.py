@@ -8,6 +8,8 @@ import pytest
 
 from .conftest import Lab
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
@@ -36,7 +38,6 @@ def test_a_real_subnet_conflict_names_a_free_subnet(lab: Lab) -> None:
     p2.sh("ip route del 10.200.0.128/25")
 
 
-@pytest.mark.long
 def test_a_port_in_use_is_reported_with_its_owner(lab: Lab) -> None:
     p1 = lab.machine("p1")
     p1.sh(
@@ -81,7 +82,6 @@ def test_a_path_mtu_below_the_interface_mtu_is_reported(lab: Lab) -> None:
     p2.sh("iptables -D INPUT -p icmp -m length --length 1451:65535 -j DROP")
 
 
-@pytest.mark.long
 def test_clock_skew_is_reported(lab: Lab) -> None:
     """Lab machines share one clock, so the test replaces `date` on one machine."""
     p2 = lab.machine("p2")
@@ -116,7 +116,6 @@ systemctl show -p MainPID --value left > $dir/pids"""
     assert p2.try_sh("ls -d /run/swarmbook-preflight-*")[0] != 0
 
 
-@pytest.mark.long
 def test_an_unfinished_first_boot_is_awaited(lab: Lab) -> None:
     p1 = lab.machine("p1")
     p1.sh(
@@ -138,7 +137,6 @@ def test_an_unfinished_first_boot_is_awaited(lab: Lab) -> None:
 HOLD_DPKG_LOCK = """perl -e 'use Fcntl; open F, ">>/var/lib/dpkg/lock-frontend"; my $$l = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0); fcntl(F, F_SETLK, $$l) or die; sleep 1000'"""
 
 
-@pytest.mark.long
 def test_a_busy_package_manager_is_awaited(lab: Lab) -> None:
     """This simulates unattended-upgrades on a new machine."""
     p1 = lab.machine("p1")
@@ -160,7 +158,6 @@ def test_a_busy_package_manager_is_awaited(lab: Lab) -> None:
     assert p1.sh("jq --version").startswith("jq-")
 
 
-@pytest.mark.long
 def test_a_cluster_port_is_not_reported_as_closed_after_a_power_cut(lab: Lab) -> None:
     """The database port is published when the containers start, but refuses connections until the members meet."""
     lab.book("run", mariadb_port=3306).expect(0)

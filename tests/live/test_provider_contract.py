@@ -22,14 +22,14 @@ from swarmbook.testing.provider import ProviderContract, World
 
 from .conftest import LABEL, free_ports
 
+pytestmark = pytest.mark.long
+
 
 def nodes_of(cluster: str) -> list[str]:
     """Return a cluster's node names. The contract requires different names for the second cluster."""
     return [f"{'n' if cluster == 'one' else 'm'}{number}" for number in (1, 2, 3)]
 
 
-# Marked long, because every other live test also creates and removes labs.
-@pytest.mark.long
 class TestLab(ProviderContract):
     @pytest.fixture
     def world(self, tmp_path: Path, docker_engine: Any) -> Iterator[World]:
