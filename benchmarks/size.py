@@ -27,7 +27,7 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.health_gate import wait_until_healthy
 from swarmbook.components.workload.connections import role_connectors
 from swarmbook.phases.drill.lab import DrillLab, require
-from swarmbook.ssh.commands import sh
+from swarmbook.ssh.commands import Script, sh
 from tools.lab import Lab, columns, interrupt, new_lab
 
 _SETTINGS = {
@@ -41,6 +41,13 @@ _SETTINGS = {
 #: Rows of 1 kB per INSERT. The values are random, so that they are not compressed.
 _ROWS = 25_000
 _FILL = f"SELECT RANDOM_BYTES(1000) FROM seq_1_to_{_ROWS}"  # noqa: S608 - a constant
+_THROTTLE = """set -e; member=$(docker ps -qf @{name}); network="nsenter -n -t $(docker inspect -f '{{.State.Pid}}' $member)"
+bytes=$(docker exec $member du -sb --exclude='binlog.*' --exclude=galera.cache --exclude='ib[_t]*' /var/lib/galera/data | cut -f 1)
+for device in $(docker exec $member ls /sys/class/net | grep eth); do
+  $network tc qdisc replace dev $device root handle 1: htb
+  $network tc class replace dev $device parent 1: classid 1:1 htb rate $((bytes / @{seconds}))bps
+  $network tc filter add dev $device parent 1: protocol ip u32 match ip dport 4444 0xffff flowid 1:1
+done"""
 #: Seconds and peak memory on the control host in MiB, by operation.
 Figures = dict[str, tuple[float, float]]
 
@@ -178,21 +185,19 @@ def _connections(lab: Lab, scale: float) -> Iterator[Figures]:
         yield _operations(lab, "app.data0")
 
 
+def throttle_command(node: str, duration_s: float) -> Script:
+    """Build the command that makes an SST from a node's member last about this long, until the member restarts."""
+    return sh(_THROTTLE, name=f"name=galera_{node}", seconds=round(duration_s))
+
+
 def _throttled_transfer(scale: float) -> None:
     timeout_s, duration_s = round(300 * scale), 900 * scale
     with _limited_lab() as lab:
         _fill(lab, 0)
         with _control(lab) as control:
-            node, folder = control.other, data_folder(control.book.params)
-            size = int(control.run(node, sh("du -sb @{folder}/data/app", folder=folder)).split()[0])
+            node = control.other
             for donor in set(control.nodes) - {node}:
-                throttle = sh(
-                    "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' $(docker ps -qf name=galera_@{donor})) iptables -I OUTPUT "
-                    "-p tcp --dport 4444 -m hashlimit --hashlimit-name sst --hashlimit-above @{rate}kb/s -j DROP",
-                    donor=donor,
-                    rate=round(size / 1024 / duration_s),
-                )
-                control.run(donor, throttle)
+                control.run(donor, throttle_command(donor, duration_s))
             control.force_full_transfer(node)
             control.wait_for_transfer(node)
         seconds = lab.command("run", "--from", "07", "-p", f"wait_timeout={timeout_s}")

@@ -70,7 +70,7 @@ def galera_image(series):
 @contextlib.contextmanager
 def mariadb(series, address, folder, *options):
     """Debian's server, without swarmbook's settings and plugins."""
-    folder.mkdir()
+    folder.mkdir(exist_ok=True)
     (port,) = free_ports(1)
     script = """common='--no-defaults --user=root --datadir=/source/data --innodb-log-file-size=32M --debug-no-sync'
         mariadb-install-db $common --skip-test-db --auth-root-authentication-method=normal --skip-name-resolve --force

@@ -5,6 +5,7 @@ import gzip
 import itertools
 import shlex
 import signal
+import subprocess
 import threading
 
 import pymysql
@@ -241,6 +242,21 @@ def test_a_cutover_from_11_8_is_refused_until_it_is_safe(lab, empty, address, tm
             assert source.root("SELECT @@read_only") == [(0,)]
             migrate(lab, source, "cutover", "--yes").expect(0)
         assert_usable(lab, source)
+
+
+def test_the_sources_certificate_is_verified_against_migrate_ca(lab, empty, address, tmp_path):
+    for name in ("source", "stranger"):
+        options = f"req -x509 -newkey rsa:2048 -nodes -subj /CN={address} -addext subjectAltName=IP:{address}".split()
+        files = ["-out", tmp_path / f"{name}.pem", "-keyout", tmp_path / f"{name}.key"]
+        subprocess.run(["openssl", *options, *files], check=True, capture_output=True)
+    tls = "--ssl-cert=/source/source.pem", "--ssl-key=/source/source.key"
+    with sources.mariadb("11.8", address, tmp_path, *LOGGING, "--gtid-domain-id=2", *tls) as source:
+        wrong, right = (("-p", f"migrate_ca={tmp_path / name}.pem") for name in ("stranger", "source"))
+        migrate(lab, prepared(source), "replicate", *wrong).refused(3, "CERTIFICATE_VERIFY_FAILED")
+        migrate(lab, source, "replicate", *right).expect(0)
+        status = "".join(inside(lab, node, "mariadb -Ee 'SHOW SLAVE STATUS'") for node in NODES)
+        assert "Slave_IO_Running: Yes" in status and "Master_SSL_Verify_Server_Cert: Yes" in status
+        migrate(lab, source, "abandon", "--yes").expect(0)
 
 
 def test_a_galera_source_loses_a_member_during_the_migration(lab, empty, address, tmp_path):
