@@ -1,1 +1,1 @@
-"""The helpers that phases are built from."""
+"""Reusable components (Docker, Consul, Galera, backups and others) that the phases' steps call."""

@@ -16,7 +16,7 @@ def expiry_alert_days(params: Params) -> int:
 
 
 def cas_in_rotation(book: Book, *purposes: Purpose) -> tuple[Purpose, ...]:
-    """List the purposes whose CA is being rotated and can advance automatically.
+    """List the CAs, by purpose, whose rotation can continue to its next stage without an operator.
 
     The database CA waits in its first stage, because an operator must distribute the new CA to the clients (``swarmbook
     rotate``).

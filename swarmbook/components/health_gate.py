@@ -92,7 +92,7 @@ def wait_at_health_gate(book: Book, before: str) -> None:
         ) from None
 
 
-def swarm_manager(book: Book, not_on: str) -> str:
+def available_manager(book: Book, not_on: str) -> str:
     """Return a manager that can take commands while the node ``not_on`` is down."""
     others = [name for name in book.params.managers() if name != not_on]
     return next((name for name in others if name in book.params.nodes), "") or require_swarm(book)

@@ -61,7 +61,9 @@ def require_lab(params: Params) -> None:
 
 
 def trusted_manager(params: Params, claiming: Sequence[str]) -> str | None:
-    """Return the first node that reports being a manager and is one in the parameters; None if no node reports it.
+    """Return the first node that is a manager according to both the parameters and its own report.
+
+    Return None if no node reports being a manager.
 
     A manager receives secrets and admits nodes, so the claim of a worker, which may be compromised, is not trusted.
 

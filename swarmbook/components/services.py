@@ -1,4 +1,4 @@
-"""A book's access to the cluster's CAs, Docker Engines and database."""
+"""Gives a :class:`Book` access to the cluster's CAs, Docker Engines and database."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ class ClusterServices:
         self._ca_lock = threading.Lock()
 
     def authority(self, purpose: Purpose) -> CertificateAuthority:
-        # A cluster that was created with a single CA keeps trusting it until all nodes have the new CA. The engines' CA
-        # is replaced at once, because the engines can be reconfigured over SSH.
+        # An older cluster has one CA for all purposes, and keeps trusting that CA until all nodes have the new one. The
+        # engines are the exception: their CA is replaced at once, because they can be reconfigured over SSH.
         cluster = self._book.cluster
         before = None if purpose is Purpose.ENGINE else cluster.pki_folder
-        with self._ca_lock:  # steps call this from one thread per node
+        with self._ca_lock:  # Steps call this method concurrently, from one thread per node.
             return CertificateAuthority(
                 cluster.pki_folder / purpose.value, f"swarmbook {cluster.name} {purpose.value} CA", before
             )

@@ -137,7 +137,8 @@ class StackStep(Step[State, Desired]):
         with Todo(change for change in changes if change.action not in WAITS) as todo:
             self.prepare(book, wanted, seen, todo)
             ensure_images(book, {change.host: self.images(params)[change.host] for change in todo.take(Action.IMAGES)})
-            wanted = self.want(book, seen)  # the images' full tags are known now
+            # Recompute the desired stack, because the images' full tags are known only after the build.
+            wanted = self.want(book, seen)
             stack.create_secrets(book, manager, todo.take(Action.SECRET), wanted.secrets, labels)
             stack.create_configs(book, manager, todo.take(Action.CONFIG), wanted.configs, labels)
             if todo.take(Action.DEPLOY):

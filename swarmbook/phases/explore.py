@@ -1,4 +1,4 @@
-"""Cells for the reader of a notebook: show the generated configuration, and try out commands and queries.
+"""Notebook cells for exploring the cluster: show the generated configuration, and try out commands and queries.
 
 These cells are not steps. They report a problem instead of raising it, so they cannot fail a run.
 """
@@ -55,7 +55,7 @@ def show_file(path: Path) -> None:
 
 
 def shell(book: Book, command: str, node: str = "") -> None:
-    """Run the reader's command as root on a node, by default the first. A headless run skips it."""
+    """Run the user's command as root on a node, by default the first. A headless run skips it."""
     if not book.interactive:
         _print(_HEADLESS_NOTICE)
         return
@@ -65,7 +65,7 @@ def shell(book: Book, command: str, node: str = "") -> None:
 
 
 def sql(book: Book, query: str, member: str = "all") -> None:
-    """Run the reader's SQL statement, as :meth:`Book.sql` does. A headless run skips it."""
+    """Run the user's SQL statement, as :meth:`Book.sql` does. A headless run skips it."""
     if not book.interactive:
         _print(_HEADLESS_NOTICE)
         return
@@ -74,7 +74,7 @@ def sql(book: Book, query: str, member: str = "all") -> None:
 
 
 def terminal(book: Book, command: str) -> None:
-    """Run the reader's command on this computer, in the project directory. A headless run skips it.
+    """Run the user's command on this computer, in the project directory. A headless run skips it.
 
     ``$PARAMS`` is the parameter file, ``$CLUSTER`` is the cluster's name, and ``$NODE`` is its first node.
     """

@@ -1,4 +1,4 @@
-"""Make a plan by planning every step in order. Nothing is changed."""
+"""Build a run's plan from the plans of all its steps, in order. Nothing is changed."""
 
 from __future__ import annotations
 

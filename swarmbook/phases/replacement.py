@@ -68,7 +68,8 @@ class DiscardMachines(Step[Others, Params]):
         remaining = [name for name in book.params.nodes if name not in names]
         if not remaining:
             return Others(tuple(provider_for(book).parts(names)))
-        book.fleet.leave_out(names)  # the other nodes stay locked while the machines are removed
+        # Stop using the discarded nodes. The remaining nodes keep the cluster's lock while the machines are removed.
+        book.fleet.leave_out(names)
         others = book.over(remaining)
         try:
             nodes = list_nodes(others, require_swarm(others))
@@ -107,7 +108,8 @@ class DiscardMachines(Step[Others, Params]):
             )
         synced = [member.wsrep.size for member in seen.members.values() if member.synced and member.wsrep]
         replaced = [name for name in wanted.replace if name in wanted.members()]
-        # A member whose machine is deleted counts as lost. A member that stops cleanly leaves the quorum.
+        # Galera counts a member whose machine is deleted as failed, so the others need a majority. A member that is
+        # stopped cleanly first no longer counts towards the quorum.
         if replaced and len(synced) * 2 <= max(synced):
             services = " ".join(f"{service_name(wanted, name)}=0" for name in replaced)
             manager = next((name for name in seen.managers if name not in wanted.replace), "MANAGER")

@@ -26,7 +26,8 @@ from swarmbook.state.pki import CertificateAuthority, Purpose, RotationStage
 __all__ = ["begin", "two_stages"]
 
 _USER_PASSWORD_PREFIX = "password of "  # noqa: S105 - the start of a name
-#: The credentials that each book has rotated, so that the observation after `apply` does not plan them again.
+#: The credentials that were rotated, for each open book. The observation after `apply` reads this, so that they are not
+#: planned again.
 _ROTATED: WeakKeyDictionary[Book, set[str]] = WeakKeyDictionary()
 
 
@@ -79,9 +80,9 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
             manager.run(NEW_JOIN_TOKENS)
         if "unlock-key" in names:
             rotate_unlock_key(book, manager.name)
-        if "swarm" in names:  # the old CA stays valid until every node has a new certificate
+        if "swarm" in names:  # Swarm keeps its old CA valid until every node has a new certificate.
             manager.run(sh("docker swarm ca --rotate --quiet >/dev/null"), timeout_s=book.params.wait_timeout)
-        # The staging area only adds files, so delete the obsolete ones here.
+        # Delete the obsolete files directly, because committing the staged files can only add files.
         for purpose in Purpose:
             if purpose.value in (*names, *ended):
                 book.authority(purpose).tidy()
@@ -100,7 +101,10 @@ begin = BeginRotation()
 
 
 def two_stages(book: Book) -> list[str]:
-    """List the credentials whose old value is valid until a second rotation, each with the action to take first."""
+    """List the credentials that rotate in two stages, each with the operator's task between the stages.
+
+    Their old values stay valid until the second rotation.
+    """
     actions = []
     if CertificateAuthority.exists(folder := book.cluster.pki_folder / Purpose.DATABASE.value):
         authority = CertificateAuthority(folder, "")
@@ -194,7 +198,8 @@ def _rotate_ca(book: Book, name: str) -> bool:
     authority = book.authority(purpose)
     if purpose is Purpose.DATABASE and authority.stage is RotationStage.INTRODUCED:
         return authority.advance()
-    # The engines are reconfigured over SSH and only swarmbook connects to them, so they need no overlap.
+    # The engines' old and new CAs need no overlap, because the engines are reconfigured over SSH and only swarmbook
+    # connects to them.
     authority.replace(overlap=purpose is not Purpose.ENGINE)
     return False
 
@@ -207,7 +212,8 @@ def _rotate_gossip_key(book: Book, name: str) -> bool:
 def _rotate_tokens(book: Book, name: str) -> bool:
     names = [f"consul-agent-{node}-token" for node in book.params.nodes]
     names += ["consul-dns-token", f"{book.params.mariadb_cluster_name}-consul-token"]
-    if book.params.with_watch:  # otherwise notebook 24 does not run to deploy them
+    # Rotate the monitoring tokens only if monitoring is enabled. Otherwise notebook 24 would not run to deploy them.
+    if book.params.with_watch:
         names += [f"{monitoring_stack(book.params)}-{what}-token" for what in ("reads", "registers")]
     if book.params.consul_management_token == "generate":  # noqa: S105 - the reference, not a token
         names.append("consul-management-token")
@@ -226,8 +232,8 @@ def _rotate_password(book: Book, name: str) -> bool:
 
 
 def _rotate_monitoring_password(book: Book, name: str) -> bool:
-    # Only the exporter uses this password. Notebook 24 updates it right after the server, so it misses one scrape at
-    # most.
+    # Only the exporter uses this password. Notebook 24 updates the exporter right after the server, so at most one
+    # scrape fails.
     book.cluster.replace_secret(f"{monitoring_stack(book.params)}-password", secrets.password)
     return False
 

@@ -12,7 +12,7 @@ from swarmbook.base.secrets import register
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.backup.append_only import APPEND_ONLY
-from swarmbook.components.backup.pipes import MYSQL
+from swarmbook.components.backup.pipes import MYSQL_UID
 from swarmbook.components.backup.repository import (
     PASSWORD,
     contents_of,
@@ -42,11 +42,11 @@ __all__ = ["Report", "deploy", "report_of"]
 
 _LOGIN = "swarmbook_backup"
 _PRIVILEGES = "RELOAD, PROCESS, LOCK TABLES, BINLOG MONITOR"
-_MAY_PURGE = (
+_PURGE_PRIVILEGE_QUERY = (
     "SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES "  # noqa: S608 - constants
     f"WHERE GRANTEE = '''{_LOGIN}''@''%''' AND PRIVILEGE_TYPE = 'BINLOG ADMIN'"
 )
-_FILE = "/run/swarmbook-backup.sql"
+_SQL_FILE = "/run/swarmbook-backup.sql"
 
 
 @dataclass(frozen=True)
@@ -126,7 +126,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
                 next="set backup_repository to a new address; then: swarmbook run PARAMS --only 11",
                 code=Code.SNAPSHOT_OF_ANOTHER,
             )
-        account = _account(book, book.ready(book.params.members()))
+        account = _read_backup_account(book, book.ready(book.params.members()))
         return _CurrentState(
             repository_address(book),
             contents is not None,
@@ -187,10 +187,12 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
             authentication = f"IDENTIFIED VIA {NATIVE} USING '{wanted.password_hash}' REQUIRE SSL"
             privileges = _PRIVILEGES + ", BINLOG ADMIN" * bool(wanted.params.mariadb_binlog_max_mb)
             sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication}; GRANT {privileges} ON *.* TO {_LOGIN};\n"
-            book.fleet[seen.account.node].put(_FILE, sql, mode=0o600)
-            book.fleet[seen.account.node].run(run_sql_file_command(seen.account.container, _FILE))
+            book.fleet[seen.account.node].put(_SQL_FILE, sql, mode=0o600)
+            book.fleet[seen.account.node].run(run_sql_file_command(seen.account.container, _SQL_FILE))
         new_nodes = [node for node in wanted.params.members() if node not in seen.labelled_nodes]
-        make_folder = sh("install -d -o @{user} -m 0755 @{folder}", user=MYSQL, folder=metrics_folder(wanted.params))
+        make_folder = sh(
+            "install -d -o @{user} -m 0755 @{folder}", user=MYSQL_UID, folder=metrics_folder(wanted.params)
+        )
         book.fleet.each(lambda host: host.run(make_folder), new_nodes)
         for change in todo.take(Action.REMOVE_SERVICES):
             book.fleet[require_swarm(book)].run(sh("docker service rm @{names} >/dev/null", names=change.names))
@@ -241,7 +243,8 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
             rows.append(equal(node, "access to the repository", APPEND_ONLY, report.protection))
         backup = max((report.backup for report in seen.reports.values()), default="")
         rows.append(Check("cluster", "latest backup", "complete", backup or "none", bool(backup)))
-        # The nodes and the operator may use different addresses, which must lead to the same repository.
+        # Check that the control host sees the backups too. The nodes may use a different address, which must lead to
+        # the same repository.
         rows.append(Check("here", "backups in backup_repository", "1 or more", str(seen.backups), seen.backups > 0))
         if wanted.params.mariadb_binlog_days:
             archive = max((report.archive for report in seen.reports.values()), default="")
@@ -252,7 +255,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
 deploy = ScheduleBackups()
 
 
-def _account(book: Book, members: list[str]) -> Logins:
+def _read_backup_account(book: Book, members: list[str]) -> Logins:
     for node in members:
         if logins := book.fleet[node].ask(logins_probe(service_name(book.params, node), [_LOGIN], _LOGIN), quiet=True):
             return replace(logins, node=node)
@@ -260,7 +263,7 @@ def _account(book: Book, members: list[str]) -> Logins:
 
 
 def _may_purge_probe(container: str) -> Probe[bool]:
-    script = sh("@!{query} | as count", query=sql_command(container, _MAY_PURGE))
+    script = sh("@!{query} | as count", query=sql_command(container, _PURGE_PRIVILEGE_QUERY))
     return Probe(script, lambda facts: "1" in facts["count"])
 
 

@@ -9,8 +9,8 @@ import subprocess
 from swarmbook.components.backup.restic import ca_options
 
 APPEND_ONLY = "append-only"
-_NO_SNAPSHOT = "snapshots/" + "0" * 64
-_VERSIONING = (
+_NONEXISTENT_SNAPSHOT_PATH = "snapshots/" + "0" * 64
+_VERSIONING_REQUEST_BODY = (
     '<VersioningConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">'
     "<Status>Enabled</Status></VersioningConfiguration>"
 )
@@ -58,8 +58,10 @@ def protection(repository: str, login: str, timeout_s: float, ca: str = "") -> s
         status, body = request("GET", f"{bucket}?versioning=")
         if "<Status>Enabled</Status>" not in body:
             return "the bucket is not versioned" if status == 200 else f"versioning cannot be read (HTTP {status})"
-        status, body = request("PUT", f"{bucket}?versioning=", "--data-binary", _VERSIONING)
+        status, body = request("PUT", f"{bucket}?versioning=", "--data-binary", _VERSIONING_REQUEST_BODY)
         if not forbidden(status, body):
             return f"changing the bucket's versioning is not forbidden (HTTP {status})"
-    status, body = request("DELETE", f"{url}/{_NO_SNAPSHOT}" + ("?versionId=null" if kind == "s3" else ""))
+    status, body = request(
+        "DELETE", f"{url}/{_NONEXISTENT_SNAPSHOT_PATH}" + ("?versionId=null" if kind == "s3" else "")
+    )
     return APPEND_ONLY if forbidden(status, body) else f"deleting is not forbidden (HTTP {status})"

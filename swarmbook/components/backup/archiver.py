@@ -35,25 +35,29 @@ T = TypeVar("T")
 
 _MAX_OUTPUT_CHARS = 2000
 #: Seconds by which each index overlaps the previous index, to include samples that were written late.
-_OVERLAP_S = 60
-#: Size limit of one member's index. It allows for more than 99 days with commits in every second.
+_INDEX_OVERLAP_S = 60
+#: The size limit of one member's commit index. It is enough for more than 99 days with a commit in every second.
 _MAX_INDEX_BYTES = 1 << 30
-#: Recent segments are stored again as one merged segment when there are this many, or when ten or more reach this size.
-_MERGE_COUNT, _MERGE_BYTES = 60, 256 << 20
+#: The recent segments are merged into one once there are this many.
+_MERGE_COUNT = 60
+#: Ten or more recent segments are also merged once their total size reaches this many bytes.
+_MERGE_BYTES = 256 << 20
 
 
 class Source(Protocol):
-    """Access to the members, by node."""
+    """The interface through which an archive run reads from the members. Each member is identified by its node."""
 
     def ask(self, node: str, probe: Probe[T]) -> T:
-        """Run a probe."""
+        """Run a probe against the member on a node, and return its result."""
 
     def stream_output(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:
         """Run a script on the member's files and stream its output, or raise :func:`unreadable_logs_error`."""
 
 
 def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int) -> list[Coverage]:
-    """Return the backups that the archive builds on, oldest first. The list is empty if none is usable.
+    """Return the backups from which the archived logs can be replayed, oldest first.
+
+    The list is empty if none is usable.
 
     Args:
         coverages: All backups of the cluster, oldest first.
@@ -64,18 +68,18 @@ def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int) 
     highest = max(log.used, log.number)
     if not own or own[-1].end > highest:
         return []
-    # No logs can cover a sequence number that the cluster has not reached.
+    # Ignore backups whose sequence number is ahead of the cluster's, because no logs can cover that number.
     own = [each for each in own if each.number <= highest]
     return [each for each in own if each.base.time >= _now() - timedelta(days=days)] or own[-1:]
 
 
 @dataclass
 class ArchiveRun:
-    """One archive run.
+    """One run of the archiver, which copies new binary logs to the repository.
 
     Args:
         template: The tags that all new segments share.
-        members: By node, in the order in which they are asked for logs.
+        members: The members by node, in the order in which to ask them for logs.
         coverages: The backups that the archive builds on, oldest first.
         log: The cluster's position when the run began.
     """
@@ -102,10 +106,10 @@ class ArchiveRun:
     def archive(self) -> None:
         """Store the logs and the index that the archive lacks."""
         ends = (segment.until for segment in self.coverages[0].segments if segment.since and segment.until)
-        self.store(self.gaps(), int(max(ends, default=self.coverages[0].base.time).timestamp()) - _OVERLAP_S)
+        self.store(self.gaps(), int(max(ends, default=self.coverages[0].base.time).timestamp()) - _INDEX_OVERLAP_S)
 
     def store(self, gaps: Sequence[Span], since: int, *, merged: bool = False) -> None:
-        """Store the logs that cover some gaps, and the index from a given second.
+        """Store the logs that cover ``gaps``, and the part of the commit index that starts at a given second.
 
         Raises:
             WorldError: The newest transactions are still missing, and a member could not be read.
@@ -113,8 +117,8 @@ class ArchiveRun:
         log = self.log
         index = self._index(since)
         bare = replace(self.template, time=_now(), history=log.history, source=log.source)
-        # The first segment of a run carries the index. It is stored even without new commits, to prove that there were
-        # none.
+        # The first segment of a run carries the commit index. Store that segment even if there are no new commits,
+        # because its index proves that nothing was committed in that time.
         head = replace(
             bare,
             since=_to_datetime(min(first for first, _ in index.values())) if index else None,
@@ -134,7 +138,7 @@ class ArchiveRun:
                         if (segment := next(filter(None, attempts), None)) is None:
                             break
                         stored.append(segment)
-            except (CommandFailed, HostUnreachable, Refused, _Unreadable) as error:
+            except (CommandFailed, HostUnreachable, Refused, _UnreadableLogs) as error:
                 errors.append(error)
         if not stored:
             self.restic.save(head.cluster, tags_of(head), SEGMENT_FILE, lambda write: write(text + empty_tar()))
@@ -143,11 +147,11 @@ class ArchiveRun:
             raise errors[0]
 
     def merge(self, *, all_members: bool) -> None:
-        """Store the recent segments again as one, so that a restore reads fewer segments.
+        """Merge the recent segments into one new segment, so that a restore reads fewer segments.
 
         Args:
-            all_members: The run has the index of every member. An absent member's index may be the only record of some
-                seconds, so a run without it merges only the segments that its own scheduler stored.
+            all_members: Whether this run read the commit index of every member. If not, it merges only the segments
+                that its own scheduler stored, because the absent member's index may be the only record of some seconds.
         """
 
         def mergeable(segment: Segment) -> bool:
@@ -176,8 +180,8 @@ class ArchiveRun:
                     raise unreadable_logs_error(node, "its commit index is too large")
 
             with contextlib.suppress(WorldError):
-                # A file's modification time is that of its last sample, up to a second before the last second that it
-                # covers.
+                # Subtract one second. An index file is last modified when its last sample is written, which can be up
+                # to a second before the end of the time that the file covers.
                 self.source.stream_output(node, stream_index_command(self.log.history, since - 1), collect)
             return bytes(text[: text.rfind(b"\n") + 1])
 
@@ -186,7 +190,8 @@ class ArchiveRun:
     def _store_logs(self, node: str, gap: Span, segment: Segment, index: bytes) -> Segment | None:
         """Store a member's logs for a gap, and return the new segment; None if the member has none of them."""
         container, log = self.members[node].container, self.members[node].log
-        if log.unlogged:  # after running without a binary log, its logs are continuous only from the next backup
+        # The member once ran without a binary log, so use its logs only from the first backup after that time.
+        if log.unlogged:
             later = (each.number for each in self.coverages if each.base.time.timestamp() > log.unlogged)
             gap = max(gap[0], next(later, gap[1]) + 1), gap[1]
         if gap[0] > gap[1] or log.oldest >= gap[1]:
@@ -217,7 +222,8 @@ class ArchiveRun:
             except InvalidStream as error:
                 raise unreadable_logs_error(node, str(error)) from None
 
-        # The log does not state what preceded it, so it covers nothing before its first transaction.
+        # The first log does not record which transaction preceded it, so read the log to find its first transaction.
+        # The segment covers nothing earlier.
         if not logs[0].before:
             contents = copy(lambda _: None)
             if contents.span is None or contents.span[0] > gap[1]:
@@ -230,13 +236,13 @@ class ArchiveRun:
         return segment
 
 
-class _Unreadable(WorldError):
+class _UnreadableLogs(WorldError):
     """A member's logs could not be read. Another member may have them."""
 
 
 def unreadable_logs_error(node: str, output: str) -> WorldError:
     """Build the error for a member whose logs cannot be read."""
-    return _Unreadable(
+    return _UnreadableLogs(
         f"the binary logs of the member on {node} could not be archived",
         where=node,
         wanted="complete binary logs",

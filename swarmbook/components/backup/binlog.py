@@ -18,9 +18,9 @@ from swarmbook.model.archive import Span
 from swarmbook.model.gtids import highest_seqno, replicated_gtids
 
 #: The first file of a segment, which holds its part of the commit index.
-_INDEX = "commit-index"
+_INDEX_FILE_NAME = "commit-index"
 _MAGIC = b"\xfebin"
-_BLOCK = 512
+_TAR_BLOCK_BYTES = 512
 #: Event header: timestamp, type, server ID, length, end position, flags.
 _EVENT_HEADER = struct.Struct("<IBIIIH")
 #: GTID event: sequence number, domain.
@@ -28,16 +28,16 @@ _GTID = struct.Struct("<QI")
 #: GTID list entry: domain, server ID, sequence number.
 _GTID_LIST_ENTRY = struct.Struct("<IIQ")
 #: Query event: thread, duration, length of the schema name, error code, length of the status variables.
-_QUERY = struct.Struct("<IIBHH")
+_QUERY_HEADER = struct.Struct("<IIBHH")
 _QUERY_KIND, _FORMAT_KIND, _ANNOTATE_KIND, _GTID_KIND, _LIST_KIND, _ENCRYPTED_KIND = 2, 15, 160, 162, 163, 164
 _COMPRESSED_QUERY_KIND = 165
-_STATEMENTS = (_QUERY_KIND, _COMPRESSED_QUERY_KIND, _ANNOTATE_KIND)
-#: Bytes of an event that are interpreted. The rest is only checksummed.
-_MAX_EVENT_READ = 1 << 20
+_STATEMENT_KINDS = (_QUERY_KIND, _COMPRESSED_QUERY_KIND, _ANNOTATE_KIND)
+#: Only this many bytes of an event are parsed. Any further bytes are only added to the checksum.
+_MAX_PARSED_EVENT_BYTES = 1 << 20
 _MAX_INDEX_BYTES = 1 << 29
 _CHECKSUM_SIZE = 4
-_NAME = re.compile(r"[A-Za-z0-9_-]{1,64}\.[0-9]{6,10}")
-#: Far more logs than a server writes in years.
+_LOG_NAME_PATTERN = re.compile(r"[A-Za-z0-9_-]{1,64}\.[0-9]{6,10}")
+#: The maximum number of files in a stream. A server writes far fewer logs, even over years.
 _MAX_FILES = 1_000_000
 
 #: A parser yields the number of bytes that it needs next. A negative number skips that many bytes, which are only added
@@ -66,7 +66,7 @@ class Statement:
 
 @dataclass(frozen=True)
 class StreamContents:
-    """The contents of a stream. A transaction is given as its number and start time.
+    """A summary of a stream of binary logs. Each transaction is a pair of its sequence number and start time.
 
     Args:
         size: Bytes of the stream.
@@ -95,14 +95,14 @@ class StreamContents:
 
 def index_file(text: bytes) -> bytes:
     """Return the commit index as a tar member, to be written before a stream of logs."""
-    info = tarfile.TarInfo(_INDEX)
+    info = tarfile.TarInfo(_INDEX_FILE_NAME)
     info.size = len(text)
-    return info.tobuf(tarfile.GNU_FORMAT) + text + bytes(-len(text) % _BLOCK)
+    return info.tobuf(tarfile.GNU_FORMAT) + text + bytes(-len(text) % _TAR_BLOCK_BYTES)
 
 
 def empty_tar() -> bytes:
     """Return a tar stream without files."""
-    return bytes(2 * _BLOCK)
+    return bytes(2 * _TAR_BLOCK_BYTES)
 
 
 class Reader:
@@ -144,8 +144,9 @@ class Reader:
         self._first_excluded: tuple[int, int] | None = None
         self._preceding_start: int | None = None
         self._selected = False
-        #: The last GTID of each other domain: so far, and up to the end of the selected range.
+        #: The last GTID seen so far in each domain other than the cluster's own.
         self._other_domains: dict[int, str] = {}
+        #: The same, but only up to the end of the selected range.
         self._replicated: dict[int, str] = {}
         self._buffer = bytearray()
         self._checksum = 0
@@ -200,28 +201,28 @@ class Reader:
     # -- parsers ---------------------------------------------------------------------------------------------------
 
     def _parse_tar(self) -> _Parser:
-        while any(head := (yield _BLOCK)):
+        while any(head := (yield _TAR_BLOCK_BYTES)):
             try:
                 info = tarfile.TarInfo.frombuf(head, "utf-8", "strict")
             except tarfile.TarError as error:
                 raise InvalidStream(f"invalid tar header at or before byte {self._size:,}: {error}") from None
             if (
                 info.isreg()
-                and info.name == _INDEX
+                and info.name == _INDEX_FILE_NAME
                 and not self._index
                 and not self._files
                 and 0 < info.size <= _MAX_INDEX_BYTES
             ):
                 self._index = yield info.size
-            elif info.isreg() and _NAME.fullmatch(info.name) and len(self._files) < _MAX_FILES:
+            elif info.isreg() and _LOG_NAME_PATTERN.fullmatch(info.name) and len(self._files) < _MAX_FILES:
                 yield from self._parse_log(info.name, info.size)
                 self._files.append(info.name)
             else:
                 raise InvalidStream(f"{info.name[:80]!r} is not a binary log")
-            yield -(-info.size % _BLOCK)
+            yield -(-info.size % _TAR_BLOCK_BYTES)
         while True:
             self._ended = True
-            if any((yield _BLOCK)):
+            if any((yield _TAR_BLOCK_BYTES)):
                 raise InvalidStream("unexpected data after the end of the stream")
 
     def _parse_log(self, name: str, size: int) -> _Parser:
@@ -240,15 +241,16 @@ class Reader:
             if kind == _ENCRYPTED_KIND:
                 raise InvalidStream(f"{name} is encrypted")
             if kind == _FORMAT_KIND:
-                # This event's last bytes tell whether events have checksums. Its own checksum does not match while the
-                # file is open, so it is not verified.
+                # The last bytes of this event (the format description) show whether the log's events have checksums.
+                # The event's own checksum is not verified, because it does not match while the server has the file
+                # open.
                 has_checksum = (yield content)[-_CHECKSUM_SIZE - 1] == 1
                 continue
             tail = _CHECKSUM_SIZE if has_checksum else 0
             self._checksum = zlib.crc32(head)
             read = 0
-            if kind in (_GTID_KIND, _LIST_KIND) or (self._selected and self._on_statement and kind in _STATEMENTS):
-                read = min(content - tail, _MAX_EVENT_READ)
+            if kind in (_GTID_KIND, _LIST_KIND) or (self._selected and self._on_statement and kind in _STATEMENT_KINDS):
+                read = min(content - tail, _MAX_PARSED_EVENT_BYTES)
                 data = yield read
                 self._checksum = zlib.crc32(data, self._checksum)
                 try:
@@ -265,17 +267,17 @@ class Reader:
         if kind == _GTID_KIND:
             self._handle_gtid(timestamp, server, *_GTID.unpack_from(body))
         elif kind == _LIST_KIND:
-            # Each log begins with the last GTIDs before it, which also reveals transactions in logs that were not
-            # archived.
+            # Each log begins with a list of the last GTIDs written before that log. The list also reveals transactions
+            # in logs that were not archived.
             count = int.from_bytes(body[:4], "little") & 0x0FFFFFFF
             for domain, origin, number in _GTID_LIST_ENTRY.iter_unpack(body[4 : 4 + count * _GTID_LIST_ENTRY.size]):
                 self._record_other_domain(domain, origin, number)
         elif self._on_statement and self._last_selected:
             if kind != _ANNOTATE_KIND:
-                _, _, schema, _, status = _QUERY.unpack_from(body)
-                body = body[_QUERY.size + status + schema + 1 :]
+                _, _, schema, _, status = _QUERY_HEADER.unpack_from(body)
+                body = body[_QUERY_HEADER.size + status + schema + 1 :]
             if kind == _COMPRESSED_QUERY_KIND:
-                body = zlib.decompressobj().decompress(body[1 + (body[0] & 7) :], _MAX_EVENT_READ)
+                body = zlib.decompressobj().decompress(body[1 + (body[0] & 7) :], _MAX_PARSED_EVENT_BYTES)
             self._on_statement(
                 Statement(self._last_selected[0], _to_datetime(timestamp), body.decode(errors="replace"))
             )

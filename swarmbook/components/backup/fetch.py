@@ -13,7 +13,7 @@ from swarmbook.base.text import describe_progress, shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.backup import binlog
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, prepare_command, required_space
-from swarmbook.components.backup.pipes import MYSQL, stream_into_pipe
+from swarmbook.components.backup.pipes import MYSQL_UID, stream_into_pipe
 from swarmbook.components.backup.restic import BACKUP_FILE, SEGMENT_FILE, Restic
 from swarmbook.model.archive import Segment
 from swarmbook.model.snapshots import Snapshot
@@ -24,7 +24,7 @@ from swarmbook.ssh.hosts import Host
 
 #: The path at which a temporary container mounts the data.
 MOUNT_POINT = "/restore"
-#: The settings that determine the format of a backup's data.
+#: The option file in a backup that holds the server settings which determine the format of the data.
 BACKUP_SETTINGS = f"{MOUNT_POINT}/backup-my.cnf"
 _MAX_OUTPUT_CHARS = 2000
 
@@ -70,7 +70,7 @@ def require_series(series: str, snapshot: Snapshot, repository: str) -> None:
         )
 
 
-#: For a temporary server. The default reserves 8 TiB of address space, which some hosts refuse.
+#: Limits the address space that a temporary server reserves. The default is 8 TiB, which some hosts refuse.
 SMALL_ADDRESS_SPACE = "--loose-innodb-buffer-pool-size-max=128M"
 
 
@@ -116,7 +116,7 @@ def fetch(book: Book, restic: Restic, node: str, snapshot: Snapshot, image: str,
     """
     host, timeout_s = book.fleet[node], book.params.backup_timeout
     cleanup = cleanup_command(name, folder)
-    make_dir = sh("install -d -o @{user} -g @{user} -m 0750 @{folder}", user=MYSQL, folder=folder)
+    make_dir = sh("install -d -o @{user} -g @{user} -m 0750 @{folder}", user=MYSQL_UID, folder=folder)
     host.run(sh("@!{cleared}; @!{made}", cleared=cleanup, made=make_dir))
     try:
         # Keep the pipe outside the folder. The mysql user owns the folder, and root would follow a symlink in it.

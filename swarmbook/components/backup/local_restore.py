@@ -16,7 +16,7 @@ from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import read_facts
 
-#: The part of the disk that must stay free. DiskFilling pages at 10%.
+#: The fraction of the disk that must stay free. The DiskFilling alert fires when 10% is left.
 _MIN_FREE_FRACTION = 0.15
 _SERVER_OPTIONS = (
     "--skip-networking", "--skip-grant-tables", "--skip-slave-start", "--wsrep-on=OFF",
@@ -66,7 +66,7 @@ def _extract(stream: Iterable[bytes], data: Path, timeout_s: int) -> None:
     with _running(["mbstream", "-x", "-C", str(data)]) as process:
         assert process.stdin is not None
         for chunk in stream:
-            _require_room(data, 0)  # the member writes to the same disk meanwhile
+            _require_room(data, 0)  # Check again for each chunk, because the running member writes to the same disk.
             reader.feed(chunk)
             process.stdin.write(chunk)
         reader.end()
@@ -102,7 +102,7 @@ def _read_tables(data: Path, settings: Sequence[str], timeout_s: int) -> TableRe
 
 @contextlib.contextmanager
 def _running(command: Sequence[str]) -> Iterator[subprocess.Popen[bytes]]:
-    """Run a program until the context ends. Add its last output to a failure."""
+    """Run a program until the context exits. If an error occurs, add the program's last output to the error."""
     with (
         tempfile.TemporaryFile() as log,
         subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log) as process,

@@ -15,13 +15,14 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-_PATH = re.compile(r"(?:/[A-Za-z0-9_][A-Za-z0-9_.-]*)+")
-_LOG = re.compile(r"[A-Za-z0-9_-]{1,64}\.[0-9]{6,10}")
-#: Logs per segment. A longer backlog takes several segments.
+_PATH_PATTERN = re.compile(r"(?:/[A-Za-z0-9_][A-Za-z0-9_.-]*)+")
+_LOG_NAME_PATTERN = re.compile(r"[A-Za-z0-9_-]{1,64}\.[0-9]{6,10}")
+#: The maximum number of logs in one segment. A longer backlog is split into several segments.
 _MAX_LOGS = 2000
 #: The option file with which the scheduler logs in.
 SCHEDULER_LOGIN = "/run/secrets/my.cnf"
-#: Converts log names into lines of name and GTID list. The list holds the last transactions before that log.
+#: A filter that reads log names and prints each name with the log's GTID list. That list holds the last transactions
+#: written before the log.
 _PRECEDING_GTIDS = sh(
     """sed "s/.*/SHOW BINLOG EVENTS IN '&' LIMIT 3;/" | q | awk -F '\\t' '$3 == "Gtid_list" { print $1 "\\t" $6 }'"""
 )
@@ -32,13 +33,14 @@ class BinlogPosition:
     """A member's position, and the state of its binary log.
 
     Args:
-        on: It writes a binary log, with GTIDs that all members agree on. Otherwise the other fields are empty.
+        on: Whether the member writes a binary log, with GTIDs that all members agree on. Otherwise the other fields are
+            empty.
         history: The Galera cluster UUID.
         source: Domain and server of the GTIDs.
         number: The number of the last transaction in its log.
         folder: Where the logs are in its container.
-        now: Its clock when it was asked, in seconds since 1970.
-        used: The last number used, which is above ``number`` after DDL that logged nothing.
+        now: The member's clock at the time of the probe, in seconds since 1970.
+        used: The last sequence number assigned. It exceeds ``number`` if a DDL statement wrote nothing to the log.
         oldest: The last number before its oldest log; 0 if unknown.
         replicated_gtids: The last GTIDs that it received as a standby.
         unlogged: When it last ran without a binary log, in seconds since 1970; 0 if never.
@@ -77,7 +79,10 @@ class Member:
 
 
 def cluster_replicated_gtids(members: Mapping[str, Member]) -> str:
-    """Return the last GTIDs that the cluster received as a standby. A member forgets them in a full state transfer."""
+    """Return the last GTIDs that the cluster received as a standby.
+
+    Any one member may have lost them in a full state transfer.
+    """
     logs = [member.log for member in members.values() if member.log.on]
     return replicated_gtids(",".join(log.replicated_gtids for log in logs), logs[0].source) if logs else ""
 
@@ -86,7 +91,7 @@ def _exec_prefix(container: str) -> list[str]:
     return ["docker", "exec", "--interactive", container] if container else []
 
 
-def _client(container: str) -> Script:
+def _client_command(container: str) -> Script:
     login = "--user=root" if container else f"--defaults-file={SCHEDULER_LOGIN}"
     return sh(
         'q() { @{inside} mariadb @{login} --batch --skip-column-names "$@"; }',
@@ -104,7 +109,7 @@ _POSITION_SQL = (
 
 
 def position_probe(container: str, *, wait: bool = False) -> Probe[BinlogPosition | None]:
-    """Build a probe for a member's position. It gives None if the member is not ready for queries.
+    """Build a probe for a member's position. The probe returns None if the member is not ready for queries.
 
     With ``wait``, the member first applies everything that the cluster has committed.
     """
@@ -113,7 +118,7 @@ def position_probe(container: str, *, wait: bool = False) -> Probe[BinlogPositio
 q -e @{sql} </dev/null | as said
 q -e 'SHOW BINARY LOGS' </dev/null 2>/dev/null | sed -n '1s/\\t.*//p' | @!{before} | as oldest
 @{inside} stat -c %Y @{unlogged} 2>/dev/null | as unlogged""",
-        client=_client(container),
+        client=_client_command(container),
         sql=_POSITION_SQL.format(wait=int(wait)),
         before=_PRECEDING_GTIDS,
         inside=_exec_prefix(container),
@@ -127,10 +132,10 @@ def parse_position(facts: Facts) -> BinlogPosition | None:
     values = {key: value for key, _, value in (each.partition("\t") for each in facts["said"] if each)}
     if values.get("on") != "1":
         return BinlogPosition(False) if "on" in values else None
-    if not values["wsrep_cluster_state_uuid"]:  # it has not joined yet
+    if not values["wsrep_cluster_state_uuid"]:  # The member has not joined a cluster yet.
         return None
     history, (folder, _, _) = values["wsrep_cluster_state_uuid"], values["log"].rpartition("/")
-    if not _UUID.fullmatch(history) or not _PATH.fullmatch(folder):
+    if not _UUID.fullmatch(history) or not _PATH_PATTERN.fullmatch(folder):
         raise ValueError(f"invalid cluster UUID or log folder: {line(history)!r}, {line(folder)!r}")
     last_seen = parse_target(values["seen"])
     domain = int(last_seen.source.partition("-")[0])
@@ -160,7 +165,7 @@ class Log:
 #: The flush is LOCAL, because Galera would otherwise rotate the logs of all members. A member can have more logs than
 #: fit in a probe's output, so the script searches backwards for the first needed log and prints a limited number from
 #: there.
-_LIST_LOGS = """@!{client}
+_LIST_LOGS_SCRIPT = """@!{client}
 [ @{rotate} = 0 ] || q -e 'FLUSH LOCAL BINARY LOGS' </dev/null || exit 1
 all=$(q -e 'SHOW BINARY LOGS' </dev/null) || exit 1
 needed=$(echo "$all" | cut -f 1 | tac | @!{before} 2>/dev/null | awk -F '\\t' -v domain=@{domain} -v after=@{after} '
@@ -177,9 +182,9 @@ def binlogs_probe(container: str, domain: int, after: int, *, rotate: bool = Tru
 
     With ``rotate``, the current log is closed first, so that it can be archived.
     """
-    client = _client(container)
+    client = _client_command(container)
     script = sh(
-        _LIST_LOGS,
+        _LIST_LOGS_SCRIPT,
         client=client,
         rotate=int(rotate),
         before=_PRECEDING_GTIDS,
@@ -194,7 +199,7 @@ def parse_binlogs(facts: Facts) -> tuple[Log, ...]:
     """Parse the output of :func:`binlogs_probe`, or raise ValueError if it is malformed."""
     sizes = dict(each.split("\t")[:2] for each in facts["sizes"] if each)
     before = dict(each.split("\t") for each in facts["before"] if each)
-    if not sizes or list(sizes) != list(before) or not all(map(_LOG.fullmatch, sizes)):
+    if not sizes or list(sizes) != list(before) or not all(map(_LOG_NAME_PATTERN.fullmatch, sizes)):
         raise ValueError(f"{len(sizes)} binary logs, of which {len(before)} have a GTID list")
     return tuple(Log(name, number(before[name], (1 << 63) - 1), number(size)) for name, size in sizes.items())
 
@@ -219,13 +224,16 @@ def logs_for_gap(logs: Sequence[Log], gap: Span) -> tuple[list[Log], Span]:
 
 
 def log_sizes_probe(container: str, keep_from: str = "") -> Probe[dict[str, int]]:
-    """Build a probe for the sizes of a member's binary logs, oldest first. It first purges those before ``keep_from``."""
+    """Build a probe for the sizes of a member's binary logs, oldest first.
+
+    Before it measures, the probe purges the logs that are older than ``keep_from``.
+    """
     sql = f"PURGE BINARY LOGS TO '{keep_from}'; " * bool(keep_from) + "SHOW BINARY LOGS"
-    script = sh("@!{client}\nq -e @{sql} </dev/null 2>&1 | as sizes", client=_client(container), sql=sql)
+    script = sh("@!{client}\nq -e @{sql} </dev/null 2>&1 | as sizes", client=_client_command(container), sql=sql)
 
     def read(facts: Facts) -> dict[str, int]:
         rows = [each.split("\t") for each in facts["sizes"]]
-        if not rows or not all(_LOG.fullmatch(row[0]) for row in rows):
+        if not rows or not all(_LOG_NAME_PATTERN.fullmatch(row[0]) for row in rows):
             raise ValueError(line(" ".join(facts["sizes"])))
         return {row[0]: number(row[1]) for row in rows}
 

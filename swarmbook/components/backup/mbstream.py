@@ -18,30 +18,31 @@ from swarmbook.ssh.commands import Script, sh
 
 Sink = Callable[[bytes], None]
 
-#: mariadb-backup keeps every table open, and Docker 29's soft limit is 1,024 files. The server raises its own limit only
-#: if the hard limit allows all that it requests.
+#: Raises the soft limit on open files to the hard limit. mariadb-backup keeps every table open, and Docker 29's soft
+#: limit is 1,024 files. The server raises its own limit only if the hard limit is as high as the number that it
+#: requests.
 RAISE_FILE_LIMIT = sh('ulimit -n "$(ulimit -Hn)"')
 _MARIADB_BACKUP = sh("@!{limit}; exec mariadb-backup", limit=RAISE_FILE_LIMIT)
 #: Space that a server needs in addition to its data, for the redo log and temporary files.
 _OVERHEAD_BYTES = 256 << 20
 _MAGIC = b"XBSTCK01"
-#: Magic number, flags, type, length of the path.
+#: The header of a chunk: magic number, flags, chunk type, length of the path.
 _CHUNK_HEADER = struct.Struct("<8sBcI")
-#: Length, offset, checksum.
-_PAYLOAD = struct.Struct("<QQI")
+#: The header of a chunk's payload: length, offset in the file, checksum.
+_PAYLOAD_HEADER = struct.Struct("<QQI")
 #: Bytes that follow the path, by chunk type: payload, end of file, remove, rename (the new path's length),
 #: seek (an offset).
 #: The last three are written when DDL runs during the backup, or when the Aria log rotates.
-_AFTER_PATH = {b"P": _PAYLOAD.size, b"E": 0, b"D": 0, b"R": 4, b"S": 8}
+_BYTES_AFTER_PATH = {b"P": _PAYLOAD_HEADER.size, b"E": 0, b"D": 0, b"R": 4, b"S": 8}
 _MAX_PATH_BYTES = 4096
-#: mariadb-backup writes chunks of at most 10 MiB.
+#: A chunk above this size is treated as damaged. mariadb-backup writes chunks of at most 10 MiB.
 _MAX_CHUNK_BYTES = 1 << 30
 #: The files whose contents are parsed. Each has a few hundred bytes.
 _METADATA_FILES = ("mariadb_backup_galera_info", "xtrabackup_galera_info", "mariadb_backup_info", "xtrabackup_info")
 _MAX_METADATA_BYTES = 64 << 10
-_POSITION = re.compile(r"([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}):([0-9]{1,19})(?:\s+([0-9,-]+))?\s*")
+_POSITION_PATTERN = re.compile(r"([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}):([0-9]{1,19})(?:\s+([0-9,-]+))?\s*")
 _VERSION = re.compile(r"^server_version = ([A-Za-z0-9.+~:-]{1,80})", re.MULTILINE)
-_GTIDS = re.compile(r"^binlog_pos = .*GTID of the last change '([0-9,-]{1,400})'", re.MULTILINE)
+_GTID_LIST_PATTERN = re.compile(r"^binlog_pos = .*GTID of the last change '([0-9,-]{1,400})'", re.MULTILINE)
 
 
 class InvalidBackupStream(ValueError):
@@ -110,7 +111,10 @@ def prepare_command(folder: str) -> Script:
 
 
 def required_space(snapshot: Snapshot) -> int:
-    """Return the free bytes that a node needs to restore a snapshot. The replaced data is kept, and frees no space."""
+    """Return the free bytes that a node needs to restore a snapshot.
+
+    The old data stays on the disk, so its size does not count as free.
+    """
     return snapshot.size + snapshot.size // 10 + _OVERHEAD_BYTES
 
 
@@ -150,7 +154,7 @@ class Reader:
             raise InvalidBackupStream(
                 f"the stream is truncated after {self._size:,} bytes and {self._files} complete files"
             )
-        # This file comes last, so a stream that was cut between two files lacks it.
+        # mariadb-backup writes backup_info last, so a stream without that file was truncated between two files.
         if not any(name.endswith("backup_info") for name in self._metadata):
             raise InvalidBackupStream(
                 f"the stream is truncated after {self._files} complete files: the final metadata file of mariadb-backup is missing"
@@ -158,7 +162,11 @@ class Reader:
         texts = {name: bytes(content).decode(errors="replace") for name, content in self._metadata.items()}
         info = "\n".join(text for name, text in texts.items() if name.endswith("backup_info"))
         galera_info = next((text for name, text in texts.items() if name.endswith("galera_info")), "")
-        position, version, gtids = _POSITION.fullmatch(galera_info), _VERSION.search(info), _GTIDS.search(info)
+        position, version, gtids = (
+            _POSITION_PATTERN.fullmatch(galera_info),
+            _VERSION.search(info),
+            _GTID_LIST_PATTERN.search(info),
+        )
         gtid = gtids[1] if gtids else position[3] if position and position[3] and "-" in position[3] else ""
         return BackupInfo(
             self._size,
@@ -170,13 +178,13 @@ class Reader:
         )
 
     def _header_size(self) -> int:
-        """Return the size of the current header, as far as the buffered bytes reveal it."""
+        """Return the size of the current header. The size can grow as more of the header is buffered."""
         if len(self._header) < _CHUNK_HEADER.size:
             return _CHUNK_HEADER.size
         magic, _, kind, length = _CHUNK_HEADER.unpack_from(self._header)
-        if magic != _MAGIC or kind not in _AFTER_PATH or not 0 < length <= _MAX_PATH_BYTES:
+        if magic != _MAGIC or kind not in _BYTES_AFTER_PATH or not 0 < length <= _MAX_PATH_BYTES:
             raise InvalidBackupStream(f"invalid chunk header at or before byte {self._size - len(self._header):,}")
-        need = _CHUNK_HEADER.size + int(length) + _AFTER_PATH[kind]
+        need = _CHUNK_HEADER.size + int(length) + _BYTES_AFTER_PATH[kind]
         if kind == b"R" and len(self._header) >= need:
             renamed = int.from_bytes(self._header[need - 4 : need], "little")
             if not 0 < renamed <= _MAX_PATH_BYTES:
@@ -191,7 +199,7 @@ class Reader:
             self._open_files.discard(self._path)
             self._files += 1
         elif kind == b"P":
-            self._remaining, _, self._expected_checksum = _PAYLOAD.unpack_from(
+            self._remaining, _, self._expected_checksum = _PAYLOAD_HEADER.unpack_from(
                 self._header, _CHUNK_HEADER.size + length
             )
             if self._remaining > _MAX_CHUNK_BYTES:

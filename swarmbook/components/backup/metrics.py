@@ -22,7 +22,7 @@ class BackupMetric(str, Enum):
     BINLOG_EXCESS = "swarmbook_binlog_excess_bytes"
 
     def sample(self, value: float, **labels: str) -> str:
-        """Return a line for a node exporter's text file."""
+        """Format one metric sample as a line for the node exporter's textfile collector."""
         pairs = ",".join(f'{name}="{text}"' for name, text in labels.items())
         return f"{self.value}{{{pairs}}} {value:.0f}\n"
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from swarmbook.ssh.commands import Script, sh
 
 #: The UID of the mysql user in the image.
-MYSQL = "999"
+MYSQL_UID = "999"
 
 
 def stream_from_pipe(run: Script, pipe: str) -> Script:
@@ -42,7 +42,7 @@ mkfifo -m 0600 @{pipe} && chown @{user} @{pipe} && exec 4<>@{pipe} 3>@{pipe} 5<@
 trap @{removed} EXIT
 @!{work}""",
         pipe=pipe,
-        user=MYSQL,
+        user=MYSQL_UID,
         removed=sh("rm -f @{pipe}", pipe=pipe),
         work=work,
     )

@@ -95,7 +95,7 @@ def contents_to_restore(book: Book, restore_to: str, owner: str) -> Contents:
     contents = contents_of(book, required=True, days=min(max(days, 0), 36500)) or Contents()
     if target and not target.at:
         plan = plan_restore(target, contents.snapshots, contents.segments, owner, lambda _: b"")
-        if isinstance(plan, Refusal):  # the GTID may be older than the latest backup
+        if isinstance(plan, Refusal):  # The target GTID may be older than the latest backup, so list the whole archive.
             return contents_of(book, required=True) or Contents()
     return contents
 

@@ -43,7 +43,7 @@ from swarmbook.model.snapshots import (
 
 T = TypeVar("T")
 
-#: The only file of a backup, and of an archive segment.
+#: The name of the single file in a backup's snapshot, and in an archive segment's snapshot.
 BACKUP_FILE, SEGMENT_FILE = "galera.mbstream", "binlogs.tar"
 #: The tag of the snapshot with which a scheduler records a successful test restore.
 TEST_RESTORE_TAG = "swarmbook-tested"
@@ -52,12 +52,12 @@ SNAPSHOT_TAGS = (BACKUP_TAG, LEGACY_BACKUP_TAG, archive.SEGMENT_TAG, TEST_RESTOR
 _IGNORED_VARIABLES = (
     "RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE", "RESTIC_REPOSITORY", "RESTIC_REPOSITORY_FILE"
 )  # fmt: skip
-_LOCKED = (11, r"already locked")
+_LOCKED_CODE_AND_PATTERN = (11, r"already locked")
 #: Each entry: exit code (0.17 and later), message pattern, error code, description, next action.
-_FAILURES = (
+_KNOWN_FAILURES = (
     (12, r"wrong password|no key found", Code.REPOSITORY_PASSWORD, "the repository password is wrong",
      "supply the password that the repository was created with: backup_password: file:PATH"),
-    (*_LOCKED, Code.REPOSITORY_LOCKED,
+    (*_LOCKED_CODE_AND_PATTERN, Code.REPOSITORY_LOCKED,
      "the repository is locked by a restic process that is still running or was killed",
      "wait for that process; if no restic process is using the repository: restic -r REPOSITORY unlock --remove-all"),
     (None, r"unable to open config file:.*(\(40[13]\)|40[13] [UF]|signature|Access Denied|[Aa]ccess [Kk]ey)", Code.REPOSITORY_FAILED,
@@ -73,20 +73,21 @@ _FAILURES = (
      "correct backup_repository, or mount or start the repository's storage"),
 )  # fmt: skip
 #: Matches only explicit "not found" messages, and not a 404 that is part of an ID, for example.
-_NO_CONFIG = re.compile(
+_MISSING_REPOSITORY_PATTERN = re.compile(
     r"unable to open config file:.*(no such file or directory|does not exist|\b404 Not Found)|repository does not exist",
     re.S,
 )
 #: A frame of a Go stack trace, which restic 0.14 prints after some errors.
 _GO_STACK_FRAME = re.compile(r"^\S+\n\t\S+\.(go|s):[0-9]+\n", re.M)
-#: The size of each read.
+#: The number of bytes to read from restic at a time.
 _CHUNK_BYTES = 1 << 20
 #: Seconds that restic gets to clean up before it is killed.
-_GRACE_S = 10
+_STOP_GRACE_S = 10
 _MAX_OUTPUT_CHARS = 2000
 _IDS_PER_COMMAND = 1000
-#: restic saves whatever it has read when its input closes, which also happens when swarmbook is killed. This script
-#: therefore keeps restic's input open too. When swarmbook dies, the script stops restic before it exits.
+#: A watchdog script that prevents truncated snapshots. restic saves whatever it has read when its input closes, which
+#: also happens when swarmbook is killed. The script therefore holds restic's input open too, and stops restic if
+#: swarmbook dies.
 _ORPHAN_GUARD = 'read -r _; kill -INT "$1" && sleep 5 && kill -KILL "$1"'
 
 
@@ -100,7 +101,7 @@ class Contents:
     test_restore_times: list[datetime] = field(default_factory=list)
 
     def until(self, now: datetime) -> Contents:
-        """Omit entries that are dated in the future, because they would be mistaken for the latest entries."""
+        """Omit future-dated entries, which would otherwise be mistaken for the latest entries."""
         return Contents(
             [each for each in self.snapshots if each.time <= now],
             [each for each in self.segments if each.time <= now],
@@ -136,7 +137,7 @@ class Restic:
     def contents(self) -> Contents | None:
         """List swarmbook's snapshots and archive segments, or return None if the repository does not exist.
 
-        Uses a single restic call, because each call spends half a second on the password.
+        Uses a single restic call, because each call spends half a second deriving the key from the password.
 
         Raises:
             WorldError: The repository is unreachable, the password is wrong, or the output cannot be parsed.
@@ -144,10 +145,10 @@ class Restic:
         return self.snapshots(SNAPSHOT_TAGS, read_contents)
 
     def snapshots(self, tags: Sequence[str], parse: Callable[[Any], T]) -> T | None:
-        """Parse the list of the snapshots that have any of these tags. Otherwise like :meth:`contents`."""
+        """List the snapshots that have any of the tags, and convert them with ``parse``. See :meth:`contents`."""
         marks = [argument for mark in tags for argument in ("--tag", mark)]
         code, out, stderr = self._call("snapshots", "--no-lock", "--json", *marks)
-        if code == 10 or (code == 1 and _NO_CONFIG.search(stderr)):
+        if code == 10 or (code == 1 and _MISSING_REPOSITORY_PATTERN.search(stderr)):
             return None
         if code != 0:
             raise self._error("the repository cannot be opened", code, stderr)
@@ -164,7 +165,7 @@ class Restic:
             with translate_errors("the repository directory cannot be created", where=self.repository):
                 Path(self.repository).mkdir(mode=0o700, parents=True, exist_ok=True)
         code, _, stderr = self._call("init")
-        # Another cluster may have created it in the meantime.
+        # The failure is harmless if another cluster has created the repository in the meantime.
         if code != 0 and self.contents() is None:
             raise self._error("restic init failed", code, stderr)
 
@@ -190,7 +191,9 @@ class Restic:
 
         def attempt_once() -> str:
             code, _, stderr = self._call("check", "--with-cache", *([] if lock else ["--no-lock"]))
-            if any(code == known for known, *_ in _FAILURES) or re.search(f"{_FAILURES[0][1]}|{_LOCKED[1]}", stderr):
+            if any(code == known for known, *_ in _KNOWN_FAILURES) or re.search(
+                f"{_KNOWN_FAILURES[0][1]}|{_LOCKED_CODE_AND_PATTERN[1]}", stderr
+            ):
                 raise self._error("the repository could not be checked", code, stderr)
             return (stderr[-_MAX_OUTPUT_CHARS:] or f"exit code {code}") if code else ""
 
@@ -279,7 +282,8 @@ class Restic:
                 if (code := self._wait(process, err)) != 0:
                     raise self._error("the snapshot cannot be read completely", code, _read(err), Code.SNAPSHOT_DAMAGED)
 
-        # restic takes its lock before it writes anything. Without --quiet, 0.18 reports a lock on standard output.
+        # Only the first read needs retries, because restic takes its lock before it writes any output. Without --quiet,
+        # restic 0.18 would print its message about a lock to standard output.
         first, rest = self.retrying(lambda: (next(remaining := chunks(), b""), remaining))
         yield first
         yield from rest
@@ -323,7 +327,7 @@ class Restic:
             stack.callback(_stop_process, process)
             _enlarge_pipe(process.stdin or process.stdout)
             # Pipe reads and writes have no timeout, so kill restic if the repository hangs.
-            watchdog = threading.Timer(self._timeout_s + _GRACE_S, process.kill)
+            watchdog = threading.Timer(self._timeout_s + _STOP_GRACE_S, process.kill)
             stack.callback(watchdog.cancel)
             watchdog.daemon = True
             watchdog.start()
@@ -374,10 +378,10 @@ class Restic:
     def _error(self, what: str, exit_code: int, stderr: str, code: Code = Code.REPOSITORY_FAILED) -> WorldError:
         stderr = _GO_STACK_FRAME.sub("", stderr)
         next_ = "see the restic output above; to check the repository: restic -r REPOSITORY check"
-        for number, pattern, error_code, message, advice in _FAILURES:
+        for number, pattern, error_code, message, advice in _KNOWN_FAILURES:
             if exit_code == number or (
                 exit_code == 1
-                and (code is Code.REPOSITORY_FAILED or number == _LOCKED[0])
+                and (code is Code.REPOSITORY_FAILED or number == _LOCKED_CODE_AND_PATTERN[0])
                 and re.search(pattern, stderr)
             ):
                 code, what, next_ = error_code, message, advice
@@ -414,14 +418,15 @@ class BackupStream:
         try:
             self._process.stdin.write(chunk)
         except OSError:
-            self._process.wait(_GRACE_S)
+            self._process.wait(_STOP_GRACE_S)
             raise self._error() from None
 
     def commit(self, timeout_s: float) -> None:
         """End the stream, and wait until restic has saved the snapshot."""
         assert self._process.stdin is not None
         try:
-            with contextlib.suppress(BrokenPipeError):  # restic has already failed, and its exit code tells why
+            # A broken pipe means that restic has already failed. Its exit code gives the reason.
+            with contextlib.suppress(BrokenPipeError):
                 self._process.stdin.close()
             self._guard.kill()
             self._process.wait(timeout_s)
@@ -459,7 +464,7 @@ def _with_orphan_guard(process: subprocess.Popen[bytes]) -> Iterator[subprocess.
 
 def _enlarge_pipe(pipe: IO[bytes] | None) -> None:
     """Enlarge a pipe to hold a whole chunk if possible, so that its reader and writer can work in parallel."""
-    if pipe is not None and hasattr(fcntl, "F_SETPIPE_SZ"):  # Linux only
+    if pipe is not None and hasattr(fcntl, "F_SETPIPE_SZ"):  # Only Linux can resize a pipe.
         with contextlib.suppress(OSError):
             fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, _CHUNK_BYTES)
 
@@ -481,9 +486,9 @@ def _stop_process(process: subprocess.Popen[bytes]) -> None:
     Call this before closing its standard input, which restic would treat as the end of the stream.
     """
     if process.poll() is None:
-        process.send_signal(signal.SIGINT)  # lets restic remove its lock
+        process.send_signal(signal.SIGINT)  # SIGINT lets restic remove its repository lock before it exits.
         try:
-            process.wait(_GRACE_S)
+            process.wait(_STOP_GRACE_S)
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()

@@ -52,9 +52,12 @@ from swarmbook.ssh.probe import Probe
 
 T = TypeVar("T")
 
-#: The scheduler's report, and the folder that the node's exporter reads.
-STATUS, METRICS = "/run/backup/status.json", "/metrics"
-#: A scheduler listens on this port only during a backup or a test restore, so that the others do not start one too.
+#: The file in which the scheduler reports its status.
+STATUS = "/run/backup/status.json"
+#: The folder from which the node exporter reads the scheduler's metrics.
+METRICS = "/metrics"
+#: A scheduler listens on this port only during a backup or a test restore. The other schedulers test the port, and
+#: start neither task while it is open.
 _BUSY_PORT = 9300
 _BACKUP_COMMAND = backup_command(sh('--defaults-file=@{login} --target-dir="$TMPDIR/backup"', login=SCHEDULER_LOGIN))
 _STATE_PROBE = Probe(
@@ -81,7 +84,7 @@ class Schedule:
         services: The services of all schedulers, in order of rank.
         backup_s: Seconds between backups.
         archive_s: Seconds between archive runs.
-        archive_days: The parameter of that name.
+        archive_days: The parameter ``archive_days``.
         timeout_s: The parameter ``backup_timeout``.
         wait_s: The parameter ``wait_timeout``.
         ca: The certificates in ``backup_ca_file``.
@@ -126,13 +129,19 @@ def archive_due(schedule: Schedule, last: Segment | Snapshot, now: datetime) -> 
 
 
 def backup_due(schedule: Schedule, overdue_rounds: int, *, writable: bool) -> bool:
-    """Tell whether this scheduler starts a backup that has been overdue for some rounds. The writer waits longest."""
+    """Tell whether this scheduler should start an overdue backup now.
+
+    The writer's scheduler waits for more rounds than the others.
+    """
     rounds_of_writer = len(schedule.services) if writable and len(schedule.services) > 1 else 0
     return overdue_rounds > schedule.services.index(schedule.service) + rounds_of_writer
 
 
 def restore_due(backup: Snapshot, tested: Sequence[datetime], now: datetime) -> bool:
-    """Tell whether the weekly test restore is due. The first one waits, so that it does not slow down a deployment."""
+    """Tell whether the weekly test restore is due.
+
+    The first test restore is delayed, so that it does not slow down a deployment.
+    """
     return now - tested[-1] >= timedelta(days=7) if tested else now - backup.time >= timedelta(minutes=30)
 
 
@@ -149,7 +158,8 @@ class Scheduler:
         self._restic = ShardedRepository(
             schedule.repository, password, schedule.timeout_s, schedule.wait_s, schedule.ca
         )
-        # A repository that hangs must show in the report long before a backup would time out.
+        # Use a shorter timeout for listings, so that the status reports an unresponsive repository long before a backup
+        # would time out.
         self._listing = ShardedRepository(schedule.repository, password, schedule.wait_s / 3, ca=schedule.ca)
         self._cleaned_for = ""
         #: By task: the number of consecutive failures, and the time of the next attempt.
@@ -165,7 +175,7 @@ class Scheduler:
         while True:
             started = time.monotonic()
             self._attempt("error", self.run_round)
-            # Until the first backup exists, a deployment is waiting for it.
+            # Run the rounds more often until the first backup exists, because the deployment waits for that backup.
             hurry = not self._status["backup"] and not self._status["backup_error"]
             time.sleep(max((5 if hurry else self.schedule.archive_s) - (time.monotonic() - started), 1))
 
@@ -173,8 +183,10 @@ class Scheduler:
         message = ""
         try:
             work()
-        except Exception as error:  # whatever failed, the report must show it and the schedule must continue
-            # Printing a SwarmbookError requires the error catalogue, which the image lacks.
+        except Exception as error:
+            # Catch everything: the status must report any failure, and the schedule must continue.
+            # Build the message here, because printing a SwarmbookError needs the error catalogue, which is not in the
+            # scheduler's image.
             message = mask(
                 f"{error.what}: {error.seen}" if isinstance(error, SwarmbookError) else str(error) or repr(error)
             )
@@ -195,14 +207,15 @@ class Scheduler:
     def _may_start(self, task: str, *, needed: bool) -> bool:
         if task not in self._failures:
             return False
-        if not needed:  # another scheduler may have succeeded
+        if not needed:  # Reset the failure count, because another scheduler may have completed the task.
             self._failures[task] = 0, 0.0
         return needed and time.monotonic() >= self._failures[task][1]
 
     def run_round(self) -> None:
         """Read the repository, and do the work that is due."""
         schedule, now = self.schedule, datetime.now(timezone.utc)
-        busy = self._worker.is_alive()  # a backup that ends during the listing may be missing from it
+        # Check this before listing, because a backup that finishes during the listing may be missing from the result.
+        busy = self._worker.is_alive()
         since = now - timedelta(days=schedule.archive_days)
         contents = self._listing.contents(since)
         if contents is None:
@@ -255,10 +268,10 @@ class Scheduler:
             self._listing.clean_cache()
 
     def _purge_archived_logs(self, log: BinlogPosition, gaps: Sequence[Span]) -> None:
-        # The remaining tenth is for the logs that are written until the next round.
+        # Purge down to 90% of the limit, which leaves room for the logs that are written before the next round.
         node, max_bytes = self.schedule.node, (self.schedule.binlog_max_mb << 20) * 9 // 10
         if sum((sizes := self.ask(node, log_sizes_probe(""))).values()) > max_bytes:
-            # A gap before the member's oldest log must not prevent purging forever.
+            # Ignore gaps that lie before the member's oldest log. Such a gap would otherwise prevent purging forever.
             archived = min((first - 1 for first, last in gaps if last > log.oldest), default=log.number)
             unarchived = self.ask(node, binlogs_probe("", log.domain, archived, rotate=False))[0].name
             self.ask(node, log_sizes_probe("", first_log_to_keep(sizes, unarchived, max_bytes)))
@@ -281,7 +294,7 @@ class Scheduler:
 
     def _test_restore(self, backup: Snapshot) -> None:
         schedule = self.schedule
-        with _announce_busy():
+        with _listen_on_busy_port():
             stream = self._restic.stream(backup.id, BACKUP_FILE, schedule.wait_s)
             report = restore_and_check(backup, stream, schedule.settings, schedule.timeout_s)
             tags, sums = [TEST_RESTORE_TAG, f"backup={backup.short_id}"], json.dumps(report.checksums).encode()
@@ -310,7 +323,7 @@ class Scheduler:
             )
             return copy_backup(partial(self._stream, _BACKUP_COMMAND), write, metadata)
 
-        with _announce_busy():
+        with _listen_on_busy_port():
             result = self._restic.back_up(template, copy)
         logging.info("backup complete at %s: %d bytes", result.position, result.size)
 
@@ -322,7 +335,8 @@ class Scheduler:
             self._status[key] = f"{each.time:%F %T} UTC from {each.member}" if each else ""
             if each:
                 times[metric] = each.time
-        if backup or segment:  # after a restore, the previous times remain until a new backup succeeds
+        # After a restore there is no backup or segment yet, so keep the previous metrics until a new backup succeeds.
+        if backup or segment:
             lines = (self._sample(metric, at.timestamp()) for metric, at in times.items())
             _write_report(Path(METRICS, "schedule.prom"), "".join(lines))
 
@@ -332,10 +346,14 @@ class Scheduler:
         _write_report(Path(METRICS, "tasks.prom"), "".join(lines))
 
     def _monitor_binlog_size(self) -> None:
-        """Publish the bytes above the limit, forever. A round could not, because it may hang on the repository."""
+        """Keep publishing by how many bytes the binary logs exceed their limit.
+
+        This is not part of a round, because a round may hang on the repository.
+        """
         max_bytes = self.schedule.binlog_max_mb << 20
         while True:
-            with contextlib.suppress(SwarmbookError, subprocess.TimeoutExpired, OSError):  # the member is down
+            # Skip this measurement if the member is down.
+            with contextlib.suppress(SwarmbookError, subprocess.TimeoutExpired, OSError):
                 size = sum(self.ask(self.schedule.node, log_sizes_probe("")).values()) if max_bytes else 0
                 excess = self._sample(BackupMetric.BINLOG_EXCESS, max(size - max_bytes, 0))
                 _write_report(Path(METRICS, "binlog.prom"), excess)
@@ -372,13 +390,14 @@ class Scheduler:
             return process.returncode == 0, errors.read().decode(errors="replace").strip()
 
 
-def _announce_busy() -> socket.socket:
-    # Connections are never accepted, so the backlog must hold every test of the port during one task.
+def _listen_on_busy_port() -> socket.socket:
+    # The scheduler never accepts these connections, so the backlog must be large enough for every connection that the
+    # other schedulers make during one task.
     return socket.create_server(("", _BUSY_PORT), backlog=4096)
 
 
 def _write_report(path: Path, text: str) -> None:
-    """Replace a report. A full disk must not stop the backups."""
+    """Overwrite a status or metrics file. Errors are ignored, so that a full disk does not stop the backups."""
     new = path.with_suffix(f".{threading.get_ident()}")
     with contextlib.suppress(OSError):
         new.write_text(text, "utf-8")

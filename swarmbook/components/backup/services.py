@@ -10,7 +10,7 @@ from pathlib import PurePosixPath
 from typing import Any
 
 from swarmbook.agent.paths import ROOT
-from swarmbook.components.backup.pipes import MYSQL
+from swarmbook.components.backup.pipes import MYSQL_UID
 from swarmbook.components.backup.scheduler import METRICS, STATUS, Schedule
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.option_files import custom_settings
@@ -59,7 +59,7 @@ def document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]
             "read_only": True,
             "cap_drop": ["ALL"],
             "secrets": [
-                {"source": source, "target": target, "uid": MYSQL, "mode": 0o400}
+                {"source": source, "target": target, "uid": MYSQL_UID, "mode": 0o400}
                 for target, source in secrets[node].items()
             ],
             "volumes": [

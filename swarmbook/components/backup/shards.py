@@ -25,9 +25,9 @@ from swarmbook.model.snapshots import snapshots_with_tag
 
 SHARD_SEGMENTS = 1000
 POINTER_TAG = "swarmbook-shard"
-_NAME = re.compile(r"archive-[0-9]{8}-[0-9a-f]{8}")
+_SHARD_NAME_PATTERN = re.compile(r"archive-[0-9]{8}-[0-9a-f]{8}")
 #: After a new shard is created, schedulers may still write to the previous shard for this long.
-_OVERLAP = timedelta(minutes=10)
+_SHARD_OVERLAP = timedelta(minutes=10)
 
 
 @dataclass(frozen=True, order=True)
@@ -39,7 +39,7 @@ class _Pointer:
 
 def _read_pointers(rows: Any) -> list[_Pointer]:
     found = (_Pointer(time, id, tags.get("name", "")) for id, time, tags in snapshots_with_tag(rows, POINTER_TAG))
-    return sorted(each for each in found if _NAME.fullmatch(each.name))
+    return sorted(each for each in found if _SHARD_NAME_PATTERN.fullmatch(each.name))
 
 
 class ShardedRepository(Restic):
@@ -76,8 +76,8 @@ class ShardedRepository(Restic):
         segments, open_shard, size = list(main.segments), "", len(main.segments)
         self._closed = {each: self._closed[each] for each in pointers if each in self._closed}
         for pointer, successor in zip_longest(pointers, pointers[1:]):
-            closed = successor is not None and successor.time < now - _OVERLAP
-            if closed and start and successor.time + _OVERLAP < start:
+            closed = successor is not None and successor.time < now - _SHARD_OVERLAP
+            if closed and start and successor.time + _SHARD_OVERLAP < start:
                 self._closed.pop(pointer, None)
                 continue
             own = self._closed[pointer] if pointer in self._closed else self._segments(pointer)
@@ -104,7 +104,7 @@ class ShardedRepository(Restic):
         return self.shard(shard).stream(id, file, stall_s)
 
     def forget(self, ids: Sequence[str]) -> None:
-        """Remove snapshots, and the pointers to the oldest shards if those are empty afterwards."""
+        """Remove snapshots. Also remove the pointers to the oldest shards if those shards are then empty."""
         by_shard: dict[str, list[str]] = {}
         for id, _, shard in (each.partition("@") for each in ids):
             by_shard.setdefault(shard, []).append(id)
@@ -114,9 +114,9 @@ class ShardedRepository(Restic):
             self.shard(shard).forget(own)
         pointers = self._pointers() if by_shard else []
         for pointer, successor in pairwise(pointers):
-            if successor.time >= datetime.now(timezone.utc) - _OVERLAP or self._segments(pointer):
+            if successor.time >= datetime.now(timezone.utc) - _SHARD_OVERLAP or self._segments(pointer):
                 break
-            if pointer.name not in by_shard:  # an interrupted run may have left its data
+            if pointer.name not in by_shard:  # An interrupted run may have left unused data in this shard.
                 self.shard(pointer.name).prune()
             main.append(pointer.id)
         super().forget(main)

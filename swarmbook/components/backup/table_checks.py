@@ -9,7 +9,7 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
 _MAX_TABLES = 100_000
-_FAILED = "failed"
+_FAILURE_MARKER = "failed"
 
 #: Generates a ``CHECK TABLE`` or ``CHECKSUM TABLE`` statement for each table.
 _PER_TABLE_SQL = (
@@ -38,12 +38,12 @@ def _per_table_command(name: str, login: Sequence[str], verb: str) -> Script:
     """Build the command that runs ``CHECK`` or ``CHECKSUM`` on every table."""
     client = ["mariadb", *login, "--batch", "--skip-column-names", "--default-character-set=utf8mb4"]
     sql = _PER_TABLE_SQL.format(verb=verb, skipped=_SKIPPED_TABLE_TYPES[verb])
-    # A statement that fails prints no row, so its table would otherwise go unnoticed.
+    # Report a failed statement explicitly. It prints no row, so its table would otherwise be missing from the report.
     each = sh(
         "set -o pipefail; @{client} --raw -e @{sql} | @{client} || echo @{failed}",
         client=client,
         sql=sql,
-        failed=_FAILED,
+        failed=_FAILURE_MARKER,
     )
     return sh("@{inside} bash -c @{each}", inside=["docker", "exec", name] if name else [], each=each)
 
@@ -68,9 +68,11 @@ def parse_table_report(facts: Facts) -> TableReport:
     """Parse the output of :func:`table_report_probe`, or raise ValueError if it is malformed."""
     if max(len(facts["checked"]), len(facts["sums"])) > _MAX_TABLES:
         raise ValueError("too many tables")
-    failed = _FAILED in (*facts["checked"], *facts["sums"])
+    failed = _FAILURE_MARKER in (*facts["checked"], *facts["sums"])
     tables = {"the remaining tables": "a statement failed before they were read"} if failed else {}
-    checked, summed = ([each for each in facts[key] if each not in ("", _FAILED)] for key in ("checked", "sums"))
+    checked, summed = (
+        [each for each in facts[key] if each not in ("", _FAILURE_MARKER)] for key in ("checked", "sums")
+    )
     for each in checked:
         name, _, kind, message = (line(part) for part in each.split("\t", 3))
         # Accept the note that an engine does not support checks. Any other message takes priority over a final OK.

@@ -11,45 +11,47 @@ from swarmbook.ssh.channel import Output
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 
-#: The largest value that MariaDB allows.
+#: The largest max_allowed_packet that MariaDB allows, in bytes.
 _MAX_PACKET = 1 << 30
-#: Galera cannot replicate table locks, and limits the size of a transaction.
-_DUMP = (
+#: The dump uses no table locks and no large transactions, because Galera cannot replicate table locks and limits the
+#: size of a transaction.
+_DUMP_OPTIONS = (
     "--single-transaction", "--skip-add-locks", "--skip-no-autocommit", "--skip-triggers", "--hex-blob",
     "--dump-history", f"--max-allowed-packet={_MAX_PACKET}", "--default-character-set=utf8mb4",
 )  # fmt: skip
-_NAME = QUOTED_IDENTIFIER.format("t.name")
-#: The variable @table names the table to copy. It is empty for all tables.
+_QUOTED_TABLE_NAME = QUOTED_IDENTIFIER.format("t.name")
+#: An SQL condition that selects the table named in @table, or all tables if that variable is empty.
 _TABLE_FILTER = "TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY TABLE_NAME)"
 
-# A foreign key into another database would make the copy a child of a live table.
+# Drops the foreign keys that refer to another database. They would make a copied table a child of a live table.
 _DROP_EXTERNAL_KEYS = f"""FOR t IN (SELECT DISTINCT BINARY TABLE_NAME, TABLE_NAME AS name, CONSTRAINT_NAME AS id
   FROM information_schema.KEY_COLUMN_USAGE WHERE {_TABLE_FILTER} AND REFERENCED_TABLE_NAME IS NOT NULL
     AND NOT (BINARY REFERENCED_TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY REFERENCED_TABLE_NAME))) DO
-  EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_NAME}, ' DROP FOREIGN KEY ', {QUOTED_IDENTIFIER.format("t.id")});
+  EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_QUOTED_TABLE_NAME}, ' DROP FOREIGN KEY ', {QUOTED_IDENTIFIER.format("t.id")});
 END FOR//
 FOR t IN (SELECT TABLE_NAME AS name FROM information_schema.TABLES WHERE {_TABLE_FILTER} AND TABLE_TYPE = 'VIEW') DO
-  EXECUTE IMMEDIATE CONCAT('DROP VIEW ', {_NAME});
+  EXECUTE IMMEDIATE CONCAT('DROP VIEW ', {_QUOTED_TABLE_NAME});
 END FOR//"""  # noqa: S608 - constants
 
-# mariadb-dump prints six digits of a FLOAT, but all digits of a DOUBLE. The target rounds each back to the same FLOAT.
+# Widens FLOAT columns to DOUBLE, because mariadb-dump prints only six digits of a FLOAT but all digits of a DOUBLE. The
+# target rounds each value back to the original FLOAT.
 _FLOATS_TO_DOUBLES = f"""FOR t IN (SELECT TABLE_NAME AS name, GROUP_CONCAT(' MODIFY ', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, ' DOUBLE') AS changes
   FROM information_schema.COLUMNS WHERE {_TABLE_FILTER} AND DATA_TYPE = 'float' AND IS_GENERATED = 'NEVER'
   GROUP BY BINARY TABLE_NAME) DO
-  EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_NAME}, t.changes);
+  EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_QUOTED_TABLE_NAME}, t.changes);
 END FOR//"""  # noqa: S608 - constants
 
-_DIGESTS = f"""FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, TABLE_TYPE AS kind FROM information_schema.TABLES
+_TABLE_DIGESTS_SQL = f"""FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, TABLE_TYPE AS kind FROM information_schema.TABLES
   WHERE {_TABLE_FILTER} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')) DO
   {ROWS_DIGEST};
   SET @name = t.name;
-  EXECUTE IMMEDIATE CONCAT('SELECT @name, ', @digest, ' FROM ', {_NAME}, IF(t.kind = 'BASE TABLE', '', ' FOR SYSTEM_TIME ALL'));
+  EXECUTE IMMEDIATE CONCAT('SELECT @name, ', @digest, ' FROM ', {_QUOTED_TABLE_NAME}, IF(t.kind = 'BASE TABLE', '', ' FOR SYSTEM_TIME ALL'));
 END FOR//"""  # noqa: S608 - constants
 
 
 @dataclass(frozen=True)
 class Database:
-    """A database of the server in a container. Its name, like the name of a table to copy, contains no quotes."""
+    """A database on a server that runs in a container. Database and table names must not contain quotes."""
 
     host: Host
     container: str
@@ -92,18 +94,19 @@ def copy_tables(source: Database, target: Database, table: str) -> str:
     The source's tables are altered, so the source must be disposable.
     """
     source.use(_DROP_EXTERNAL_KEYS, table)
-    expected = set(source.use(_DIGESTS, table))
+    expected = set(source.use(_TABLE_DIGESTS_SQL, table))
     if (result := _transfer(source, target, table, "--no-data")).ok:
         source.use(_FLOATS_TO_DOUBLES, table)
         result = _transfer(source, target, table, "--no-create-info", "--complete-insert")
     if not result.ok:
         return mask(result.stderr[-2000:]) or f"exit code {result.exit}"
-    different = sorted({row.rpartition("\t")[0] for row in expected ^ set(target.use(_DIGESTS, ""))})
+    different = sorted({row.rpartition("\t")[0] for row in expected ^ set(target.use(_TABLE_DIGESTS_SQL, ""))})
     return f"these tables differ from the backup: {', '.join(different[:20])}" if different else ""
 
 
 def _transfer(source: Database, target: Database, table: str, *options: str) -> Output:
-    # A session takes max_allowed_packet from the global value when it connects, so that value is raised for a moment.
+    # Raise the global max_allowed_packet, reconnect, and restore it. A session copies the global value when it
+    # connects.
     (limit,) = target.query("SELECT @@GLOBAL.max_allowed_packet//")
     reconnect = (
         f"SET GLOBAL max_allowed_packet = {_MAX_PACKET};\nconnect;\nSET GLOBAL max_allowed_packet = {int(limit)};"
@@ -111,7 +114,7 @@ def _transfer(source: Database, target: Database, table: str, *options: str) -> 
     pipeline = sh(
         "{ echo @{reconnect}; @!{dump} < /dev/null; } | @!{load}",
         reconnect=reconnect,
-        dump=source.command("mariadb-dump", *_DUMP, *options, "--", source.name, *([table] if table else [])),
+        dump=source.command("mariadb-dump", *_DUMP_OPTIONS, *options, "--", source.name, *([table] if table else [])),
         load=target.command("mariadb", f"--max-allowed-packet={_MAX_PACKET}", target.name),
     )
     script = sh("bash -o pipefail -c @{pipeline}", pipeline=pipeline)

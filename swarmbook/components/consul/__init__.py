@@ -1,1 +1,1 @@
-"""Consul."""
+"""Configuration, ACLs and the API client for Consul."""

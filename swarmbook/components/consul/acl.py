@@ -14,10 +14,11 @@ from swarmbook.components.consul.config import STACK
 from swarmbook.ssh.commands import sh
 
 #: The ID of Consul's built-in global-management policy.
-_GLOBAL_MANAGEMENT = "00000000-0000-0000-0000-000000000001"
+_GLOBAL_MANAGEMENT_POLICY_ID = "00000000-0000-0000-0000-000000000001"
 _BOOTSTRAP_DESCRIPTION = "Bootstrap Token"
 _MANAGEMENT_DESCRIPTION = "swarmbook management"
-#: Consul issues the bootstrap token only once. If that response was lost, this index allows another bootstrap.
+#: Consul issues the bootstrap token only once. If that response was lost, the reset index that this pattern extracts
+#: from Consul's error allows another bootstrap.
 #: https://developer.hashicorp.com/consul/docs/security/acl/acl-rules#reset-the-acl-system
 _RESET_INDEX = re.compile(r"reset index: (\d{1,19})\b")
 
@@ -79,7 +80,7 @@ def reset_index(error: str) -> str | None:
 def replace_bootstrap_token(consul: ConsulApi, bootstrap_token: Mapping[str, str], token: Secret) -> None:
     """Use the bootstrap token to create the management token, and then delete the bootstrap token."""
     secrets.register(bootstrap_token["SecretID"])
-    policies = [{"ID": _GLOBAL_MANAGEMENT}]
+    policies = [{"ID": _GLOBAL_MANAGEMENT_POLICY_ID}]
     management_token = {"SecretID": token.reveal(), "Description": _MANAGEMENT_DESCRIPTION, "Policies": policies}
     consul.with_token(Secret("consul-first-token", bootstrap_token["SecretID"])).put("acl/token", management_token)
     _delete_other_management_tokens(consul)

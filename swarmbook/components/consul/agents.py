@@ -32,7 +32,7 @@ def wait_for_container(book: Book, host: Host, service: str) -> None:
 
 
 def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
-    """Wait until all Consul servers follow one leader, all agents have joined, and the servers resolve by name.
+    """Wait until all Consul servers report the same leader, all agents have joined, and the servers resolve by name.
 
     A restarted server regains its vote only after it has been stable for 10 s. No other server may stop before then.
 

@@ -53,7 +53,8 @@ class ConsulApi:
         self._base = f"https://{endpoint}/v1"
         self._session = requests.Session()
         limit_responses(self._session)
-        self._session.trust_env = False  # REQUESTS_CA_BUNDLE in the environment would replace our CA
+        # Ignore the environment, where REQUESTS_CA_BUNDLE would override the cluster's CA.
+        self._session.trust_env = False
         self._session.verify = str(ca)
         with translate_errors(
             f"the Consul CA cannot be loaded to connect to {name}", next="swarmbook run PARAMS --only 04"
@@ -79,7 +80,8 @@ class ConsulApi:
 
     def anonymous_status(self, path: str) -> int:
         """Return the HTTP status of a GET request without a token."""
-        return self._send("GET", path, {_AUTH_HEADER: None}, None, {}).status_code  # None removes the session's header
+        # A header value of None makes requests omit the session's token header.
+        return self._send("GET", path, {_AUTH_HEADER: None}, None, {}).status_code
 
     def _send(
         self, method: str, path: str, headers: Mapping[str, str | None], body: Any, query: Mapping[str, str]
@@ -177,7 +179,7 @@ def retry_while_busy(book: Book, what: str, operation: Callable[[], T]) -> T:
 
 
 def retry_if_leader(book: Book, consul: ConsulApi, what: str, query_consul: Callable[[], T]) -> T:
-    """Run a query with retries if Consul has a leader. Without a leader, try once so that it fails immediately."""
+    """Run a query, with retries only if Consul has a leader. Without a leader, the first failure is raised at once."""
     return retry_while_busy(book, what, query_consul) if consul.leader() else query_consul()
 
 

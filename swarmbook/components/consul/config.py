@@ -21,9 +21,11 @@ from swarmbook.state.pki import KeyUsage, Purpose
 STACK = stack.CONSUL
 #: Holds the node-specific files. Data that all nodes share is delivered as swarm secrets.
 FOLDER = "/etc/swarmbook/consul"
-#: Relative to FOLDER. Containers that query the node's agent read this file again for each request.
+#: The path of Consul's CA certificate, relative to FOLDER. Containers that query the node's agent reread the file for
+#: each request.
 PUBLIC_CA = "public/consul-ca.pem"
-#: The minimum that DNS answers need: nodes and services. swarmbook uses no prepared queries.
+#: The minimal ACL rules for answering DNS queries: read access to nodes and services. swarmbook uses no prepared
+#: queries.
 _DNS_RULES = 'node_prefix "" { policy = "read" }\nservice_prefix "" { policy = "read" }\n'
 
 
@@ -86,8 +88,8 @@ def agent_config(
         # Prometheus (phase 24) scrapes every few seconds, with a token. Metrics expire after a minute.
         "telemetry": {"prometheus_retention_time": "60s", "disable_hostname": True},
         "performance": {"raft_multiplier": 1},
-        # A new leader announces that ACLs are enabled, and waits for two rounds of gossip. That takes 1.1 s with
-        # Consul's default intervals of 200 and 500 ms.
+        # Gossip faster than the default to shorten the startup. A new leader announces that ACLs are enabled, and then
+        # waits for two rounds of gossip, which take 1.1 s with Consul's default intervals of 200 and 500 ms.
         "gossip_lan": {"gossip_interval": "100ms"},
         "gossip_wan": {"gossip_interval": "100ms"},
     }
@@ -128,8 +130,8 @@ def stack_file(cluster: str, image: str, server_secret: str, client_secret: str)
                 "cap_drop": ["ALL"],
                 "cap_add": ["CHOWN", "DAC_OVERRIDE", "FOWNER", "NET_BIND_SERVICE", "SETGID", "SETPCAP", "SETUID"],
                 "stop_grace_period": "20s",
-                # The long start period covers an agent whose token has not been created yet. Each check starts the
-                # Consul CLI. After the first success the check always passes, so it can run rarely.
+                # The start period is long, because the agent's token may not exist yet. The interval is long, because
+                # each check starts the Consul CLI, and the check always passes after its first success.
                 "healthcheck": {
                     "test": ["CMD", "consul-health"],
                     "interval": "10m",

@@ -67,7 +67,7 @@ class ConsulContainer(BaseAdapter):
 
     def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
         self.last_request = f"{request.method} {request.path_url}"
-        # HTTP/1.0 rules out chunked responses, and closes the connection after one response.
+        # Use HTTP/1.0, which has no chunked responses and closes the connection after one response.
         headers = {**request.headers, "Host": self._node, "Accept-Encoding": "identity", "Connection": "close"}
         body = request.body.decode() if isinstance(request.body, bytes) else str(request.body or "")
         lines = [f"{self.last_request} HTTP/1.0", *(f"{name}: {value}" for name, value in headers.items()), "", body]

@@ -15,7 +15,7 @@ from swarmbook.components.host.resolver import RESOLV_CONF, nameservers
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, name
 
-_FILES = ("tokens.json", "ca.pem", "cert.pem", "key.pem", PUBLIC_CA)
+_HASHED_FILES = ("tokens.json", "ca.pem", "cert.pem", "key.pem", PUBLIC_CA)
 _SHA256 = re.compile(r"[0-9a-f]{64}")
 
 
@@ -40,7 +40,7 @@ class Listener:
             str(ports["dns"]): {addresses["dns"]},
             str(ports["https"]): set(addresses["https"].split()),
         }
-        # A resolver on 127.0.0.53 does not conflict.
+        # Only a wildcard address or the agent's own address conflicts. A resolver on 127.0.0.53, for example, does not.
         wildcards = {"0.0.0.0", "*", "[::]"}  # noqa: S104
         return self.port in required and self.address in {*wildcards, *required[self.port]}
 
@@ -78,20 +78,23 @@ ss -Hltunp | as listeners
 docker ps --filter @{stack} --format '{{.Label "com.docker.swarm.service.name"}}' | head -n 1 | as running
 @!{resolver}""",
     folder=FOLDER,
-    files=_FILES,
+    files=_HASHED_FILES,
     stack=f"label=com.docker.stack.namespace={STACK}",
     resolver=RESOLV_CONF,
 )
 
 
 def node_probe(image: bool = False, label: str = "", drained: bool = False) -> Probe[NodeState]:
-    """Return the probe for a node's Consul state. The arguments come from the engine's API and are passed through."""
+    """Return the probe for a node's Consul state.
+
+    The arguments are values from the engine's API, which the probe copies into its result.
+    """
 
     def read(facts: Facts) -> NodeState:
         files = {}
         for line in facts.get("files", ()):
             digest, _, file = line.partition("  ")
-            if not _SHA256.fullmatch(digest) or file not in _FILES:
+            if not _SHA256.fullmatch(digest) or file not in _HASHED_FILES:
                 raise ValueError(f"invalid file hash: {line[:80]!r}")
             files[file] = digest
         config = "".join(facts.get("config", ()))

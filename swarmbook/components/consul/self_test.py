@@ -71,7 +71,7 @@ def _temporary_book(timeout_s: int) -> Iterator[Book]:
 
 
 def _agent_files(desired: DesiredConsul) -> dict[str, str | bytes]:
-    """Return the files that an agent gets from its node and from the swarm, and the setting that its entrypoint adds."""
+    """Return the files that an agent gets from its node and the swarm, plus the setting that its entrypoint adds."""
     files: dict[str, str | bytes] = {
         "node.json": json.dumps(desired.configs[_NODE], indent=2),
         **desired.private[_NODE],
@@ -118,7 +118,8 @@ def _run_tests(book: Book, desired: DesiredConsul, server: ConsulContainer) -> N
     _test_keyring(book, desired, consul)
     response = consul.request("PUT", "agent/force-leave/absent?prune")
     _expect(response.ok or "No node found with name" in response.text or response.text, True)
-    # A real leave would take ten seconds. A denied request is enough to prove that the API endpoint exists.
+    # Send `leave` with a token that lacks the permission. The denial proves that the API endpoint exists, and a real
+    # leave would take ten seconds.
     _expect(consul.with_token(desired.tokens["dns"].secret).request("PUT", "agent/leave").status_code, 403)
 
 
@@ -137,7 +138,7 @@ def _test_acls(book: Book, desired: DesiredConsul, consul: ConsulApi, token: Sec
     wait_for("Consul's ACL system is bootstrapped", bootstrap, timeout_s=book.params.wait_timeout)
     _expect(acl.token_accepted(consul), True)
     _expect(acl.reset_index(consul.request_bootstrap_token().text) is not None, True)
-    # The second write updates an existing policy and token.
+    # Write the DNS token twice, to test updating an existing policy and token.
     for each in (*desired.tokens.values(), desired.tokens["dns"]):
         tokens.write_token(book, consul, each)
     _expect(tokens.known_tokens(consul) >= {each.fingerprint for each in desired.tokens.values()}, True)

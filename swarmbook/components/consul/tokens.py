@@ -61,7 +61,10 @@ def list_tokens(book: Book, name: str) -> frozenset[str]:
 
 
 def has_replaced_token(desired: Token, known: Collection[str]) -> bool:
-    """Tell whether ``known``, from :func:`known_tokens`, still contains a replaced token of the same name."""
+    """Tell whether Consul still has an older token of the same name.
+
+    ``known`` is the result of :func:`known_tokens`.
+    """
     return any(
         fingerprint.split(" ")[0] == desired.name and fingerprint != desired.fingerprint for fingerprint in known
     )

@@ -17,9 +17,10 @@ from swarmbook.model.checks import Check
 #: From this version on, TLS settings have their own stanza. Debian's Consul is older, and HashiCorp's is newer.
 MODERN_SINCE = (1, 12)
 _FIRST_FIXED_PATCH: Mapping[tuple[int, ...], int] = {(1, 8): 15, (1, 9): 9, (1, 10): 2}
-#: From https://developer.hashicorp.com/consul/docs/upgrade/instructions
+#: The most releases that one upgrade may advance, according to
+#: https://developer.hashicorp.com/consul/docs/upgrade/instructions
 _MAX_UPGRADE_RELEASES = 2
-#: 2.0 is the release after 1.22.
+#: Consul 2.0 follows 1.22, so it counts as release 23.
 _RELEASE_INDEX_OF_2_0 = 23
 _CVE = "CVE-2021-37219"
 
@@ -35,7 +36,9 @@ def _client_nodes(configs: Mapping[str, Mapping[str, Any]]) -> list[str]:
     return sorted(name for name, config in configs.items() if not config["server"])
 
 
-def refuse_open_raft(version: tuple[int, ...], configs: Mapping[str, Mapping[str, Any]], accepted: bool) -> None:
+def refuse_raft_vulnerability(
+    version: tuple[int, ...], configs: Mapping[str, Mapping[str, Any]], accepted: bool
+) -> None:
     """Refuse to deploy client agents whose certificates would let them write to Raft.
 
     Args:

@@ -90,7 +90,7 @@ def published_endpoints(book: Book, role: str) -> Mapping[str, Endpoint]:
     """Return the addresses at which this computer reaches a role without a tunnel, by node. Empty if unpublished."""
     port = published_port(book.params, role)
     endpoints = {node.name: node.reach(port) for node in book.cluster.nodes if port and not node.tunnelled(port)}
-    # The certificates name localhost, but not 127.0.0.1.
+    # Use the name localhost for a loopback address, because the certificates cover that name but not 127.0.0.1.
     return {
         name: Endpoint("localhost", endpoint.port) if endpoint.host == "127.0.0.1" else endpoint
         for name, endpoint in endpoints.items()
@@ -102,7 +102,7 @@ def _address_for(book: Book, role: str) -> Address:
     direct = list(published_endpoints(book, role).values())
     first = direct[0] if direct else Endpoint(endpoint_name(params, role), 3306)
     password_file = folder / "secrets" / f"{params.mariadb_cluster_name}-password"
-    # "generate" is a secret reference, not a password.
+    # The value "generate" is not a password. It tells swarmbook to generate one.
     generated = bool(params.mariadb_user) and params.mariadb_password == "generate"  # noqa: S105
     return Address(
         first.host,

@@ -97,7 +97,7 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
             next="repeat the command when a writer has been elected; to check: swarmbook status PARAMS",
             code=Code.NO_WRITER,
         )
-    sql = (  # member names cannot contain quotes
+    sql = (  # The name needs no escaping, because member names cannot contain quotes.
         f"UPDATE swarmbook.writer SET asked = '{member_name(params, node)}' WHERE id = 1 AND term = {agents[before].term}"  # noqa: S608
     )
     started = time.monotonic()
@@ -113,7 +113,9 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
         other = next(
             (name for name, agent in current.items() if agent.writer and agent.term > agents[before].term), node
         )
-        if other != node:  # the target failed to take the role, or lost it again between two polls
+        # Another member won a later election: the target either never became the writer, or lost the role between two
+        # polls.
+        if other != node:
             raise WorldError(
                 f"the member on {other} became the writer instead",
                 where=f"{before}, {node}",

@@ -34,7 +34,8 @@ def describe_api_access(book: Book, node: Node) -> str:
 
 
 def _requires_client_certificate(endpoint: Endpoint) -> bool:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # loads no public CAs, which would take 20 ms
+    # A plain SSLContext skips loading the public CAs, which would take 20 ms.
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     # This client only tests for rejection, so it does not verify the server.
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     try:
@@ -44,7 +45,7 @@ def _requires_client_certificate(endpoint: Endpoint) -> bool:
         ):
             connection.sendall(b"GET /_ping HTTP/1.0\r\n\r\n")
             return not connection.recv(1)
-    except OSError:  # the TLS alert "certificate required"
+    except OSError:  # The engine rejected the client with the TLS alert "certificate required".
         return True
 
 

@@ -23,7 +23,8 @@ def restart(book: Book, host: Host, engine: EngineState, progress: Callable[[], 
     not fix them. ``engine`` is the state before the restart.
     """
     healthy_before = {name: status for name, status in host.ask(TASKS).items() if is_healthy(status)}
-    # Stop each container with its own grace period. A stopping engine would kill them after 15 s.
+    # Stop the containers first, so that each gets its own grace period. The engine's shutdown would kill them after 15
+    # s.
     stop = sh("docker ps -q --filter label=com.docker.swarm.service.name | xargs -r docker stop >/dev/null")
     host.run(stop, check=False, timeout_s=book.params.wait_timeout)
     start_engine(book, host, engine)
@@ -55,12 +56,13 @@ def is_healthy(status: str) -> bool:
 def start_engine(book: Book, host: Host, before: EngineState) -> None:
     """Start or restart an engine with the new settings.
 
-    If it fails to start, the settings are rolled back, and an engine that was running ``before`` is started again.
+    If it fails to start, the settings are rolled back, and the engine is started again if ``before`` shows that it was
+    running.
 
     Raises:
         EngineUnavailable: The engine does not start. The message states the result of the rollback.
     """
-    result = host.run(_RESTART, check=False, timeout_s=book.params.wait_timeout)
+    result = host.run(_RESTART_SCRIPT, check=False, timeout_s=book.params.wait_timeout)
     if not result.ok:
         journal = sh(
             "journalctl -u docker.service -n 30 --no-pager -o cat | grep -iE 'fail|error|unable|invalid' | tail -n 5"
@@ -69,7 +71,7 @@ def start_engine(book: Book, host: Host, before: EngineState) -> None:
         rolled_back = host.run(RESTORE_SETTINGS).stdout.strip() != ""
         after = "the configuration change was rolled back" if rolled_back else ""
         if before.active:
-            retry = host.run(_RESTART, check=False, timeout_s=book.params.wait_timeout)
+            retry = host.run(_RESTART_SCRIPT, check=False, timeout_s=book.params.wait_timeout)
             after += (
                 ", and Docker is running with its previous configuration"
                 if retry.ok
@@ -88,7 +90,7 @@ def start_engine(book: Book, host: Host, before: EngineState) -> None:
 
 
 #: reset-failed clears systemd's start limit, which earlier failures may have reached.
-_RESTART = sh(
+_RESTART_SCRIPT = sh(
     "systemctl daemon-reload && systemctl reset-failed docker.service docker.socket 2>/dev/null; "
     "systemctl restart docker.service"
 )

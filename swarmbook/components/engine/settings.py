@@ -20,7 +20,7 @@ SETTINGS = "/etc/docker/daemon.json"
 #: The name that an engine reports as its storage driver when it uses the containerd image store.
 _CONTAINERD_STORE = "overlayfs"
 
-#: Prints the fact ``under``, the file system details that :func:`refuse_driver` needs.
+#: Prints the fact ``under``, the file system details that :func:`refuse_unsupported_driver` needs.
 DRIVER_FACTS = sh(
     """at=@{at}; [ -d $at ] || at=${at%/*}
 type=$(findmnt -n -o FSTYPE --target $at | tail -n 1)
@@ -30,7 +30,7 @@ if [ "$type" = xfs ] && command -v xfs_info >/dev/null; then xfs_info $at 2>/dev
 )
 
 
-def refuse_driver(host: str, driver: str, under: Sequence[str]) -> None:
+def refuse_unsupported_driver(host: str, driver: str, under: Sequence[str]) -> None:
     """Refuse a storage driver that the data directory's file system does not support.
 
     ``under`` is the fact from :data:`DRIVER_FACTS`. Nothing is checked if it is empty.
@@ -165,7 +165,7 @@ def merge_settings(host: str, existing: str, ours: Mapping[str, Any], started_wi
             code=Code.ENGINE_SETTINGS_NOT_READ,
         ) from None
     _refuse_incompatible(host, settings, ours, started_with)
-    if settings.get("hosts"):  # dockerd refuses to start with both this key and the unit's -H option
+    if settings.get("hosts"):  # dockerd refuses to start if daemon.json sets `hosts` and the unit also passes -H.
         raise WorldError(
             "Docker's configuration file sets hosts, which conflicts with the API address that swarmbook configures",
             where=f"{host}: {SETTINGS}",
@@ -181,7 +181,8 @@ def merge_settings(host: str, existing: str, ours: Mapping[str, Any], started_wi
             **({"storage-opts": kept} if kept else {}),
         }
     merged = {**settings, **ours}
-    if ours.get("storage-driver") == _CONTAINERD_STORE:  # so that the choice can be read while the engine is stopped
+    # Record the containerd image store in daemon.json, so that a later run can detect it while the engine is stopped.
+    if ours.get("storage-driver") == _CONTAINERD_STORE:
         merged["features"] = {**(settings.get("features") or {}), "containerd-snapshotter": True}
     merged["log-opts"] = (
         {**options, **ours["log-opts"]} if settings.get("log-driver") == ours["log-driver"] else ours["log-opts"]

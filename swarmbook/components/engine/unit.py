@@ -30,7 +30,7 @@ def parse_exec_start(files: Iterable[str]) -> str:
                 section = line
             elif section == "[Service]":
                 key, _, value = line.partition("=")
-                if key.strip() == "ExecStart":  # an empty value clears the earlier ones
+                if key.strip() == "ExecStart":  # In systemd, an empty ExecStart= clears the earlier values.
                     command = value.strip()
     if len(command) > _MAX_LENGTH:
         raise ValueError(f"the dockerd command line is too long: {len(command)} characters")

@@ -16,8 +16,8 @@ from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.probe import Facts, word
 
 _UFW_MARKER = " comment 'swarmbook'"
-#: firewalld's rules have no comments, so an unusual priority is the marker. A positive priority leaves the owner's deny
-#: rules in force.
+#: Marks swarmbook's firewalld rules. These rules cannot have comments, so an unusual priority serves as the marker.
+#: Because the priority is positive, the host owner's deny rules still take precedence.
 _FIREWALLD_MARKER = 'rule priority="4567" '
 #: The command that changes each of firewalld's rule stores. "offline" is the permanent store while the service is
 #: stopped.
@@ -74,7 +74,10 @@ class HostFirewall:
         return tuple(rule for rule in self.rules if rule.endswith(_UFW_MARKER) or _FIREWALLD_MARKER in rule)
 
     def missing(self, required: Iterable[str]) -> list[str]:
-        """List the rules to add. If the owner has the same rule, adding ours would replace it."""
+        """List the required rules that the firewall lacks.
+
+        A rule that the host's owner already has is skipped, because adding swarmbook's copy would replace it.
+        """
         bare = {rule.partition(" comment ")[0] for rule in self.rules}
         return [rule for rule in required if rule.partition(" comment ")[0] not in bare]
 
@@ -96,14 +99,15 @@ def read_host_firewall(facts: Facts) -> HostFirewall:
 def required_rules(firewall: HostFirewall, own: str, peers: Sequence[str], ports: Sequence[Port]) -> tuple[str, ...]:
     """List the rules that a node's firewall needs, in the form in which the firewall prints them.
 
-    Clients need none, because Docker forwards published ports ahead of both managers.
+    Database clients need no rule, because Docker forwards published ports before ufw or firewalld filters them.
 
     Args:
         own: The node's private address.
         peers: The addresses that may use the cluster's ports.
     """
     node_ports = [port for port in ports if AllowedSources.NODES in port.users]
-    if firewall.manager == "firewalld":  # Docker puts its bridges into a zone that accepts everything
+    # Containers need no firewalld rules, because Docker puts its bridges into a zone that accepts everything.
+    if firewall.manager == "firewalld":
         allowed = [
             *(f'port port="{port.number}" protocol="{port.protocol}"' for port in node_ports),
             'protocol value="esp"',
@@ -143,7 +147,8 @@ def _change_rules_script(rules: Iterable[str], *, add: bool) -> Script:
         else:
             store, zone, text = rule.split(" ", 2)
             batches.setdefault((store, zone), []).append(f"--{'add' if add else 'remove'}-rich-rule={text}")
-    # Both stores are changed directly. A reload would drop the owner's runtime rules and Docker's.
+    # Change the runtime and permanent configurations separately instead of reloading. A reload would drop the runtime
+    # rules of the host's owner and of Docker.
     for (store, zone), options in batches.items():
         commands.append(
             sh("@{command} @{options}", command=_FIREWALLD_STORES[store], options=[f"--zone={zone}", *options])

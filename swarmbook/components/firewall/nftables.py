@@ -17,11 +17,13 @@ from swarmbook.components.firewall.ports import AllowedSources, Port
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line, network, number
 
-#: A host belongs to one cluster, so one table is enough. A table left by an earlier cluster is replaced.
+#: The name of the nftables table. The name is fixed, because a host belongs to only one cluster. A table left by an
+#: earlier cluster is replaced.
 TABLE = "swarmbook"
 FOLDER = "/etc/swarmbook-wall"
 RULES_FILE = f"{FOLDER}/rules.nft"
-#: The hash of the kernel's listing of the table when it was confirmed. Later runs use it to detect changes.
+#: Holds the hash of the table as the kernel listed it when the rules were confirmed. Later runs compare the hash to
+#: detect changes.
 CONFIRMED_HASH_FILE = f"{FOLDER}/loaded.sha256"
 UNIT = "swarmbook-wall.service"
 UNIT_FILE = f"/etc/systemd/system/{UNIT}"
@@ -74,7 +76,7 @@ def rules_for(
         clients: The networks that may use each client port, by port number.
     """
 
-    def numbers(users: AllowedSources, protocol: str) -> str:
+    def port_list(users: AllowedSources, protocol: str) -> str:
         return ", ".join(str(port.number) for port in ports if port.users & users and port.protocol == protocol)
 
     def address_set(name: str, kind: str, elements: Iterable[str]) -> list[str]:
@@ -84,16 +86,17 @@ def rules_for(
 
     accepted = []
     for protocol in ("tcp", "udp"):
-        if allowed := numbers(AllowedSources.NODES, protocol):
+        if allowed := port_list(AllowedSources.NODES, protocol):
             # The reverse path check rejects a packet that spoofs a node's address on another interface.
             accepted.append(f"ip saddr @nodes fib saddr . iif oif exists {protocol} dport {{ {allowed} }} accept")
-        if allowed := numbers(AllowedSources.CONTAINERS, protocol):
+        if allowed := port_list(AllowedSources.CONTAINERS, protocol):
             accepted += [
                 f'iifname "{bridge}" fib saddr . iif oif exists {protocol} dport {{ {allowed} }} accept'
                 for bridge in _BRIDGES
             ]
     accepted += [f"ip saddr @clients_{port} tcp dport {port} accept" for port in clients]
-    # The user's own DNS server may listen on another address of the node.
+    # Filter the ports that only containers use on the private address alone, because the user's own DNS server may
+    # listen on another address of the node.
     local = [port.number for port in ports if port.users == AllowedSources.CONTAINERS]
     exempt = ", ".join(str(number) for number in sorted(set(local)))
     dropped = []

@@ -17,7 +17,8 @@ from swarmbook.ssh.fleet import fan_out
 
 #: The connection timeout in seconds. An attempt that a firewall drops always takes this long.
 _CONNECT_TIMEOUT_S = 2
-#: The maximum number of concurrent attempts. They only wait, but each uses one of typically 1024 file descriptors.
+#: The maximum number of concurrent connection attempts. An attempt needs no CPU, but uses one of the typical 1024 file
+#: descriptors.
 _CONCURRENCY = 256
 _CHECK_NAME = "its ports, from this computer"
 
@@ -57,7 +58,7 @@ def _is_client(source: str, node: Node, networks: Iterable[str]) -> bool:
 
 
 def evaluate_open_ports(params: Params, node: Node, opened: Sequence[Port], *, before_wall: bool) -> Check:
-    """Judge the ports that are open to this computer (pure).
+    """Return the check result for the ports that are open to this computer. This is a pure function.
 
     Args:
         opened: The ports that accepted a connection although this computer should not reach them.

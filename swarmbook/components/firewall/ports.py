@@ -1,4 +1,4 @@
-"""The cluster's ports and their users."""
+"""The ports that the cluster uses, and the sources that may connect to each."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ class AllowedSources(Flag):
     CLIENTS = auto()  # hosts of the networks in ``mariadb_clients``
 
 
-#: The users of a service that both nodes and local containers need.
+#: The allowed sources of a port that both the other nodes and the local containers use.
 NODES_AND_CONTAINERS = AllowedSources.NODES | AllowedSources.CONTAINERS
 
 
 @dataclass(frozen=True)
 class Port:
-    """A port that the cluster opens on every node, with its purpose and its users."""
+    """A port that the cluster opens on every node, with its purpose and the sources that may connect to it."""
 
     protocol: str
     number: int
@@ -63,8 +63,8 @@ def cluster_ports(params: Params) -> list[Port]:
     ]
 
 
-#: docker-proxy listens before its container starts and after it exits, so the listener alone does not identify the
-#: owner.
+#: Identifies the process that listens on a port. docker-proxy starts listening before its container starts and stops
+#: after it exits, so the listener alone does not show which service owns the port.
 _PORT_OWNER_SCRIPT = """ss -Hltnp "sport = :"@{port} | head -n 1 | while IFS= read -r listener; do
 case "$listener" in
 *'("docker-proxy",'*)

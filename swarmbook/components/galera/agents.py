@@ -82,7 +82,7 @@ docker exec "$c" curl -s -m 3 http://127.0.0.1:@{port}/ 2>/dev/null | as says"""
 
 
 def agent_status_probe(params: Params, node: str) -> Probe[AgentStatus | None]:
-    """Build a probe for the agent on a node. It gives None if no member runs there or it has no agent."""
+    """Build a probe for the agent on a node. The probe returns None if no member runs there or it has no agent."""
     return Probe(
         sh(_SCRIPT, running=docker_ps_command(service_name(params, node)), port=AGENT_PORT), parse_agent_status
     )

@@ -10,8 +10,8 @@ from typing import Any
 from swarmbook.components.galera.members import query_probe
 from swarmbook.ssh.probe import Probe, line
 
-#: A privilege on this nonexistent database marks the accounts of ``mariadb_users``. Unlike a list in the cluster's
-#: folder, the marker stays with its account through restores and replication.
+#: The name of a nonexistent database. A privilege on it marks an account as created for ``mariadb_users``. Unlike a
+#: list in the cluster's folder, this marker stays with the account through restores and replication.
 MARKER = "swarmbook_declared"
 
 _REPLICATION_SOURCE_QUERY = "SELECT JSON_ARRAY('following', source, wanted) FROM swarmbook.following WHERE id = 1"
@@ -36,7 +36,7 @@ SET @q = IF(EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA =
   "{_REPLICATION_SOURCE_QUERY}", 'DO 0');
 EXECUTE IMMEDIATE @q"""  # noqa: S608 - constants
 
-#: In a grant, ``%`` and an unescaped ``_`` are wildcards.
+#: Matches a grant's database name only if it has no wildcards. GRANT treats ``%`` and an unescaped ``_`` as wildcards.
 _LITERAL_DATABASE_NAME = re.compile(r"([A-Za-z0-9]|\\_)+")
 _USER, _PRIVILEGE = re.compile("[a-z][a-z0-9_]{0,31}"), re.compile("[A-Z]+( [A-Z]+)*")
 
@@ -79,7 +79,10 @@ class Catalog:
 
 
 def catalog_probe(service: str, users: Sequence[str]) -> Probe[Catalog | None]:
-    """Build a probe for a member's catalog, with the grants of ``users``. It gives None if the member is down."""
+    """Build a probe for a member's catalog, with the grants of ``users``.
+
+    The probe returns None if the member is down.
+    """
     query = _QUERY.format(
         users=", ".join(f"'{user}'" for user in users) or "NULL",
         grantees=", ".join(f"'''{user}''@''%'''" for user in users) or "NULL",
@@ -119,5 +122,5 @@ def _parse_catalog(rows: Iterable[Sequence[Any]]) -> Catalog:
 
 
 def _parse_bool(value: object) -> bool:
-    """Parse a condition. Depending on the query plan, JSON_ARRAY writes it as a boolean, a number or a string."""
+    """Parse an SQL boolean. Depending on the query plan, JSON_ARRAY writes it as a boolean, a number or a string."""
     return str(value).lower() in ("1", "true")

@@ -42,7 +42,7 @@ class Comparison:
 
     @property
     def finished(self) -> bool:
-        """Whether another attempt would add nothing."""
+        """Whether the result is final, so that no further attempt is needed."""
         return self.confirmed or self.suspects == frozenset()
 
     def add(self, readings: Mapping[str, MemberDigests]) -> Comparison:
@@ -55,8 +55,9 @@ class Comparison:
             for name in (names if self.suspects is None else self.suspects)
             if len(digests := {each.digests.get(name) for each in readings.values()}) > 1 or "" in digests
         )
-        # Without a common snapshot, a statement may still be running that started before the attempt. A statement that
-        # started before the previous attempt has finished, because every reading first waits for earlier commits.
+        # Choose the reading from which to count DDL statements. Without a common snapshot, a statement that started
+        # before this attempt may still be running, so count from the previous attempt. Statements older than that have
+        # finished, because every reading first waits for earlier commits.
         start = {
             node: each if each.position is not None else self.readings.get(node) for node, each in readings.items()
         }

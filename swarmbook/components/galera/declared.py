@@ -60,7 +60,8 @@ def users_of(params: Params) -> dict[str, str]:
 def read_declarations(book: Book, catalog: Catalog) -> Declarations:
     """Read the declarations, and hash the passwords."""
     params, plugin = book.params, book.params.mariadb_password_plugin
-    # The parameter stays set after a takeover. A standby that was just restored has its source's record of a takeover.
+    # `standby_of` stays set after a takeover, so detect the takeover from the source that the database records. If the
+    # record names this cluster itself, it came from the source's backup, and this cluster is a newly restored standby.
     promoted = catalog.source not in ("", f"{params.cluster}/{params.mariadb_cluster_name}")
     standby = catalog.following or (bool(params.standby_of) and not promoted)
     logins = {}
@@ -72,21 +73,24 @@ def read_declarations(book: Book, catalog: Catalog) -> Declarations:
         hashes = frozenset(
             {current_hash, *(password_hash(plugin, earlier) for earlier in book.cluster.previous_secret(name))}
         )
-        # Clients still have the earlier password, and some try only the first hash.
+        # Put the current hash last. During a rotation, clients still use the earlier password, and some clients try
+        # only the first hash.
         logins[user] = Login(hashes, plugin, schema=None, last_hash=current_hash)
 
-    def stored(database: str) -> str:
+    def stored_name(database: str) -> str:
         return database.lower() if catalog.lowercase else database
 
     grants: dict[str, dict[str, frozenset[str]]] = {user: {} for user in users_of(params)}
     for user, database, privileges in map(parse_grant, params.mariadb_grants):
-        privileges |= grants[user].get(stored(database), frozenset())
-        grants[user][stored(database)] = frozenset({ALL_PRIVILEGES}) if ALL_PRIVILEGES in privileges else privileges
+        privileges |= grants[user].get(stored_name(database), frozenset())
+        grants[user][stored_name(database)] = (
+            frozenset({ALL_PRIVILEGES}) if ALL_PRIVILEGES in privileges else privileges
+        )
     if params.mariadb_user:
-        database = stored(params.mariadb_database)
+        database = stored_name(params.mariadb_database)
         narrowed = None if params.mariadb_grants else _remaining_privileges(params.mariadb_user, database, catalog)
         grants[params.mariadb_user].setdefault(database, frozenset({ALL_PRIVILEGES}) if narrowed is None else narrowed)
-    databases = tuple(dict.fromkeys(map(stored, databases_of(params))))
+    databases = tuple(dict.fromkeys(map(stored_name, databases_of(params))))
     return Declarations(databases, logins, grants, params.mariadb_user, params.mariadb_admin, standby)
 
 
@@ -94,7 +98,8 @@ def _remaining_privileges(user: str, database: str, catalog: Catalog) -> frozens
     """Return the application's remaining privileges after a manual REVOKE, or None if nothing was revoked."""
     grants = catalog.grants.get(user, {})
     exists = database in catalog.databases and any((each.user, each.host) == (user, "%") for each in catalog.accounts)
-    # All privileges on another database, and none on this one, show that mariadb_database has changed.
+    # If the user has no privileges on this database but all privileges on another, then mariadb_database has changed
+    # and nothing was revoked.
     if database not in grants and (not exists or any(each >= PRIVILEGES for each in grants.values())):
         return None
     granted = grants.get(database, frozenset())
@@ -125,7 +130,8 @@ def plan_declared(declared: Declarations, catalog: Catalog, logins: Mapping[str,
                 )
             user_changes.insert(0, _change(Action.MARK_LOGIN, user))
         changes += user_changes
-    # Dropping a definer would break its views, and fail every write that fires one of its triggers.
+    # Do not drop an account that is a definer. Its views would break, and every write that fires one of its triggers
+    # would fail.
     return changes + [
         _change(Action.LOCK_LOGIN if account.definer else Action.DROP_USER, account.user)
         for account in _undeclared_accounts(declared, catalog)
@@ -152,7 +158,8 @@ def _plan_grants(user: str, declared: Declarations, catalog: Catalog) -> list[Ch
     actual = {} if other else actual
     for database in sorted({*declared.grants[user], *actual}):
         expected, current = declared.grants[user].get(database, frozenset()), actual.get(database, frozenset())
-        if ALL_PRIVILEGES in expected:  # later series have more privileges than PRIVILEGES lists
+        # Accept any superset of PRIVILEGES as ALL PRIVILEGES, because later MariaDB series add privileges.
+        if ALL_PRIVILEGES in expected:
             current = expected if current >= PRIVILEGES else frozenset()
         for action, privileges in ((Action.GRANT, expected - current), (Action.REVOKE, current - expected)):
             if privileges:
@@ -171,7 +178,7 @@ def _undeclared_accounts(declared: Declarations, catalog: Catalog) -> list[Accou
     ]
 
 
-def sql_of(change: Change) -> str:
+def sql_for_change(change: Change) -> str:
     """Return the statements for a change that :func:`plan_declared` planned."""
     if change.action is Action.CREATE_DATABASE:
         return f"CREATE DATABASE IF NOT EXISTS `{change.database}`;\n"

@@ -17,7 +17,8 @@ _WRITE_STATEMENT_PATTERN = (
     r"\\b((INSERT|REPLACE|TRUNCATE)\\b(?! *[(])|(UPDATE|DELETE|LOAD|CALL|EXECUTE|CREATE|ALTER|DROP|RENAME|GRANT|REVOKE"
     r"|NEXTVAL|SETVAL|NEXT\\s+VALUE)\\b)"
 )
-#: A trigger fires only after a permitted write, and events run only on the writer, so neither can bypass read_only.
+#: Triggers and events cannot bypass read_only: a trigger fires only after a permitted write, and events run only on the
+#: writer.
 _QUERY = f"""SET SESSION sql_mode = '';
 WITH RECURSIVE accounts AS (
   SELECT User, Host, BINARY CONCAT(User, '@', Host) account, CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) access
@@ -49,7 +50,7 @@ SELECT JSON_ARRAY(problem, CONVERT(CONCAT(kind, ' ', db, '.', name, ' (', define
 
 
 def unsafe_definers_probe(service: str) -> Probe[tuple[tuple[str, str], ...] | None]:
-    """Build a probe for pairs of a problem and an object. It gives None if the member does not serve."""
+    """Build a probe for pairs of a problem and an object. The probe returns None if the member does not serve."""
     return query_probe(service, _QUERY, lambda problem, name: (line(str(problem)), line(str(name))))
 
 

@@ -26,7 +26,8 @@ _BARRIER_TIMEOUT_S = 60
 #: Above this number of tables, a retry reads all tables, because the names would not fit on a command line.
 _MAX_SELECTED_TABLES = 200
 
-# The inner timeout ends the client, which would outlive `docker exec`.
+# Runs the client in a member's container. The client has its own timeout there, because it would keep running after
+# `docker exec` is killed.
 _CLIENT_SCRIPT = """c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || { echo 'the member is not running' >&2; exit 1; }
 sql() {
@@ -36,13 +37,14 @@ sql() {
 @!{work}"""
 _STATEMENTS_SCRIPT = "printf '%s' @{statements} | sql"
 
-# Independent of mariadb_settings. A lock wait is short, because the caller retries.
+# Fixed session settings, so that the digests do not depend on mariadb_settings. The lock timeout is short, because the
+# caller retries.
 SESSION_SETTINGS = (
     "SET SESSION sql_mode = '', time_zone = '+00:00', max_statement_time = 0, sql_big_selects = 1, group_concat_max_len = 1048576, "
     "sql_select_limit = 18446744073709551615, lock_wait_timeout = 10, wsrep_sync_wait = 0, completion_type = 'NO_CHAIN'"
 )
 
-# The server counts replicated statements as well as local ones.
+# The number of DDL statements that the server has started, both replicated and local.
 _DDL_COUNT = """(SELECT CAST(SUM(VARIABLE_VALUE) AS UNSIGNED) FROM information_schema.GLOBAL_STATUS
   WHERE VARIABLE_NAME REGEXP '^COM_(CREATE|ALTER|DROP|RENAME|TRUNCATE|OPTIMIZE|REPAIR)' AND VARIABLE_NAME NOT LIKE '%TEMPORARY%')"""
 # Waits until the member has applied all earlier commits.
@@ -52,7 +54,8 @@ SET SESSION wsrep_sync_wait = 0//
 """
 _FINAL_DDL_COUNT = f"{_SYNC_WAIT}SELECT JSON_ARRAY('after', {_DDL_COUNT})//\n"
 
-# The server lists any directory in its data directory as a schema, with the prefix #mysql50# if the name is not valid.
+# An SQL condition that selects the user's schemas. It excludes the prefix #mysql50#, which the server gives to any
+# directory in its data directory whose name is not a valid schema name.
 _IS_USER_SCHEMA = (
     "{0} NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND {0} NOT LIKE '#mysql50#%'"
 )
@@ -117,7 +120,8 @@ _DEFINITIONS = " UNION ALL ".join(
     for view, kind, schema, name, columns in _DEFINITION_SOURCES
 )
 
-# A sequence stores its options in its only row.
+# Computes a digest of each object's definition. Sequences are read as tables, because a sequence stores its options in
+# its only row.
 _SCHEMA_DIGESTS_SQL = f"""SELECT JSON_ARRAY('before', {_DDL_COUNT})//
 {_SYNC_WAIT}SELECT JSON_ARRAY('digest', object, CONCAT(SUM(hash))) FROM ({_DEFINITIONS}) parts GROUP BY object//
 BEGIN NOT ATOMIC
@@ -131,9 +135,10 @@ BEGIN NOT ATOMIC
 END//
 {_FINAL_DDL_COUNT}"""  # noqa: S608 - constants
 
-# Prints the statements that read the tables. The DDL count includes the barrier's statement in advance.
-# A table's first digest is empty, and remains so if a schema change makes the second statement fail or rolls the
-# transaction back. The rollback to the savepoint releases the table's metadata lock.
+# Generates the SQL that computes each table's digest. The DDL count is raised by one for the barrier's own statement.
+# The generated SQL prints an empty digest for each table before the real one, so the digest stays empty if a schema
+# change makes the query fail or rolls the transaction back. Rolling back to the savepoint releases the table's metadata
+# lock.
 _GENERATE_CHECKSUMS_SQL = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {_DDL_COUNT} + 1, ')//')//
 {_SYNC_WAIT}BEGIN NOT ATOMIC
   FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, HEX(CONCAT('table ', TABLE_SCHEMA, '.', TABLE_NAME)) AS object
@@ -171,7 +176,7 @@ _HOLD_BARRIER_LOCK_SQL = f"""SET SESSION wsrep_on = OFF, wait_timeout = 5//
 DO GET_LOCK('{{barrier}}', {{seconds}})//
 {"DO GET_LOCK('{barrier}', 1)//" * 5}
 """
-# If the client stops while commits wait for it, wait_timeout closes the session.
+# Opens the snapshot. If the client hangs while it blocks commits, the short wait_timeout closes its session.
 _START_SNAPSHOT_SQL = f"""SET SESSION wait_timeout = 5//
 SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ//
 DO GET_LOCK('{{barrier}}', 0)//
@@ -214,7 +219,7 @@ def parse_digests(output: Output, node: str) -> MemberDigests:
     digests: dict[str, str] = {}
     numbers: dict[str, int] = {}
     with understood(node):
-        # The last element is empty, or a line that was cut off.
+        # Skip the text after the last newline, which is either empty or a truncated line.
         for kind, *values in map(json.loads, output.stdout.split("\n")[:-1]):
             if kind == "digest":
                 name, digest = values
@@ -224,7 +229,7 @@ def parse_digests(output: Output, node: str) -> MemberDigests:
     after = numbers.get("after")
     error = ""
     if after is None:
-        # The client prints the failed statement before the error.
+        # Take only the last line, because the client prints the failed statement before the error message.
         last = output.stderr.strip().rpartition("\n")[2]
         error = TIMED_OUT if output.exit == 124 else line(last) or "incomplete output"
     return MemberDigests(digests, numbers.get("before"), after, numbers.get("position"), error)
@@ -261,7 +266,7 @@ def read_contents(book: Book, objects: Collection[str]) -> dict[str, MemberDiges
     def wait(condition: str, limit_s: int) -> str:
         return _WAIT_UNTIL_SQL.format(condition=condition.format(barrier=barrier), seconds=limit_s)
 
-    # Each session outlasts the one that it waits for.
+    # The timeouts are staggered, so that each session waits longer than the session that it depends on.
     contents = sh(
         _CONTENTS_SCRIPT,
         checksums=f"SET @selected = '{selected}'//\n{_GENERATE_CHECKSUMS_SQL}",
@@ -272,7 +277,7 @@ def read_contents(book: Book, objects: Collection[str]) -> dict[str, MemberDiges
         end=f"COMMIT//\n{_FINAL_DDL_COUNT}",
     )
 
-    def work(node: str) -> MemberDigests:
+    def run_session(node: str) -> MemberDigests:
         if not node:
             _run_on_all(book, wait(_BARRIER_LOCK_IS_HELD, seconds), nodes)
             _run_on_all(book, _BARRIER_STATEMENT.format(barrier=barrier), nodes[:1])
@@ -284,5 +289,5 @@ def read_contents(book: Book, objects: Collection[str]) -> dict[str, MemberDiges
             else replace(reading, error="missed the common snapshot")
         )
 
-    readings = fan_out(work, {**{node: node for node in nodes}, "the barrier": ""}, len(nodes) + 1)
+    readings = fan_out(run_session, {**{node: node for node in nodes}, "the barrier": ""}, len(nodes) + 1)
     return {node: readings[node] for node in nodes}

@@ -1,4 +1,4 @@
-"""The traces of a divergence in a member's data folder: data that was set aside, and the record of an eviction."""
+"""Find signs of divergence in a member's data folder: data that was moved aside, or the record of an eviction."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from swarmbook.ssh.probe import Facts, Probe, names
 
 
 def diverged_datadirs_probe(folder: str) -> Probe[tuple[str, ...] | None]:
-    """Build a probe for signs of divergence in a data folder. It gives None if the folder is unreadable."""
+    """Build a probe for signs of divergence in a data folder. The probe returns None if the folder is unreadable."""
     script = sh(
         """all=$(ls -1 @{folder} 2>/dev/null) || exit 0
 echo "$all" | grep -x -e 'forked-[A-Za-z0-9_.:-]*' -e @{evicted} | as forked""",

@@ -15,7 +15,7 @@ _QUERY = "SELECT JSON_ARRAY(CONCAT(db, '.', name), status, @@event_scheduler = '
 
 
 def events_probe(service: str) -> Probe[Events | None]:
-    """Build a probe for a member's events. It gives None if the member does not serve."""
+    """Build a probe for a member's events. The probe returns None if the member does not serve."""
     return query_probe(service, _QUERY, lambda name, status, on: (line(str(name)), word(str(status)), bool(on)))
 
 

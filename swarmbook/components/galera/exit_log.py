@@ -26,7 +26,8 @@ def save_log(book: Book, name: str) -> None:
         all=docker_ps_command(service_name(book.params, name)),
         file=f"{data_folder(book.params)}/{FAILED_LOG}",
     )
-    with contextlib.suppress(SwarmbookError):  # the error that is already being raised is more useful
+    # Ignore a failure to save the log, so that it does not hide the error that the caller is raising.
+    with contextlib.suppress(SwarmbookError):
         book.fleet[name].run(script, check=False, quiet=True)
 
 

@@ -31,7 +31,7 @@ class Liveness:
 
     @property
     def synced(self) -> bool:
-        """Whether the member serves and can be a donor."""
+        """Whether the member is Synced and ready, so that it can be a donor."""
         return self.healthy and self.wsrep is not None and self.wsrep.serves
 
     @property

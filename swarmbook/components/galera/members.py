@@ -77,7 +77,9 @@ docker exec "$c" mariadb --batch --raw --skip-column-names --default-character-s
 
 
 def query_probe(service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Row, ...] | None]:
-    """Build a probe that runs a query on a member as root. It gives None if the member is down or the query fails.
+    """Build a probe that runs a query on a member as root.
+
+    The probe returns None if the member is down or the query fails.
 
     The query must select a single JSON array per row. ``row`` converts the elements of each array.
     """

@@ -24,7 +24,8 @@ _CUMULATIVE_OPTIONS = re.compile(
     r"plugin_load_add|replicate_(wild_)?(do|ignore|rewrite)_(db|table)|ignore_db_dirs|optimizer_(switch|trace)"
     r"|performance_schema_instrument"
 )
-#: In the parameters, ``NAME=`` is an option without a value. For these options it is the empty string.
+#: In the parameters, ``NAME=`` normally means a flag without a value. For these options, it sets the empty string
+#: instead.
 _EMPTY_STRING_OPTIONS = ("sql_mode", "old_mode", "init_connect", "ft_stopword_file", "secure_file_priv")
 #: MariaDB splits a longer line into two options.
 _MAX_LINE_BYTES = 4094
@@ -52,7 +53,7 @@ def custom_settings(params: Params) -> dict[str, str]:
             key = name if name.lower().startswith("maximum") else canonical_name(name).removeprefix("skip_")
             if _CUMULATIVE_OPTIONS.fullmatch(key):
                 by_name.setdefault(key, []).append(option)
-            else:  # the last value wins, however its name is written
+            else:  # The last value wins, even if the option's name is spelled differently.
                 by_name[key] = [option]
     settings = {key: "\n".join(lines) for key, lines in by_name.items()}
     if sum(len(lines.encode()) for lines in settings.values()) > _MAX_TOTAL_BYTES:
@@ -106,7 +107,8 @@ def _read_option_file(file: Path, params: Params) -> list[str]:
         elif applies:
             name, equals, value = (part.strip() for part in _BEFORE_COMMENT.findall(line)[0].partition("="))
             if group == "client-server" and name in ("port", "socket"):
-                continue  # these connect local clients to the server, which the container does itself
+                # Ignore the port and socket in [client-server]. The container configures its local connections itself.
+                continue
             options.append(f"{name}{equals}{value}")
             if why := _refusal_reason(name, options[-1]):
                 errors[number] = why

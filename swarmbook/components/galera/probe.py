@@ -115,7 +115,7 @@ class Member:
 
     @property
     def synced(self) -> bool:
-        """Whether the member serves and can be a donor."""
+        """Whether the member is Synced and ready, so that it can be a donor."""
         return self.healthy and self.wsrep is not None and self.wsrep.serves
 
 
@@ -146,7 +146,8 @@ class Galera:
     def bootstrap_node(self) -> str:
         """The node that bootstrapped the cluster or began to. For a new cluster, it is the first node.
 
-        It is empty if that node may be excluded from this run, or has left a cluster that is serving.
+        The result is empty if that node may be among those excluded from this run, or has been removed from a running
+        cluster.
         """
         candidates = (
             name
@@ -206,7 +207,8 @@ def member_probe(params: Params, node: str, *, image: bool = True, spec: str = "
         _SCRIPT,
         folder=data_folder(params),
         containers=docker_ps_command(service),
-        # Only phase 07 declares the port. It is 0 if the port is not published.
+        # Check the port only on request, because only phase 07 declares the parameter mariadb_port. The parameter is 0
+        # if the port is not published.
         holder=port_owner(params.mariadb_port, service) if port and params.mariadb_port else sh("true"),
         milestones=_STARTUP_LOG_PATTERN,
     )
@@ -285,7 +287,8 @@ def _parse_script_progress(lines: Sequence[str]) -> Progress | None:
 def _describe_transfer(log: Sequence[str]) -> str:
     """Describe how a member got its data and how long that took, from the milestones in its log."""
     supervisor_lines = [index for index, line in enumerate(log) if "galera: " in line]
-    # Use the last start: the bootstrapping member is Synced once alone, and again with the other members.
+    # Use the member's last start. The bootstrap member becomes Synced twice: first alone, and then with the other
+    # members.
     end = (
         next((line for line in log[supervisor_lines[-1] :] if "Synchronized with group" in line), None)
         if supervisor_lines
@@ -302,7 +305,7 @@ def _describe_transfer(log: Sequence[str]) -> str:
         ("IST completed", "IST"),
         ("founding", "bootstrap"),
         ("got the data", "a copy of the founder's"),
-        # The two markers above are from release 0.1.0.
+        # Release 0.1.0 logged the two messages above. Later releases log the two below.
         ("bootstrapping", "bootstrap"),
         ("copied the data", "a copy of the founder's"),
     ):

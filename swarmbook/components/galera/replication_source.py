@@ -66,7 +66,7 @@ def replication_login(params: Params) -> tuple[str, str]:
 
 
 def replication_source_probe(service: str) -> Probe[str]:
-    """Build a probe for the name of the source cluster. It gives an empty string unless this is a standby."""
+    """Build a probe for the name of the source cluster. The probe returns an empty string unless this is a standby."""
     script = sh(
         """c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || exit 0
@@ -125,7 +125,8 @@ def source_secrets(book: Book) -> dict[str, bytes]:
         return {}
     ca = Book(book.phase, source.params, cluster=source.cluster).authority(Purpose.DATABASE)
     _, name = replication_login(book.params)
-    # Store them in this cluster's folder, so that planning never changes the source's folder.
+    # Store the standby's certificate and key in this cluster's folder, so that planning never changes the source's
+    # folder.
     folder = book.cluster.pki_folder / "source"
     certificate, key = folder / f"{name}.pem", folder / f"{name}.key"
     life, renew = (timedelta(days=days) for days in (book.params.certificate_days, book.params.certificate_renew_days))

@@ -27,7 +27,7 @@ _SOURCE_COMMAND = re.compile(rb"^\s*(?:source|\\\.)\s+(\S.*?)\s*;?\s*$", re.IGNO
 _STATEMENT_END = re.compile(
     rb"(?:^\s*(?:--.*|#.*|/\*.*\*/\s*;?|delimiter\s.*)?|;\s*(?:--.*)?|\$\$|//)\s*$", re.IGNORECASE
 )
-#: Longer lines are treated as data.
+#: A line longer than this is treated as data, and is not searched for client commands.
 _MAX_LINE_BYTES = 4096
 _OPENERS: Mapping[str, Callable[[Path], Any]] = {
     ".sql": lambda path: path.open("rb"),
@@ -188,7 +188,8 @@ def _content_problem(path: Path) -> str:
     kind = _script_extension(path.name)
     with _OPENERS.get(kind, _OPENERS[".sql"])(path) as content:
         start = content.read(8)
-    if not start and kind not in (".sql", ".sh"):  # the usual result of a failed `mariadb-dump | gzip`
+    # An empty compressed file is the usual result of a failed `mariadb-dump | gzip`.
+    if not start and kind not in (".sql", ".sh"):
         return "empty: create the compressed file again"
     return next((why for signatures, why in _BINARY_SIGNATURES.items() if start.startswith(signatures)), "")
 

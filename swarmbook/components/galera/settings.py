@@ -14,12 +14,12 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 
 #: The size at which a binary log is rotated.
-_LOG_SIZE = "64M"
-_DAY = 86_400
+_MAX_BINLOG_SIZE = "64M"
+_SECONDS_PER_DAY = 86_400
 #: Only the agent starts the replica. The cluster's own schemas are not replicated from the source. Accounts are
 #: replicated: in tests, a filter for them applied only on the replica's member, because Galera distributes the
 #: statement before the filter is evaluated.
-_STANDBY = (
+_STANDBY_SETTINGS = (
     "skip_slave_start=ON",
     "relay_log=relay",
     *(f"replicate_wild_ignore_table={each}.%" for each in ("swarmbook", VERIFY_SCHEMA)),
@@ -62,7 +62,7 @@ def settings_of(params: Params, *, utf8mb4: bool = False, sizes: Sizes | None = 
     """
     lines = [f"innodb_buffer_pool_size={params.mariadb_buffer_pool}", *binlog_settings(params)]
     custom = custom_settings(params)
-    if sizes is not None:  # the operator's settings follow, and the server uses the last value
+    if sizes is not None:  # The operator's settings override the automatic sizes, because they come later in the file.
         if params.mariadb_buffer_pool == Params.model_fields["mariadb_buffer_pool"].default:
             lines[0] = f"innodb_buffer_pool_size={sizes.buffer_pool_mb}M"
         lines += [f"innodb_log_file_size={sizes.redo_log_mb}M", f"wsrep_slave_threads={sizes.applier_threads}"]
@@ -80,14 +80,15 @@ def binlog_settings(params: Params) -> list[str]:
     return [
         "log_bin=binlog",
         "log_slave_updates=ON",
-        # A transaction is durable only once both logs have it. With 0, a power cut on all nodes loses commits.
+        # Sync the binary log at each commit, because a transaction is durable only once it is in both the redo log and
+        # the binary log. With sync_binlog=0, a power cut on all nodes loses commits.
         "sync_binlog=1",
-        f"max_binlog_size={_LOG_SIZE}",
-        f"binlog_expire_logs_seconds={params.mariadb_binlog_days * _DAY}",
-        # Since 11.4, logs are otherwise kept until a replica has read them, and there may be no replica.
+        f"max_binlog_size={_MAX_BINLOG_SIZE}",
+        f"binlog_expire_logs_seconds={params.mariadb_binlog_days * _SECONDS_PER_DAY}",
+        # Allow purging without a replica. By default, MariaDB 11.4 and later keep logs until a replica has read them.
         "loose_slave_connections_needed_for_purge=0",
         "wsrep_gtid_mode=ON",
         f"wsrep_gtid_domain_id={number}",
         f"server_id={number}",
-        *(_STANDBY if params.standby_of else ()),
+        *(_STANDBY_SETTINGS if params.standby_of else ()),
     ]

@@ -10,16 +10,17 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, number
 
 #: Memory for the system, Docker, Consul, the endpoint, monitoring and a running backup.
-_RESERVED_MB = 1024
-#: With this limit, adding a node to a small lab does not resize and restart the other members.
-_LAB_NODE_MB = 4096
-#: The limit of the redo log and of the gcache. Recovery after a crash may have to read all of both.
-_LARGEST_FILE_MB = 2048
+_RESERVED_MEMORY_MB = 1024
+#: The most memory that a lab node is assumed to have. With this limit, adding a node to a small lab does not resize and
+#: restart the other members.
+_MAX_LAB_NODE_MEMORY_MB = 4096
+#: The maximum size of the redo log and of the gcache. Crash recovery may have to read both files completely.
+_MAX_REDO_LOG_OR_GCACHE_MB = 2048
 
 
 @dataclass(frozen=True)
 class Machine:
-    """A node's resources. The defaults stand for a node that does not exist yet.
+    """A node's resources. The default values are used for a node that does not exist yet.
 
     Args:
         disk_mb: The size of the file system that holds the data, in MiB.
@@ -43,7 +44,9 @@ class Sizes:
 
 
 def sizes_for(machine: Machine, nodes: int) -> Sizes:
-    """Size a member. The sizes of a cluster without automatic sizing are the minimum.
+    """Calculate a member's sizes from its node's resources.
+
+    They are never below the sizes used without automatic sizing.
 
     Example:
         >>> sizes_for(Machine(memory_mb=15_990, cores=4, disk_mb=100_000), nodes=3)
@@ -54,10 +57,10 @@ def sizes_for(machine: Machine, nodes: int) -> Sizes:
         nodes: The number of nodes in the cluster. The nodes of a lab share half of the computer's memory.
     """
     if machine.shared:
-        memory_mb = min(machine.memory_mb // 2 // nodes, _LAB_NODE_MB)
+        memory_mb = min(machine.memory_mb // 2 // nodes, _MAX_LAB_NODE_MEMORY_MB)
         machine = replace(machine, memory_mb=memory_mb, cores=machine.cores // nodes)
-    pool = max(_round_down_mb((machine.memory_mb - _RESERVED_MB) * 3 // 4), 128)
-    file = min(_round_down_mb(machine.disk_mb // 20), _LARGEST_FILE_MB)
+    pool = max(_round_down_mb((machine.memory_mb - _RESERVED_MEMORY_MB) * 3 // 4), 128)
+    file = min(_round_down_mb(machine.disk_mb // 20), _MAX_REDO_LOG_OR_GCACHE_MB)
     return Sizes(pool, max(min(pool // 2, file), 96), max(min(pool, file), 128), min(max(2 * machine.cores, 2), 16))
 
 

@@ -49,7 +49,8 @@ def connect(
         WorldError: The container is not running, or the login fails.
     """
     server_name = endpoint_name(book.params, endpoint) if endpoint else member_name(book.params, name)
-    address = at or address_of(book, name, endpoint)  # raises before a CA is created if phase 07 has not run
+    # Look up the address first. If phase 07 has not run, the lookup fails before a CA is created.
+    address = at or address_of(book, name, endpoint)
     ca = book.authority(Purpose.DATABASE)
     context = NamedContext.of(server_name, ca.bundle, issue_operator_certificate(ca)) if tls else None
     with book.fleet[name].forward(address, 3306) as port:
@@ -78,7 +79,7 @@ def connect(
                 code=Code.TOO_MANY_CONNECTIONS if full else None,
             ) from None
         book.transcript.record(
-            name,  # recorded under the node, so that the transcript's order is stable
+            name,  # Record the command under the node's name, so that the order of the transcript is stable.
             # Omit the tunnel's port, which no longer exists when the transcript is read.
             f"mariadb --protocol=tcp --host=localhost --port=3306 --user={VERIFIER} --ssl-ca={ca.file} --ssl-verify-server-cert "
             "--ssl-cert=OPERATOR.pem --ssl-key=OPERATOR.key   # through an SSH tunnel, with a temporary certificate",

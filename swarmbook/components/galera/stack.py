@@ -80,7 +80,7 @@ def certificate_names(params: Params, node: Node, nodes: Sequence[Node]) -> list
 
 
 #: The secrets that differ for each member.
-_MEMBER_FILES = ("cert.pem", "key.pem", "server_cert.pem", "server_key.pem")
+_PER_MEMBER_SECRETS = ("cert.pem", "key.pem", "server_cert.pem", "server_key.pem")
 
 
 def _secret_base(owner: str, target: str) -> str:
@@ -94,7 +94,7 @@ def member_secret_names(params: Params, node: str) -> frozenset[str]:
         >>> sorted(member_secret_names(Params(), "sw1"))[:2]
         ['galera-sw1-cert-pem', 'galera-sw1-key-pem']
     """
-    return frozenset(_secret_base(member_name(params, node), target) for target in _MEMBER_FILES)
+    return frozenset(_secret_base(member_name(params, node), target) for target in _PER_MEMBER_SECRETS)
 
 
 def build_stack(
@@ -124,8 +124,8 @@ def build_stack(
     nodes = {node.name: node for node in book.nodes}
     salt = stack.salt_of(book.cluster)
     founder = params.members()[0] if founder is None else founder
-    # The token is specific to this cluster and node, so a marker left by another cluster or an earlier node order does
-    # not match.
+    # The bootstrap token is specific to this cluster and node. A marker that was left by another cluster, or by a
+    # former bootstrap node, therefore does not match.
     founding = stack.secret_name(salt, f"{cluster}-founding", founder)
     for name in params.members():
         member = member_name(params, name)
@@ -135,7 +135,7 @@ def build_stack(
         settings = settings_of(params, utf8mb4=not legacy, sizes=sizes)
         settings_name = f"{cluster}-settings-{hashlib.sha256(settings.encode()).hexdigest()[: 10 if legacy else 12]}"
         all_settings[settings_name] = settings
-        # A donor verifies the joiner by this name, so the certificate has no other.
+        # The certificate has only the member's name, because a donor verifies the joiner by that name.
         peer = book.leaf(Purpose.REPLICATION, member, [member], KeyUsage.PEER)
         server = book.leaf(
             Purpose.DATABASE, member, certificate_names(params, nodes[name], book.cluster.nodes), KeyUsage.SERVER
@@ -181,7 +181,8 @@ def _service(
         "GALERA_NETWORK": params.galera_network,
         "GALERA_GCACHE_MB": str(gcache_mb),
         "GALERA_FOUNDING": founding,
-        "GALERA_JOIN_TIMEOUT": "300",  # not wait_timeout, because a changed value would restart every member
+        # A fixed value instead of wait_timeout, because changing the parameter would then restart every member.
+        "GALERA_JOIN_TIMEOUT": "300",
         "CONSUL_ADDR": f"{node.private_address}:{params.consul_https_port}",
     }
     service: dict[str, Any] = {
@@ -208,10 +209,11 @@ def _service(
         "stop_grace_period": "180s",
         "healthcheck": {
             "test": ["CMD", "galera-health"],
-            # Each check starts a process in the container. Checking fifteen members and fifteen agents every 5 s used a
-            # sixth of two cores.
+            # The interval is long, because each check starts a process in the container. Checking fifteen members and
+            # fifteen agents every 5 s used a sixth of two cores.
             "interval": "30s",
-            # A member that is only slow must not be killed. Galera evicts one that hangs much sooner anyway.
+            # The timeout is long, so that Swarm does not kill a member that is merely slow. Galera evicts a hung member
+            # much sooner anyway.
             "timeout": "60s",
             "retries": 2,
             "start_period": "24h",

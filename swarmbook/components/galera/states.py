@@ -19,7 +19,8 @@ from swarmbook.ssh.probe import Probe
 #: A Unix timestamp and a state.
 StateChange = tuple[float, str]
 #: Display names for Galera's node states (https://galeracluster.com/library/documentation/node-states.html). A member
-#: is "starting" before these, and the bootstrap node again when it restarts with the others.
+#: is shown as "starting" before it reaches any of these states. So is the bootstrap member while it restarts to join
+#: the others.
 _STATE_NAMES = {
     "JOINER": "Joiner",
     "JOINED": "Joined",
@@ -110,7 +111,8 @@ def timeline(
             continue
         if earlier:
             sampled = [(started, earlier[-1])]
-        elif not sampled:  # without samples or earlier changes, it was serving from the start
+        elif not sampled:
+            # The member has no samples and no earlier state changes, so assume that it was Synced from the start.
             sampled = [(started, "Synced")]
         first = later[0][0] if later else math.inf
         lanes += [

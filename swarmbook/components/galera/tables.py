@@ -51,7 +51,10 @@ class Table:
 
 
 def unsafe_tables_probe(service: str) -> Probe[tuple[Table, ...] | None]:
-    """Build a probe for unreplicated tables and tables without a primary key. It gives None if the member is down."""
+    """Build a probe for unreplicated tables and tables without a primary key.
+
+    The probe returns None if the member is down.
+    """
     return query_probe(service, _QUERY, _parse_table)
 
 

@@ -15,8 +15,8 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, number
 
-#: An SST copies neither the logs nor the write-set cache.
-_MEASURE = sh(
+#: Measures the size of a member's data, without the logs and the write-set cache, which an SST does not copy.
+_DATA_SIZE_SCRIPT = sh(
     "echo size $(du -sb --exclude=.sst --exclude='binlog.*' --exclude=galera.cache --exclude=ib_logfile0 @{data}); "
     "echo received $(du -sb @{data}/.sst); echo upgraded $(grep -c OK @{upgrade_log}); grep '\"progress\"' @{status}",
     data=str(DATA),
@@ -49,7 +49,7 @@ def tasks_probe(service: str) -> Probe[MemberTasks]:
     script = sh(
         'docker exec "$(@!{running} -q | head -n 1)" sh -c @{measure} 2>/dev/null | as tasks',
         running=docker_ps_command(service),
-        measure=_MEASURE,
+        measure=_DATA_SIZE_SCRIPT,
     )
     return Probe(script, _parse_tasks)
 
@@ -64,15 +64,16 @@ def _parse_tasks(facts: Facts) -> MemberTasks:
 
 
 class TransferProgress:
-    """The ``progress`` argument of ``wait_for`` in a wait for members.
+    """Tracks the members' state transfers and upgrades. Pass an instance to ``wait_for`` as ``progress``.
 
     Only a new maximum counts as progress, so a transfer that keeps failing and starting over still times out.
     """
 
     def __init__(self, book: Book) -> None:
         self._book = book
-        #: By node and task: the time and amount of the first measurement, and the highest amount since.
+        #: The time and amount of the first measurement, by node and task.
         self._first: dict[tuple[str, str], tuple[float, int]] = {}
+        #: The highest amount measured so far, by node and task.
         self._highest: dict[tuple[str, str], int] = {}
 
     def __call__(self) -> str:
@@ -92,5 +93,5 @@ class TransferProgress:
     def _measure(self, host: Host) -> MemberTasks:
         try:
             return host.ask(tasks_probe(service_name(self._book.params, host.name)), timeout_s=20, quiet=True)
-        except WorldError:  # the wait reports a node that is down
+        except WorldError:  # Ignore a node that is down, because the caller's wait reports it.
             return MemberTasks()

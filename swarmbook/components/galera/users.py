@@ -71,7 +71,7 @@ def password_hash(plugin: str, password: Secret) -> str:
         public = crypto_scalarmult_ed25519_base(hashlib.sha512(data).digest()[:32])
         hashed = base64.b64encode(public).decode().rstrip("=")
     else:
-        # Required by the protocol.
+        # The MySQL protocol requires SHA-1.
         hashed = "*" + hashlib.sha1(hashlib.sha1(data).digest()).hexdigest().upper()  # noqa: S324
     register(hashed)
     return hashed
@@ -110,7 +110,7 @@ docker exec "$c" mariadb --batch --raw --skip-column-names -e @{query} 2>/dev/nu
 def logins_probe(service: str, names: Iterable[str], subject: str) -> Probe[Logins | None]:
     """Build a probe for the accounts with these names, and those whose certificate subject starts with ``subject``.
 
-    It gives None if the member does not serve.
+    The probe returns None if the member does not serve.
     """
     query = _QUERY.replace("NAMES", ", ".join(f"'{name}'" for name in names)).replace("SUBJECT", subject)
     return Probe(sh(_SCRIPT, running=docker_ps_command(service), query=query), read_logins)
@@ -175,7 +175,8 @@ def account_statements(logins: Mapping[str, Login], to_drop: Sequence[str]) -> s
             f"ALTER USER '{name}'@'%' {authentication} ACCOUNT UNLOCK;",
         ]
         if login.schema is not None:
-            scope = "`" + login.schema.replace("_", "\\_") + "`.*" if login.schema else "*.*"  # a wildcard in a grant
+            # Escape `_`, which GRANT treats as a wildcard.
+            scope = "`" + login.schema.replace("_", "\\_") + "`.*" if login.schema else "*.*"
             sql.append(
                 f"GRANT ALL PRIVILEGES ON {scope} TO '{name}'@'%'{'' if login.schema else ' WITH GRANT OPTION'};"
             )

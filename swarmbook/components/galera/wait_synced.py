@@ -20,8 +20,9 @@ from swarmbook.docker.api import Engine
 from swarmbook.params import Params
 from swarmbook.ssh.probe import understood
 
-#: The number of failed starts after which a join has failed. Fewer are tolerated, as with a busy donor.
-_MAX_STARTS = 4
+#: The number of failed starts after which a join counts as failed. A few failures are normal, for example while the
+#: donor is busy.
+_MAX_FAILED_STARTS = 4
 #: Seconds after which the members are probed even if nothing has changed.
 _PROBE_INTERVAL_S = 10.0
 #: The interval is at least this multiple of the last probe's duration, to limit the load on a busy computer.
@@ -65,10 +66,10 @@ class SyncWait:
         self._started = time.monotonic()
         self._next_probe, self._backoff_until = self._started + _PROBE_INTERVAL_S, self._started
         self._consul_ahead_since = math.inf
-        self._members: dict[str, Member] = {}  # the results of the last probe
+        self._members: dict[str, Member] = {}  # The members' states from the last probe, by node.
         self._states = dict.fromkeys(names, "starting")
         self._engine, self._consul = book.engine(manager), api(book, manager)
-        self._failures = _failures(self._engine, params.mariadb_cluster_name)
+        self._failed_containers = _failed_containers(self._engine, params.mariadb_cluster_name)
 
     def wait(self) -> Mapping[str, Member]:
         """Wait until all the members are Synced, and return their states by node.
@@ -87,7 +88,9 @@ class SyncWait:
                     where=", ".join(self._names),
                     next=f"swarmbook ssh {name} docker service logs --tail 40 {service_name(self._params, name)}",
                     slowest_s=0.2,
-                    rest_s=0,  # only probing the members is expensive, and _poll() limits that
+                    # No extra pause is needed: only probing the members is expensive, and _poll() limits how often that
+                    # happens.
+                    rest_s=0,
                     progress=progress,
                 )
             except WaitTimeout:
@@ -102,16 +105,17 @@ class SyncWait:
         rolling: Mapping[str, str] = {}
         if self._updates is not None:
             rolling = self._updates.unfinished(self._engine.stack_services(cluster), self._names)
-        failures = _failures(self._engine, cluster)
-        must_probe = failures != self._failures or time.monotonic() > self._next_probe
-        self._failures = failures
+        failures = _failed_containers(self._engine, cluster)
+        must_probe = failures != self._failed_containers or time.monotonic() > self._next_probe
+        self._failed_containers = failures
         probed: Mapping[str, Member] = {}
         # A probe starts a process in each member's container and slows its startup, so check Consul first.
         backoff_over = time.monotonic() >= self._backoff_until
         if must_probe or (backoff_over and not rolling and _healthy_in_consul(self._consul, cluster, self._names)):
             probe_started = time.monotonic()
             probed = self._probe_members()
-            # Consul is often slightly ahead. If it stays wrong or unresponsive, pause for as long as each probe took.
+            # Consul often reports a member as healthy slightly before Docker does. If the disagreement lasts, or Consul
+            # does not respond, back off: pause after each probe for as long as the probe took.
             if not must_probe:
                 now = time.monotonic()
                 self._consul_ahead_since = min(self._consul_ahead_since, now)
@@ -135,7 +139,7 @@ class SyncWait:
         for name, member in self._members.items():
             bootstrapping = name == self._founder and not member.bootstrapped
             if len(member.exited_containers - self._before[name].exited_containers) >= (
-                1 if bootstrapping else _MAX_STARTS
+                1 if bootstrapping else _MAX_FAILED_STARTS
             ):
                 raise self._start_error(name, bootstrapping)
         return self._members
@@ -152,7 +156,7 @@ class SyncWait:
         )
 
 
-def _failures(manager: Engine, stack: str) -> frozenset[str]:
+def _failed_containers(manager: Engine, stack: str) -> frozenset[str]:
     """Return the IDs of a stack's containers that the swarm reports as failed.
 
     The result is empty if the swarm does not respond.

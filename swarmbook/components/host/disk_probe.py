@@ -73,10 +73,10 @@ class Disk:
     dispensable: bool = False
 
 
-# Device mapper counts as usable only outside containers. Its names are kernel-wide, so two containers could not both
-# have a volume group `docker`, and its device nodes are not created without udev. A kernel without a modules directory
-# may have any feature built in or provided by its host. In that case, /proc decides for device mapper, and file systems
-# are assumed to work.
+# Prints the kernel's storage features. Device mapper counts as usable only outside containers, because its names are
+# kernel-wide (two containers could not both have a volume group `docker`) and its device nodes need udev. If the kernel
+# has no modules directory, any feature may be built in or provided by the host. The script then looks for device mapper
+# in /proc, and assumes that the file systems work.
 _KERNEL_FEATURES_SCRIPT = """modules=/lib/modules/$(uname -r)
 loads() { [ -d "$modules" ] && modprobe -n -q "$1" 2>/dev/null; }
 { for fs in btrfs xfs; do { grep -qw $fs /proc/filesystems || [ ! -d "$modules" ] || loads $fs; } && echo $fs; done
@@ -176,7 +176,8 @@ def _choose_disk(parsed: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], c
         if name in fixed and not disk.content and not disk.mounts and disk.size >= MIN_DISK_BYTES
     ]
     chosen = managed or empty
-    # The drop-in shows that the node had a data disk, even if that disk is missing now.
+    # The second disk is never optional if the mount drop-in exists. The drop-in shows that the node had a data disk,
+    # even if that disk is missing now.
     dispensable = not managed and not common.has_mount_dependency and (in_use or not empty)
     if len(chosen) == 1:
         return replace(chosen[0], dispensable=dispensable)
@@ -300,7 +301,10 @@ def _device_content(output: _ProbeOutput, node: Mapping[str, Any]) -> _Content:
 
 
 def _lvm_content(output: _ProbeOutput, node: Mapping[str, Any]) -> _Content:
-    """Return the content of an LVM physical volume, as far as the LVM commands are installed to report it."""
+    """Return the content of an LVM physical volume.
+
+    The details are available only if the LVM commands are installed.
+    """
     name = node["name"]
     group = next((group for pv, group in output.rows("pvs") if pv == name), "")
     if not group:

@@ -90,7 +90,8 @@ FAMILIES: Mapping[str, Family] = {
         versions="dpkg-query -W -f '${db:Status-Status} ${Package} ${Version}\\n' -- @{packages} 2>/dev/null | sed -n 's/^installed //p'",
         refresh=sh("DEBIAN_FRONTEND=noninteractive apt-get update -qq >/dev/null"),
         updates=sh("apt-get -s upgrade --with-new-pkgs | grep -c '^Inst'"),
-        # A new kernel is a new package. Without the dpkg options, an edited configuration file aborts the upgrade.
+        # The upgrade must be allowed to install packages, because each new kernel is a separate package. Without the
+        # dpkg options, an edited configuration file aborts the upgrade.
         upgrade=sh(
             "DEBIAN_FRONTEND=noninteractive apt-get upgrade -y -q --with-new-pkgs "
             "-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold"
@@ -153,7 +154,8 @@ def family_of(host: str, system: Mapping[str, str]) -> Family:
         (_FAMILY_BY_ID[word] for word in [id, *system.get("ID_LIKE", "").split()] if word in _FAMILY_BY_ID), ""
     )
     numbers = tuple(int(part) for part in version.split(".") if part.isdigit())
-    # Debian testing has no version number, and the numbers of derivatives are not comparable.
+    # Skip the version check for Debian testing, which has no version number, and for derivatives, which have their own
+    # numbering.
     if family_name and (id not in _OLDEST_VERSIONS or not numbers or numbers >= _OLDEST_VERSIONS[id]):
         return FAMILIES[family_name]
     raise WorldError(
@@ -193,7 +195,7 @@ def lacks_engine_package(system: Mapping[str, str], candidate: str = "") -> bool
 
 
 def guess_release(image: str) -> dict[str, str]:
-    """Guess the os-release of a cloud image from its name, as far as :func:`lacks_engine_package` needs it.
+    """Guess the os-release fields that :func:`lacks_engine_package` needs from the name of a cloud image.
 
     Example:
         >>> guess_release("debian-12-amd64-20250316-2053"), guess_release("REDHAT_9_64"), guess_release("UBUNTU_24_64")

@@ -102,12 +102,14 @@ def complete_layers(content: Sequence[str], unfinished: bool = False) -> tuple[s
 
 
 def matching_layouts(content: Sequence[str]) -> list[Layout]:
-    """List the layouts that begin with these layers. An empty or foreign disk matches none."""
+    """List the layouts whose lowest layers are the given layers. An empty disk or a foreign disk matches no layout."""
     if not content:
         return []
     layers = tuple(content)
     matches = [layout for layout in LAYOUTS.values() if layout.layers[: len(layers)] == layers]
-    if layers == (BTRFS,):  # no partition table: a bare disk, or any disk before version 0.1
+    # A btrfs without a partition table is either on a disk whose partitions the kernel ignores, or was created before
+    # version 0.1.
+    if layers == (BTRFS,):
         matches.append(LAYOUTS["btrfs"])
     return matches
 
@@ -159,13 +161,14 @@ def filesystem_device(layout: Layout, disk: str, bare: bool) -> Script:
     return _resolved_device(disk) if bare else _partition(disk)
 
 
-# An existing file system is left unchanged. mkfs.btrfs writes its magic number last. mkfs.xfs writes it first, and sets
-# a flag at byte 126 until it finishes. Without -f, both refuse a device with any signature. -K skips the discard, which
-# can exceed any timeout on a disk of several terabytes.
+# Scripts that create a file system unless a complete one exists. mkfs.btrfs writes its magic number last. mkfs.xfs
+# writes it first, and sets a flag at byte 126 until it finishes. Without -f, both refuse a device with any signature.
+# -K skips the discard, which can exceed any timeout on a disk of several terabytes.
 _MAKE_BTRFS = """device=@!{device}; [ "$(blkid -p -o value -s TYPE "$device")" = btrfs ] || mkfs.btrfs -q -K -L docker "$device\""""
 _MAKE_XFS = """device=@!{device}; made() { [ "$(blkid -p -o value -s TYPE "$device")" = xfs ]; }
 if made && [ "$(od -An -tu1 -j126 -N1 "$device" | tr -d " ")" = 1 ]; then mkfs.xfs -q -K -f -L docker "$device"; else made || mkfs.xfs -q -K -L docker "$device"; fi"""
-# The profile extends the pool while the volume group has space, as Docker's manual recommends.
+# Creates the thin pool. Its LVM profile extends the pool automatically while the volume group has space, as Docker's
+# manual recommends.
 _MAKE_POOL = """mkdir -p @{folder}
 printf 'activation {\\n  thin_pool_autoextend_threshold=80\\n  thin_pool_autoextend_percent=20\\n}\\n' > @{profile} && sync @{profile}
 case $(lvs --noheadings -o segtype docker/thinpool 2>/dev/null | tr -d ' ') in
@@ -176,7 +179,7 @@ lvs docker/thinpool >/dev/null 2>&1 || lvcreate -q -y --type thin-pool -l 95%FRE
 lvchange -q -y --metadataprofile docker-thinpool docker/thinpool"""
 
 
-def make_commands(layout: Layout, disk: str, layers: Sequence[str], bare: bool) -> list[Script]:
+def create_layer_commands(layout: Layout, disk: str, layers: Sequence[str], bare: bool) -> list[Script]:
     """List one idempotent command for each of the missing ``layers``, from the bottom up."""
     device = filesystem_device(layout, disk, bare)
     kind = "lvm" if PHYSICAL_VOLUME in layout.layers else "linux"
@@ -238,7 +241,9 @@ systemctl daemon-reload""",
     ]
     if how == "mount":
         script.append(sh("mount @{at}", at=MOUNT_POINT))
-    elif how == "remount":  # only a fresh mount enables quotas, and that requires a stopped engine
+    elif how == "remount":
+        # Unmount and mount if the engine is stopped, because a remount cannot enable quotas. Under a running engine,
+        # only remount.
         script.append(
             sh(
                 "systemctl is-active -q docker.service && mount -o @{options} @{at} || { umount @{at} && mount @{at}; }",

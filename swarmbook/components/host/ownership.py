@@ -15,7 +15,7 @@ _NO_SWARM = "no swarm"
 #: Prints the name of the cluster that the node belongs to. Version 0.1.0 wrote no records; the next run of 03 adds
 #: them.
 PRINT_CLUSTER_NAME = sh("cat @{record} 2>/dev/null", record=_CLUSTER_RECORD)
-#: Frees a node that has left its cluster for use in another one.
+#: Deletes a node's cluster record, so that another cluster can use the node.
 RELEASE_NODE = sh("rm -f @{record}", record=_CLUSTER_RECORD)
 
 #: Prints the fact ``ownership``: ``foreign`` for a swarm that is not the cluster's, ``unrecorded`` for the cluster's

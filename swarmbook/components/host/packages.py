@@ -20,7 +20,7 @@ RECORD_FOLDER = "/etc/swarmbook-packages"
 
 #: Shell functions by family. `listed` prints the state and name of every package. `would` prints the packages that an
 #: installation would add. `claimed` filters its input to the packages that are marked as manually installed.
-_LIST_FUNCTIONS = {
+_PACKAGE_LIST_FUNCTIONS = {
     "debian": sh("""plain() { sed "s/:$(dpkg --print-architecture)\\$//"; }
 listed() { dpkg-query -W -f '${db:Status-Status} ${binary:Package}\\n' | plain; }
 would() { LC_ALL=C apt-get -s -o Debug::NoLocking=1 install --no-install-recommends -- "$@" 2>/dev/null | sed -n 's/^Inst \\([^ ]*\\) .*/\\1/p' | plain; }
@@ -29,8 +29,9 @@ claimed() { xargs -r apt-mark showmanual -- | plain; }"""),
 would() { printf '%s\\n' "$@"; }
 claimed() { cat > /dev/null; }"""),
 }
-#: `found FILE` prints each new package and how to uninstall it: a package whose configuration files predate the
-#: installation is removed rather than purged. If FILE is given, only the packages listed in it count.
+#: Defines the shell function `found FILE`, which prints each new package and how to uninstall it: a package whose
+#: configuration files predate the installation is removed rather than purged. If FILE is given, only the packages
+#: listed in it count.
 _RECORD_FUNCTIONS = sh("""found() { [ ! -e before ] || listed | awk -v only="$1" '
   FILENAME == "before" { was[$2] = $1; next }
   FILENAME == "meant" { may[$1]; next }
@@ -59,7 +60,7 @@ touch meant && settle meant || exit 1
 printf '%s\\n' "$@" >> asked && listed > before.new && would "$@" > meant && mv -f before.new before || exit 1
 (cd / && @!{install}); code=$?
 settle '' && exit $code""",
-        listed=_LIST_FUNCTIONS[family],
+        listed=_PACKAGE_LIST_FUNCTIONS[family],
         settle=_RECORD_FUNCTIONS,
         packages=packages,
         further=further or sh(""),
@@ -142,7 +143,7 @@ def _parse_added_packages(facts: Facts) -> AddedPackages:
 def added_packages(undone: str = "") -> Probe[AddedPackages]:
     """Return the read-only probe for a node's added packages and the disks that may need them.
 
-    ``undone`` is the disk whose layout is being removed, if any.
+    The argument ``undone`` is the disk whose layout is being removed, if any.
     """
     script = sh(
         """family=; if command -v dpkg-query >/dev/null; then family=debian; elif command -v rpm >/dev/null; then family=rhel; fi
@@ -181,17 +182,17 @@ if [ -d @{folder} ] && cd @{folder} && [ -n "$family" ]; then
 fi
 true""",
         folder=RECORD_FOLDER,
-        debian=_LIST_FUNCTIONS["debian"],
-        rhel=_LIST_FUNCTIONS["rhel"],
+        debian=_PACKAGE_LIST_FUNCTIONS["debian"],
+        rhel=_PACKAGE_LIST_FUNCTIONS["rhel"],
         settle=_RECORD_FUNCTIONS,
         undone=undone,
     )
     return Probe(script, _parse_added_packages)
 
 
-#: `needed` prints each package in $all on which a remaining package depends without an alternative, followed by that
-#: dependent. This settles most cases without a simulation, which takes seconds. `beside` prints another package that
-#: removing its arguments would also remove or, with apt, install.
+#: Shell functions by family. `needed` prints each package in $all that a remaining package strictly depends on,
+#: followed by the name of that remaining package. This decides most cases without a simulated removal, which takes
+#: seconds. `beside` prints another package that removing its arguments would also remove or, with apt, install.
 _DEPENDENCY_FUNCTIONS = {
     "debian": sh("""plain() { sed "s/:$(dpkg --print-architecture)\\$//"; }
 needed() { dpkg-query -W -f '${db:Status-Status} ${binary:Package} ${Pre-Depends}, ${Depends}\\n' | awk -v all="$(echo $all)" -v arch="$(dpkg --print-architecture)" '
@@ -293,7 +294,8 @@ def packages_to_keep(added: AddedPackages, engine: Iterable[str], why: str) -> d
     return reasons
 
 
-#: Removing docker.io leaves a script behind that a later purge runs, which would delete the engine's data directory.
+#: Removes packages with apt. Removing docker.io leaves a script behind that a later purge would run, deleting the
+# engine's data directory. That script is deleted too, unless it existed before the removal.
 _APT_REMOVE = sh("""nuke=/var/lib/docker/nuke-graph-directory.sh
 [ ! -e $nuke ] || nuke=
 DEBIAN_FRONTEND=noninteractive apt-get remove -y -q -- $all || exit
@@ -325,7 +327,8 @@ other=$(beside $all)
     if family == "debian" and to_remove:
         script.append(_APT_REMOVE)
         if purged := [package for package in to_remove if package not in kept]:
-            # A package without configuration files is already gone, and apt may no longer know its name.
+            # Purge only the packages that left configuration files. The others are already gone, and apt may no longer
+            # know their names.
             script.append(
                 sh(
                     """left=$(dpkg-query -W -f '${db:Status-Status} ${binary:Package}\\n' | plain | sed -n 's/^config-files //p' | grep -xF "$(printf '%s\\n' @{packages})")

@@ -27,7 +27,8 @@ PACKAGE_LOCK_HOLDERS: Probe[str] = Probe(
     sh("{ @!{users}; } | as users", users=LOCK_HOLDERS_SCRIPT), _describe_lock_holders
 )
 
-#: Prints cloud-init's progress unless it has finished. It creates users, mounts disks and may reboot the machine.
+#: Prints cloud-init's progress unless it has finished. swarmbook waits for cloud-init, because it creates users, mounts
+#: disks and may reboot the machine.
 _CLOUD_INIT_SCRIPT = """[ -e /run/cloud-init/enabled ] || [ -e /run/cloud-init/status.json ] || exit 0
 [ ! -e /run/cloud-init/result.json ] || exit 0
 ! systemctl is-failed -q cloud-final.service cloud-init.service 2>/dev/null || exit 0

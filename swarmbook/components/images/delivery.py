@@ -39,7 +39,10 @@ _ARCHITECTURE: Probe[str] = Probe(
 
 
 def image_of(book: Book, name: str) -> str:
-    """Return the tag of a cluster's image. Until the image is built, this is only a prefix that no node has."""
+    """Return the tag of a cluster's image.
+
+    Before the image is built, the result is only the tag's prefix, which matches no image on any node.
+    """
     return pinned(book.cluster.folder, recipe_of(book.params, name))
 
 
@@ -66,7 +69,7 @@ def nodes_without_image(engines: Mapping[str, Engine], tag: str) -> list[str]:
 
 
 def image_materials(engines: Mapping[str, Engine], tags: Mapping[str, Iterable[str]]) -> list[Material]:
-    """Return the record entries, with image IDs, for the tags on each node."""
+    """Return the run record's entries for the images on each node, with their tags and image IDs."""
 
     def materials_on(node: str) -> list[Material]:
         rows = []
@@ -84,13 +87,16 @@ def image_sboms(engine: Engine, tags: Iterable[str]) -> dict[str, str]:
     return {f"sbom/{tag.rpartition('/')[2].partition(':')[0]}.cdx.json": bill for tag, bill in sboms.items() if bill}
 
 
-def images_to_build(book: Book) -> bool:
-    """Tell whether this computer still has to build the first images for nodes that are not in a lab."""
+def needs_first_build(book: Book) -> bool:
+    """Tell whether this computer has yet to build the cluster's first images. The result is false for a lab."""
     return book.params.provider != "lab" and not all(current_tag(book.cluster.folder, name) for name in REQUIRED_IMAGES)
 
 
 def build_and_test(book: Book, architecture: str) -> None:
-    """Build and test the first images for nodes of an architecture that do not exist yet. Nothing is pinned."""
+    """Build and test a cluster's first images before its nodes exist, for the given CPU architecture.
+
+    The images are not pinned.
+    """
     engine = ensure_engine()
     emulated = foreign_architecture(engine.info(), architecture)
 
@@ -229,7 +235,8 @@ def _relay_through_manager(
     needed = dict.fromkeys(tag for archive in lacking.values() for tag in archive)
     if manager in lacking:
         _send(book, source, lacking[manager], [manager], engines, packed=True)
-    absent = set(missing_images(engines, {manager: needed})[manager])  # images that the manager itself does not need
+    # The manager lacks the images that it does not need itself, so it cannot relay those.
+    absent = set(missing_images(engines, {manager: needed})[manager])
     recipients = _group_by_archive({node: archive for node, archive in lacking.items() if node != manager})
     return {
         node: archive
@@ -251,7 +258,8 @@ def _send(
     try:
         with doing(", ".join(nodes), f"docker load   # {' '.join(archive)}"):
             send_images(source, list(archive), {node: engines[node] for node in nodes}, packed=packed)
-    except WorldError as error:  # an engine with a full disk often just closes the connection
+    except WorldError as error:
+        # The cause may be a full disk, because an engine that runs out of space often just closes the connection.
         size = sum(source.image_size(tag) for tag in archive) >> 20
         free = book.fleet.each(lambda host: host.ask(_FREE_MIB), nodes)
         free_space = "\n".join(

@@ -25,7 +25,7 @@ def refresh_images(book: Book) -> dict[str, str]:
     The services keep their old images until the next run. Consul keeps its version unless ``consul_version`` is set. If
     a build fails, the cluster's pinned images are unchanged.
     """
-    # Lab machines have an image too. Only machines created later use the new one.
+    # For a lab, also rebuild the machine image. Only machines that are created afterwards use the new image.
     names = (*images_of(book), *(("node",) if book.params.provider == "lab" else ()))
     local = ensure_engine()
     recipes = {

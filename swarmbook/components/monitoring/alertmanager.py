@@ -24,11 +24,13 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
 _TEST_ALERT = "TestAlert"
-_COUNTER = re.compile(r'alertmanager_notification_requests_(failed_)?total\{.*receiver_name="test-(\w+)".*\} (\S+)')
+_NOTIFICATION_COUNTER_PATTERN = re.compile(
+    r'alertmanager_notification_requests_(failed_)?total\{.*receiver_name="test-(\w+)".*\} (\S+)'
+)
 _SUBJECT = "[{{ .Status }}] {{ .CommonLabels.cluster }}: {{ .CommonLabels.alertname }}"
 _BODY = "{{ range .Alerts }}{{ .Labels.severity }}: {{ .Annotations.what }}\nNext: {{ .Annotations.next }}\n\n{{ end }}"
 #: Failed attempts after which a test gives up on a receiver.
-_ATTEMPTS = 3
+_MAX_FAILED_ATTEMPTS = 3
 
 
 def receivers(params: Params) -> list[str]:
@@ -70,7 +72,7 @@ def alertmanager_yml(book: Book) -> str:
     team = {key: value for config in configs.values() for key, value in config.items()}
     if params.alert_heartbeat:
         configs["heartbeat"] = webhook("alert_heartbeat", params.alert_heartbeat, False)
-    # A test has its own receivers, so that their counters show its delivery and nothing else.
+    # Test alerts have their own receivers, so that the receivers' counters count only the test's notifications.
     tests = [
         {
             "matchers": [f"alertname={_TEST_ALERT}"],
@@ -109,11 +111,11 @@ def _without_resolved(config: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def deliveries_probe(service: str) -> Probe[tuple[Counter[tuple[str, bool]], list[str]]]:
-    """Count the attempts to notify each test receiver, by receiver and failure, and read the logged errors."""
+    """Build a probe for each test receiver's attempts and failures, and for Alertmanager's logged errors."""
 
     def read(facts: Facts) -> tuple[Counter[tuple[str, bool]], list[str]]:
         counts: Counter[tuple[str, bool]] = Counter()
-        for found in filter(None, map(_COUNTER.fullmatch, facts["counters"])):
+        for found in filter(None, map(_NOTIFICATION_COUNTER_PATTERN.fullmatch, facts["counters"])):
             counts[found[2], bool(found[1])] += int(float(found[3]))
         return counts, [each for each in facts["errors"] if each]
 
@@ -164,7 +166,7 @@ def send_test_alert(book: Book) -> list[Check]:
             reason = next((each.partition("err=")[2] for each in reversed(errors) if f"test-{name}" in each), "")
             if attempts > failures:
                 results[name] = "delivered"
-            elif failures >= _ATTEMPTS or (failures and "unrecoverable" in reason):
+            elif failures >= _MAX_FAILED_ATTEMPTS or (failures and "unrecoverable" in reason):
                 results[name] = mask(line(reason)) or "failed"
         return len(results) == len(names), f"waiting for {', '.join(name for name in names if name not in results)}"
 

@@ -15,7 +15,7 @@ from swarmbook.params import Params
 #: The scrape jobs: node exporters, the members' agents, the members through the mysqld exporter, and Consul servers.
 JOBS = ("node", "member", "mysqld", "consul")
 _PLACEHOLDER = re.compile(r"@\{(\w+)\}")
-#: Fires while alerting works, so that an external service notices when its notifications stop.
+#: An alert that fires constantly. An external service detects broken alerting when these notifications stop.
 _HEARTBEAT = {
     "alert": "Heartbeat",
     "expr": 'vector(1) and on() up{job="alertmanager"} == 1 unless on() swarmbook:alert_delivery_failing',
@@ -27,7 +27,7 @@ _TOKEN = "/run/secrets/consul_token"  # noqa: S105 - a path, not a token
 _CA = "/etc/swarmbook/consul-ca/consul-ca.pem"
 
 
-def node_targets(params: Params) -> str:
+def node_exporter_service_name(params: Params) -> str:
     """Return the name under which Consul lists the node exporters."""
     return f"{monitoring_stack(params)}-node"
 
@@ -57,7 +57,8 @@ def required_metrics(params: Params) -> dict[str, int]:
 
 def rules_yaml(params: Params) -> str:
     """Return ``rules.yaml`` with the parameters substituted."""
-    # Both certificate alerts begin well after a run would have renewed the certificate.
+    # Both certificate alerts have thresholds well below certificate_renew_days, so they fire only if renewal is
+    # overdue.
     page_days = min(45, params.certificate_renew_days // 4)
     values: dict[str, object] = {
         "for": f"{params.watch_alert_for}s",

@@ -14,7 +14,7 @@ from swarmbook.components.consul.tokens import Token
 from swarmbook.components.galera.members import monitoring_service, monitoring_stack
 from swarmbook.components.images.delivery import image_of
 from swarmbook.components.monitoring.alertmanager import alertmanager_yml
-from swarmbook.components.monitoring.config import node_targets, prometheus_yml, rules_yaml
+from swarmbook.components.monitoring.config import node_exporter_service_name, prometheus_yml, rules_yaml
 from swarmbook.components.stack_step import DesiredStack
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import labelled_placement
@@ -28,10 +28,10 @@ LOGIN = "swarmbook_watch"
 FOLDER = "/etc/swarmbook/watch"
 #: The folder in which notebook 04 puts Consul's CA, for clients of the node's agent.
 _CONSUL_CA = "/etc/swarmbook/consul/public"
-#: Go programs trust every certificate in this directory.
+#: The path of the CA certificate for alert receivers. Go programs trust every certificate in /etc/ssl/certs.
 _ALERT_CA = "/etc/ssl/certs/swarmbook-alerts.pem"
 #: The containers run as Debian's unprivileged user, nobody.
-_USER = "65534"
+_NOBODY_UID = "65534"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -53,7 +53,7 @@ def tokens(book: Book) -> tuple[Token, Token]:
     """
     name = monitoring_stack(book.params)
     reads = 'node_prefix "" { policy = "read" }\nservice_prefix "" { policy = "read" }\nagent_prefix "" { policy = "read" }\n'
-    writes = f'service "{node_targets(book.params)}" {{ policy = "write" }}\n'
+    writes = f'service "{node_exporter_service_name(book.params)}" {{ policy = "write" }}\n'
     return (
         Token.of(book, f"{name}-reads", reads, f"{name}-reads-token"),
         Token.of(book, f"{name}-registers", writes, f"{name}-registers-token"),
@@ -65,7 +65,7 @@ def node_identity_line(node: str, address: str, port: int, role: str) -> str:
     return f"{node} {address}:{port} {role}\n"
 
 
-def image_nodes(params: Params) -> dict[str, tuple[str, ...]]:
+def images_by_node(params: Params) -> dict[str, tuple[str, ...]]:
     """Return the names of the images that each node needs. Only managers run Prometheus."""
     return {node: ("exporters", *(("prometheus",) if node in params.managers() else ())) for node in params.nodes}
 
@@ -147,7 +147,7 @@ def document(
         )
 
     def secret(source: str, target: str) -> dict[str, Any]:
-        return {"source": secrets[source], "target": target, "uid": _USER, "mode": 0o400}
+        return {"source": secrets[source], "target": target, "uid": _NOBODY_UID, "mode": 0o400}
 
     consul_ca = {"type": "bind", "source": _CONSUL_CA, "target": "/etc/swarmbook/consul-ca", "read_only": True}
     alert_ca = [{"source": configs["alert-ca"], "target": _ALERT_CA}] if "alert-ca" in configs else []
@@ -157,7 +157,7 @@ def document(
             "prometheus",
             on_managers,
             environment={
-                "WATCH_NODES": node_targets(params),
+                "WATCH_NODES": node_exporter_service_name(params),
                 "WATCH_DATABASE": params.mariadb_cluster_name,
                 "WATCH_CONSUL_PORT": str(params.consul_https_port),
             },
@@ -180,12 +180,13 @@ def document(
                 "mode": "global",
                 "placement": labelled_placement(monitoring_stack(params)),
             },
-            environment={"WATCH_SERVICE": node_targets(params), "WATCH_SUBNET": params.overlay_subnet},
+            environment={"WATCH_SERVICE": node_exporter_service_name(params), "WATCH_SUBNET": params.overlay_subnet},
             secrets=[secret("registers", "consul_token")],
             volumes=[
                 consul_ca,
                 {"type": "bind", "source": FOLDER, "target": FOLDER, "read_only": True},
-                # The file system to measure. Without capabilities, the exporter can read only what any user can.
+                # Mount the file system that the exporter measures. The exporter has no capabilities, so it can read
+                # only world-readable files.
                 {
                     "type": "bind",
                     "source": "/",

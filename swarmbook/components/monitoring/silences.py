@@ -26,7 +26,10 @@ _SETTLE_S = 30
 
 
 def silence(book: Book, scope: str, seconds: int) -> list[str]:
-    """Replace a scope's silence with one that ends after some seconds. Return the nodes that could not store it."""
+    """Silence a scope's alerts for some seconds, replacing any earlier silence.
+
+    Return the nodes that could not store the silence.
+    """
     script = sh(
         "echo @{series} $(($(date +%s) + @{seconds})) > @{file}.new && chmod 644 @{file}.new && mv @{file}.new @{file}",
         series=f'swarmbook_silence_end_seconds{{scope="{scope}"}}',

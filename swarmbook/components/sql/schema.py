@@ -11,13 +11,13 @@ from swarmbook.components.sql.statements import SYSTEM_DATABASES, names_in, quot
 
 #: The kinds of objects, in an order in which they can be created.
 KINDS = ("SEQUENCE", "TABLE", "PACKAGE", "PACKAGE BODY", "FUNCTION", "PROCEDURE", "VIEW", "TRIGGER", "EVENT")
-_OBJECTS = (
+_OBJECTS_QUERY = (
     "IF(TABLE_TYPE IN ('VIEW', 'SEQUENCE'), TABLE_TYPE, 'TABLE'), TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s",
     "ROUTINE_TYPE, ROUTINE_NAME FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = %s",
     "'TRIGGER', TRIGGER_NAME FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = %s ORDER BY ACTION_ORDER",
     "'EVENT', EVENT_NAME FROM information_schema.EVENTS WHERE EVENT_SCHEMA = %s",
 )
-_COLUMNS = """SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE = 'YES', COLUMN_DEFAULT IS NOT NULL, IFNULL(COLLATION_NAME, ''),
+_COLUMNS_QUERY = """SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE = 'YES', COLUMN_DEFAULT IS NOT NULL, IFNULL(COLLATION_NAME, ''),
   IFNULL(GENERATION_EXPRESSION, '') FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s
   ORDER BY ORDINAL_POSITION"""
 
@@ -69,7 +69,7 @@ def objects_of(server: Server, databases: Iterable[str]) -> list[SchemaObject]:
     return [
         SchemaObject(database, name, kind)
         for database in databases
-        for query in _OBJECTS
+        for query in _OBJECTS_QUERY
         for kind, name in server.rows(f"SELECT {query}", database)
     ]
 
@@ -83,7 +83,7 @@ def definition_of(server: Server, item: SchemaObject) -> Definition:
 
 def columns_of(server: Server, table: SchemaObject) -> dict[str, Column]:
     """Read a table's columns, by name in lower case."""
-    return {name.lower(): Column(*rest) for name, *rest in server.rows(_COLUMNS, table.database, table.name)}
+    return {name.lower(): Column(*rest) for name, *rest in server.rows(_COLUMNS_QUERY, table.database, table.name)}
 
 
 def in_creation_order(definitions: Mapping[SchemaObject, Definition]) -> Sequence[SchemaObject]:

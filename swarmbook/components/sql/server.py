@@ -23,11 +23,11 @@ class SqlFailed(WorldError):
     number = 0
 
 
-def without_values(message: str) -> str:
+def redact_row_values(message: str) -> str:
     """Remove row values from a server's error message, because errors are stored in run records.
 
     Example:
-        >>> without_values("Duplicate entry 'ann@example.com' for key 'email'")
+        >>> redact_row_values("Duplicate entry 'ann@example.com' for key 'email'")
         "Duplicate entry '...' for key 'email'"
     """
     return line(mask(re.sub(r"(entry|value:?) '.*?'(?= for (key|column) |$)", r"\1 '...'", message, flags=re.S)))
@@ -35,7 +35,10 @@ def without_values(message: str) -> str:
 
 @dataclass(frozen=True)
 class Server:
-    """A PyMySQL connection, the server's name for messages, and the next command after an error."""
+    """A session on a server.
+
+    ``name`` identifies the server in errors, and ``next`` is the command that errors suggest.
+    """
 
     connection: Any
     name: str
@@ -47,7 +50,7 @@ class Server:
         try:
             yield
         except (pymysql.Error, OSError, EOFError) as error:
-            seen = without_values(" ".join(map(str, error.args)))
+            seen = redact_row_values(" ".join(map(str, error.args)))
             failure = SqlFailed(
                 f"SQL failed on {self.name}", where=self.name, seen=seen, next=self.next, code=Code.SQL_FAILED
             )
@@ -72,7 +75,7 @@ class Server:
 
 
 @contextlib.contextmanager
-def piped_server(
+def connect_through_pipe(
     host: Host, command: Sequence[str], name: str, timeout_s: float, user: str = "root"
 ) -> Iterator[Server]:
     """Log in through a command on a node that connects its standard streams to a server's Unix socket."""
@@ -89,6 +92,6 @@ def piped_server(
         with server.errors():
             connection.connect(stream)
         with contextlib.closing(connection):
-            # A time limit would fail a schema change on one member only.
+            # Disable the time limit, which could abort a schema change on one member while it succeeds on the others.
             server.rows("SET SESSION max_statement_time = 0")
             yield server

@@ -1,4 +1,4 @@
-"""Split an SQL script into statements, and adapt them to Galera. Pure.
+"""Split an SQL script into statements, and adapt them to Galera. This module does no I/O.
 
 Statements are bytes, because a dump may hold binary strings in any character set.
 """
@@ -15,7 +15,8 @@ NAME = r"(?:`(?:[^`]|``)+`|\"[^\"]+\"|[\w$]+)"
 TABLE = rf"{NAME}(?:\s*\.\s*{NAME})?"
 _STRING = r"'[^'\\]*(?:\\.[^'\\]*)*'"
 _QUOTED = rf"""{_STRING}|"[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`"""
-#: Includes the comments that only MySQL 8 executes, and the line with which mariadb-dump enables the client's sandbox.
+#: Matches a comment to ignore. This includes versioned comments that only MySQL 8 executes, and the comment with which
+#: mariadb-dump enables the client's sandbox mode.
 _COMMENT = r"(?:--(?=\s)|\#)[^\n]*\n|/\*(?:(?!M?!)|M?!999999|![89]\d{4}\b).*?\*/"
 _LEADING_COMMENTS = re.compile(rf"(?:\s+|\xef\xbb\xbf|{_COMMENT})*".encode(), re.S)
 _DELIMITER = re.compile(rb"DELIMITER[ \t]+(\S+)[^\n]*\n", re.I)
@@ -25,7 +26,7 @@ _DEFINER = rf"DEFINER\s*=\s*(?P<user>{_ACCOUNT})(?:\s*@\s*{_ACCOUNT}|\(\))?"
 _STORED_OBJECT = r"(?:SQL\s+SECURITY\s+\w+\s+|AGGREGATE\s+)?(?:VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT|PACKAGE)\b"
 
 
-class Unterminated(ValueError):
+class UnterminatedStatement(ValueError):
     """The script ends in the middle of a statement."""
 
 
@@ -65,7 +66,7 @@ def split(chunks: Iterable[bytes]) -> Iterator[Statement]:
         [b"DO ';'", b'DO 1; DO 2', b'']
 
     Raises:
-        Unterminated: The last statement has no delimiter. The exception's argument is that statement.
+        UnterminatedStatement: The last statement has no delimiter. The exception's argument is that statement.
     """
     buffer, position, delimiter, comments = b"", 0, b";", b""
     for lines in _whole_lines(chunks):
@@ -82,7 +83,7 @@ def split(chunks: Iterable[bytes]) -> Iterator[Statement]:
                 comments = b""
             position = end + len(delimiter)
     if position < len(buffer):
-        raise Unterminated(Statement(buffer[position:].rstrip()))
+        raise UnterminatedStatement(Statement(buffer[position:].rstrip()))
     yield Statement(b"", comments)
 
 

@@ -14,20 +14,22 @@ from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.sql.server import Server, piped_server
+from swarmbook.components.sql.server import Server, connect_through_pipe
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, number
 
 _JOURNAL = """CREATE TABLE swarmbook.journal (id VARCHAR(80) CHARACTER SET ascii PRIMARY KEY, entry JSON NOT NULL,
   changed TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP) ENGINE=InnoDB"""
-_HAS_JOURNAL = "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'swarmbook' AND TABLE_NAME = 'journal'"
-_OWNERS = """SELECT User FROM mysql.db WHERE Host = '%%' AND %s LIKE Db
+_JOURNAL_EXISTS_QUERY = (
+    "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'swarmbook' AND TABLE_NAME = 'journal'"
+)
+_DATABASE_OWNERS_QUERY = """SELECT User FROM mysql.db WHERE Host = '%%' AND %s LIKE Db
   AND 'N' NOT IN (Select_priv, Insert_priv, Trigger_priv, Execute_priv) ORDER BY User"""
 
 
 @dataclass(frozen=True)
 class Target:
-    """A root session on the writer, which is on ``node``, and the status of all members."""
+    """A root session on the writer, the writer's node, and the status of all members."""
 
     book: Book
     node: str
@@ -39,20 +41,27 @@ class Target:
         return self.agents[self.node]
 
     def journal(self) -> dict[str, Any]:
-        """Return the progress of all imports, migrations and schema changes, by ID. It is restored with the data."""
-        rows = self.server.rows("SELECT id, entry FROM swarmbook.journal") if self.server.value(_HAS_JOURNAL) else []
+        """Return the progress of all imports, migrations and schema changes, by ID.
+
+        The journal is stored in the database, so a restore also restores the journal.
+        """
+        rows = (
+            self.server.rows("SELECT id, entry FROM swarmbook.journal")
+            if self.server.value(_JOURNAL_EXISTS_QUERY)
+            else []
+        )
         return {id: json.loads(entry) for id, entry in rows}
 
     def write_journal_entry(self, id: str, **entry: object) -> None:
         """Replace an entry of the journal."""
-        if not self.server.value(_HAS_JOURNAL):
+        if not self.server.value(_JOURNAL_EXISTS_QUERY):
             self.server.rows("CREATE DATABASE IF NOT EXISTS swarmbook")
             self.server.rows(_JOURNAL)
         self.server.rows("REPLACE INTO swarmbook.journal (id, entry) VALUES (%s, %s)", id, json.dumps(entry))
 
     def definer(self, database: str, old: str = "") -> str:
-        """Choose the definer for an object: the account with the old name, the application's, or another owner."""
-        owners = [str(user) for (user,) in self.server.rows(_OWNERS, database)]
+        """Choose a definer: the account named like the old definer, the application's account, or another owner."""
+        owners = [str(user) for (user,) in self.server.rows(_DATABASE_OWNERS_QUERY, database)]
         for user in (old, self.book.params.mariadb_user, *owners):
             if user in owners:
                 return user
@@ -114,6 +123,6 @@ def open_target(book: Book) -> Iterator[Target]:
     if not (node := writer_among(book.params, agents) or next(synced, "")):
         raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
     command = ["docker", "exec", "-i", agents[node].container, "socat", "-", f"UNIX-CONNECT:{SOCKET}"]
-    with piped_server(book.fleet[node], command, f"the member on {node}", book.params.backup_timeout) as server:
+    with connect_through_pipe(book.fleet[node], command, f"the member on {node}", book.params.backup_timeout) as server:
         server.rows("SET SESSION wsrep_sync_wait = 1, wait_timeout = 31536000")
         yield Target(book, node, agents, server)

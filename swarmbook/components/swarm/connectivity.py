@@ -19,8 +19,8 @@ _PORTS = (2377, 7946, 8300, 8301)
 _TIMEOUT_S = 10
 #: Size of the IP and ICMP headers, in bytes.
 _HEADER_BYTES = 28
-_CONNECT = """timeout @{seconds} bash -c 'until : <> /dev/tcp/$0/$1; do sleep 0.5; done' @{address} @{port}"""
-_PING = "nsenter --net --target @{pid} ping -q -c 1 -i 0.2 -w @{seconds} -M do -s @{size} @{address}"
+_CONNECT_COMMAND = """timeout @{seconds} bash -c 'until : <> /dev/tcp/$0/$1; do sleep 0.5; done' @{address} @{port}"""
+_PING_COMMAND = "nsenter --net --target @{pid} ping -q -c 1 -i 0.2 -w @{seconds} -M do -s @{size} @{address}"
 _INTERFACE_SCRIPT = """command -v nsenter >/dev/null && command -v ping >/dev/null || exit 0
 pid=$(@!{running} -q | head -n 1 | xargs -r docker inspect -f '{{.State.Pid}}')
 inside() { nsenter --net --target "$pid" "$@"; }
@@ -63,7 +63,7 @@ def port_checks(book: Book) -> list[Check]:
 
     def check(host: Host) -> Check:
         tests = {
-            (name, port): sh(_CONNECT, seconds=seconds, address=addresses[name], port=port)
+            (name, port): sh(_CONNECT_COMMAND, seconds=seconds, address=addresses[name], port=port)
             for name, ports in listening.items()
             for port in ports
             if name != host.name
@@ -103,7 +103,7 @@ def overlay_checks(book: Book, containers: Mapping[str, Script]) -> list[Check]:
     def check(host: Host) -> Check:
         own, title = found[host.name], "packets on the overlay network"
         tests = {
-            (name, size): sh(_PING, pid=own.pid, seconds=seconds, size=size, address=other.address)
+            (name, size): sh(_PING_COMMAND, pid=own.pid, seconds=seconds, size=size, address=other.address)
             for name, other in found.items()
             for size in (0, own.mtu - _HEADER_BYTES)
             if name != host.name

@@ -215,5 +215,5 @@ def is_not_ready(node: SwarmNode) -> bool:
 
 
 def is_excluded(params: Params, node: SwarmNode) -> bool:
-    """Tell whether the run excludes a node with ``--without``."""
+    """Tell whether ``--without`` excludes a node from this run."""
     return node.name in params.without

@@ -51,7 +51,7 @@ def last_run_folder(cluster: str) -> Path:
     return latest
 
 
-def mark_removed(cluster: str) -> None:
+def mark_tables_removed(cluster: str) -> None:
     """Record that the application's tables were removed, so that their rows are not reported as lost."""
     with contextlib.suppress(OutOfOrder):
         (last_run_folder(cluster) / _TABLES_REMOVED_FILE).touch()

@@ -16,7 +16,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import current_writer
 from swarmbook.components.galera.members import member_name
 from swarmbook.components.workload.connections import member_connectors, role_connectors
-from swarmbook.components.workload.folder import create_run_folder, load_figures, mark_removed, save_figures
+from swarmbook.components.workload.folder import create_run_folder, load_figures, mark_tables_removed, save_figures
 from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.render.load import draw_load, milliseconds
 from swarmbook.workload import accounts
@@ -102,7 +102,7 @@ def run_workload(
                 if not stoppable:
                     raise
     except BaseException:
-        with contextlib.suppress(SwarmbookError):  # the next run drops any leftover tables
+        with contextlib.suppress(SwarmbookError):  # Ignore a failure, because the next run drops any leftover tables.
             drop_tables(book)
         raise
     counters = application.snapshot()
@@ -216,6 +216,6 @@ def drop_tables(book: Book) -> None:
     client = Client(role_connectors(book, "writer"), 0, threading.Event(), lambda member: None)
     try:
         accounts.drop(client.session())
-        mark_removed(book.cluster.name)
+        mark_tables_removed(book.cluster.name)
     finally:
         client.close()

@@ -11,13 +11,13 @@ from swarmbook.components.backup.fetch import SMALL_ADDRESS_SPACE
 from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.components.images.delivery import deployed_image
 from swarmbook.components.sql.schema import Definition, SchemaObject, columns_of, in_creation_order, user_databases
-from swarmbook.components.sql.server import Server, SqlFailed, piped_server
+from swarmbook.components.sql.server import Server, SqlFailed, connect_through_pipe
 from swarmbook.components.sql.statements import TABLE, qualified, quote, unquoted_code
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.safety import TableLayout, losses, obstacle_to_copy
 from swarmbook.phases.alter.script import (
     ScriptStatement,
-    children_of,
+    child_tables_by_parent,
     fingerprint,
     named_definitions,
     refusal_error,
@@ -25,7 +25,8 @@ from swarmbook.phases.alter.script import (
 )
 from swarmbook.ssh.commands import sh
 
-#: The container has no network and no disk. It exits when the session closes, so nothing has to be cleaned up.
+#: Starts a temporary server in a container without a network or a disk. The container exits when the session closes, so
+#: nothing has to be cleaned up.
 _START_SCRATCH_SERVER = """mariadb-install-db --no-defaults --datadir=/tmp/data --skip-test-db --force --auth-root-socket-user=mysql @{options} >&2 < /dev/null
 rm -f /tmp/data/ib* /tmp/data/undo*
 (@!{server}) > /dev/null 2>&1 &
@@ -36,22 +37,23 @@ _SMALL_SERVER_OPTIONS = (
     SMALL_ADDRESS_SPACE,
     "--innodb-use-native-aio=0",
 )
-_UNIQUE_KEYS = """SELECT INDEX_NAME, LOWER(COLUMN_NAME), SUB_PART FROM information_schema.STATISTICS
+_UNIQUE_KEYS_QUERY = """SELECT INDEX_NAME, LOWER(COLUMN_NAME), SUB_PART FROM information_schema.STATISTICS
 WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s AND NOT NON_UNIQUE ORDER BY SEQ_IN_INDEX"""
-#: The statistics can be far too low after a load, so the file's size counts too.
+#: Returns a table's size: the larger of the size in the statistics and the size of its file. The statistics can be far
+#: too low after a bulk load.
 _SIZE_QUERY = """SELECT GREATEST(DATA_LENGTH + INDEX_LENGTH, IFNULL((SELECT SUM(FILE_SIZE) FROM information_schema.INNODB_SYS_TABLESPACES
   WHERE BINARY SUBSTRING_INDEX(NAME, '#', 1) = BINARY CONCAT(TABLE_SCHEMA, '/', TABLE_NAME)), 0))
 FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s"""
-_DELETES_DATA = (
+_DELETES_DATA_PATTERN = (
     r"^(DROP\s+(TABLE|SEQUENCE)|TRUNCATE|DELETE|ALTER\s+(\w+\s+)?IGNORE|ALTER\s+TABLE\s+IF|CREATE\s+OR\s+REPLACE\s+TABLE)"
     r"|^ALTER\b.*\b((DROP|TRUNCATE)\s+(PARTITION|SYSTEM)|DISCARD\s+TABLESPACE|BLACKHOLE)\b"
 )
-_READS_ROWS = r"^(UPDATE|DELETE|OPTIMIZE|ALTER\s+(\w+\s+)*TABLE)\b|^(INSERT|REPLACE|CREATE\s+(OR\s+REPLACE\s+)?TABLE)\b.*\bSELECT\b|^CREATE\b[^(]*\bINDEX\b"
+_READS_ROWS_PATTERN = r"^(UPDATE|DELETE|OPTIMIZE|ALTER\s+(\w+\s+)*TABLE)\b|^(INSERT|REPLACE|CREATE\s+(OR\s+REPLACE\s+)?TABLE)\b.*\bSELECT\b|^CREATE\b[^(]*\bINDEX\b"
 
 
 @dataclass(frozen=True)
 class Analysis:
-    """What one statement does.
+    """The effects of one statement, as measured in the temporary server.
 
     Args:
         algorithm: The algorithm with which it changes only metadata; empty if there is none.
@@ -88,7 +90,7 @@ def _scratch_server(target: Target, definitions: Mapping[SchemaObject, Definitio
     )
     run = "docker run --rm -i --no-healthcheck --log-driver=none --network=none --user=mysql --cap-drop=ALL --read-only --tmpfs=/tmp --entrypoint=sh"
     command = [*run.split(), deployed_image(book, "galera"), "-c", script]
-    with piped_server(
+    with connect_through_pipe(
         book.fleet[target.node], command, "a temporary server", book.params.wait_timeout, "mysql"
     ) as server:
         for database in user_databases(target.server):
@@ -101,20 +103,21 @@ def _scratch_server(target: Target, definitions: Mapping[SchemaObject, Definitio
             except SqlFailed:
                 if item.kind != "VIEW":
                     raise
-                server.rows(f"CREATE VIEW {item.quoted} AS SELECT 1")  # the change may repair or drop an invalid view
+                # Create a placeholder for an invalid view, because the schema change may repair or drop that view.
+                server.rows(f"CREATE VIEW {item.quoted} AS SELECT 1")
         server.rows("SET foreign_key_checks = DEFAULT, sql_mode = DEFAULT")
         yield server
 
 
 def _table_layout(server: Server, table: SchemaObject) -> TableLayout:
     keys: dict[str, tuple[tuple[str, int | None], ...]] = {}
-    for key, column, length in server.rows(_UNIQUE_KEYS, table.database, table.name):
+    for key, column, length in server.rows(_UNIQUE_KEYS_QUERY, table.database, table.name):
         keys[key] = (*keys.get(key, ()), (column, length))
     return TableLayout(columns_of(server, table), keys)
 
 
 def _run_with_fastest_algorithm(server: Server, item: ScriptStatement) -> str:
-    """Run a change to a table, and return the algorithm with which it changes only metadata, if any."""
+    """Run a table change. Return the algorithm that makes it a metadata-only change, if there is such an algorithm."""
     only_drops_indexes = re.fullmatch(r"(DROP\s+(INDEX|KEY)\b[^,]*,?\s*)+", unquoted_code(item.clauses), re.I)
     algorithm = "NOCOPY" if only_drops_indexes else "INSTANT"
     with contextlib.suppress(SqlFailed):
@@ -130,13 +133,13 @@ def _analyze(server: Server, item: ScriptStatement, sizes: dict[SchemaObject, in
         unquoted_code(item.statement.text if item.changes_rows else item.statement.code),
     )
     size = sizes.get(item.table, 0) if item.table else sum(sizes.get(each, 0) for each in before)
-    lost = ["deletes a table or its rows"] if before and re.search(_DELETES_DATA, code, re.I | re.S) else []
+    lost = ["deletes a table or its rows"] if before and re.search(_DELETES_DATA_PATTERN, code, re.I | re.S) else []
     algorithm, obstacle = "", "only ALTER TABLE can run on a copy"
     if table := item.table:
         old, triggers, referenced = (
             _table_layout(server, table),
             triggers_of(server, table),
-            table in children_of(server),
+            table in child_tables_by_parent(server),
         )
         algorithm = _run_with_fastest_algorithm(server, item)
         renamed = re.search(rf"\bRENAME\s+(?:TO\s+|AS\s+)?(?!(?:COLUMN|INDEX|KEY)\b)({TABLE})", item.clauses, re.I)
@@ -157,8 +160,9 @@ def _analyze(server: Server, item: ScriptStatement, sizes: dict[SchemaObject, in
     else:
         item.run(server)
     after = named_definitions(server, [item])
-    reads_rows = not algorithm and bool(re.search(_READS_ROWS, code, re.I | re.S))
-    if re.search(r"\b(RENAME|SELECT)\b", code, re.I):  # rows may have moved to any of the named tables
+    reads_rows = not algorithm and bool(re.search(_READS_ROWS_PATTERN, code, re.I | re.S))
+    # The statement may move rows between tables, so give each resulting table the size of the largest original table.
+    if re.search(r"\b(RENAME|SELECT)\b", code, re.I):
         sizes.update(dict.fromkeys(after, max((sizes.get(each, 0) for each in before), default=0)))
     return Analysis(item, algorithm, size, reads_rows, tuple(lost), obstacle, fingerprint(before), fingerprint(after))
 

@@ -13,18 +13,19 @@ from swarmbook.base.secrets import Secret, password
 from swarmbook.components.galera.users import NATIVE, password_hash
 from swarmbook.components.images.delivery import ensure_images, image_of
 from swarmbook.components.sql.schema import SchemaObject, columns_of
-from swarmbook.components.sql.server import Server, without_values
+from swarmbook.components.sql.server import Server, redact_row_values
 from swarmbook.components.sql.statements import quote
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.script import triggers_of
 from swarmbook.ssh.commands import sh
 
-#: Not root, so that a change of writer stops the copy. Otherwise it could copy rows that the new writer has deleted.
+#: The account that the copy runs as. Unlike root, it obeys read_only, so the copy stops if the writer changes.
+#: Otherwise the copy could insert rows that the new writer has deleted.
 _USER = "swarmbook_alter"
 _OPTIONS = (
     "--execute", "--no-version-check", "--recursion-method=none", "--charset=utf8mb4", "--progress=time,5",
     "--chunk-time=0.1", "--max-flow-ctl=10", "--no-check-alter", "--no-check-unique-key-change",
-    # After a failure, remove_leftovers drops the triggers before the table that they write to.
+    # Keep the new table after a failure. remove_leftovers drops it later, after the triggers that write to it.
     "--no-drop-new-table",
 )  # fmt: skip
 
@@ -39,7 +40,7 @@ def leftovers_of(server: Server, table: SchemaObject) -> list[SchemaObject]:
 
 
 def remove_leftovers(server: Server, table: SchemaObject) -> None:
-    """Stop an unfinished copy, and remove what it has left."""
+    """Stop an unfinished copy, and drop its triggers and tables."""
     server.rows(f"ALTER USER IF EXISTS {_USER}@localhost ACCOUNT LOCK")
     server.rows(f"KILL USER {_USER}")
     for each in leftovers_of(server, table):
@@ -68,7 +69,7 @@ def change_through_copy(target: Target, table: SchemaObject, clauses: str) -> No
             channel.sendall(f"{secret.reveal()}\n".encode())
             output, progressed = channel.makefile("rb"), started
             while text := output.readline(2000).decode(errors="replace"):
-                lines.append(without_values(text.partition(" [for Statement")[0].strip()))
+                lines.append(redact_row_values(text.partition(" [for Statement")[0].strip()))
                 show(lines[-1])
                 if not text.startswith("Pausing"):
                     progressed = time.monotonic()

@@ -1,4 +1,4 @@
-"""Find out from the journal which statements remain, and what an interrupted run has left."""
+"""Use the journal to find the statements that have not run yet, and the leftovers of an interrupted run."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class PendingWork:
 
     Args:
         applied: The statements that have been applied.
-        items: The statements that have not.
+        items: The statements that have not been applied yet.
         definitions: The objects that ``items`` involve, without leftovers.
         unfinished_copies: The tables whose copy was interrupted, by the ID in the journal.
     """

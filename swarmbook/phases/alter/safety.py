@@ -1,4 +1,4 @@
-"""Decide whether a change to a table loses data, and whether a copy of the table is safe. Pure."""
+"""Decide whether a change to a table loses data, and whether a copy of the table is safe. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -12,20 +12,24 @@ from swarmbook.components.sql.statements import NAME, names_in, unquoted_code
 _INTEGER_BITS = {"tinyint": 8, "smallint": 16, "mediumint": 24, "int": 32, "bigint": 64}
 _TEXT_BYTES = {"tiny": 255, "": 65_535, "medium": 2**24 - 1, "long": 2**32 - 1}
 _RENAMED_COLUMN = rf"(?:CHANGE(?:\s+COLUMN)?|RENAME\s+COLUMN)\s+(?:IF\s+EXISTS\s+)?({NAME})\s+(?:TO\s+)?({NAME})"
-#: pt-online-schema-change skips the rows that violate a new constraint, and cannot follow the other changes.
+#: Clauses that make a copy unsafe. pt-online-schema-change silently skips rows that violate a new constraint, and
+#: cannot handle the other changes listed here.
 _CLAUSES_UNSAFE_TO_COPY = r"\b(RENAME|CHECK|JSON|CONSTRAINT|FOREIGN|REFERENCES|PARTITION|PARTITIONING|VERSIONING|TABLESPACE|ENGINE(?!\W*InnoDB))\b"
 
 
 @dataclass(frozen=True)
 class TableLayout:
-    """A table's columns by name, and the columns and prefix lengths of each unique key by the key's name."""
+    """A table's columns by name, and its unique keys by name. Each key lists its columns and their prefix lengths."""
 
     columns: Mapping[str, Column]
     unique_keys: Mapping[str, tuple[tuple[str, int | None], ...]]
 
 
-def _capacity(column_type: str, bytes_per_character: int) -> tuple[str, tuple[int, ...]]:
-    """Return a type's family and its limits. A type holds all values of another if no limit is lower."""
+def _type_limits(column_type: str, bytes_per_character: int) -> tuple[str, tuple[int, ...]]:
+    """Return a column type's family and size limits.
+
+    Within a family, a type can hold all values of another type if none of its limits is lower.
+    """
     name, numbers = re.split(r"\W", column_type)[0], tuple(map(int, re.findall(r"\d+", column_type)))
     signed = "unsigned" not in column_type
     if name in _INTEGER_BITS:
@@ -34,7 +38,7 @@ def _capacity(column_type: str, bytes_per_character: int) -> tuple[str, tuple[in
         return name, (numbers[0] - numbers[1], numbers[1], signed)
     if name in ("float", "double") and not numbers:
         return "float", (name == "double", signed)
-    if name in ("char", "varchar"):  # CHAR removes trailing spaces
+    if name in ("char", "varchar"):  # CHAR removes trailing spaces, so it cannot hold every VARCHAR value.
         return "text", (numbers[0], name == "varchar")
     if name.endswith(("text", "blob")):
         return name[-4:], (_TEXT_BYTES[name[:-4]] // (bytes_per_character if name.endswith("text") else 1), True)
@@ -45,7 +49,7 @@ def _capacity(column_type: str, bytes_per_character: int) -> tuple[str, tuple[in
     return (name, numbers or (0,)) if name in ("time", "timestamp", "bit") else (column_type, ())
 
 
-def narrows(old: Column, new: Column) -> bool:
+def is_narrowing(old: Column, new: Column) -> bool:
     """Tell whether the new column may be unable to hold a value of the old column."""
     if old.expression or new.expression:
         return not old.expression
@@ -57,7 +61,7 @@ def narrows(old: Column, new: Column) -> bool:
     if old.type.startswith(("enum(", "set(")):
         values = [set(re.findall(r"^\w+|'(?:[^']|'')*'", each.type)) for each in (old, new)]
         return not values[0] <= values[1]
-    (family, limits), (new_family, new_limits) = _capacity(old.type, 1), _capacity(new.type, 4)
+    (family, limits), (new_family, new_limits) = _type_limits(old.type, 1), _type_limits(new.type, 4)
     return family != new_family or any(after < before for before, after in zip(limits, new_limits))
 
 
@@ -77,7 +81,7 @@ def losses(before: TableLayout, after: TableLayout, clauses: str) -> list[str]:
     for name, old in before.columns.items():
         if (new := after.columns.get(renamed.get(name, name))) is None or name in dropped:
             found.append(f"drops the column {name}")
-        elif narrows(old, new):
+        elif is_narrowing(old, new):
             found.append(f"narrows the column {name}")
     return found
 

@@ -26,8 +26,11 @@ from swarmbook.components.sql.statements import (
 from swarmbook.components.sql.target import Target
 
 _MAX_BYTES = 1 << 20
-#: Galera replicates these settings with a schema change. With others, the change could succeed on one member only.
-_SETTING = r"SET (NAMES utf8\w*( COLLATE \w+)?|(SESSION )?(foreign_key_checks|sql_mode|time_zone)\s*=\s*('[^']*'|\w+))$"
+#: The SET statements that a script may contain. Galera replicates these settings together with a schema change. With
+#: any other setting, the change could succeed on one member and fail on the rest.
+_ALLOWED_SET_PATTERN = (
+    r"SET (NAMES utf8\w*( COLLATE \w+)?|(SESSION )?(foreign_key_checks|sql_mode|time_zone)\s*=\s*('[^']*'|\w+))$"
+)
 _DDL = (
     r"(CREATE (OR REPLACE )?|ALTER (ONLINE |IGNORE )*|DROP |RENAME |OPTIMIZE |ANALYZE )"
     r"(TABLES?|SEQUENCE|VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT|((UNIQUE|FULLTEXT|SPATIAL) )?INDEX)\b|TRUNCATE "
@@ -36,7 +39,7 @@ _DML = r"(INSERT|REPLACE|UPDATE|DELETE)\b"
 _ALGORITHM_OR_LOCK_CLAUSE = r"\b(ALGORITHM|LOCK)\s*=?\s*(DEFAULT|INSTANT|NOCOPY|INPLACE|COPY|NONE|SHARED|EXCLUSIVE)\b"
 _CHILD_TABLES_QUERY = """SELECT CONSTRAINT_SCHEMA, TABLE_NAME, UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME
 FROM information_schema.REFERENTIAL_CONSTRAINTS"""
-_TRIGGERS = (
+_TRIGGERS_QUERY = (
     "SELECT TRIGGER_NAME FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = %s AND EVENT_OBJECT_TABLE = %s"
 )
 
@@ -135,7 +138,7 @@ def read_script(target: Target) -> list[ScriptStatement]:
         )
         if use := statement.match(rf"USE\b\s*({NAME})$"):
             (database,) = names_in(use[1])
-        elif statement.match(_SETTING):
+        elif statement.match(_ALLOWED_SET_PATTERN):
             settings.append(statement.text)
         elif statement.match(f"{_DDL}|{_DML}") or statement.has_definer:
             adapted = rewrite_for_galera(statement, partial(target.definer, database))
@@ -145,7 +148,8 @@ def read_script(target: Target) -> list[ScriptStatement]:
                     number, f"alter {digest.hexdigest()}", adapted, session, *table_change(adapted, database)
                 )
             )
-        elif not statement.match("(BEGIN|START TRANSACTION|COMMIT)$"):  # each statement commits by itself
+        elif not statement.match("(BEGIN|START TRANSACTION|COMMIT)$"):
+            # BEGIN and COMMIT are skipped, because each statement is committed separately. Anything else is refused.
             raise refusal_error(
                 f"statement {number}", f"{' '.join(statement.code.split()[:2])[:40]} is not supported here"
             )
@@ -157,11 +161,12 @@ def read_script(target: Target) -> list[ScriptStatement]:
 def triggers_of(server: Server, table: SchemaObject) -> list[SchemaObject]:
     """List a table's triggers."""
     return [
-        SchemaObject(table.database, name, "TRIGGER") for (name,) in server.rows(_TRIGGERS, table.database, table.name)
+        SchemaObject(table.database, name, "TRIGGER")
+        for (name,) in server.rows(_TRIGGERS_QUERY, table.database, table.name)
     ]
 
 
-def children_of(server: Server) -> dict[SchemaObject, list[SchemaObject]]:
+def child_tables_by_parent(server: Server) -> dict[SchemaObject, list[SchemaObject]]:
     """Return the tables that have a foreign key, by the table that the key refers to."""
     found: dict[SchemaObject, list[SchemaObject]] = {}
     for row in server.rows(_CHILD_TABLES_QUERY):
@@ -176,7 +181,9 @@ def _named_objects(objects: Iterable[SchemaObject], sql: str) -> list[SchemaObje
 
 def named_definitions(server: Server, items: Iterable[ScriptStatement]) -> dict[SchemaObject, Definition]:
     """Read the definitions of all objects whose names occur in the statements."""
-    server.rows("USE mysql")  # a view's definition omits the name of the default database
+    # Switch to the mysql database to get fully qualified names: a view's definition omits the name of the default
+    # database.
+    server.rows("USE mysql")
     objects = objects_of(server, user_databases(server))
     return {
         each: definition_of(server, each)
@@ -186,7 +193,7 @@ def named_definitions(server: Server, items: Iterable[ScriptStatement]) -> dict[
 
 def involved_definitions(server: Server, items: Iterable[ScriptStatement]) -> dict[SchemaObject, Definition]:
     """Read the named objects, their triggers and child tables, and everything that those depend on."""
-    found, children = named_definitions(server, items), children_of(server)
+    found, children = named_definitions(server, items), child_tables_by_parent(server)
     objects = objects_of(server, user_databases(server))
     pending = [other for each in found for other in (*children.get(each, ()), *triggers_of(server, each))]
     pending += _named_objects(objects, " ".join(each.sql for each in found.values()))
@@ -198,6 +205,6 @@ def involved_definitions(server: Server, items: Iterable[ScriptStatement]) -> di
 
 
 def fingerprint(definitions: Mapping[SchemaObject, Definition]) -> str:
-    """Hash definitions, ignoring counters, and the underscores that a copy adds to the names of constraints."""
+    """Hash object definitions. The hash ignores counters, and the underscores that a copy adds to constraint names."""
     texts = (f"{each} {definitions[each].sql}" for each in sorted(definitions))
     return hashlib.sha256(re.sub(r" AUTO_INCREMENT=\d+|(?<=CONSTRAINT `)_+", "", "\n".join(texts)).encode()).hexdigest()

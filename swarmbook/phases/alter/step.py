@@ -21,18 +21,18 @@ from swarmbook.phases.alter.analysis import Analysis, analyze
 from swarmbook.phases.alter.online import change_through_copy, leftovers_of, remove_leftovers
 from swarmbook.phases.alter.progress import PendingWork, pending_work
 from swarmbook.phases.alter.script import fingerprint, named_definitions, refusal_error
-from swarmbook.phases.alter.trial import Trial, trial_of
+from swarmbook.phases.alter.trial import Trial, load_trial
 
 INSTANT, DIRECT, COPY = "instant", "direct", "pt-online-schema-change"
 #: A cautious rate at which a member rebuilds a table, in bytes per second. A trial replaces this estimate.
-_REBUILD_RATE = 10e6
-#: The longest table name for which the names of the copy and its triggers are not shortened.
-_MAX_COPIED_NAME = 59
+_REBUILD_BYTES_PER_S = 10e6
+#: The longest table name that pt-online-schema-change can use without shortening the names of its copy and triggers.
+_MAX_COPY_TABLE_NAME_LENGTH = 59
 
 
 @dataclass(frozen=True)
 class SchemaChange:
-    """The remaining statements, their analysis, their trial, and the journal."""
+    """The state of a schema change: its remaining statements, their analyses, the trial result and the journal."""
 
     state: PendingWork
     analyses: list[Analysis]
@@ -46,14 +46,14 @@ def round_up(value: float) -> int:
 
 
 def choose_method(analysis: Analysis, trial: Trial | None, max_pause_s: int) -> tuple[str, int]:
-    """Return the method for a statement, and the seconds for which writes pause at most. Pure.
+    """Return the method for a statement, and the seconds for which writes pause at most. This is a pure function.
 
     Raises:
         UsageError: The statement is neither short nor safe to copy.
     """
     if not analysis.reads_rows:
         return INSTANT, 1
-    pause_s = round_up(trial.seconds[analysis.item.id] if trial else analysis.size / _REBUILD_RATE)
+    pause_s = round_up(trial.seconds[analysis.item.id] if trial else analysis.size / _REBUILD_BYTES_PER_S)
     if pause_s <= max_pause_s:
         return DIRECT, pause_s
     if not analysis.obstacle:
@@ -65,13 +65,14 @@ def choose_method(analysis: Analysis, trial: Trial | None, max_pause_s: int) -> 
     )
 
 
-def _with_cluster_obstacles(target: Target, state: PendingWork, analysis: Analysis) -> Analysis:
+def _add_cluster_copy_obstacles(target: Target, state: PendingWork, analysis: Analysis) -> Analysis:
     if (table := analysis.item.table) is None:
         return analysis
     obstacles = {
         analysis.obstacle: bool(analysis.obstacle),
         "several members accept writes; deploy the endpoint": not target.agent.term and len(target.agents) > 1,
-        "the table's name is too long or has a comma": len(table.name) > _MAX_COPIED_NAME or "," in str(table),
+        "the table's name is too long or has a comma": len(table.name) > _MAX_COPY_TABLE_NAME_LENGTH
+        or "," in str(table),
         f"a table _{table.name}_new or _{table.name}_old exists": table not in state.unfinished_copies.values()
         and bool(leftovers_of(target.server, table)),
     }
@@ -95,8 +96,8 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
             target.require_writable()
             analyses = analyze(target, state.items, state.definitions)
             target.require_capacity(max(each.size * each.reads_rows for each in analyses))
-            analyses = [_with_cluster_obstacles(target, state, each) for each in analyses]
-            return SchemaChange(state, analyses, trial_of(book, state), target.journal())
+            analyses = [_add_cluster_copy_obstacles(target, state, each) for each in analyses]
+            return SchemaChange(state, analyses, load_trial(book, state), target.journal())
 
     def plan(self, wanted: Params, seen: SchemaChange | None) -> list[Change]:
         if seen is None:
@@ -114,7 +115,8 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
         ]
         for analysis in seen.analyses:
             item, (method, pause_s) = analysis.item, choose_method(analysis, trial, wanted.alter_max_pause)
-            # The ID covers the whole statement, of which a plan shows only the beginning.
+            # The plan shows only the beginning of the statement, so include the ID, which is a hash of the whole
+            # statement.
             text = f"{item.number}. {mask(' '.join(item.statement.code.split()))[:500]}"
             basis = (
                 f"took {trial.seconds[item.id]:.2f} s with {trial.setting}" if trial else "estimated without a trial"
@@ -166,12 +168,13 @@ def _run(target: Target, analysis: Analysis, method: str) -> None:
         try:
             change_through_copy(target, table, item.clauses)
         except BaseException:
-            with contextlib.suppress(SwarmbookError):  # if the writer has died, the next run cleans up
+            # Ignore a failed cleanup, for example if the writer has died. The next run removes the leftovers.
+            with contextlib.suppress(SwarmbookError):
                 remove_leftovers(server, table)
             raise
         remove_leftovers(server, table)
     else:
-        server.rows("BEGIN")  # a row change and its journal entry commit together
+        server.rows("BEGIN")  # Use one transaction, so that the row change and its journal entry commit together.
         with doing(target.node, f"statement {item.number}"):
             item.run(server, analysis.algorithm)
         target.book.transcript.record(

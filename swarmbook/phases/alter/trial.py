@@ -22,7 +22,7 @@ from swarmbook.components.backup.source import choose_backup_source
 from swarmbook.components.backup.temporary_server import SOCKET, start_server
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.images.delivery import deployed_image
-from swarmbook.components.sql.server import Server, SqlFailed, piped_server
+from swarmbook.components.sql.server import Server, SqlFailed, connect_through_pipe
 from swarmbook.components.sql.target import open_target
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.snapshots import Snapshot, select_snapshot
@@ -32,9 +32,10 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
 
 _RESULT_LIFETIME_S = 7 * 86_400
-#: The same names as in a test restore, so that each removes what a killed run of the other has left.
+#: A trial uses the same container and folder names as a test restore, so that either one cleans up after a killed run
+#: of the other.
 _CONTAINER, _FOLDER = "swarmbook-trial", "trial"
-_HARDWARE = Probe(
+_HARDWARE_PROBE = Probe(
     sh(
         """awk -v cores=$(nproc) '/^MemTotal/ { printf "%d cores, %.0f GiB\\n", cores, $2 / 1048576 }' /proc/meminfo | as hardware"""
     ),
@@ -53,12 +54,12 @@ class Trial:
 
 
 def _result_file(book: Book, state: PendingWork) -> Path:
-    """Return the file for a trial's result. Another statement, schema or image has another file."""
+    """Return the path of a trial's result file. The path depends on the statements, the schema and the image."""
     key = f"{state.items[0].id} {state.items[-1].id} {fingerprint(state.definitions)} {deployed_image(book, 'galera')}"
     return book.cluster.folder / "trials" / f"{hashlib.sha256(key.encode()).hexdigest()}.json"
 
 
-def trial_of(book: Book, state: PendingWork) -> Trial | None:
+def load_trial(book: Book, state: PendingWork) -> Trial | None:
     """Return the trial of exactly these statements, unless it has expired."""
     with contextlib.suppress(OSError, ValueError, TypeError):
         trial = Trial(**json.loads(_result_file(book, state).read_text("utf-8")))
@@ -71,10 +72,10 @@ def _restored_server(book: Book, node: str, snapshot: Snapshot) -> Iterator[Serv
     host, image, folder = book.fleet[node], deployed_image(book, "galera"), f"{data_folder(book.params)}/{_FOLDER}"
     try:
         fetch(book, repository_of(book), node, snapshot, image, _CONTAINER, folder)
-        # Sorting an index can take more space than /tmp, which is in memory.
+        # Put temporary files on the disk. /tmp is in memory, and may be too small for sorting an index.
         start_server(book, host, _CONTAINER, image, folder, ["--tmpdir=/restore"], "swarmbook backup PARAMS --verify")
         command = ["docker", "exec", "-i", _CONTAINER, "socat", "-", f"UNIX-CONNECT:{SOCKET}"]
-        with piped_server(host, command, "the restored backup", book.params.backup_timeout, "mysql") as server:
+        with connect_through_pipe(host, command, "the restored backup", book.params.backup_timeout, "mysql") as server:
             yield server
     finally:
         host.run(cleanup_command(_CONTAINER, folder), check=False)
@@ -108,7 +109,7 @@ def try_on_backup(book: Book) -> CheckTable:
         target.require_capacity(snapshot.size)
     node = choose_backup_source(target.agents, len(book.params.members()), target.node)
     hours = (datetime.now(timezone.utc) - snapshot.time).total_seconds() / 3600
-    setting = f"snapshot {snapshot.short_id}, {hours:.0f} h old, on {node} with {book.fleet[node].ask(_HARDWARE)}"
+    setting = f"snapshot {snapshot.short_id}, {hours:.0f} h old, on {node} with {book.fleet[node].ask(_HARDWARE_PROBE)}"
     with book.cluster.lock(f"{book.phase}: trial"), _restored_server(book, node, snapshot) as server:
         if fingerprint(named_definitions(server, state.items)) != current:
             raise refusal_error(

@@ -68,7 +68,7 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         bases = _base_backups(book, contents, log)
         record_repository_use(book)
         template = Segment("", datetime.now(timezone.utc), book.cluster.name, book.params.mariadb_cluster_name)
-        run = ArchiveRun(_OverSsh(book, members), repository_of(book, patience_s), template, members, bases, log)
+        run = ArchiveRun(_SshLogSource(book, members), repository_of(book, patience_s), template, members, bases, log)
         run.archive()
         rows = _archive_checks(book, run, time.monotonic() - started)
         run.merge(all_members=len(members) == len(book.params.members()))
@@ -77,7 +77,7 @@ def archived(book: Book, patience_s: float) -> list[Check]:
 
 
 def _base_backups(book: Book, contents: Contents, log: BinlogPosition) -> list[Coverage]:
-    """Return the backups that the archive builds on, oldest first."""
+    """Return the backups from which the archived logs can be replayed, oldest first."""
     coverages = coverage_of(contents.snapshots, contents.segments, owner_of(book))
     if usable := base_backups(coverages, log, book.params.archive_days):
         return usable
@@ -94,7 +94,7 @@ def _base_backups(book: Book, contents: Contents, log: BinlogPosition) -> list[C
 
 
 @dataclass(frozen=True)
-class _OverSsh:
+class _SshLogSource:
     """Reads the members' logs through SSH, compressed."""
 
     book: Book

@@ -18,8 +18,8 @@ from swarmbook.model.archive import Segment, missing_spans, superseded_segments
 from swarmbook.model.pitr import RecoveryTarget
 
 _MAX_STATEMENT_CHARS = 300
-#: The binary log holds the passwords of account statements in plain text.
-_PASSWORD = re.compile(
+#: Matches passwords so that they can be hidden. The binary log holds the passwords of account statements in plain text.
+_PASSWORD_PATTERN = re.compile(
     r"^(.*?\b(?:GRANT|USER)\b.*?\bIDENTIFIED\b|\s*SET PASSWORD\b|.*?\bSERVER\b.*?\bOPTIONS\b).*", re.I
 )
 
@@ -88,7 +88,9 @@ def _search(
             f"{segment.source}-{statement.number}",
             statement.started,
             truncate(
-                plain(mask(_PASSWORD.sub(r"\1 ...", " ".join(statement.text.split())[: 4 * _MAX_STATEMENT_CHARS]))),
+                plain(
+                    mask(_PASSWORD_PATTERN.sub(r"\1 ...", " ".join(statement.text.split())[: 4 * _MAX_STATEMENT_CHARS]))
+                ),
                 _MAX_STATEMENT_CHARS,
             ),
             str(RecoveryTarget(None, segment.source, statement.number - 1, segment.history[:8])),

@@ -91,7 +91,8 @@ class RepositoryState:
 
     def expired_entries(self, params: Params) -> tuple[list[Snapshot], list[Segment]]:
         """Return the backups and segments that expire by age."""
-        # A restore to the start of the period needs the segments since the backup before it.
+        # Keep segments for longer than archive_days, because a restore to the start of that period replays the segments
+        # since the preceding backup.
         logs = timedelta(days=params.archive_days, hours=2 * params.backup_hours)
         segments = [each for each in self.segments if each.owner == self.owner]
         return expired_by_age(
@@ -180,7 +181,8 @@ class TakeBackup(Step[RepositoryState, Params]):
                 )
                 restic.forget(list(dict.fromkeys([*ids, *_ids_to_forget(backups, segments)])))
             else:
-                # Without a policy the repository may be append-only. The checks report what could not be removed.
+                # Without a retention policy, the repository may be append-only, so ignore a failure. The checks report
+                # the snapshots that could not be removed.
                 with contextlib.suppress(WorldError):
                     restic.forget(ids)
 
@@ -224,7 +226,10 @@ take = TakeBackup()
 
 
 def _ids_to_forget(backups: list[Snapshot], segments: list[Segment]) -> list[str]:
-    """List the snapshots to remove. Markers come first, so that an interruption leaves only incomplete backups."""
+    """List the snapshots to remove.
+
+    Completion markers come first, so that an interruption leaves only incomplete backups.
+    """
     ids = [
         *(each.marker for each in backups if each.marker),
         *(each.id for each in backups),
@@ -233,8 +238,9 @@ def _ids_to_forget(backups: list[Snapshot], segments: list[Segment]) -> list[str
     return list(dict.fromkeys(ids))
 
 
-#: Galera replicates other engines' rows only if wsrep_mode enables that, and MEMORY tables are never in a backup.
-_UNREPLICATED = (
+#: Finds the tables that a backup may not cover. Galera replicates the rows of engines other than InnoDB only if
+#: wsrep_mode enables that, and the rows of MEMORY tables are never backed up.
+_UNREPLICATED_TABLES_QUERY = (
     "SELECT CONCAT(table_schema, '.', table_name, ' (', engine, ')') FROM information_schema.tables "
     "WHERE table_schema NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND engine NOT IN ('InnoDB', 'BLACKHOLE') "
     "AND NOT FIND_IN_SET(CONCAT('REPLICATE_', UPPER(engine)), @@wsrep_mode) ORDER BY 1 LIMIT 100"
@@ -247,7 +253,7 @@ def unreplicated_tables_probe(service: str) -> Probe[tuple[str, ...]]:
         """tables=$(docker exec "$(@!{running} -q | head -n 1)" mariadb --user=root --batch --skip-column-names -e @{sql}) || tables='could not be checked'
 echo "$tables" | as tables""",
         running=docker_ps_command(service),
-        sql=_UNREPLICATED,
+        sql=_UNREPLICATED_TABLES_QUERY,
     )
     return Probe(script, lambda facts: tuple(line(each) for each in facts["tables"] if each))
 
@@ -279,10 +285,11 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
     )
 
     def run(sink: Sink) -> tuple[bool, str]:
-        def checked(chunk: bytes) -> None:
+        def validating_sink(chunk: bytes) -> None:
             try:
                 sink(chunk)
-            except InvalidBackupStream as error:  # the SSH layer would report any foreign error as a lost connection
+            except InvalidBackupStream as error:
+                # Convert the error here, because the SSH layer would report any unknown exception as a lost connection.
                 raise _backup_error(node, str(error)) from None
 
         try:
@@ -290,7 +297,7 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
                 command(container, data_folder(params)),
                 check=False,
                 timeout_s=params.backup_timeout,
-                flow=Flow(sink=decompressing(checked, lambda message: _backup_error(node, message))),
+                flow=Flow(sink=decompressing(validating_sink, lambda message: _backup_error(node, message))),
             )
         except CommandFailed as error:
             raise _backup_error(node, error.seen or error.what) from None
@@ -298,7 +305,8 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
 
     def copy(write: Sink) -> Snapshot:
         replicated = cluster_replicated_gtids(responding_members(book))
-        # A reader may lag, and the backup must hold everything that was committed before it began.
+        # Wait for the member to catch up. A reader may lag, and the backup must contain every commit made before the
+        # backup began.
         _, log = first_caught_up(book, {node: Member(container, BinlogPosition(False))})
         try:
             return copy_backup(run, write, replace(template, source=log.source, replicated_gtids=replicated))

@@ -23,7 +23,12 @@ from swarmbook.components.consul.api import api, retry_while_busy
 from swarmbook.components.consul.config import FOLDER, PUBLIC_CA, STACK, DesiredConsul, desired_consul
 from swarmbook.components.consul.probe import NodeState, node_probe
 from swarmbook.components.consul.tokens import delete_replaced_tokens, has_replaced_token, known_tokens, write_token
-from swarmbook.components.consul.version import raft_check, refuse_open_raft, refuse_version_change, version_check
+from swarmbook.components.consul.version import (
+    raft_check,
+    refuse_raft_vulnerability,
+    refuse_version_change,
+    version_check,
+)
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
@@ -151,14 +156,15 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             elif set(stale) - {PUBLIC_CA} and state.running:
                 changes.append(Change(name, Action.RESTART_AGENT, (state.running,)))
             elif not state.running and not state.drained and seen.specs.get(role) == service:
-                # For example, its node has just restarted. A deployment waits for the agent in any case.
+                # The agent is deployed but not running, for example because its node has just restarted. If its service
+                # is being redeployed, the deployment already waits for the agent.
                 changes.append(Change(name, Action.AWAIT_AGENT, (f"{STACK}_{role}",)))
         for service, spec in wanted.document["services"].items():
             if seen.specs.get(service) != spec["deploy"]["labels"][stack.SPEC_LABEL]:
                 because = "its definition has changed" if service in seen.specs else ""
                 changes.append(Change("cluster", Action.DEPLOY, (f"{STACK}_{service}",), because=because))
-        # An agent that starts with a key that the others lack is isolated. If Consul does not report its keys, assume
-        # that a changed secret means a changed key.
+        # Install a new gossip key first, because an agent that starts with a key that the others lack is isolated. If
+        # Consul does not report its keys, assume that a changed secret means a changed key.
         new_key = (
             not seen.secrets >= wanted.secrets.keys()
             if not seen.gossip_key_fingerprints
@@ -180,17 +186,16 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
     def apply(self, book: Book, wanted: DesiredConsul, seen: ConsulState, changes: list[Change]) -> None:
         manager = require_swarm(book)
         with Todo(changes) as todo:
-            todo.take(Action.REPLACE_AUTHORITY)  # done in stages by `advance`
+            todo.take(Action.REPLACE_AUTHORITY)  # Discard these changes, because `advance` rotates the CA in stages.
             ensure_images(book, {c.host: ["consul"] for c in todo.take(Action.IMAGES)})
-            if (
-                not seen.image_version
-            ):  # no node had the image, so the configuration was rendered without knowing the version
+            # No node had the image, so the configuration was rendered without a Consul version. Render it again.
+            if not seen.image_version:
                 image = image_of(book, "consul")
                 seen = replace(seen, image_version=_consul_version_of(book.engine(min(seen.nodes)), image))
                 wanted = self.want(book, seen)
                 _refuse_unsupported_version(wanted, seen)
             servers = [name for name, config in wanted.configs.items() if config["server"]]
-            # The first node may be a new replacement that has no agent yet.
+            # Prefer a server whose agent is running, because the first node may be a new replacement without an agent.
             api_server = next((name for name in servers if seen.nodes[name].running == f"{STACK}_server"), servers[0])
             stack.create_secrets(book, manager, todo.take(Action.SECRET), wanted.secrets, {})
             files = {c.host: c.paths for c in todo.take(Action.PUT_FILES)}
@@ -198,8 +203,10 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             tokens = [change.name for change in todo.take(Action.TOKEN)]
             replaced = [*tokens, *(change.name for change in todo.take(Action.REMOVE_TOKEN))]
             new_key = bool(todo.take(Action.GOSSIP_KEY))
-            if seen.leader:  # create tokens first: an agent that starts without its token caches it as unknown
-                bootstrap_acl(book, api_server)  # a killed run may have stopped right after the leader election
+            # Create the tokens first. An agent that starts before its token exists caches the token as unknown.
+            if seen.leader:
+                # A killed run may have stopped after the leader election, but before it bootstrapped the ACLs.
+                bootstrap_acl(book, api_server)
                 _create_tokens(book, wanted, api_server, tokens)
             if new_key:  # the running agents must have the key before any agent starts with it
                 gossip.install_key(book, api(book, api_server), wanted.gossip)
@@ -214,9 +221,10 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             api_server = bootstrap_acl(book, api_server)
             if not seen.leader:
                 _create_tokens(book, wanted, api_server, tokens)
-            for change in todo.take(Action.RESTART_AGENT):  # one at a time, so that Raft keeps its quorum
+            # Restart one agent at a time, so that Raft keeps its quorum.
+            for change in todo.take(Action.RESTART_AGENT):
                 _restart_agent(book.fleet[change.host], change.service)
-                # The other agents still report a stopped agent as alive for a while.
+                # Wait for the container itself, because the other agents report a stopped agent as alive for a while.
                 wait_for_container(book, book.fleet[change.host], change.service)
                 wait_for_agents(book, {name: api(book, name) for name in servers})
             awaited = {change.host: change.service for change in todo.take(Action.AWAIT_AGENT)}
@@ -310,7 +318,7 @@ def _refuse_taken_ports(name: str, state: NodeState, config: Mapping[str, Any]) 
 
 
 def _refuse_unsupported_version(desired: DesiredConsul, agents: ConsulState) -> None:
-    refuse_open_raft(agents.image_version, desired.configs, desired.raft_risk_accepted)
+    refuse_raft_vulnerability(agents.image_version, desired.configs, desired.raft_risk_accepted)
     refuse_version_change(agents.image_version, agents.deployed_version, desired.version_requested)
 
 

@@ -27,7 +27,8 @@ _DAEMON_JSON = "/etc/docker/daemon.json"
 def _leave_swarm(change: Change, installation: Installation) -> list[Script]:
     return [
         sh("docker swarm leave --force >/dev/null"),
-        # This fails if the engine is already removing them. `apply` waits until they are gone.
+        # Ignore a failure, which occurs if the engine is already removing the containers. `apply` waits until they are
+        # gone.
         sh("docker ps -aq --filter label=com.docker.swarm.service.name | xargs -r docker rm -f >/dev/null || true"),
     ]
 
@@ -52,8 +53,8 @@ def _remove_images(change: Change, installation: Installation) -> list[Script]:
 def _restore_engine(change: Change, installation: Installation) -> list[Script]:
     script = [
         sh(
-            # Settings that do not mention swarmbook's certificates belong to the owner. They were never changed, or
-            # have already been restored.
+            # If daemon.json does not mention swarmbook's certificates, it belongs to the host's owner: swarmbook either
+            # never changed the file, or has already restored it.
             "if [ -e @{before} ]; then mv -f @{before} @{settings}; elif grep -qsF @{ours} @{settings}; then rm -f @{settings}; fi",
             ours=f"{ENGINE_FILES[0]}/",
             before=f"{_DAEMON_JSON}.before-swarmbook",
@@ -64,7 +65,8 @@ def _restore_engine(change: Change, installation: Installation) -> list[Script]:
         sh("systemctl daemon-reload"),
     ]
     before, emptied = change.state, change.paths
-    if not OriginalEngineState(before).ours:  # the engine's contents are kept
+    # The engine's data is kept, so remove the swarm's bridge network explicitly.
+    if not OriginalEngineState(before).ours:
         script.append(sh("docker network rm docker_gwbridge >/dev/null 2>&1 || true"))
     if before == OriginalEngineState.RUNNING:
         script.append(sh("systemctl restart docker.service"))
@@ -105,7 +107,7 @@ def _remove_firewall(change: Change, installation: Installation) -> list[Script]
 
 def _undo_layout(change: Change, installation: Installation) -> list[Script]:
     commands = list(layouts.undo_commands(change.device))
-    # An engine that ran before swarmbook's setup is still enabled. Start it again on the system disk.
+    # If the engine is still enabled, it was running before swarmbook's setup, so start it again on the system disk.
     commands.append(
         sh("if systemctl is-enabled -q docker.service 2>/dev/null; then systemctl start docker.service; fi")
     )
@@ -125,7 +127,8 @@ def _remove_packages(change: Change, installation: Installation) -> list[Script]
     ]
 
 
-#: In plan order. The layout is removed late, so that a repeated run can still find its disk.
+#: The function that builds the commands for each action, in the order of the plan. The disk layout is removed late, so
+#: that a repeated run can still find the disk.
 REMOVAL_COMMANDS: Mapping[Action, Callable[[Change, Installation], list[Script]]] = {
     Action.LEAVE_SWARM: _leave_swarm,
     Action.REMOVE_CONTAINERS: _remove_containers,

@@ -1,4 +1,4 @@
-"""Decide what to remove from each node. Pure."""
+"""Decide what to remove from each node. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -41,8 +41,11 @@ def refuse_foreign_mount(host: str, disk: Disk) -> None:
 
 
 def refuse_stopped_engine(host: str, installation: Installation) -> None:
-    """Refuse to continue if a stopped engine also holds the owner's objects, because swarmbook's cannot be listed."""
-    # If only the record is left, an earlier run has already removed swarmbook's objects and restored the engine.
+    """Refuse to continue if the engine is stopped and also holds the host owner's objects.
+
+    swarmbook's own objects cannot be listed and removed while the engine is stopped.
+    """
+    # If only STATE_FOLDER is left, an earlier run has already removed swarmbook's objects and restored the engine.
     if installation.engine_running or set(installation.files) <= {STATE_FOLDER} or _state_to_restore(installation).ours:
         return
     raise WorldError(
@@ -105,13 +108,13 @@ def plan_destroy(installations: Mapping[str, Installation]) -> list[Change]:
             changes.append(Change(host, Action.REMOVE_FILES, installation.files))
         if installation.host_rules:
             changes.append(Change(host, Action.CLOSE_PORTS, installation.host_rules))
-        if installation.firewall:  # only after the services that it protects are gone
+        if installation.firewall:  # Remove the firewall only after the services that it protects.
             changes.append(Change(host, Action.REMOVE_WALL, (TABLE, *FILES)))
         if installation.disk:
             changes.append(
                 Change(host, Action.UNDO_LAYOUT, (installation.disk, *installation.layers, *installation.user_objects))
             )
-        if installation.family:  # last, because the changes above need these packages
+        if installation.family:  # Remove the packages last, because the changes above need them.
             stay = "; ".join(f"{package} stays, {why}" for package, why in installation.retained_packages)
             changes.append(
                 Change(

@@ -67,7 +67,7 @@ class Installation:
     other_cluster: str = ""
 
 
-#: Removed last, because the engine's original state is needed until everything else is gone.
+#: This folder is removed last, because it records the engine's original state, which the other removals need.
 STATE_FOLDER = "/etc/swarmbook"
 #: The states of an engine that is stopped or in no swarm. An engine that is locked or has an expired certificate is
 #: still in a swarm.
@@ -136,8 +136,8 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         if (owner := word("".join(facts.get("owner", ())))) not in ("", cluster):
             return Installation(other_cluster=owner)
         foreign = "foreign" in facts.get("ownership", ())
-        # Names and labels count only in an engine that swarmbook configured: the owner's stack may be called "consul"
-        # too.
+        # Attribute objects to swarmbook by name or label only if swarmbook configured the engine. On any other engine,
+        # the host's owner may have a stack that is also called "consul".
         configured = bool(engine) or DROP_IN in facts["files"]
         our_swarm = configured and not foreign
         ours: dict[str, list[str]] = {"container": [], "volume": [], "image": []}
@@ -157,7 +157,8 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
             found, label, stack = line.split(_LABEL_SEPARATOR, 2)
             classify("volume", found, label == cluster or (our_swarm and stack in stacks))
         for tag in filter(None, facts["images"]):
-            classify("image", tag, tag.startswith((PREFIX, "swarmbook/")))  # the second prefix is from earlier versions
+            # Earlier versions tagged their images with the prefix "swarmbook/".
+            classify("image", tag, tag.startswith((PREFIX, "swarmbook/")))
         # A stopped engine's labels are not listed, so recognize the stacks' volumes by name.
         known = {f"{stack}{separator}data" for stack in stacks for separator in "-_"}
         theirs += [f"{name(kept)} in {MOUNT_POINT}" for kept in facts["kept"] if kept and kept not in known]

@@ -63,8 +63,8 @@ def _with_disk(book: Book, host: Host, installation: Installation) -> Installati
     if book.params.undo_storage:
         named = host.node.disk if book.params.docker_disk == "auto" else book.params.docker_disk
         disk = host.ask(second_disk(named))
-        # A partition is recognized by its name. A whole-disk file system has only a generic label, so it needs more
-        # evidence.
+        # Recognize swarmbook's partition by its name. A file system on the whole disk has only a generic label, so also
+        # require that the kernel ignores partitions or that swarmbook's mount drop-in exists.
         if layouts.matching_layouts(disk.content) and (
             disk.content[0] == layouts.PARTITION_TABLE or disk.ignores_partitions or disk.has_mount_dependency
         ):
@@ -193,7 +193,8 @@ class DestroyCluster(Step[Mapping[str, Installation], None]):
         ]
 
     def forecast(self, ahead: Forecast, seen: Mapping[str, Installation], changes: list[Change]) -> None:
-        ahead.absent |= set(seen)  # later steps find the engines as notebook 02 left them
+        # Later steps in the plan find no swarmbook objects on these engines, as after notebook 02.
+        ahead.absent |= set(seen)
 
 
 destroy = DestroyCluster()

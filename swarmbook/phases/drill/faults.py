@@ -20,14 +20,15 @@ class Fault:
 
     Args:
         description: Its title.
-        inject: Injects the fault, reverts whatever does not recover by itself, and returns the nodes whose members must
-            be seen to stop serving. If there are none, it proves itself that the fault took hold.
+        inject: Injects the fault, reverts whatever does not recover by itself, and returns the nodes whose members are
+            expected to stop serving. If it returns no nodes, it must verify by itself that the fault took effect.
         seconds: The duration of the workload.
         symptoms: The symptoms that operators and applications observe.
         automatic_recovery: The automatic recovery.
         manual_action: The manual action that is required.
         target_s: The target for the longest time without a commit; None if there is no target.
-        limit_s: A longer time without a commit fails the drill; None if the fault takes the majority or is exempt.
+        limit_s: A longer time without a commit fails the drill; None if the fault stops a majority of the members or is
+            exempt.
     """
 
     description: str
@@ -96,7 +97,7 @@ def _power_off_all(lab: DrillLab) -> list[str]:
 
 def _staggered_outage(lab: DrillLab) -> list[str]:
     readers = [node for node in lab.nodes if node != lab.writer]
-    for node in readers:  # they receive the writer's commits, but cannot apply them
+    for node in readers:  # Lock the readers, so that they receive the writer's commits but cannot apply them.
         lab.sql_in_background(node, "FLUSH TABLES WITH READ LOCK; DO SLEEP(60)")
     lab.sleep(3)
     lab.power_off(lab.writer)
@@ -327,11 +328,11 @@ FAULTS: Mapping[str, Fault] = {
         "Writes pause.", "The agent kills the session.",
     ),
     "definer": Fault(
-        "The application names root as a view's definer", stalls.foreign_definer, 40,
+        "The application names root as a view's definer", stalls.create_view_with_root_definer, 40,
         "The statement succeeds.", "The view belongs to the application's account.",
     ),
     "outvoted": Fault(
-        "Both readers fail to apply a commit", stalls.outvote_writer, 120,
+        "Both readers fail to apply a commit", stalls.make_writer_inconsistent, 120,
         "The cluster discards that commit, and elects a new writer.",
         "The old writer sets its data aside, and rejoins. The drill finds the commit there, and deletes the copy.",
         "Outside a drill, recover the commit: `swarmbook explain diverged-data`.",

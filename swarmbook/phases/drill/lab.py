@@ -26,13 +26,14 @@ from swarmbook.ssh.commands import Script, lines, sh
 
 T = TypeVar("T")
 
-#: The suffix of the folder, beside the data folder, that holds the files that fill a disk.
+#: A disk is filled with files in a folder next to the data folder. This is the suffix of that folder's name.
 _FILL_SUFFIX = "swarmbook-drill"
-#: The name in the data folder to which a member's data is moved to force an SST. It is removed once all members serve.
+#: To force an SST, a member's data is moved to this subfolder of the data folder. The subfolder is removed once all
+#: members are serving again.
 _MOVED_DATA_FOLDER = "data.drill"
-_FREEZE = """pid=$(docker top $(@!{running} -q) -o pid,comm | awk -v name=@{program} '$2 == name { print $1; exit }')
+_FREEZE_SCRIPT = """pid=$(docker top $(@!{running} -q) -o pid,comm | awk -v name=@{program} '$2 == name { print $1; exit }')
 kill -STOP $pid && echo $pid"""
-_SIGNAL = "kill @{signal} @{pid} && echo sent"
+_SIGNAL_SCRIPT = "kill @{signal} @{pid} && echo sent"
 
 
 def machines_of(book: Book) -> Machines:
@@ -78,7 +79,7 @@ class DrillLab:
         self._machines = machines_of(book)
         self.book, self.rng = book, rng
         self.nodes = list(book.params.members())
-        #: The node and path of each copy of a member's data that the drill has caused.
+        #: The node and path of each copy of a member's data that was moved aside because of the drill.
         self.copies = [(node, f"{data_folder(book.params)}/{_MOVED_DATA_FOLDER}") for node in self.nodes]
         self._revert_earlier_faults()
         if len(self.nodes) < 2:
@@ -160,12 +161,16 @@ class DrillLab:
         try:
             self.run(node, lines(sh("set -e"), _drop_rules("-I", inwards=inwards, outwards=outwards)))
             yield
-            self.run(node, sh("iptables-save -c | grep -q '^.[1-9].*ROUTING -. eth0 -j DROP'"))  # packets were dropped
+            # Fail unless the rules' counters show that packets were dropped.
+            self.run(node, sh("iptables-save -c | grep -q '^.[1-9].*ROUTING -. eth0 -j DROP'"))
         finally:
             self.output_of(node, _drop_rules("-D", inwards=inwards, outwards=outwards))
 
     def data_disk(self, node: str) -> str:
-        """Return the mount point of a member's data disk, or raise CheckFailed if it is a disk of this computer."""
+        """Return the mount point of a member's data disk.
+
+        Raise CheckFailed if the data is on this computer's own disk.
+        """
         script = sh(
             """[ "$(stat -f -c %i @{folder})" != "$(stat -f -c %i /lab)" ] &&
 [ "$(df -BG --output=size @{folder} | tail -n 1 | tr -dc 0-9)" -le @{size} ] && stat -c %m @{folder}""",
@@ -210,10 +215,10 @@ for pass in 1 2; do sync -f @{folder}; LC_ALL=C cat /dev/urandom 2>&1 >> @{folde
     def freeze_until_replaced(self, nodes: Sequence[str], program: str, service: str = "") -> None:
         """Send SIGSTOP to a program in a service's containers, by default the members', and wait until it is killed."""
         running = {node: docker_ps_command(service or service_name(self.book.params, node)) for node in nodes}
-        pids = {node: int(self.run(node, sh(_FREEZE, running=running[node], program=program))) for node in nodes}
+        pids = {node: int(self.run(node, sh(_FREEZE_SCRIPT, running=running[node], program=program))) for node in nodes}
 
         def send(signal: str) -> list[str]:
-            return [node for node in nodes if self.output_of(node, sh(_SIGNAL, signal=signal, pid=pids[node]))]
+            return [node for node in nodes if self.output_of(node, sh(_SIGNAL_SCRIPT, signal=signal, pid=pids[node]))]
 
         try:
             self.until(f"the frozen {program} has been killed", lambda: (not (alive := send("-0")), alive))

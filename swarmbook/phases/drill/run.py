@@ -121,7 +121,7 @@ class _Sampler:
 
 
 def _wait_for_normal_timeouts(book: Book) -> None:
-    """Wait until no member still uses an extended timeout because of an earlier change.
+    """Wait until no member still uses the longer failure detection timeouts that follow a membership change.
 
     A fault injected before then would be a double fault, which is a different scenario.
     """
@@ -151,7 +151,7 @@ def _wait_for_recovery(book: Book) -> str:
     """
     try:
         wait_until_healthy(book, f"cluster {book.cluster.name}")
-    except SwarmbookError as error:  # the drill's measurements are still valid
+    except SwarmbookError as error:  # Report the error as text, because the drill's measurements are still valid.
         return f"{error.what}: {error.seen}"
     return ""
 
@@ -212,15 +212,16 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
     ended: list[float] = []
     failed: list[SwarmbookError] = []
 
-    def act() -> None:
+    def inject_fault() -> None:
         started.append(time.monotonic())
         try:
             hit.extend(fault.inject(lab))
-        except Exception as error:  # otherwise the thread would swallow the error
+        except Exception as error:
+            # Keep the error for the main thread. It would otherwise be lost when this thread ends.
             failed.append(to_swarmbook_error(error))
         ended.append(time.monotonic())
 
-    injector = threading.Thread(target=act)
+    injector = threading.Thread(target=inject_fault)
 
     def listen(observed: Counters) -> None:
         if observed.seconds >= delay_s and injector.ident is None:
@@ -233,14 +234,14 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
         def samples() -> dict[str, list[Sample]]:
             return {node: list(item.samples) for node, item in samplers.items()}
 
-        def over() -> bool:
+        def is_drill_over() -> bool:
             """Tell whether the fault has ended, and all members have been serving again for a while."""
             if not ended:
                 return False
             latest = recovery_time(samples(), started[0])
             return latest is not None and time.monotonic() - max(started[0] + latest, ended[0]) > _STABLE_S
 
-        ran = run_workload(book, fault.seconds, listen, stoppable=False, enough=over)
+        ran = run_workload(book, fault.seconds, listen, stoppable=False, enough=is_drill_over)
         injector.join()
 
         try:

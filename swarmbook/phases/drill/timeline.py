@@ -1,4 +1,4 @@
-"""Derive detection and recovery times from the members' reports. Pure."""
+"""Derive detection and recovery times from the members' reports. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ from dataclasses import dataclass
 
 from swarmbook.workload.tally import Commit
 
-#: If a member's commits are further apart than this many seconds, they belong to separate terms as the writer.
-_TERM_GAP_S = 1.0
+#: If two commits on a member are more than this many seconds apart, assume that the member lost the writer role between
+#: them.
+_WRITER_TERM_GAP_S = 1.0
 
 
 @dataclass(frozen=True)
@@ -71,7 +72,7 @@ def unaffected_members(samples: Mapping[str, Sequence[Sample]], hit: Iterable[st
 
 
 def recovery_time(samples: Mapping[str, Sequence[Sample]], at: float) -> float | None:
-    """Return the seconds from the fault at time ``at`` until all members served in one component for good.
+    """Return the seconds from the fault at time ``at`` until all members were permanently back in one component.
 
     The result is 0 if service was never interrupted, and None if the cluster had not recovered by the last sample.
 
@@ -104,7 +105,7 @@ def longest_writer_overlap(commits: Iterable[Commit]) -> float:
     by_member: dict[str, list[Commit]] = {}
     for commit in sorted(commits, key=lambda commit: commit.elapsed_s):
         by_member.setdefault(commit.member, []).append(commit)
-    spans = [_spans(each) for each in by_member.values()]
+    spans = [_commit_spans(each) for each in by_member.values()]
     together = (
         min(end, other_end) - max(begin, other_begin)
         for one, other in itertools.combinations(spans, 2)
@@ -114,17 +115,17 @@ def longest_writer_overlap(commits: Iterable[Commit]) -> float:
     return max(0.0, max(together, default=0.0))
 
 
-def _spans(commits: Sequence[Commit]) -> list[tuple[float, float]]:
+def _commit_spans(commits: Sequence[Commit]) -> list[tuple[float, float]]:
     """Merge one member's ordered commits into time spans.
 
-    A span runs from the first acknowledgement to the start of the last commit. A gap longer than :data:`_TERM_GAP_S`
+    A span runs from the first acknowledgement to the start of the last commit. A gap longer than :data:`_WRITER_TERM_GAP_S`
     starts a new span.
     """
     spans: list[tuple[float, float]] = []
     last = 0.0
     for commit in commits:
         begun = commit.elapsed_s - commit.seconds
-        if spans and commit.elapsed_s - last <= _TERM_GAP_S:
+        if spans and commit.elapsed_s - last <= _WRITER_TERM_GAP_S:
             spans[-1] = (spans[-1][0], max(begun, spans[-1][1]))
         else:
             spans.append((commit.elapsed_s, begun))

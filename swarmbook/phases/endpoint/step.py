@@ -65,8 +65,8 @@ def desired_endpoint(params: Params, cluster: str, image: str) -> DesiredStack:
             "read_only": True,
             "cap_drop": ["ALL"],
             "stop_grace_period": "10s",
-            # The first passing check adds the container to DNS. Later checks are rare, because HAProxy's watchdog kills
-            # a hung process.
+            # The first passing check adds the container to DNS. Later checks can be infrequent, because HAProxy's
+            # watchdog kills a hung process.
             "healthcheck": {
                 "test": ["CMD", "bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/8404"],
                 "interval": "120s",

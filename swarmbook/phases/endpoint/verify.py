@@ -22,7 +22,7 @@ from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, address, line
 
-#: Seconds to keep retrying for a busy agent's status, and for a writer change to reach the endpoint.
+#: Retry timeouts in seconds: for reading a busy agent's status, and for a change of writer to reach the endpoint.
 _AGENT_RETRY_S, _WRITER_RETRY_S = 10.0, 30.0
 
 
@@ -72,7 +72,8 @@ def _fresh_agent_statuses(book: Book) -> Mapping[str, AgentStatus]:
         stale = [node for node, agent in agents.items() if agent.state == "Synced" and not agent.reader]
         return not stale, ", ".join(stale)
 
-    with contextlib.suppress(WaitTimeout):  # the result table reports any member that is not a reader
+    # Ignore a timeout, because the result table reports any member that is not a reader.
+    with contextlib.suppress(WaitTimeout):
         wait_for(
             "the agent of each Synced member reports a current status",
             poll,
@@ -138,7 +139,7 @@ def _round_trip_to_elected_writer(
         others = sorted({writer_backend.member for writer_backend, _, _ in results.values()} - {writer})
         return not others, f"the elected writer is {writer}, but the endpoint connects to {', '.join(others)}"
 
-    with contextlib.suppress(WaitTimeout):  # the result table reports the mismatch
+    with contextlib.suppress(WaitTimeout):  # Ignore a timeout, because the result table reports the mismatch.
         wait_for(
             "the endpoint connects to the writer", poll, timeout_s=scaled(_WRITER_RETRY_S, book.params.wait_timeout)
         )
@@ -213,7 +214,8 @@ def _try_round_trip(book: Book, run: str) -> Mapping[str, tuple[_Backend, _Backe
             try:
                 connection.rollback()
                 cursor.execute(f"DROP DATABASE IF EXISTS {VERIFY_SCHEMA}")
-            except Exception as error:  # the session was closed, so the next attempt or notebook 08 drops the schema
+            except Exception as error:
+                # The session was closed, so the schema cannot be dropped now. The next attempt or notebook 08 drops it.
                 if not is_external(error):
                     raise
 

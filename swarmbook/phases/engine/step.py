@@ -24,7 +24,7 @@ from swarmbook.components.engine.settings import (
     driver_for,
     drop_in_for,
     merge_settings,
-    refuse_driver,
+    refuse_unsupported_driver,
     settings_for,
 )
 from swarmbook.components.host.distros import install_engine
@@ -87,7 +87,7 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
     name = "Docker Engine"
 
     def observe(self, book: Book) -> Mapping[str, EngineState]:
-        # Read the nodes first, so that the inventory raises the error if this step runs too early.
+        # Read book.nodes first, so that the error names the missing inventory if this step runs too early.
         has_ca = bool(book.nodes) and CertificateAuthority.exists(book.cluster.pki_folder / Purpose.ENGINE.value)
 
         def observe_host(host: Host) -> EngineState:
@@ -116,7 +116,7 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
         if engine.swarm is SwarmState.LOCKED:
             refuse_key_to_worker(params, node.name)
         require_supported_engine(node.name, engine.version)
-        refuse_driver(node.name, params.storage_driver, engine.data_filesystem)
+        refuse_unsupported_driver(node.name, params.storage_driver, engine.data_filesystem)
         driver = driver_for(params.storage_driver, engine.driver, engine.settings)
         settings = settings_for(params, node, engine.nameservers, driver)
         release = engine.release or {"ID": "debian", "VERSION_CODENAME": "stable"}
@@ -137,7 +137,9 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
                 host_changes.append(Change(name, Action.RESTART, because=because))
             elif not engine.active:
                 host_changes.append(Change(name, Action.START))
-            elif engine.swarm is SwarmState.LOCKED:  # for example after a reboot; starting an engine also unlocks it
+            elif engine.swarm is SwarmState.LOCKED:
+                # The swarm is locked, for example after a reboot. An engine that this step starts is unlocked as part
+                # of the start.
                 host_changes.append(Change(name, Action.UNLOCK))
             changes += host_changes
         return changes
@@ -167,7 +169,8 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
                         restart(book, book.fleet[change.host], seen[change.host])
         except EngineUnavailable:
             # Roll back the engines that have not restarted yet, or their next reboot would apply the new settings.
-            with contextlib.suppress(SwarmbookError):  # the original startup error is more useful
+            # Ignore a failed rollback, so that it does not hide the startup error.
+            with contextlib.suppress(SwarmbookError):
                 book.fleet.each(lambda host: host.run(RESTORE_SETTINGS), hosts)
             raise
 
@@ -204,8 +207,8 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
         return {name: replace((seen or {}).get(name) or EngineState(), data_filesystem=()) for name in params.nodes}
 
     def forecast(self, ahead: Forecast, seen: Mapping[str, EngineState], changes: list[Change]) -> None:
-        # An engine that swarmbook never configured contains none of its objects. The contents of a configured but
-        # unreachable engine are unknown.
+        # An engine that swarmbook never configured has no swarmbook objects. The contents of an engine that is
+        # configured but unreachable are unknown.
         ahead.absent |= {name for name, engine in seen.items() if not engine.drop_in}
         down = [name for name, engine in seen.items() if engine.drop_in and not engine.api.startswith("answers")]
         locked = [change.host for change in changes if change.action is Action.UNLOCK]
@@ -221,7 +224,7 @@ configure = ConfigureEngines()
 
 
 def _refuse_foreign_swarm(name: str, engine: EngineState) -> None:
-    """Refuse to configure an engine that is in its owner's swarm, even if the engine is stopped."""
+    """Refuse to configure an engine, even a stopped one, that is in a swarm which swarmbook did not create."""
     if engine.drop_in or (engine.swarm in (SwarmState.INACTIVE, SwarmState.NONE) and not engine.foreign_swarm):
         return
     raise ForeignData(

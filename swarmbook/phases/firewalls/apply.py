@@ -206,7 +206,8 @@ def require_connectivity(book: Book, ports: Sequence[Port], before: Mapping[str,
     try:
         fan_out(log_in, {node.name: node for node in book.nodes}, HOSTS_AT_ONCE)
         lost = {source: blocked - before[source] for source, blocked in timed_out_ports(book, ports).items()}
-        # A slow node is not a closed port, so retry. Leave half of the time until the rollback for confirming.
+        # Retry, so that a slow node is not mistaken for a closed port. Use at most half of the time before the
+        # automatic rollback, which leaves the rest for confirming the rules.
         if any(lost.values()):
             retried = timed_out_ports(book, ports, book.params.wait_timeout // 2)
             lost = {source: blocked & retried[source] for source, blocked in lost.items()}

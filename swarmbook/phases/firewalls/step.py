@@ -219,7 +219,10 @@ def _describe_drift(rules: str, firewall: FirewallState) -> str:
 
 
 def firewall_check(host: str, firewall: FirewallState) -> Check:
-    """Check that a firewall is loaded, unmodified since its confirmation, and enabled at boot. Pure."""
+    """Check that a firewall is loaded, unmodified since its confirmation, and enabled at boot.
+
+    This is a pure function.
+    """
     problem = "" if firewall.loaded else "not loaded"
     problem = (
         problem

@@ -16,7 +16,7 @@ from swarmbook.components.galera.declared import (
     declared_checks,
     plan_declared,
     read_declarations,
-    sql_of,
+    sql_for_change,
     users_of,
 )
 from swarmbook.components.galera.members import docker_ps_command, service_name
@@ -29,11 +29,18 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import KeyUsage, Purpose
 
-#: Earlier versions created a network login for root.
+#: Network accounts that earlier versions created, and that are now removed.
 _RETIRED_ACCOUNTS = ("root",)
 _SQL_FILE = "/run/swarmbook-logins.sql"
-#: The changes that take access away from the user that they name. An open session would keep that access.
-_RESTRICTING_ACTIONS = (Action.REMOVE_LOGIN, Action.RESET_GRANTS, Action.REVOKE, Action.LOCK_LOGIN, Action.DROP_USER)
+#: The changes that reduce a user's access. The user's sessions are killed afterwards, because an open session would
+#: keep its old access.
+_ACCESS_REDUCING_ACTIONS = (
+    Action.REMOVE_LOGIN,
+    Action.RESET_GRANTS,
+    Action.REVOKE,
+    Action.LOCK_LOGIN,
+    Action.DROP_USER,
+)
 
 
 @dataclass(frozen=True)
@@ -103,23 +110,25 @@ class SetUpAccounts(Step[Logins, DesiredAccounts]):
             for name, login in wanted.logins.items()
             if seen.by_name.get(name) != login
         ]
-        if wanted.new_admin_certificate:  # generated files are saved only if the plan has a change
+        # Plan a change for the new certificate, because generated files are saved only if the plan has a change.
+        if wanted.new_admin_certificate:
             changes.append(Change("here", Action.ISSUE, (wanted.new_admin_certificate,)))
         changes += plan_declared(wanted.declared, seen.catalog, seen.by_name)
         return changes + [Change("cluster", Action.REMOVE_LOGIN, (name,)) for name in _obsolete_accounts(wanted, seen)]
 
     def apply(self, book: Book, wanted: DesiredAccounts, seen: Logins, changes: list[Change]) -> None:
         with Todo(changes) as todo:
-            todo.take(Action.ISSUE)  # the certificate is already saved in the cluster's folder
+            # Nothing remains to do for this change, because the certificate is already saved in the cluster's folder.
+            todo.take(Action.ISSUE)
             to_set = {change.user: wanted.logins[change.user] for change in todo.take(Action.LOGIN)}
             to_drop = [change.user for change in todo.take(Action.REMOVE_LOGIN)]
-            declared = "".join(sql_of(change) for action in ACTIONS for change in todo.take(action))
+            declared = "".join(sql_for_change(change) for action in ACTIONS for change in todo.take(action))
         if not (to_set or to_drop or declared):
             return
         host = book.fleet[seen.node]
         host.put(_SQL_FILE, account_statements(to_set, to_drop) + declared, mode=0o600)
         host.run(run_sql_file_command(seen.container, _SQL_FILE))
-        if users := sorted({change.user for change in changes if change.action in _RESTRICTING_ACTIONS}):
+        if users := sorted({change.user for change in changes if change.action in _ACCESS_REDUCING_ACTIONS}):
             _kill_sessions(book, users)
 
     def verify(self, wanted: DesiredAccounts, seen: Logins) -> list[Check]:
@@ -172,7 +181,10 @@ def _login_checks(logins: Mapping[str, Login], seen: Logins) -> list[Check]:
 
 
 def _admin_subject_prefix(params: Params) -> str:
-    """Return the prefix of administrators' certificate subjects. It has a dot, which no member name contains."""
+    """Return the prefix of administrators' certificate subjects.
+
+    The prefix contains a dot, so it never matches a member's name.
+    """
     return f"/CN={params.mariadb_cluster_name}."
 
 

@@ -34,7 +34,7 @@ class MemberOperations:
         self._book, self._desired, self._observed = book, desired, observed
         self._params = desired.params
         self._manager = require_swarm(book)
-        #: The members that were awaited, with their states at that time. Cleared on every deployment.
+        #: The states of the members that have become Synced, by node. Every deployment clears this cache.
         self.synced: dict[str, Member] = {}
 
     def make_folders(self, folders: Mapping[str, str]) -> None:
@@ -72,8 +72,8 @@ class MemberOperations:
             host.put(f"{folder}/init.d/{path.name}", path)
         if scripts.run:
             host.put(f"{folder}/init.d/.run", "".join(f"{name}\n" for name in scripts.run))
-        # Skip the marker if an unobserved start has already consumed one. A new marker next to existing data would
-        # block every later start.
+        # Do not write the marker if the member has started since the last observation and consumed an earlier marker. A
+        # new marker next to existing data would block every later start.
         write_marker = sh(
             "cd @{folder} && { [ ! -e bootstrap.used ] || { echo used; exit 0; }; } && echo @{founding} > bootstrap",
             folder=folder,
@@ -94,8 +94,9 @@ class MemberOperations:
             self.wait_until_synced([first, *others], founder=first)
         except SwarmbookError:
             save_log(self._book, first)
-            # A restart would only fill the log, because the marker is consumed. The data is kept, and the next run
-            # moves it aside. If the bootstrap did complete, the members can still form the cluster by themselves.
+            # Stop the members if the bootstrap failed. The marker is consumed, so restarts would only fill the log. The
+            # data is kept, and the next run moves it aside. If the bootstrap did complete, the members can still form
+            # the cluster by themselves.
             if not ask_members(self._book, self._params, [first])[first].bootstrapped:
                 self._remove_services([first, *others])
             raise
@@ -132,7 +133,7 @@ class MemberOperations:
                 used=f"{RESTORED_FILE}.used",
             )
         )
-        self.synced.clear()  # its marker files have changed
+        self.synced.clear()  # The cached states are outdated, because the node's marker files have changed.
 
     def remove_markers(self, name: str, folder: str) -> None:
         """Remove a node's unconsumed bootstrap and restore markers."""
@@ -184,7 +185,8 @@ class MemberOperations:
                 try:
                     self.wait_until_synced([name], updating=True)
                 except WorldError as error:
-                    if not isinstance(error, WaitTimeout):  # a slow member may be receiving an SST
+                    # Do not roll back after a timeout, because a slow member may still be receiving an SST.
+                    if not isinstance(error, WaitTimeout):
                         self._roll_back(name, error)
                     raise
 
@@ -206,7 +208,7 @@ class MemberOperations:
             self._book.fleet[self._manager].run(rollback)
             self.wait_until_synced([name], updating=True)
         except SwarmbookError:
-            return  # the original startup error is more useful
+            return  # Give up silently, so that the caller raises the original startup error.
         raise WorldError(
             f"the member on {name} failed to start with the new settings or image, and was rolled back",
             where=error.where,

@@ -1,4 +1,4 @@
-"""Plan the changes that make every member serve. Pure."""
+"""Plan the changes that make every member serve. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
         changes.append(Change("cluster", Action.TOKEN, (consul_token_name(params.mariadb_cluster_name),)))
     folder = (data_folder(params),)
     changes += [Change(name, Action.MAKE_FOLDER, folder) for name, member in members.items() if not member.folder]
-    # Remove markers left by a failed bootstrap. No member would accept them for a new one.
+    # Remove the markers that a failed bootstrap left. No member would accept them for a new bootstrap.
     some_serve = any(member.synced for member in members.values())
     changes += [
         Change(name, Action.WITHDRAW_MARK, folder)
@@ -93,7 +93,7 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
                 f"database instead, delete positions.json in the folder clusters/{desired.cluster}",
                 code=Code.NOBODY_SERVES,
             )
-        # When the members resume, wait for all that have data, including the first.
+        # If the members resume after an outage, wait for every member that has data, including the bootstrap member.
         serving = any(change.action is Action.REUNITE for change in startup)
         changes += startup
     specs = {name: service["deploy"]["labels"][stack.SPEC_LABEL] for name, service in desired.services.items()}
@@ -114,7 +114,8 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
         elif not member.synced and serving:
             changes.append(Change(name, Action.AWAIT_MEMBER))
     old = stack.replaced_secrets(observed.secrets, desired.secrets, retired_secrets(params.mariadb_cluster_name))
-    if old and not observed.left_out:  # an excluded node's service may still use them
+    # Keep the old secrets if a node is excluded from this run, because its service may still use them.
+    if old and not observed.left_out:
         changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
     return changes + plan_ca_replacements(desired.rotating_cas)
 
@@ -158,7 +159,8 @@ def _plan_startup(first: str, members: Mapping[str, Member], folder: tuple[str, 
     if unfinished and first_member.running and not others:
         return [Change(first, Action.AWAIT_FIRST, because="its bootstrap is in progress")]
     if unfinished and not others:
-        # Accounts stay locked until the bootstrap completes, so there is no user data. The datadir is kept anyway.
+        # An unfinished bootstrap has no user data, because the accounts stay locked until it completes. Move its
+        # datadir aside anyway, instead of deleting it.
         return [Change(first, Action.SET_ASIDE, folder), Change(first, Action.BOOTSTRAP)]
     if first_member.bootstrapped and first_member.running and not others:
         return [Change(first, Action.AWAIT_FIRST)]
@@ -166,7 +168,7 @@ def _plan_startup(first: str, members: Mapping[str, Member], folder: tuple[str, 
         with_data = [member for member in members.values() if member.data or member.bootstrapped]
         some_run = any(member.running for member in with_data)
         if len(with_data) > 1 and some_run and all(member.spec for member in with_data):
-            # The members resume by themselves once all of them have reported.
+            # Only wait: the members resume automatically once all of them have reported their positions to each other.
             return [Change("cluster", Action.REUNITE, (str(RESUME_TIMEOUT_S),))]
         raise no_serving_member_error(members)
     return [Change(first, Action.BOOTSTRAP)]

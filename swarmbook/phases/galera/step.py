@@ -103,10 +103,11 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
 
     def apply(self, book: Book, wanted: GaleraStack, seen: Galera, changes: list[Change]) -> Galera:
         with show_state_timeline(book), Todo(changes) as todo:
-            todo.take(Action.REPLACE_AUTHORITY)  # done in stages by advance()
+            todo.take(Action.REPLACE_AUTHORITY)  # Discard these changes, because `advance` rotates the CA in stages.
             if images := {c.host: ["galera"] for c in todo.take(Action.IMAGES)}:
                 ensure_images(book, images)
-                wanted = self.want(book, seen)  # a newly built image has its full tag only now
+                # Recompute the desired stack, because an image's full tag is known only after the build.
+                wanted = self.want(book, seen)
             operations = MemberOperations(book, wanted, seen)
             if Action.CONFIG in todo and (
                 wanted.params.mariadb_settings or wanted.params.mariadb_buffer_pool != Params().mariadb_buffer_pool
@@ -122,7 +123,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             for change in todo.take(Action.SET_ASIDE):
                 operations.move_failed_bootstrap_aside(change.host, change.path)
             joining = [c.host for c in todo.take(Action.JOIN_CLUSTER)]
-            # With init scripts, the others join afterwards by state transfer, because the scripts may run for hours.
+            # With init scripts, the other members join later by state transfer, because the scripts may run for hours.
             awaited = [c.host for c in todo.take(Action.AWAIT_MEMBER)]
             together = [*joining, *awaited] if Action.BOOTSTRAP in todo and not wanted.scripts.run else []
             for change in todo.take(Action.BOOTSTRAP):
@@ -180,7 +181,8 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
                     member.transfer or "not in its log any more",
                     not member.transfer or is_bootstrap_node or "bootstrap" not in member.transfer,
                 ),
-                # A consumed marker stays on any node that has ever bootstrapped, unless its disk was replaced.
+                # Only an unconsumed marker fails the check. A consumed marker stays on any node that has ever
+                # bootstrapped, unless its disk was replaced.
                 Check(name, "bootstrap mark", "used up, or none", mark, mark != "there"),
             ]
         if seen.left_out:

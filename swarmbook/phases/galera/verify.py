@@ -33,7 +33,7 @@ from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line, number
 
-#: The walkthrough's three status variables, and those that show whether the member is usable.
+#: The three status variables that the walkthrough shows, plus those that show whether the member is usable.
 _STATUS_VARIABLES = (
     "wsrep_local_state_comment",
     "wsrep_cluster_size",
@@ -70,7 +70,8 @@ def state(book: Book) -> CheckTable:
     """
     members = book.params.members()
     network = overlay_checks(book, {name: docker_ps_command(service_name(book.params, name)) for name in members})
-    if not all(row.ok for row in network):  # queries might hang, and their failures would hide the cause
+    # Stop here if the network checks failed. Queries might hang, and their errors would hide the real cause.
+    if not all(row.ok for row in network):
         return _table_with_next_commands(network)
 
     def query_member(host: Host) -> _MemberReport:
@@ -124,7 +125,8 @@ def state(book: Book) -> CheckTable:
         save_positions(
             book.cluster, book.params.mariadb_cluster_name, {name: _position(reports[name]) for name in reports}
         )
-    # A member outside the primary component cannot catch up with the others, and has already failed a check.
+    # Compare only if all members are ready. A member outside the primary component cannot catch up with the others, and
+    # has already failed a check.
     if len(members) > 1 and all(report.status["wsrep_ready"] == "ON" for report in reports.values()):
         rows += compare_schemas(book)
         if book.params.verify_deep:
@@ -156,7 +158,7 @@ def _table_with_next_commands(rows: list[Check]) -> CheckTable:
 
 
 def _galera_version(status: Mapping[str, str]) -> str:
-    """Return the Galera version without its revision, which is reported as in ``26.4.22(r4ca8d5f)``."""
+    """Return the Galera version without its revision: ``26.4.22`` for ``26.4.22(r4ca8d5f)``."""
     return status.get("wsrep_provider_version", "unknown").partition("(")[0]
 
 
@@ -216,7 +218,8 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
             gtids, own_domain = (line(str(value)) for value in cursor.fetchone())
             by_member[name] = {}
             for domain, _, count in (gtid.split("-") for gtid in gtids.split(",") if gtid):
-                if domain != own_domain and int(domain) < 100_000:  # higher domains are local to a member
+                # Skip domains from 100,000 up, which hold the transactions that are local to one member.
+                if domain != own_domain and int(domain) < 100_000:
                     by_member[name][domain] = max(by_member[name].get(domain, 0), number(count))
         return by_member
 

@@ -18,23 +18,24 @@ from swarmbook.model.checks import Check, CheckTable
 from swarmbook.phases.migrate.source import Source, open_source
 
 #: A cautious rate for loading tables into three members, in bytes per second.
-_COPY_RATE = 4e6
-_CONVERTED = "('MyISAM', 'Aria', 'MEMORY', 'CSV', 'ARCHIVE')"
-_COLUMNS = "FROM information_schema.COLUMNS WHERE TABLE_SCHEMA IN %s"
-_DEFINERS = {"VIEWS": "TABLE", "TRIGGERS": "TRIGGER", "ROUTINES": "ROUTINE", "EVENTS": "EVENT"}
-#: MySQL's collations that each series lacks. A copy also asks the cluster itself.
+_COPY_BYTES_PER_S = 4e6
+_CONVERTED_ENGINES = "('MyISAM', 'Aria', 'MEMORY', 'CSV', 'ARCHIVE')"
+_FROM_COLUMNS_SQL = "FROM information_schema.COLUMNS WHERE TABLE_SCHEMA IN %s"
+_DEFINER_VIEW_PREFIXES = {"VIEWS": "TABLE", "TRIGGERS": "TRIGGER", "ROUTINES": "ROUTINE", "EVENTS": "EVENT"}
+#: The MySQL collations that each MariaDB series lacks. Before a copy, the collations are also checked against the
+#: cluster itself.
 _MISSING_COLLATIONS = {"10.11": "_0900_|^gb18030", "11.8": "_(bg|bs|gl|ja|mn_cyrl|nb|nn|ru|sr_latn|zh)_0900_|^gb18030"}
 #: Without these privileges, information_schema hides objects.
 _READ_PRIVILEGES = ("SELECT", "SHOW VIEW", "TRIGGER", "EVENT")
 _MAX_LISTED = 20
 
 
-class Blocks(IntEnum):
-    """What a finding prevents."""
+class BlockedMigration(IntEnum):
+    """The kind of migration that a finding prevents."""
 
     NOTHING = 0
-    LIVE = 1  # a live migration
-    COPY = 2  # an offline copy too
+    LIVE = 1  # Prevents a live migration only.
+    COPY = 2  # Prevents both a live migration and an offline copy.
 
 
 @dataclass(frozen=True)
@@ -44,7 +45,7 @@ class Finding:
     topic: str
     items: list[str]
     advice: str
-    blocks: Blocks = Blocks.NOTHING
+    blocks: BlockedMigration = BlockedMigration.NOTHING
 
     @property
     def listed(self) -> str:
@@ -61,12 +62,17 @@ def _schema_findings(source: Source) -> Iterator[Finding]:
 
     yield Finding(
         "tables that are not InnoDB",
-        tables(f"ENGINE IN {_CONVERTED}"),
+        tables(f"ENGINE IN {_CONVERTED_ENGINES}"),
         "converted to InnoDB; a live migration locks them while it reads them",
     )
-    unsupported = tables(f"(ENGINE NOT IN {_CONVERTED} AND ENGINE <> 'InnoDB' OR TABLE_TYPE = 'SYSTEM VERSIONED')")
+    unsupported = tables(
+        f"(ENGINE NOT IN {_CONVERTED_ENGINES} AND ENGINE <> 'InnoDB' OR TABLE_TYPE = 'SYSTEM VERSIONED')"
+    )
     yield Finding(
-        "other engines and system versioning", unsupported, "convert the tables, or import a dump", Blocks.COPY
+        "other engines and system versioning",
+        unsupported,
+        "convert the tables, or import a dump",
+        BlockedMigration.COPY,
     )
     indexes = (
         "SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME FROM information_schema.STATISTICS WHERE TABLE_SCHEMA IN %s AND "
@@ -74,35 +80,40 @@ def _schema_findings(source: Source) -> Iterator[Finding]:
     keyless = sorted({*tables("TABLE_TYPE = 'BASE TABLE'")} - {*names(indexes + "INDEX_NAME = 'PRIMARY'")})
     yield Finding("tables without a primary key", keyless, "add a primary key, or deploy the endpoint")
     yield Finding(
-        "functional indexes", names(indexes + "COLUMN_NAME IS NULL"), "index a generated column instead", Blocks.COPY
+        "functional indexes",
+        names(indexes + "COLUMN_NAME IS NULL"),
+        "index a generated column instead",
+        BlockedMigration.COPY,
     )
     definers = {
         name
-        for view, prefix in _DEFINERS.items()
+        for view, prefix in _DEFINER_VIEW_PREFIXES.items()
         for name in names(f"SELECT DEFINER FROM information_schema.{view} WHERE {prefix}_SCHEMA IN %s")  # noqa: S608
     }
     yield Finding("definers", sorted(definers), "replaced with a declared account that has ALL on the database")
-    used = names(f"SELECT DISTINCT COLLATION_NAME {_COLUMNS} AND COLLATION_NAME IS NOT NULL")
+    used = names(f"SELECT DISTINCT COLLATION_NAME {_FROM_COLUMNS_SQL} AND COLLATION_NAME IS NOT NULL")
     missing = [each for each in used if re.search(_MISSING_COLLATIONS[source.book.params.mariadb_version], each)]
-    yield Finding("unsupported collations", missing, "convert to utf8mb4_unicode_520_ci", Blocks.COPY)
-    json = names(f"SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME {_COLUMNS} AND DATA_TYPE = 'json'")
+    yield Finding("unsupported collations", missing, "convert to utf8mb4_unicode_520_ci", BlockedMigration.COPY)
+    json = names(f"SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME {_FROM_COLUMNS_SQL} AND DATA_TYPE = 'json'")
     yield Finding("JSON columns", json, "stored as text; use JSON_EXTRACT instead of -> and ->> in queries")
     sequences = source.tables("TABLE_TYPE = 'SEQUENCE'")
     cached = [str(each) for each in sequences if source.server.value(f"SELECT cache_size FROM {each.quoted}")]  # noqa: S608
-    yield Finding("sequences with a cache", cached, "ALTER SEQUENCE ... NOCACHE", Blocks.LIVE)
+    yield Finding("sequences with a cache", cached, "ALTER SEQUENCE ... NOCACHE", BlockedMigration.LIVE)
 
 
 def _access_findings(source: Source) -> Iterator[Finding]:
     grants = [row[0] for row in source.server.rows("SHOW GRANTS")]
     granted = " ".join(each.partition(" ON ")[0] for each in grants if " ON *.* " in each)
     lacking = [each for each in _READ_PRIVILEGES if each not in granted and "ALL PRIVILEGES" not in granted]
-    yield Finding("missing privileges", lacking, "GRANT them ON *.*; some objects are hidden without them", Blocks.COPY)
+    yield Finding(
+        "missing privileges", lacking, "GRANT them ON *.*; some objects are hidden without them", BlockedMigration.COPY
+    )
     if not lacking and not source.is_mariadb:
         routines = (each for each in objects_of(source.server, source.databases) if each.kind not in ("TABLE", "VIEW"))
         arrows = [
             str(each) for each in routines if re.search(r"->>?\s*['\"][$]", definition_of(source.server, each).sql)
         ]
-        yield Finding("stored programs with -> or ->>", arrows, "use JSON_EXTRACT", Blocks.COPY)
+        yield Finding("stored programs with -> or ->>", arrows, "use JSON_EXTRACT", BlockedMigration.COPY)
     try:
         query = "SELECT CONCAT(User, '@', Host, ' (', plugin, ')') FROM mysql.user WHERE User NOT RLIKE '^(root$|mysql|mariadb[.])'"
         accounts = sorted(name for (name,) in source.server.rows(query))
@@ -115,14 +126,19 @@ def _replication_findings(source: Source) -> Iterator[Finding]:
     target = source.book.params.mariadb_version
     supported = source.is_mariadb and (10, 5) <= source.series <= tuple(map(int, target.split(".")))
     version = [] if supported else [source.variables["version"]]
-    yield Finding("version without live migration", version, "use --stage copy; there is no way back", Blocks.LIVE)
+    yield Finding(
+        "version without live migration", version, "use --stage copy; there is no way back", BlockedMigration.LIVE
+    )
     required = {"log_bin": "ON", "binlog_format": "ROW", "binlog_row_image": "FULL"}
     if source.is_galera:
         required |= {"wsrep_gtid_mode": "ON", "log_slave_updates": "ON"}
     wrong = {name: value for name, value in required.items() if supported and source.variables.get(name) != value}
     advice = "for a live migration, set " + ", ".join(f"{name}={value}" for name, value in wrong.items())
     yield Finding(
-        "replication settings", [f"{name}={source.variables.get(name)}" for name in wrong], advice, Blocks.LIVE
+        "replication settings",
+        [f"{name}={source.variables.get(name)}" for name in wrong],
+        advice,
+        BlockedMigration.LIVE,
     )
     folded = ["lower_case_table_names"] * (source.variables["lower_case_table_names"] != "0")
     yield Finding("case-insensitive table names", folded, "set the same value in mariadb_settings before the first run")
@@ -133,7 +149,7 @@ def findings_of(source: Source) -> list[Finding]:
     return [*_schema_findings(source), *_access_findings(source), *_replication_findings(source)]
 
 
-def require_migratable(source: Source, level: Blocks) -> None:
+def require_migratable(source: Source, level: BlockedMigration) -> None:
     """Refuse a source that has a finding which prevents this kind of migration."""
     if blockers := [each for each in findings_of(source) if each.items and each.blocks >= level]:
         raise UsageError(
@@ -157,11 +173,11 @@ def assess(book: Book) -> CheckTable:
         "server": source.variables["version"],
         "databases": f"{', '.join(source.databases)}: {size / 1e6:,.0f} MB",
         "estimated disk space": f"{space / 1e6:,.0f} MB on each member",
-        "estimated copy time": f"{size / _COPY_RATE / 60:,.1f} minutes at {_COPY_RATE / 1e6:g} MB/s",
+        "estimated copy time": f"{size / _COPY_BYTES_PER_S / 60:,.1f} minutes at {_COPY_BYTES_PER_S / 1e6:g} MB/s",
     }
     rows = [Check("source", name, "-", value, True) for name, value in facts.items()]
     for each in findings:
-        ok = not each.items or each.blocks < Blocks.COPY
+        ok = not each.items or each.blocks < BlockedMigration.COPY
         rows.append(Check("source", each.topic, each.advice if each.items else "-", each.listed or "none", ok))
     book.keep_files({"assessment.txt": "".join(f"{each.topic}: {item}\n" for each in findings for item in each.items)})
     return CheckTable(rows, next="fix the failed findings on the source, and repeat the command")

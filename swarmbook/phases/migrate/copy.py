@@ -41,7 +41,7 @@ def _sql(database: str, *texts: str) -> Statements:
     return ((database, Statement(text.encode())) for text in texts)
 
 
-def _exact_values(server: Server, table: SchemaObject) -> dict[str, str]:
+def _exact_value_expressions(server: Server, table: SchemaObject) -> dict[str, str]:
     """Return an expression for the exact bytes of each stored column, by its quoted name."""
     return {
         quote(name): f"CAST({quote(name)}{' + 0e0' * column.type.startswith(('float', 'double'))} AS BINARY)"
@@ -51,9 +51,10 @@ def _exact_values(server: Server, table: SchemaObject) -> dict[str, str]:
 
 
 def _inserts(server: Server, table: SchemaObject) -> Statements:
-    values = _exact_values(server, table)
+    values = _exact_value_expressions(server, table)
     head = f"INSERT INTO {table.quoted} ({', '.join(values)}) VALUES ".encode()  # noqa: S608 - quoted
-    # MySQL 8 would convert a binary string to UTF-8. In latin1, every byte is valid.
+    # Quote the values as latin1, in which every byte is valid. MySQL 8 would otherwise convert a binary string to
+    # UTF-8.
     row = ", ',', ".join(f"QUOTE(CONVERT({value} USING latin1))" for value in values.values())
     batch = bytearray()
     with server.errors():
@@ -124,7 +125,7 @@ def event_statuses(source: Source) -> dict[str, bool]:
 def copy_events(source: Source, target: Target, earlier_statuses: Mapping[str, bool]) -> None:
     """Copy the events. They come last, because they would change rows before the comparison.
 
-    An event keeps its earlier status if no member knows the current one.
+    If no member of the source reports whether an event is enabled, the status recorded earlier is used.
     """
     events = [item for item in objects_of(source.server, source.databases) if item.kind == "EVENT"]
     if definitions := {item: definition_of(source.server, item) for item in events}:
@@ -140,7 +141,7 @@ def checksums(tables: Iterable[tuple[Server, SchemaObject]]) -> dict[SchemaObjec
     """Return the columns, the number of rows and a checksum for each table, or None if the table does not exist."""
     found: dict[SchemaObject, object] = {}
     for server, table in tables:
-        values = _exact_values(server, table)
+        values = _exact_value_expressions(server, table)
         row = ", ".join(f"IFNULL(MD5({value}), '-')" for value in values.values())
         query = (
             f"SELECT COUNT(*), SUM(CAST(CONV(LEFT(MD5(CONCAT({row})), 16), 16, 10) AS UNSIGNED)) FROM {table.quoted}"  # noqa: S608

@@ -1,4 +1,4 @@
-"""Move the writes from the source to the cluster, and let the source follow the cluster."""
+"""Switch the writes from the source to the cluster, and make the source replicate from the cluster."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ from swarmbook.phases.migrate.replication import catch_up, replica_state, table_
 from swarmbook.phases.migrate.source import Source, addresses_of, connect
 
 #: Seconds for which the source must log nothing after it has become read-only.
-_QUIET_S = 0.5
-#: Seconds without progress after which the cutover is withdrawn. The application is waiting meanwhile.
-_STALL_S = 10
+_QUIET_PERIOD_S = 0.5
+#: Seconds without progress after which the cutover is rolled back. The limit is short, because the application cannot
+#: write meanwhile.
+_STALL_TIMEOUT_S = 10
 #: Accounts that can write despite read_only, and that are in use or can log in from other machines.
 _ACCOUNTS_IGNORING_READ_ONLY = """SELECT DISTINCT CONCAT(User, '@', Host) FROM mysql.global_priv account
 WHERE CONCAT('''', User, '''@''', Host, '''') IN
@@ -53,17 +54,17 @@ def require_fenceable(source: Source) -> None:
         raise _source_writable_error(str(source.address), "it is a replica of another server")
 
 
-def _positions(sources: Sequence[Source]) -> list[str]:
+def _gtid_positions(sources: Sequence[Source]) -> list[str]:
     return [each.server.value("SELECT @@gtid_binlog_pos") for each in sources]
 
 
 @contextlib.contextmanager
-def _undone_on_error(sources: Sequence[Source]) -> Iterator[None]:
+def _unfence_on_error(sources: Sequence[Source]) -> Iterator[None]:
     try:
         yield
     except BaseException:
         for each in sources:
-            # A new session, because an interruption may have closed the first one.
+            # Open a new session, because an interruption may have closed the original session.
             with contextlib.suppress(WorldError), connect(each.book, each.address) as again:
                 for name in ("read_only", "event_scheduler"):
                     again.server.rows(f"SET GLOBAL {name} = %s", each.variables[name])
@@ -78,24 +79,26 @@ def fence_source(book: Book, target: Target) -> tuple[float, str]:
     """
     with contextlib.ExitStack() as stack:
         sources = [stack.enter_context(connect(book, address)) for address in addresses_of(book)]
-        for _ in range(3):  # each round is shorter, so that little is left to apply during the pause
-            catch_up(target, _positions(sources)[0])
-        stack.enter_context(_undone_on_error(sources))
+        # Catch up several times before stopping the writes. Each round is shorter than the last, so little remains to
+        # apply during the write pause.
+        for _ in range(3):
+            catch_up(target, _gtid_positions(sources)[0])
+        stack.enter_context(_unfence_on_error(sources))
         for each in sources:
             if each.variables["event_scheduler"] == "ON":
                 each.server.rows("SET GLOBAL event_scheduler = OFF")
         stopped_at = time.monotonic()
         for each in sources:
             each.server.rows("SET GLOBAL read_only = ON" + ", SESSION wsrep_sync_wait = 1" * each.is_galera)
-        final, quiet_until = _positions(sources), time.monotonic() + _QUIET_S
-        catch_up(target, final[0], _STALL_S)
+        final, quiet_until = _gtid_positions(sources), time.monotonic() + _QUIET_PERIOD_S
+        catch_up(target, final[0], _STALL_TIMEOUT_S)
         time.sleep(max(quiet_until - time.monotonic(), 0))
-        if _positions(sources) != final or not all(each.server.value("SELECT @@read_only") for each in sources):
+        if _gtid_positions(sources) != final or not all(each.server.value("SELECT @@read_only") for each in sources):
             raise _source_writable_error(str(sources[0].address), "it committed a transaction after read_only was set")
         return stopped_at, final[0]
 
 
-def obstacle_to_way_back(source: Source) -> str:
+def reverse_replication_obstacle(source: Source) -> str:
     """Return why the source cannot replicate from the cluster after the cutover; empty if it can."""
     obstacles = {
         "the source is not MariaDB 10.11 or later": not source.is_mariadb or source.series < (10, 11),
@@ -105,7 +108,7 @@ def obstacle_to_way_back(source: Source) -> str:
     return next((reason for reason, applies in obstacles.items() if applies), "")
 
 
-def start_way_back(source: Source, target: Target, position: str) -> None:
+def start_reverse_replication(source: Source, target: Target, position: str) -> None:
     """Make the source replicate the cluster's transactions after a position, through the writer endpoint."""
     book, secret, server = target.book, Secret("way back", password()[:32]), source.server
     account = f"'{_REPLICA_USER}'@'%'"
@@ -115,10 +118,10 @@ def start_way_back(source: Source, target: Target, position: str) -> None:
     target.server.rows(f"GRANT REPLICATION SLAVE ON *.* TO {account}")
     server.rows("STOP SLAVE")
     server.rows("SET GLOBAL replicate_wild_do_table = %s", table_patterns(source.databases))
-    if server.first_row("SHOW SLAVE STATUS").get("Master_User") != _REPLICA_USER:  # otherwise it has a later position
-        server.rows(
-            "SET GLOBAL gtid_strict_mode = OFF"
-        )  # it rejects a position that omits the other databases' commits
+    # Set the start position only once. A source that already replicates from the cluster has a later position.
+    if server.first_row("SHOW SLAVE STATUS").get("Master_User") != _REPLICA_USER:
+        # Strict mode would reject the position, because the position omits the commits to the source's other databases.
+        server.rows("SET GLOBAL gtid_strict_mode = OFF")
         server.rows("SET GLOBAL gtid_slave_pos = %s", position)
         server.rows("SET GLOBAL gtid_strict_mode = %s", source.variables["gtid_strict_mode"])
     server.rows(

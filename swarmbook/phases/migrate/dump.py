@@ -23,7 +23,7 @@ from swarmbook.components.sql.statements import (
     SYSTEM_DATABASES,
     TABLE,
     Statement,
-    Unterminated,
+    UnterminatedStatement,
     names_in,
     qualified,
     split,
@@ -33,9 +33,10 @@ from swarmbook.components.sql.statements import (
 _OPENERS: dict[bytes, Callable[..., Any]] = {
     b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xfd7zXZ": lzma.open, b"\x28\xb5\x2f\xfd": zstandard.open,
 }  # fmt: skip
-#: Table locks can evict the writer, and one transaction per table can exceed Galera's limit. The other statements
-#: belong to the source's replication and accounts, or would delete tables that the dump does not replace.
-_SKIPPED = (
+#: Statements in a dump that are not run. Table locks can get the writer evicted, and one transaction per table can
+#: exceed Galera's limit. The other statements belong to the source's replication and accounts, or would delete tables
+#: that the dump does not replace.
+_SKIPPED_STATEMENTS = (
     rf"(UN)?LOCK TABLES?|ALTER TABLE {TABLE} (DIS|EN)ABLE KEYS|START |STOP |BEGIN$|COMMIT|FLUSH |CHANGE |DROP DATABASE"
     r"|SET .*\b(AUTOCOMMIT|SQL_LOG_BIN|GLOBAL|wsrep_on|PASSWORD|ROLE)\b|GRANT |(CREATE|ALTER|DROP) (USER|ROLE)"
 )
@@ -44,7 +45,7 @@ _CHANGES_TABLE = (
     rf"(?:(?P<replaces>(?:CREATE|DROP) (?:OR REPLACE )?(?:TABLE|SEQUENCE)|DROP VIEW) {_IF_EXISTS}|ALTER TABLE |TRUNCATE (?:TABLE )?"  # noqa: S608
     rf"|(?:INSERT|REPLACE) (?:IGNORE |DELAYED )*INTO |DELETE FROM )(?P<tables>{TABLE}(?:\s*,\s*{TABLE})*)"
 )
-_OTHER_ALLOWED = r"(SELECT|DO) SETVAL|DROP (TRIGGER|PROCEDURE|FUNCTION|EVENT|PACKAGE)|CREATE (\w+ )?INDEX"
+_OTHER_ALLOWED_STATEMENTS = r"(SELECT|DO) SETVAL|DROP (TRIGGER|PROCEDURE|FUNCTION|EVENT|PACKAGE)|CREATE (\w+ )?INDEX"
 #: Text that a dump has at its beginning, and the matching text at its end.
 _HEADERS_AND_TRAILERS = (
     (rb"-- (MariaDB|MySQL) dump ", rb"-- Dump completed"),
@@ -54,7 +55,7 @@ _HEADERS_AND_TRAILERS = (
 
 @dataclass
 class DumpContents:
-    """What a dump contains. Sizes are bytes after decompression, and tables are pairs of database and name."""
+    """A summary of a dump. Sizes are bytes after decompression, and each table is a pair of database and name."""
 
     digest: str = ""
     size: int = 0
@@ -91,7 +92,7 @@ def _read(file: Path, contents: DumpContents) -> Iterator[bytes]:
 
 
 def _require_trailer(statements: Iterable[Statement]) -> Iterator[Statement]:
-    """Pass statements on, and raise EOFError if a dump's header has no matching trailer."""
+    """Yield the statements unchanged, and raise EOFError at the end if the dump's header has no matching trailer."""
     unclosed = dict.fromkeys(_HEADERS_AND_TRAILERS, 0)
     for statement in statements:
         if text := statement.comments.strip() + (statement.data if statement.data.startswith(b"/*!") else b""):
@@ -113,14 +114,14 @@ def read_dump(file: Path, database: str, contents: DumpContents) -> Iterator[tup
         for number, statement in enumerate(_require_trailer(split(_read(file, contents))), 1):
             if use := statement.match(rf"USE\b\s*({NAME})$"):
                 (database,) = names_in(use[1])
-            elif (affected := _register(statement, database, contents)) is None:
+            elif (affected := _classify_and_record(statement, database, contents)) is None:
                 raise invalid_dump_error(file, f"statement {number} begins with {statement.code.split()[0][:20]!r}")
             elif affected not in SYSTEM_DATABASES:
                 contents.longest_statement = max(contents.longest_statement, len(statement.data))
                 if not statement.match("INSERT|REPLACE"):
                     contents.collations |= collations_in(statement.code)
                 yield affected, statement
-    except (Unterminated, EOFError):
+    except (UnterminatedStatement, EOFError):
         raise invalid_dump_error(file, f"it is truncated after {contents.size:,} bytes") from None
     except (OSError, zlib.error, lzma.LZMAError, zstandard.ZstdError) as error:
         raise invalid_dump_error(file, str(error)) from None
@@ -128,9 +129,13 @@ def read_dump(file: Path, database: str, contents: DumpContents) -> Iterator[tup
         raise invalid_dump_error(file, "it contains no tables")
 
 
-def _register(statement: Statement, database: str, contents: DumpContents) -> str | None:
-    """Return the database to run a statement in: empty for any, a system database to skip it, or None if unknown."""
-    if statement.match(_SKIPPED):
+def _classify_and_record(statement: Statement, database: str, contents: DumpContents) -> str | None:
+    """Return the database in which to run a statement.
+
+    The result is empty if any database will do, a system database if the statement must be skipped, and None if the
+    statement is not recognized.
+    """
+    if statement.match(_SKIPPED_STATEMENTS):
         return "mysql"
     if named := statement.match(rf"(?:CREATE|ALTER) (?:DATABASE|SCHEMA) {_IF_EXISTS}({NAME})"):
         return "mysql" if names_in(named[1])[0] in SYSTEM_DATABASES else ""
@@ -146,7 +151,9 @@ def _register(statement: Statement, database: str, contents: DumpContents) -> st
     if database not in SYSTEM_DATABASES and statement.has_definer:
         contents.databases_with_definers.add(database)
     return (
-        database if database in SYSTEM_DATABASES or statement.has_definer or statement.match(_OTHER_ALLOWED) else None
+        database
+        if database in SYSTEM_DATABASES or statement.has_definer or statement.match(_OTHER_ALLOWED_STATEMENTS)
+        else None
     )
 
 

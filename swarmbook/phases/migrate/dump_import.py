@@ -21,7 +21,7 @@ from swarmbook.phases.migrate.load import drop_statements, load, require_collati
 
 
 @dataclass(frozen=True)
-class _Import:
+class _ImportState:
     """A dump, its default database, its ID in the journal, and the cluster's tables that it changes."""
 
     file: Path
@@ -32,7 +32,7 @@ class _Import:
     complete: bool
 
 
-def _existing(target: Target, contents: DumpContents) -> list[SchemaObject]:
+def _existing_tables(target: Target, contents: DumpContents) -> list[SchemaObject]:
     fold = str.lower if target.server.value("SELECT @@lower_case_table_names") else str
     changed = {(fold(database), fold(name)) for database, name in contents.changed}
     found = objects_of(target.server, {database for database, _ in changed})
@@ -56,7 +56,7 @@ def _require_loadable(target: Target, contents: DumpContents) -> None:
         )
 
 
-class ImportDump(Step[_Import | None, Params]):
+class ImportDump(Step[_ImportState | None, Params]):
     """Check the whole dump, load it into the writer, and then record it as complete."""
 
     name = "import a dump"
@@ -65,7 +65,7 @@ class ImportDump(Step[_Import | None, Params]):
     def hosts(self, book: Book) -> int:
         return int(bool(book.params.migrate_dump))
 
-    def observe(self, book: Book) -> _Import | None:
+    def observe(self, book: Book) -> _ImportState | None:
         params = book.params
         if not params.migrate_dump:
             return None
@@ -83,14 +83,15 @@ class ImportDump(Step[_Import | None, Params]):
             )
         id = "dump " + hashlib.sha256(f"{contents.digest} {databases}".encode()).hexdigest()
         with open_target(book) as target:
-            existing = _existing(target, contents)
-            # If one of its tables has been dropped since, the dump can be imported again.
+            existing = _existing_tables(target, contents)
+            # The import counts as complete only while all of its tables exist, so a dump can be imported again after
+            # one of them was dropped.
             complete = target.journal().get(id, {}).get("tables") == len(existing)
             if not complete:
                 _require_loadable(target, contents)
-        return _Import(file, database, contents, id, existing, complete)
+        return _ImportState(file, database, contents, id, existing, complete)
 
-    def plan(self, wanted: Params, seen: _Import | None) -> list[Change]:
+    def plan(self, wanted: Params, seen: _ImportState | None) -> list[Change]:
         if seen is None or seen.complete:
             return []
         databases = sorted({each for each, _ in seen.contents.changed} | seen.contents.databases_with_definers)
@@ -99,7 +100,7 @@ class ImportDump(Step[_Import | None, Params]):
         )
         return [*changes, Change("cluster", Action.IMPORT_DUMP, (seen.file.name, seen.contents.digest, *databases))]
 
-    def apply(self, book: Book, wanted: Params, seen: _Import | None, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: Params, seen: _ImportState | None, changes: list[Change]) -> None:
         assert seen is not None
         replaced = (each for each in seen.existing if (each.database, each.name) in seen.contents.replaced)
         with open_target(book) as target:
@@ -108,9 +109,9 @@ class ImportDump(Step[_Import | None, Params]):
             load(target, itertools.chain(drop_statements(replaced), statements), seen.contents.size)
             if loaded.digest != seen.contents.digest:
                 raise invalid_dump_error(seen.file, "it was modified during the import")
-            target.write_journal_entry(seen.id, file=seen.file.name, tables=len(_existing(target, loaded)))
+            target.write_journal_entry(seen.id, file=seen.file.name, tables=len(_existing_tables(target, loaded)))
 
-    def verify(self, wanted: Params, seen: _Import | None) -> list[Check]:
+    def verify(self, wanted: Params, seen: _ImportState | None) -> list[Check]:
         if seen is None:
             return []
         return [

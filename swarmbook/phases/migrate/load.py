@@ -13,19 +13,19 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.text import describe_progress
 from swarmbook.components.sql.schema import SchemaObject
-from swarmbook.components.sql.server import SqlFailed, without_values
+from swarmbook.components.sql.server import SqlFailed, redact_row_values
 from swarmbook.components.sql.statements import Statement, quote, rewrite_for_galera
 from swarmbook.components.sql.target import Target
 
 #: In binary mode, the client runs none of its own commands, such as `system`. A failed statement is not printed.
-_CLIENT = (
+_CLIENT_COMMAND = (
     "set -o pipefail; mariadb --binary-mode --comments --skip-reconnect --default-character-set=utf8mb4 --max-allowed-packet=1G "
     "--init-command='SET max_statement_time = 0' 2>&1 > /dev/null | sed -n '/^ERROR/p' | tail -n 1 | cut -c -1000"
 )
 _DELIMITER = b"$swarmbook$"
 
 
-def _script(target: Target, statements: Iterable[tuple[str, Statement]]) -> Iterator[bytes]:
+def _script_chunks(target: Target, statements: Iterable[tuple[str, Statement]]) -> Iterator[bytes]:
     current, definer = "", cache(target.definer)
     buffer = bytearray(b"DELIMITER %s\n" % _DELIMITER)
     for database, statement in statements:
@@ -47,15 +47,16 @@ def load(target: Target, statements: Iterable[tuple[str, Statement]], size: int)
     Raises:
         WorldError: A statement failed, or the member accepted nothing for ``wait_timeout`` seconds.
     """
-    command = ("docker", "exec", "-i", target.agent.container, "bash", "-c", _CLIENT)
+    command = ("docker", "exec", "-i", target.agent.container, "bash", "-c", _CLIENT_COMMAND)
     started, sent, complete, error = time.monotonic(), 0, False, "no progress within wait_timeout"
     with (
         target.book.fleet[target.node].stream(*command) as channel,
         doing(target.node, "loading") as show,
         contextlib.suppress(TimeoutError),
     ):
-        with contextlib.suppress(OSError, EOFError):  # the client has exited, and its output gives the reason
-            for chunk in _script(target, statements):
+        # The client has exited. Its output, which is read below, gives the reason.
+        with contextlib.suppress(OSError, EOFError):
+            for chunk in _script_chunks(target, statements):
                 channel.sendall(memoryview(chunk))
                 sent += len(chunk)
                 show(f"loaded {describe_progress(sent, size, sent / (time.monotonic() - started))}")
@@ -69,7 +70,7 @@ def load(target: Target, statements: Iterable[tuple[str, Statement]], size: int)
     raise WorldError(
         f"the load stopped after about {sent / 1e6:,.0f} MB, and its tables are incomplete",
         where=target.node,
-        seen=without_values(re.sub(r" at line \d+| near '.*", "", error.strip())),
+        seen=redact_row_values(re.sub(r" at line \d+| near '.*", "", error.strip())),
         next="fix the cause, and repeat the command, which replaces the incomplete tables",
         code=Code.SQL_FAILED,
     )
@@ -88,7 +89,8 @@ def require_collations(target: Target, collations: Collection[str]) -> None:
         try:
             target.server.rows("DO '' COLLATE " + quote(name))
         except SqlFailed as error:
-            if error.number == 1273:  # a collation of another character set gives another error
+            # Error 1273 means an unknown collation. A known collation of another character set gives a different error.
+            if error.number == 1273:
                 raise UsageError(
                     f"this version of MariaDB has no collation {name}; nothing was changed",
                     where=target.node,

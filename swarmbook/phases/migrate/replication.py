@@ -10,7 +10,7 @@ from swarmbook.agent.replica import CREATE_TABLE, highest_gtids
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.wait import wait_for
-from swarmbook.components.backup.pipes import MYSQL
+from swarmbook.components.backup.pipes import MYSQL_UID
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import sql_command
 from swarmbook.components.sql.server import Server
@@ -25,11 +25,11 @@ RESTART_HINT = "to copy the data again, repeat the command with --stage abandon,
 
 
 def table_patterns(databases: list[str]) -> str:
-    """Return the value of replicate_wild_do_table that selects some databases."""
+    """Return the replicate_wild_do_table value that limits replication to the given databases."""
     return ",".join(re.sub("([_%])", r"\\\1", name) + ".%" for name in databases)
 
 
-def wait_for_mode(target: Target, *, read_only: bool) -> None:
+def wait_for_read_only_state(target: Target, *, read_only: bool) -> None:
     """Wait until the writer's agent has made the writer read-only or writable."""
     wait_for(
         f"the cluster is {'read-only' if read_only else 'writable'}",
@@ -42,7 +42,10 @@ def wait_for_mode(target: Target, *, read_only: bool) -> None:
 
 
 def set_source(target: Target, source: Source, position: str | None) -> None:
-    """Make the cluster read-only. With a position, also replicate the transactions after it."""
+    """Make the cluster read-only.
+
+    If a position is given, also start replicating from the source after that position.
+    """
     hosts = "" if position is None else " ".join(map(str, addresses_of(target.book)))
     # The replica follows only the domains in its start position. Number 0 stands for a domain without transactions.
     domain = source.variables["wsrep_gtid_domain_id" if source.is_galera else "gtid_domain_id"]
@@ -59,7 +62,7 @@ def set_source(target: Target, source: Source, position: str | None) -> None:
     target.server.rows(CREATE_TABLE)
     row = "REPLACE INTO swarmbook.following (id, source, hosts, login, start, wanted, since) VALUES (1, %s, %s, '', %s, 1, UTC_TIMESTAMP())"
     target.server.rows(row, PREFIX + source.address.host[:80], hosts, start)
-    wait_for_mode(target, read_only=True)
+    wait_for_read_only_state(target, read_only=True)
 
 
 def install_login(target: Target, source: Source) -> None:
@@ -74,7 +77,7 @@ def install_login(target: Target, source: Source) -> None:
     def install(host: Host) -> None:
         for path, content in files.items():
             host.put(path, content, mode=0o600)
-        host.run(sh("chown @{user} @{files} && sync @{files}", user=MYSQL, files=list(files)))
+        host.run(sh("chown @{user} @{files} && sync @{files}", user=MYSQL_UID, files=list(files)))
 
     book.fleet.each(install, book.params.members())
 
@@ -92,7 +95,7 @@ def remove_login(target: Target) -> None:
 
 
 def catch_up(target: Target, position: str, timeout_s: float = 0) -> None:
-    """Wait until the replica has applied a position, for as long as it makes progress."""
+    """Wait until the replica has applied a position. The wait continues as long as the replica makes progress."""
     book, server = target.book, target.server
 
     def applied() -> str:
@@ -129,11 +132,11 @@ def replica_state(server: Server) -> str:
 def wait_for_replica(target: Target) -> None:
     """Wait until the agent has started the replica."""
 
-    def runs() -> tuple[bool, str]:
+    def is_running() -> tuple[bool, str]:
         return (state := replica_state(target.server)) == "running", state
 
     wait_for(
-        "the cluster replicates from the source", runs, timeout_s=target.book.params.wait_timeout, where=target.node,
+        "the cluster replicates from the source", is_running, timeout_s=target.book.params.wait_timeout, where=target.node,
         next=f"swarmbook logs PARAMS {target.node}", code=Code.REPLICATION_STOPPED,
     )  # fmt: skip
 
@@ -149,7 +152,9 @@ def compare_live(source: Source, target: Target) -> int:
     # The agent restarts a stopped replica, but not while this session holds the lock.
     server.rows("DO GET_LOCK(%s, 10)", HOLD_LOCK)
     server.rows("STOP SLAVE")
-    if source.is_galera:  # the replica may have read from a member that is ahead of this one
+    # Make the source member catch up first, because the replica may have read from another member that is further
+    # ahead.
+    if source.is_galera:
         source.server.rows("SET SESSION wsrep_sync_wait = 1")
     with snapshot(source, live=True) as (position, tables):
         server.rows("START SLAVE UNTIL master_gtid_pos = %s", position)

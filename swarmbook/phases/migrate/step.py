@@ -1,4 +1,4 @@
-"""Take a migration from a running server to the stage that the parameters name."""
+"""Advance a migration from a running server to the stage given in ``migrate_stage``."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.phases.migrate import cutover, replication
-from swarmbook.phases.migrate.assessment import Blocks, require_migratable
+from swarmbook.phases.migrate.assessment import BlockedMigration, require_migratable
 from swarmbook.phases.migrate.copy import checksums, copy, copy_events, definitions_of, event_statuses, require_equal
 from swarmbook.phases.migrate.dump import collations_in
 from swarmbook.phases.migrate.load import require_collations
 from swarmbook.phases.migrate.source import Source, addresses_of, open_source, snapshot
 
-_ID = "migration"
+_JOURNAL_ID = "migration"
 
 
 @dataclass(frozen=True)
@@ -37,7 +37,8 @@ class MigrationProgress:
         cluster_position: The cluster's GTID position at the cutover.
         pause_s: The time for which neither side accepted writes; None if the cutover was interrupted.
         finished: The tasks after the cutover are done.
-        event_statuses: Whether each event was enabled during the copy. A Galera source loses that with a member.
+        event_statuses: Whether each event was enabled during the copy. A Galera source loses an event's status if the
+            member that holds it fails.
     """
 
     source: str = ""
@@ -52,7 +53,11 @@ class MigrationProgress:
 
 @dataclass(frozen=True)
 class MigrationState:
-    """The progress, the objects that a copy would replace, the obstacle to a way back, and the current checks."""
+    """The observed state of a migration.
+
+    ``replaced`` lists the objects that a copy would replace, and ``obstacle`` is the reason why the source could not
+    replicate from the cluster after a cutover.
+    """
 
     progress: MigrationProgress = field(default_factory=MigrationProgress)
     replaced: tuple[SchemaObject, ...] = ()
@@ -64,7 +69,7 @@ def _refusal_error(what: str, next: str) -> UsageError:
     return UsageError(f"{what}; nothing was changed", where="migrate_stage", next=next, code=Code.MIGRATION_REFUSED)
 
 
-def _is_part_of(source: str, recorded: str) -> bool:
+def _matches_recorded_source(source: str, recorded: str) -> bool:
     (databases, _, addresses), (same, _, known) = (each.rpartition(" from ") for each in (source, recorded))
     return databases == same and set(addresses.split()) <= set(known.split())
 
@@ -75,7 +80,7 @@ def _needs_copy(stage: str, progress: MigrationProgress) -> bool:
 
 def _prepare_copy(source: Source, target: Target, *, live: bool) -> tuple[SchemaObject, ...]:
     """Check everything that can be checked before a copy, and return the cluster's objects that it replaces."""
-    require_migratable(source, Blocks.LIVE if live else Blocks.COPY)
+    require_migratable(source, BlockedMigration.LIVE if live else BlockedMigration.COPY)
     if not (live and target.agent.follows.startswith(PREFIX)):
         target.require_writable()
     definitions = definitions_of(source)
@@ -108,7 +113,8 @@ def _current_checks(source: Source, target: Target, progress: MigrationProgress)
         ]
     if progress.stage != "cutover":
         return []
-    # With log_slave_updates, the source also logs the cluster's transactions.
+    # Ignore the cluster's own GTID domain, because a source with log_slave_updates also logs the cluster's
+    # transactions.
     own = f"{target.server.value('SELECT @@wsrep_gtid_domain_id')}-"
     now = source.server.value("SELECT @@gtid_binlog_pos").split(",")
     later = [each for each in now if each not in progress.source_position.split(",") and not each.startswith(own)]
@@ -120,7 +126,7 @@ def _current_checks(source: Source, target: Target, progress: MigrationProgress)
         equal("source", "read_only", "ON", source.variables["read_only"]),
         equal("source", "commits after the cutover", "none", ",".join(later) or "none"),
     ]
-    if not cutover.obstacle_to_way_back(source):
+    if not cutover.reverse_replication_obstacle(source):
         rows.append(
             equal("source", "replication from the cluster", "running", replication.replica_state(source.server))
         )
@@ -128,17 +134,17 @@ def _current_checks(source: Source, target: Target, progress: MigrationProgress)
 
 
 def _save(target: Target, progress: MigrationProgress) -> MigrationProgress:
-    target.write_journal_entry(_ID, **asdict(progress))
+    target.write_journal_entry(_JOURNAL_ID, **asdict(progress))
     return progress
 
 
 def _make_cluster_writable(target: Target, progress: MigrationProgress) -> None:
-    """Stop following the source and record that, in one transaction."""
+    """Stop replicating from the source, and record that in the journal in the same transaction."""
     target.server.rows("BEGIN")
     _save(target, progress)
     target.server.rows("DELETE FROM swarmbook.following")
     target.server.rows("COMMIT")
-    replication.wait_for_mode(target, read_only=False)
+    replication.wait_for_read_only_state(target, read_only=False)
 
 
 class Migrate(Step[MigrationState, Params]):
@@ -160,13 +166,14 @@ class Migrate(Step[MigrationState, Params]):
         if stage == "assess" or params.migrate_dump:
             return MigrationState()
         with open_target(book) as target:
-            progress = MigrationProgress(**target.journal().get(_ID, {}))
+            progress = MigrationProgress(**target.journal().get(_JOURNAL_ID, {}))
             following = target.agent.follows.startswith(PREFIX)
-            if stage == "abandon":  # the source may be gone
+            if stage == "abandon":  # Do not connect to the source, which may no longer exist.
                 return MigrationState(progress if following else MigrationProgress())
             with open_source(book) as source:
                 name = f"{', '.join(source.databases)} from {' '.join(sorted(map(str, addresses_of(book))))}"
-                if _is_part_of(name, progress.source):  # a Galera source may have lost a member
+                # Fewer addresses still identify the same source, because a Galera source may have lost a member.
+                if _matches_recorded_source(name, progress.source):
                     name = progress.source
                 if progress.source != name and following:
                     raise _refusal_error(
@@ -182,7 +189,7 @@ class Migrate(Step[MigrationState, Params]):
                     cutover.require_fenceable(source)
                 live = stage != "copy"
                 replaced = _prepare_copy(source, target, live=live) if _needs_copy(stage, progress) else ()
-                obstacle = cutover.obstacle_to_way_back(source) if live else "this is an offline copy"
+                obstacle = cutover.reverse_replication_obstacle(source) if live else "this is an offline copy"
                 return MigrationState(progress, replaced, obstacle, tuple(_current_checks(source, target, progress)))
 
     def plan(self, wanted: Params, seen: MigrationState) -> list[Change]:
@@ -220,7 +227,8 @@ class Migrate(Step[MigrationState, Params]):
                 if todo.take(Action.COPY_DATABASES):
                     progress = _copy(source, target, seen, live=wanted.migrate_stage == "replicate")
                 if todo.take(Action.REPLICATE):
-                    replication.install_login(target, source)  # the password may have been corrected
+                    # Install the login again, because the operator may have corrected the password.
+                    replication.install_login(target, source)
                     _save(target, replace(progress, compared=replication.compare_live(source, target)))
                 if todo.take(Action.CUT_OVER):
                     _cut_over(source, target, seen)
@@ -248,7 +256,8 @@ def _copy(source: Source, target: Target, seen: MigrationState, *, live: bool) -
         replication.set_source(target, source, position)
         return _save(target, replace(progress, stage="replicate", event_statuses=event_statuses(source)))
     copy(source, target, seen.replaced, live=False)
-    with snapshot(source, live=False) as (_, tables):  # a new snapshot also reveals writes during the copy
+    # Compare with a new snapshot, which also reveals any writes to the source during the copy.
+    with snapshot(source, live=False) as (_, tables):
         expected = checksums(tables)
     require_equal(expected, target, "stop all writes to both servers, and repeat the command")
     copy_events(source, target, {})
@@ -259,7 +268,7 @@ def _cut_over(source: Source, target: Target, seen: MigrationState) -> None:
     progress = seen.progress
     if progress.stage != "cutover":
         compared = replication.compare_live(source, target)
-        # The event scheduler starts only when the cluster becomes writable.
+        # The events cannot run yet, because the event scheduler starts only when the cluster becomes writable.
         copy_events(source, target, progress.event_statuses)
         stopped_at, final = cutover.fence_source(target.book, target)
         # From here on, a failure leaves the source read-only, because the cluster may already accept writes.
@@ -270,5 +279,5 @@ def _cut_over(source: Source, target: Target, seen: MigrationState) -> None:
         progress = _save(target, replace(progress, pause_s=time.monotonic() - stopped_at))
     replication.remove_login(target)
     if not seen.obstacle:
-        cutover.start_way_back(source, target, progress.cluster_position)
+        cutover.start_reverse_replication(source, target, progress.cluster_position)
     _save(target, replace(progress, finished=True))

@@ -75,7 +75,7 @@ _ACCOUNT_QUERY = (
 
 
 def account_probe(service: str) -> Probe[AccountState | None]:
-    """Build a probe for the account on the member of a service. It returns None if the member is not serving."""
+    """Build a probe for the account on the member of a service. The probe returns None if the member is not serving."""
     return Probe(sh(_ACCOUNT_SCRIPT, running=docker_ps_command(service), query=_ACCOUNT_QUERY), parse_account)
 
 

@@ -12,7 +12,7 @@ from swarmbook.components.galera.members import (
     monitoring_service,
     monitoring_stack,
 )
-from swarmbook.components.monitoring.services import FOLDER, DesiredMonitoring, desired_monitoring, image_nodes
+from swarmbook.components.monitoring.services import FOLDER, DesiredMonitoring, desired_monitoring, images_by_node
 from swarmbook.components.stack_step import StackState, StackStep
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo
@@ -99,7 +99,7 @@ class DeployMonitoring(StackStep[MonitoringState, DesiredMonitoring]):
         return monitoring_stack(params)
 
     def images(self, params: Params) -> Mapping[str, tuple[str, ...]]:
-        return image_nodes(params)
+        return images_by_node(params)
 
     def observe_services(self, book: Book) -> MonitoringState:
         return MonitoringState(

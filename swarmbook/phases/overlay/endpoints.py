@@ -47,7 +47,7 @@ def wait_for_anchors(
 ) -> dict[str, OverlayEndpoint]:
     """Wait until the anchor runs on every node, and return its endpoints by node.
 
-    ``removed`` lists containers that were stopped, but that the swarm may still report as running.
+    ``removed`` lists the containers to ignore: they were stopped, but the swarm may still report them as running.
 
     Raises:
         WaitTimeout: The anchor is not running on some node. The error gives the reason.

@@ -1,4 +1,4 @@
-"""Build and evaluate pings of three sizes. Pure."""
+"""Build and evaluate pings of three sizes. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from swarmbook.ssh.commands import Script, lines, sh
 
-#: The IP and ICMP headers.
+#: The size of the IP and ICMP headers together.
 _HEADER_BYTES = 28
 #: A payload size that every network carries.
 _SMALL_PAYLOAD_BYTES = 64
@@ -22,15 +22,15 @@ class PingResult:
     oversized: bool = False
 
 
-#: Source, target.
+#: The names of a ping's source node and target node.
 NodePair = tuple[str, str]
 
 # Runs in the background, so that all pings are concurrent.
 _PING_COMMAND = (
     """({ ping -q -c 1 @{wait} -M do -s @{size} @{address} >/dev/null 2>&1 && echo @{name} @{what}; } || true) &"""
 )
-#: The kernel rejects an oversized packet immediately. With -W, ping would still wait for a reply; with -w it exits
-#: after one interval.
+#: ping's options for each expected outcome. The kernel rejects an oversized packet immediately, but with -W ping would
+#: still wait for a reply. With -w, it exits after one interval.
 _EXPECT_REPLY, _EXPECT_REJECTION = ("-W", "1"), ("-w", "1", "-i", "0.02")
 
 

@@ -97,7 +97,7 @@ def container_mtu(underlay_mtu: int, encrypted: bool) -> int:
 
 
 def swarm_network_probe(name: str) -> Probe[Network | None]:
-    """Build a probe for a swarm network. It returns None if the network does not exist."""
+    """Build a probe for a swarm network. The probe returns None if the network does not exist."""
 
     def read(facts: Facts) -> Network | None:
         found = json.loads("".join(facts["network"]) or "[]")

@@ -87,7 +87,8 @@ def _ping_until_decided(
     since: dict[NodePair, float] = {}
 
     def one_round() -> tuple[bool, str]:
-        endpoints = find()  # look up in every round, because an update of the anchor replaces its containers
+        # Look up the endpoints in every round, because an update of the anchor replaces its containers.
+        endpoints = find()
         targets: dict[str, dict[str, str]] = {}
         for source, target in undecided_pairs(results, since, time.monotonic()):
             targets.setdefault(source, {})[target] = endpoints[target].address
@@ -104,7 +105,8 @@ def _ping_until_decided(
         left = undecided_pairs(results, since, now)
         return not left, "; ".join(f"{source} cannot reach {target}" for source, target in left[:10])
 
-    with contextlib.suppress(WaitTimeout):  # the table shows the latest results
+    # Ignore a timeout, because the result table reports the pings that still fail.
+    with contextlib.suppress(WaitTimeout):
         wait_for("every node can reach every other node on the overlay", one_round, timeout_s=book.params.wait_timeout)
     return results
 

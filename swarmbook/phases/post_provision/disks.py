@@ -153,7 +153,9 @@ def _desired_disk(params: Params, name: str, disk: Disk) -> DesiredDisk:
     if wipe:
         _require_wipe_allowed(params, name, disk)
         content, unfinished = (), False
-    elif content and content[0] != layouts.PARTITION_TABLE:  # keep a layout that was created without partition support
+    elif content and content[0] != layouts.PARTITION_TABLE:
+        # The disk's existing layout has no partition table, because the kernel did not support one then. Keep that
+        # layout.
         whole_disk = True
     missing = layout.layers_for(whole_disk)[len(layouts.complete_layers(content, unfinished)) :]
     if missing:
@@ -169,7 +171,8 @@ def _plan_disk(params: Params, name: str, target: DesiredDisk, disk: Disk) -> li
     if target.layers:
         things: tuple[str, ...] = (device, layout.name, *target.layers)
         if disk.kernel is None and params.storage_layout == "auto":
-            things = (device,)  # the layout depends on the kernel, which has not been probed yet
+            # Name only the device, because the layout depends on the kernel, which has not been probed yet.
+            things = (device,)
         begun = bool(disk.content) and not target.wipe
         changes.append(Change(name, Action.LAY_OUT, things, because="finished" if begun else ""))
     if not layout.options:
@@ -219,9 +222,9 @@ def _wipe(target: DesiredDisk, change: Change) -> list[Script]:
 
 def _create_layout(target: DesiredDisk, change: Change) -> list[Script]:
     device = change.device
-    # A plan made before the kernel was probed names only the device. The target has the layers by now.
+    # A plan that was made before the kernel was probed lists no layers, so take them from the desired state.
     layers = change.layers or target.layers
-    return layouts.make_commands(target.layout, device, layers, target.whole_disk)
+    return layouts.create_layer_commands(target.layout, device, layers, target.whole_disk)
 
 
 def _mount(target: DesiredDisk, change: Change) -> list[Script]:
@@ -270,7 +273,7 @@ def _probe_disk(host: Host, device: str) -> Disk:
         attempts.append(host.ask(second_disk(device)))
         return not device or bool(attempts[-1].size), attempts[-1].absent
 
-    with contextlib.suppress(WaitTimeout):  # planning reports the missing disk
+    with contextlib.suppress(WaitTimeout):  # Ignore a timeout, because planning reports the missing disk.
         wait_for(
             f"{device} appears on {host.name}",
             disk_is_present,

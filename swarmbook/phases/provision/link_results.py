@@ -1,4 +1,4 @@
-"""Schedule the connection tests between nodes, and track their results. Pure."""
+"""Schedule the connection tests between nodes, and track their results. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class RoundResults:
 
 
 class LinkTestTracker:
-    """The connection tests between a set of nodes, and their results. Pure.
+    """The connection tests between a set of nodes, and their results. This class does no I/O.
 
     Args:
         addresses: The nodes' addresses, by name.
@@ -85,7 +85,10 @@ class LinkTestTracker:
     def record_round(
         self, answers: Mapping[str, RoundResults], arrived: Mapping[str, Collection[tuple[str, int]]]
     ) -> None:
-        """Record each sender's results, and the sender and port of the datagrams that ``arrived`` at each node."""
+        """Record one round of tests.
+
+        ``arrived`` holds, for each node, the sender and port of the datagrams that it received.
+        """
         before = self.pending_count
         for name, answer in answers.items():
             for test in answer.reached | answer.too_large:

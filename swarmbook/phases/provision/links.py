@@ -60,12 +60,14 @@ echo $dir | as folder""",
             forgotten=_LISTENER_TTL_S,
         )
     ]
-    if tcp:  # nothing has to accept: the kernel completes connections while the sockets are open
+    if tcp:  # The listener never calls accept(), because the kernel completes connections while the sockets are open.
         ends = [word for port in tcp for word in ("-l", f"{address}:{port.number}")]
         script.append(sh("listen @{ends} /bin/sleep infinity; holder=$!", ends=ends))
     waits = [sh("up t @{number} $holder tcp", number=port.number) for port in tcp]
     for port in free:
-        if port.protocol == "udp":  # one process per port, because a socket is handed over at the first datagram
+        # Start one process per UDP port, because systemd-socket-activate hands its sockets over when the first datagram
+        # arrives.
+        if port.protocol == "udp":
             script.append(
                 sh(
                     "listen -d -l @{end} /bin/sh -c 'exec cat <&3 >> '$dir/@{number}; pid_@!{word}=$!",
@@ -95,8 +97,9 @@ def _parse_listeners(facts: Facts) -> NodeListeners:
 
 
 #: Runs the tests. Each input line for TCP has a name, an address and a port. Results are printed as soon as they are
-#: known, so that the reader sees progress. A lost ping is reported before it is retried, because both attempts together
-#: take longer than the idle timeout. A later `through` overrides `split`.
+#: known, so that the caller sees progress. A lost ping is reported before it is retried, because both attempts together
+#: take longer than the idle timeout. If the retry succeeds, its result (`through`) overrides the earlier failure
+#: (`split`).
 _TEST_SCRIPT = """while read -r name at port; do [ -z "$name" ] || (
   why=$( { exec 3<>"/dev/tcp/$at/$port"; } 2>&1 ) && said=through || case $why in *'Connection refused'*) said=refused ;; *'timed out'*) exit ;; *) said=barred ;; esac
   echo "$said $name tcp $port" ) & done <<< "$1"
@@ -116,7 +119,10 @@ def _run_tests(
     mtu: int,
     idle_timeout_s: int = _IDLE_TIMEOUT_S,
 ) -> Probe[RoundResults]:
-    """Run one node's tests concurrently. ``own_name`` is the payload of its datagrams, and ``mtu`` that of its link."""
+    """Run one node's tests concurrently.
+
+    ``own_name`` is sent in each datagram, and ``mtu`` is the MTU of the node's link.
+    """
     by_protocol = {kind: [test for test in tests if test.protocol == kind] for kind in ("tcp", "udp", "full")}
     script = sh(
         """export LC_ALL=C

@@ -1,4 +1,4 @@
-"""Whether a node's kernel supports the packet filtering that Docker and swarmbook's firewall need."""
+"""Check that a node's kernel supports the packet filtering that Docker and swarmbook's firewall need."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ from collections.abc import Collection
 
 from swarmbook.ssh.commands import sh
 
-#: Prints a word for each feature that is known to be missing. Installed tools are tried in a temporary network
-#: namespace. Before they are installed, the kernel's configuration and modules decide. If neither can be read, nothing
-#: is printed.
+#: Prints a word for each feature that is known to be missing. If the firewall tools are installed, the script tries
+#: them in a temporary network namespace. Otherwise it inspects the kernel's configuration and modules. If neither can
+#: be read, nothing is printed.
 NETFILTER_SCRIPT = sh(
     """config() { cat "/boot/config-$(uname -r)" || { [ -e /proc/config.gz ] || modprobe -q configs; zcat /proc/config.gz; }; } 2>/dev/null
 lacks() { config | awk -v key="CONFIG_$1=" 'index($0, key) == 1 { found = 1 } END { exit found || !NR }'; }

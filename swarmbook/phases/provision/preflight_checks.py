@@ -16,7 +16,7 @@ from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_po
 from swarmbook.components.host.distros import family_of, lacks_engine_package
 from swarmbook.components.host.engine_data import OLDEST_ENGINE, engine_too_old
 from swarmbook.components.host.readiness import wait_for_first_boot
-from swarmbook.components.images.delivery import images_to_build
+from swarmbook.components.images.delivery import needs_first_build
 from swarmbook.images.builder import require_builder
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.node import Node
@@ -41,7 +41,7 @@ _WILDCARD_ADDRESSES = {"0.0.0.0", "*", "::"}  # noqa: S104 - read, not bound
 
 
 def _gather_facts(host: Host, nodes: Sequence[Node], params: Params) -> NodeFacts:
-    # This also opens the connection, so that the login does not distort the clock reading.
+    # Waiting also opens the SSH connection, so the time for the login does not distort the later clock reading.
     wait_for_first_boot(host, params.wait_timeout)
     facts = host.ask(node_facts_probe([node.name for node in nodes if node.name != host.name]))
     ports = (params.docker_api_port, params.consul_https_port)
@@ -67,7 +67,7 @@ def ports_in_use(ports: Iterable[Port], facts: NodeFacts, address: str) -> dict[
 def preflight_checks(
     params: Params, nodes: Sequence[Node], all_facts: Mapping[str, NodeFacts], link_results: Mapping[str, LinkResults]
 ) -> list[Check]:
-    """Compare each node's facts and link results with the requirements. Pure."""
+    """Compare each node's facts and link results with the requirements. This is a pure function."""
     rows = []
     for node in nodes:
         rows += _system_checks(node, all_facts[node.name])
@@ -232,7 +232,8 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Node
         )
     ]
     duplicates = [o.name for o in others if o.private_address == node.private_address or o.host_key == node.host_key]
-    # The nodes use each other's addresses, so a name that belongs to another host is harmless.
+    # A node's name may resolve to an unrelated host. That is harmless, because the nodes connect to each other by
+    # address.
     elsewhere = {
         name: address
         for name, address in facts.resolved_names.items()
@@ -336,7 +337,7 @@ def _addresses_of(name: str, nodes: Sequence[Node], all_facts: Mapping[str, Node
 
 
 def _subnet_checks(params: Params, node: Node, all_facts: Mapping[str, NodeFacts]) -> list[Check]:
-    """Check the subnets of a new cluster. Those of an existing cluster cannot be changed."""
+    """Check the subnets of a new cluster. An existing cluster is not checked, because its subnets cannot be changed."""
     if any(facts.set_up_before for facts in all_facts.values()):
         return []
     configured = (*params.mariadb_clients, params.dns_primary, params.dns_secondary)
@@ -447,7 +448,7 @@ def preflight(book: Book) -> CheckTable:
     """
     nodes = book.nodes
     all_facts = book.fleet.each(lambda host: _gather_facts(host, nodes, book.params))
-    if images_to_build(book):
+    if needs_first_build(book):
         require_builder(all_facts[nodes[0].name].architecture)
     ports = _inter_node_ports(book.params)
     busy = {node.name: frozenset(ports_in_use(ports, all_facts[node.name], node.private_address)) for node in nodes}

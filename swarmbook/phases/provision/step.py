@@ -27,7 +27,7 @@ from swarmbook.components.backup.repository import PASSWORD, repositories_used_b
 from swarmbook.components.firewall.ports import AllowedSources, cluster_ports
 from swarmbook.components.host.distros import guess_release, lacks_engine_package
 from swarmbook.components.host.engine_data import OLDEST_ENGINE
-from swarmbook.components.images.delivery import build_and_test, check_lab_images, images_to_build
+from swarmbook.components.images.delivery import build_and_test, check_lab_images, needs_first_build
 from swarmbook.images.builder import require_builder
 from swarmbook.model.change import NEW_NODE, Action, Change, Todo, Word
 from swarmbook.model.checks import Check, CheckTable, Table, equal
@@ -240,10 +240,12 @@ class ProvideMachines(Step[MachinesState, DesiredMachines]):
         if any(change.action in NEW_NODE for change in changes):
             _require_usable_machines(book, provider)
         _provision(book, provider, [c for c in changes if c.action not in (Action.INVENTORY, Action.PIN)])
-        if book.params.provider == "lab":  # before the inventory is written, so that the next run repeats a failed test
+        # Test the images before writing the inventory, so that the next run repeats the test if it fails.
+        if book.params.provider == "lab":
             check_lab_images(book)
         nodes = provider.wait(book.params.nodes)
-        if not provider.logs_in:  # do not overwrite the inventory with machines that refuse the login
+        # Test the logins first, so that the inventory is not overwritten with machines that refuse them.
+        if not provider.logs_in:
             _verify_logins(book, [node for node in nodes if node not in seen.inventory])
         book.cluster.save_nodes(nodes, provider.name)
 
@@ -306,7 +308,7 @@ def _require_usable_machines(book: Book, provider: Provider) -> None:
             where="docker_source",
             next="set docker_source: docker, or choose Debian 13 or Ubuntu; then run again",
         )
-    if images_to_build(book):
+    if needs_first_build(book):
         require_builder(architecture)
         if costs_money(book.params):
             build_and_test(book, architecture)
@@ -335,7 +337,7 @@ def _verify_logins(book: Book, nodes: Sequence[Node]) -> None:
             timeout_s = scaled(_FIRST_LOGIN_TIMEOUT_S, book.params.wait_timeout)
             wait_for(f"{node.name} accepts the login", try_log_in, timeout_s=timeout_s, first_s=2, slowest_s=10)
         except WaitTimeout:
-            log_in(node)  # raises the error that explains the failure
+            log_in(node)  # Log in once more, to raise the error that explains the failure.
 
     fan_out(
         log_in if book.params.provider == "lab" else log_in_after_boot,

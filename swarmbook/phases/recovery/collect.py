@@ -43,11 +43,11 @@ def collect_states(
     def probe(host: Host) -> MemberState:
         try:
             return host.ask(member_state_probe(params, host.name), quiet=True)
-        except HostUnreachable as error:  # includes a refused login
+        except HostUnreachable as error:  # This error also covers a refused SSH login.
             return MemberState(reachable=False, connection_error=error.what)
 
     def read_innodb(host: Host) -> Position | None:
-        with contextlib.suppress(HostUnreachable):  # the next poll reports it
+        with contextlib.suppress(HostUnreachable):  # Ignore an unreachable node here, because the next poll reports it.
             return host.ask(innodb_position_probe(params, host.name, deployed_image(book, "galera")), quiet=True)
         return None
 
@@ -85,7 +85,8 @@ def collect_states(
         stop_waiting = bool(not_starting or unreadable) or time.monotonic() - started >= auto_resume_s
         return stop_waiting or not _will_resume_unattended(states), "the members are resuming by themselves"
 
-    with contextlib.suppress(WaitTimeout):  # the caller refuses to recover if a position is still unknown
+    # Ignore a timeout, because the caller refuses to recover while a position is unknown.
+    with contextlib.suppress(WaitTimeout):
         wait_for("all members have reported their positions", poll, timeout_s=params.wait_timeout, first_s=0.2)
     return {name: states[name] for name in all_members}
 
@@ -93,6 +94,7 @@ def collect_states(
 def _will_resume_unattended(members: Mapping[str, MemberState]) -> bool:
     if any(each.supervised for each in members.values()):
         return bool(decide(members, {}).chosen) and not any(each.held for each in members.values())
-    # Members of release 0.1.0 wait only for their last view. One that was receiving a state transfer counts, too.
+    # Members of release 0.1.0 resume once all members of their last primary component are back. A member of that
+    # component counts even if it was receiving a state transfer.
     present = sum(each.view > 0 or (each.data and not each.transfer_interrupted) for each in members.values())
     return 0 < max((each.view for each in members.values()), default=0) <= present

@@ -1,4 +1,6 @@
-"""Choose the member to recover from after a full outage, and count what an operator's choice loses. Pure.
+"""Choose the member to recover from after a full outage, and count the transactions that a forced choice loses.
+
+This module does no I/O.
 
 The rule is :func:`swarmbook.agent.history.choose`, which the members themselves follow. This module adds what only the
 control host knows: the positions that swarmbook recorded while the members were serving.
@@ -139,7 +141,7 @@ def decide(members: Mapping[str, MemberState], known: Mapping[str, Position], pr
 
 
 def overrule(members: Mapping[str, MemberState], known: Mapping[str, Position], name: str) -> Verdict:
-    """Continue from the member that an operator has named, and count what is lost. See :func:`decide`."""
+    """Continue from the member that an operator has chosen, and count the lost transactions. See :func:`decide`."""
     verdict = decide(members, known, name)
     if verdict.chosen == name or not (verdict.chosen or verdict.refused):
         return verdict

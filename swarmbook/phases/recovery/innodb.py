@@ -21,7 +21,10 @@ sed -n 's/^uuid: *//p' "$d/data/grastate.dat" | as uuid
 
 
 def innodb_position_probe(params: Params, node: str, image: str) -> Probe[Position | None]:
-    """Build a probe that reads a stopped member's position from InnoDB. It gives None if the node lacks the image."""
+    """Build a probe that reads a stopped member's position from InnoDB.
+
+    The probe returns None if the node lacks the image.
+    """
     folder = data_folder(params)
     script = sh(
         _POSITION_SCRIPT,

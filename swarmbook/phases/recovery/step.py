@@ -139,7 +139,8 @@ class Recover(Step[Outage, Verdict]):
                     _bootstrap(book, wanted, seen)
             pending = [*todo.take(Action.REJOIN), *todo.take(Action.AWAIT_MEMBER)]
             _rejoin(book, [change.host for change in pending], wanted.legacy_non_primary)
-        if not wanted.chosen:  # an earlier run was interrupted
+        # No bootstrap was needed, so an earlier run was interrupted. Remove the instructions that it left.
+        if not wanted.chosen:
             _remove_recovery_instructions(book, [name for name, member in seen.members.items() if member.reachable])
         save_positions(book.cluster, book.params.mariadb_cluster_name, _serving_positions(collect_states(book, 0)))
 
@@ -177,7 +178,7 @@ def _undecided_error(wanted: Verdict, seen: Outage) -> WorldError:
 
 
 def _promote_running_server(book: Book, name: str, position: str) -> None:
-    """Make a running server of release 0.1.0 the primary component, and record the fork as its entrypoint would."""
+    """Make a running 0.1.0 server the primary component, and record the divergence as its entrypoint would."""
     record_fork = sh(
         "cd @{folder} && if [ -f forks ]; then echo @{position}:$(date +%s) >> forks && sync forks; fi",
         folder=data_folder(book.params),
@@ -196,7 +197,10 @@ def _promote_running_server(book: Book, name: str, position: str) -> None:
 
 
 def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
-    """Bootstrap the chosen member. All members are held meanwhile, so that they cannot resume without it."""
+    """Bootstrap the chosen member.
+
+    All servers are kept stopped meanwhile, so that the other members cannot resume on their own.
+    """
     name, folder, limit = wanted.chosen, data_folder(book.params), book.params.wait_timeout
     reached = [node for node, member in seen.members.items() if member.reachable]
     hold = sh("[ ! -d @{folder} ] || echo $(($(date +%s) + @{limit})) > @{folder}/hold", folder=folder, limit=2 * limit)
@@ -216,7 +220,7 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
                 next="swarmbook recover PARAMS",
                 code=Code.RECOVERY_UNDECIDED,
             )
-        # Release 0.1.0 reads only the first line.
+        # Write the position on the first line, because release 0.1.0 reads only that line.
         order = sh(
             "cd @{folder} && { echo @{position} $(($(date +%s) + @{limit})); echo @{history}; } > recover.new "
             "&& sync recover.new && mv -T recover.new recover",
@@ -228,7 +232,8 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
         book.fleet[name].run(order)
         _wait_until_serving(book, [name])
     finally:
-        with contextlib.suppress(SwarmbookError):  # the instructions expire anyway
+        # Ignore a failure, because the recovery instructions expire by themselves.
+        with contextlib.suppress(SwarmbookError):
             _remove_recovery_instructions(book, reached)
 
 
@@ -238,7 +243,10 @@ def _remove_recovery_instructions(book: Book, names: Iterable[str]) -> None:
 
 
 def _loss_confirmation(verdict: Verdict) -> str:
-    """Return what the operator types after LOSE; empty if nothing can be lost."""
+    """Return the text that the operator must type after LOSE to confirm the data loss.
+
+    It is empty if nothing can be lost.
+    """
     if verdict.loss is None:
         return ""
     return "UNKNOWN" if verdict.loss.transactions is None else str(verdict.loss.transactions)
@@ -267,7 +275,8 @@ def _require_services(book: Book, names: list[str]) -> None:
     """Refuse to wait for members that the swarm will not start."""
     try:
         specs = stack.spec_hashes(book.engine(require_swarm(book)), book.params.mariadb_cluster_name)
-    except SwarmbookError:  # running members can rejoin while the swarm has no leader
+    except SwarmbookError:
+        # Skip the check if the swarm does not respond. Running members can rejoin even while the swarm has no leader.
         return
     if stopped := [service_name(book.params, name) for name in names if not specs.get(name)]:
         raise WorldError(

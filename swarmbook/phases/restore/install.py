@@ -5,7 +5,7 @@ from __future__ import annotations
 import uuid
 
 from swarmbook.book.book import Book
-from swarmbook.components.backup.pipes import MYSQL
+from swarmbook.components.backup.pipes import MYSQL_UID
 from swarmbook.components.galera.data import RESTORED_FILE, RESTORED_GTIDS_FILE, data_folder
 from swarmbook.model.pitr import parse_target
 from swarmbook.model.snapshots import Snapshot
@@ -46,7 +46,7 @@ mv -T @{new} data && echo @{mark} > restored.new && sync -f restored.new && mv -
             folder=data_folder(book.params),
             new=STAGING_DIR,
             state=_GRASTATE.format(uuid=history),
-            user=MYSQL,
+            user=MYSQL_UID,
             mark=f"{mark} {history}:0",
             reached=reached,
             to=REPLAYED_TO_FILE,

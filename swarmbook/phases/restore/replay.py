@@ -21,7 +21,7 @@ from swarmbook.components.backup.fetch import (
     stream_segment,
 )
 from swarmbook.components.backup.last_transaction import last_transaction
-from swarmbook.components.backup.pipes import MYSQL
+from swarmbook.components.backup.pipes import MYSQL_UID
 from swarmbook.components.backup.restic import Restic
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.model.archive import last_seqno_of
@@ -33,17 +33,20 @@ from swarmbook.ssh.compression import DECOMPRESS
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe
 
-#: Holds the logs inside the restored data until they are replayed. The server does not treat this name as a schema.
+#: Holds the logs inside the restored data until they are replayed. Because of the leading dot, the server does not
+#: treat the folder as a schema.
 LOGS_FOLDER = ".replay"
-_POSITION = re.compile(
+_POSITION_PATTERN = re.compile(
     r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}:-?[0-9]{1,19}(?:,[0-9]{1,10}-[0-9]{1,10}-[0-9]{1,19})?"
 )
 APPROXIMATE_WARNING = (
     "WARNING: the archive has no commit index for this time, so the cut is approximate: "
     "a statement that started earlier and committed later is included"
 )
-#: Tolerances for a transaction's start time, compared with a backup's end and with another member's log.
-_CLOCK_ERROR, _LOG_ERROR = timedelta(seconds=60), timedelta(seconds=2)
+#: The tolerance when a transaction's start time is compared with the end of a backup.
+_BACKUP_TIME_TOLERANCE = timedelta(seconds=60)
+#: The tolerance when a transaction's start time is compared with another member's log.
+_LOG_TIME_TOLERANCE = timedelta(seconds=2)
 _MAX_OUTPUT_CHARS = 2000
 #: Timeout for InnoDB recovery and for a clean shutdown, in seconds.
 _SERVER_TIMEOUT_S = 600
@@ -120,7 +123,7 @@ def restored_position_probe(params: Params, name: str, folder: str, image: str) 
 
     def read(facts: Facts) -> str:
         output = "".join(facts["position"]).strip()
-        if output and not _POSITION.fullmatch(output):
+        if output and not _POSITION_PATTERN.fullmatch(output):
             raise ValueError(f"invalid position: {output[:80]!r}")
         return output
 
@@ -130,7 +133,8 @@ def restored_position_probe(params: Params, name: str, folder: str, image: str) 
 def _check_backup_position(params: Params, host: Host, plan: RestorePlan, image: str, name: str, folder: str) -> int:
     """Check that the data is at the position in the backup's tags, and return its last used sequence number.
 
-    That number is above the backup's GTID if the last statements before the backup logged nothing.
+    That number is higher than the backup's GTID if the last statements before the backup wrote nothing to the binary
+    log.
     """
     tagged = last_seqno_of(plan.base, plan.source) or 0
     actual = host.ask(restored_position_probe(params, name, folder, image), timeout_s=_SERVER_TIMEOUT_S)
@@ -162,12 +166,12 @@ def _fetch(
     base = plan.ranges[0].after if plan.ranges else 0
     reached = ReplayPosition(f"{plan.source}-{base}" if plan.ranges else plan.base.gtid)
     fetched: list[_FetchedLogs] = []
-    latest = None if plan.base.token else plan.base.completed_at + _CLOCK_ERROR
+    latest = None if plan.base.token else plan.base.completed_at + _BACKUP_TIME_TOLERANCE
     for index, part in enumerate(plan.ranges):
         inner = f"{LOGS_FOLDER}/{index}"
         make_dirs = sh(
             "install -d -o @{user} -g @{user} -m 0750 @{folders}",
-            user=MYSQL,
+            user=MYSQL_UID,
             folders=[f"{folder}/{LOGS_FOLDER}", f"{folder}/{LOGS_FOLDER}/scratch", f"{folder}/{inner}"],
         )
         host.run(make_dirs)
@@ -199,7 +203,7 @@ def _fetch(
             )
             reached = ReplayPosition(f"{plan.source}-{contents.last_selected[0]}", contents.last_selected[1])
             if part.segment.since is None and contents.last_selected[0] == part.through:
-                latest = contents.last_selected[1] + _LOG_ERROR
+                latest = contents.last_selected[1] + _LOG_TIME_TOLERANCE
         if contents.first_excluded:
             return fetched, replace(
                 reached,

@@ -28,8 +28,9 @@ from swarmbook.phases.restore.step import restore, selected_snapshot
 from swarmbook.ssh.hosts import Host
 
 _CONTAINER = "swarmbook-copy"
-#: The new database's comment until it is complete. Only a database with this comment is ever replaced.
-_INCOMPLETE = "swarmbook: incomplete restore"
+#: The SQL comment that marks the new database as incomplete. A restore replaces an existing database only if it has
+#: this comment.
+_INCOMPLETE_COMMENT = "swarmbook: incomplete restore"
 
 
 @dataclass(frozen=True)
@@ -85,7 +86,7 @@ class RestoreCopy(Step[_CopyState, Params]):
     def plan(self, wanted: Params, seen: _CopyState) -> list[Change]:
         if seen.comment == _completion_comment(wanted, seen):
             return []
-        if seen.comment not in (None, _INCOMPLETE):
+        if seen.comment not in (None, _INCOMPLETE_COMMENT):
             raise UsageError(
                 f"the database {_target_database(wanted)} already exists; nothing was changed",
                 where="restore_into",
@@ -104,7 +105,8 @@ class RestoreCopy(Step[_CopyState, Params]):
                 fetch(book, restic, seen.node, seen.snapshot, image, _CONTAINER, folder)
                 if seen.replay_plan:
                     replay(book, restic, seen.node, seen.replay_plan, image, _CONTAINER, folder)
-                # The replay's container is removed in the background, so this server needs another name.
+                # This server needs a different container name, because the replay's container is still being removed in
+                # the background.
                 options = ["--tmpdir=/tmp", "--max-allowed-packet=1G"]
                 start_server(
                     book, host, f"{_CONTAINER}-source", image, folder, options, "swarmbook backup PARAMS --verify"
@@ -142,8 +144,8 @@ def _load(host: Host, params: Params, seen: _CopyState) -> None:
             seen=f"tables in {database}: {', '.join(present[:20]) or 'none'}",
             next="correct the name, or find an earlier point: swarmbook find-statement PARAMS DROP",
         )
-    replacing = "OR REPLACE " if seen.comment == _INCOMPLETE else ""
-    host.run(sql_command(seen.container, f"CREATE {replacing}DATABASE `{into}` COMMENT '{_INCOMPLETE}'"))
+    replacing = "OR REPLACE " if seen.comment == _INCOMPLETE_COMMENT else ""
+    host.run(sql_command(seen.container, f"CREATE {replacing}DATABASE `{into}` COMMENT '{_INCOMPLETE_COMMENT}'"))
     if problem := copy_tables(source, target, table):
         raise WorldError(
             f"the database {into} is incomplete; no other database was changed",

@@ -162,7 +162,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
 
     def plan(self, wanted: DesiredRestore, seen: RestoreState) -> list[Change]:
         snapshot = selected_snapshot(wanted, seen)
-        if _is_in_place(seen, restore_marker(snapshot, wanted.params.restore_to)):
+        if _is_restore_complete(seen, restore_marker(snapshot, wanted.params.restore_to)):
             return []
         directories = seen.directories.items()
         replaced = {name: directory.replaced for name, directory in directories}
@@ -211,7 +211,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
             services = [change.service for change in todo.take(Action.REMOVE_MEMBER)]
             _stop_members(book, services, list(seen.directories))
             aside = {change.host: change.name for change in todo.take(Action.REPLACE_DATA)}
-            book.fleet.each(lambda host: _set_aside(book, host.name, aside[host.name]), aside)
+            book.fleet.each(lambda host: _move_datadir_aside(book, host.name, aside[host.name]), aside)
             for change in todo.take(Action.PUT_IN_PLACE):
                 mark = restore_marker(snapshot, wanted.params.restore_to)
                 gtid = reached.gtid if reached else snapshot.gtid
@@ -298,7 +298,7 @@ def selected_snapshot(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
     return snapshot
 
 
-def _is_in_place(seen: RestoreState, mark: str) -> bool:
+def _is_restore_complete(seen: RestoreState, mark: str) -> bool:
     """Tell whether the restore is complete, so that only phase 07 remains."""
     others = any(directory.data for name, directory in seen.directories.items() if name != seen.restore_node)
     return seen.directories[seen.restore_node].restore_marker == mark and not seen.services and not others
@@ -330,7 +330,7 @@ def _stop_members(book: Book, services: list[str], nodes: list[str]) -> None:
     )
 
 
-def _set_aside(book: Book, name: str, aside: str) -> None:
+def _move_datadir_aside(book: Book, name: str, aside: str) -> None:
     """Move the old datadir aside, unless an interrupted run has already done so."""
     book.fleet[name].run(
         sh(

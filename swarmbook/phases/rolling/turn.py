@@ -13,7 +13,7 @@ from swarmbook.components.engine.restart import is_healthy, restart
 from swarmbook.components.galera.liveness import liveness_probe
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.galera.transfers import TransferProgress
-from swarmbook.components.health_gate import swarm_manager
+from swarmbook.components.health_gate import available_manager
 from swarmbook.components.host.distros import OS_RELEASE, Family, family_of, read_os_release
 from swarmbook.components.host.esp import incompatible_engines
 from swarmbook.components.host.readiness import run_package_command
@@ -24,7 +24,8 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, number, word
 
-#: An ID that changes at each boot. It includes the start time of process 1, because a container keeps the boot ID.
+#: Probes an ID that changes at each boot. The ID includes the start time of process 1, because a restarted container
+#: has the same kernel boot ID.
 _BOOT_ID: Probe[str] = Probe(
     sh("{ cat /proc/sys/kernel/random/boot_id; cut -d' ' -f22 /proc/1/stat; } | as boot"),
     lambda facts: f"{word(facts['boot'][0])} {number(facts['boot'][1])}",
@@ -54,7 +55,7 @@ def restart_member(book: Book, name: str) -> None:
     host, service = book.fleet[name], service_name(book.params, name)
     liveness = liveness_probe(service)
     before = host.ask(liveness, quiet=True).container
-    book.fleet[swarm_manager(book, name)].run(
+    book.fleet[available_manager(book, name)].run(
         sh("docker service update --detach --force @{service} >/dev/null", service=service)
     )
 
@@ -111,7 +112,7 @@ def _refuse_incompatible_engine(book: Book, host: Host, family: Family) -> None:
     upgrade = host.ask(_engine_upgrade_probe(family))
     if not upgrade:
         return
-    manager = swarm_manager(book, host.name)
+    manager = available_manager(book, host.name)
     versions = {node.name: node.engine for node in book.engine(manager).swarm_nodes() if node.name in book.params.nodes}
     conflict = incompatible_engines({**versions, host.name: upgrade})
     if conflict and not incompatible_engines(versions) and book.fleet[manager].ask(_HAS_ENCRYPTED_OVERLAY):
@@ -131,7 +132,7 @@ def reactivate(book: Book, name: str) -> None:
 
 
 def _set_availability(book: Book, name: str, availability: str) -> None:
-    book.fleet[swarm_manager(book, name)].run(
+    book.fleet[available_manager(book, name)].run(
         sh(
             "docker node update --availability @{word} $(docker node ls -q --filter @{filter}) >/dev/null",
             word=availability,
@@ -148,7 +149,10 @@ def _reboot(book: Book, host: Host) -> None:
     provider = provider_for(book)
 
     def start_if_down() -> str:
-        """Start the machine if it stays down, as a container does. Return the provider's error, if any."""
+        """Start the machine if it stays off after the reboot command, as a lab container does.
+
+        Return the provider's error, if any.
+        """
         try:
             found = provider.plan([host.name], provider.machines())
         except WorldError as error:

@@ -1,4 +1,4 @@
-"""Plan the order of removals. Pure."""
+"""Plan the order of removals. This module does no I/O."""
 
 from __future__ import annotations
 

@@ -76,7 +76,7 @@ def _force_leave(consul: ConsulApi, name: str) -> None:
 
 
 class _Removal:
-    """Applies the removals. Each is idempotent, because an interrupted run may already have done it.
+    """Applies the removals. Each removal is idempotent, because an interrupted run may already have applied it.
 
     ``book`` covers the remaining nodes, and ``all_nodes`` also covers the leaving nodes.
     """
@@ -228,7 +228,8 @@ class _Removal:
     def _leave_swarm(self, name: str) -> None:
         host = self._all_nodes.fleet[name]
         local = host.ask(LOCAL_SWARM_STATE, quiet=True)
-        # A node with a different ID has joined another swarm, which is not ours to change.
+        # Leave only if the node still has its ID in this swarm. A different ID means that it has joined another swarm,
+        # which swarmbook must not change.
         if local.state is SwarmState.ACTIVE and local.id == self._topology.swarm[name].id:
             host.run(sh("docker swarm leave >/dev/null"), timeout_s=self._params.wait_timeout)
             host.run(RELEASE_NODE)

@@ -91,9 +91,9 @@ class ReplicationPair:
 
     @property
     def row(self) -> SourceRow | None:
-        """The row that identifies the cluster that the standby follows.
+        """The row of ``swarmbook.following`` that names the standby's source.
 
-        The source's own row, which arrives with its backup, is ignored.
+        A row that was restored from the source's backup describes the source, so it is ignored.
         """
         row = self.standby.row
         return row if row is not None and row.source == self.source.owner else None

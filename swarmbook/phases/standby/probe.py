@@ -67,7 +67,7 @@ _GTID_QUERY = (
     "SELECT 'kept', IFNULL(GROUP_CONCAT(CONCAT_WS('-', domain_id, server_id, seq_no)), '') FROM mysql.gtid_slave_pos; "
     "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_state_uuid'; SELECT 'whole', ''"
 )
-#: The second statement fails on a table from version 0.1.0.
+#: Reads the ``swarmbook.following`` row. The second statement fails if version 0.1.0 created the table.
 _SOURCE_ROW_QUERY = (
     "SELECT 'row', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1; "
     "SELECT 'history', history FROM swarmbook.following WHERE id = 1"
@@ -80,7 +80,10 @@ head -c 1000 @{origin} 2>/dev/null | as origin"""
 
 
 def standby_member_probe(params: Params, node: str) -> Probe[MemberReplication | None]:
-    """Build a probe for the replication state of a node's member. It gives None if the member does not serve."""
+    """Build a probe for the replication state of a node's member.
+
+    The probe returns None if the member does not serve.
+    """
     script: Script = sh(
         _REPLICATION_SCRIPT,
         running=docker_ps_command(service_name(params, node)),
@@ -120,7 +123,8 @@ def _parse_source_row(cells: list[str], history: str) -> SourceRow:
     for cell in (source, login):
         if not _SAFE_NAME.fullmatch(cell):
             raise ValueError(f"invalid name: {line(cell)[:80]!r}")
-    if not _ADDRESS_LIST.fullmatch(hosts):  # a takeover inserts this value into a statement
+    # Validate the addresses, because a takeover inserts them into an SQL statement.
+    if not _ADDRESS_LIST.fullmatch(hosts):
         raise ValueError(f"invalid addresses: {line(hosts)[:80]!r}")
     return SourceRow(source, hosts, login, _valid_gtids(start), wanted == "1", _valid_uuid(history))
 
@@ -132,7 +136,7 @@ def _valid_gtids(text: str) -> str:
 
 
 def gtids_without_domains(gtids: Iterable[str], *domains: int) -> str:
-    """Return the highest GTIDs in several lists, without those of some domains.
+    """Merge GTID lists, keeping the highest GTID of each domain and omitting the given domains.
 
     Example:
         >>> gtids_without_domains(["7-7-12,9-9-1", "9-9-3,8-8-1"], 7)

@@ -39,14 +39,15 @@ class DesiredReplication:
 
 
 def start_position(pair: ReplicationPair) -> str:
-    """Return the GTID position after which the standby starts replicating. Pure.
+    """Return the GTID position after which the standby starts replicating. This is a pure function.
 
     Raises:
         WorldError: The standby's data is not an earlier state of the source's data.
     """
     upstream, domain, row = pair.upstream, pair.source.domain, pair.row
     assert upstream is not None
-    # Skip the source's transactions in other domains: those that came from this cluster, and its members' local ones.
+    # Skip the source's transactions in other GTID domains. They either came from this cluster, or are local to one of
+    # the source's members.
     other_domains = gtids_without_domains([upstream.binlog_gtids], domain)
     if row is not None and row.enabled and not row.hosts:
         # This cluster was read-only when its new source took over, so the source has all of its transactions.
@@ -108,7 +109,7 @@ class FollowSource(Step[ReplicationPair, DesiredReplication]):
         if wanted.takes_over:
             return []
         if seen.upstream is None and row is not None and row.replicates:
-            return []  # the source is down, and the agent keeps retrying
+            return []  # The source is down. No change is needed, because the agent keeps retrying.
         if seen.upstream is None:
             raise WorldError(
                 f"cannot replicate from {seen.source.owner}, because none of its members is serving",

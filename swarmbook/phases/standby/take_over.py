@@ -66,7 +66,8 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
         if wanted.method == "no" or (seen.row is not None and not seen.row.enabled):
             return []
         source = seen.source.owner
-        # A source that was fenced for a switchover may take over again if its standby was lost meanwhile.
+        # A former source that was fenced for a switchover does not replicate yet. It may still take over again if its
+        # standby has been lost since.
         if seen.row is None or not (seen.row.replicates or wanted.method == "lost"):
             raise OutOfOrder(
                 f"this cluster is not replicating from {source}, so it cannot take over",
@@ -143,7 +144,7 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
         if upstream is None:
             rows.append(Check("cluster", f"{seen.source.owner} takes writes", "no", "does not answer", True))
         else:
-            # A lost source that comes back does not know about the takeover, so report it on every verification.
+            # Check the old source in every verification. If a lost source comes back, it has no record of the takeover.
             rows.append(
                 Check(
                     "cluster",

@@ -29,7 +29,8 @@ _PACKAGES = ("papermill", "nbclient", "ipykernel", "ipywidgets", "fabric", "dock
 def picture(book: Book) -> Table:
     """Show the planned roles of each node."""
     p = book.params
-    offline = p.provider in ("lab", "generic")  # other providers would need an API call
+    # Show the machine types only for these providers, because the others would need an API call.
+    offline = p.provider in ("lab", "generic")
     offers = {offer.name: offer.what for offer in provider_for(book).offers(p.nodes)} if offline else {}
     managers, members = p.managers(), p.members()
     rows = [
@@ -80,7 +81,7 @@ def _local_checks(root: Path) -> list[Check]:
         ),
         Check("here", "free disk", f"{gib(_MIN_DISK_BYTES)} or more", gib(free), free >= _MIN_DISK_BYTES),
         Check("here", "memory", f"{gib(_MIN_MEMORY_BYTES)} or more", gib(memory), memory >= _MIN_MEMORY_BYTES),
-        # Only `swarmbook ssh` and `swarmbook scp` need the client.
+        # Only `swarmbook ssh` and `swarmbook scp` need the SSH client program.
         Check(
             "here",
             "OpenSSH client",

@@ -92,7 +92,8 @@ class Form(Step[Swarm, Params]):
                 changes.append(Change(name, Action.RECORD_SWARM))
             if _LEFT_OUT_LABEL in node.labels:
                 changes.append(Change(name, Action.TAKE_BACK, (node.id,)))
-            # Its engine responds, so it is reconnecting, for example after the loss of a manager.
+            # The node's engine responds, so a node that is not ready is only reconnecting, for example after the loss
+            # of a manager.
             if is_not_ready(node):
                 changes.append(Change(name, Action.AWAIT_NODE, because=node.state))
         if seen.id and seen.heartbeat_s == _DEFAULT_HEARTBEAT_S:
@@ -165,7 +166,8 @@ class Form(Step[Swarm, Params]):
                     sh("docker swarm update --dispatcher-heartbeat @{period}s >/dev/null", period=change.seconds)
                 )
             if todo.take(Action.SWARM_CERTIFICATE_DAYS):
-                # Only a rotation replaces the existing certificates, which last 90 days. It waits for every node.
+                # Rotate the CA, because only a rotation replaces the existing 90-day certificates. The command waits
+                # for every node.
                 hours = 24 * wanted.certificate_days
                 script.append(sh("docker swarm ca --rotate --quiet --cert-expiry @{hours}h >/dev/null", hours=hours))
             if script[1:]:
@@ -276,8 +278,8 @@ def _join_all(book: Book, joins: list[Change], address: Mapping[str, str], leade
 def _wait_for_heartbeat(book: Book, manager: str) -> None:
     """Wait for the Raft heartbeat that tells a new manager which node is the leader.
 
-    The manager blocks an earlier request for a whole second (``LeaderConn`` in swarmkit's raft.go), so each attempt has
-    a short timeout.
+    A request that arrives before that heartbeat blocks for a whole second (``LeaderConn`` in swarmkit's raft.go), so
+    each attempt has a short timeout.
     """
     engine = book.engine(manager)
 
@@ -287,12 +289,16 @@ def _wait_for_heartbeat(book: Book, manager: str) -> None:
         except EngineUnavailable:
             return False, "no answer"
 
-    with contextlib.suppress(WaitTimeout):  # the later wait for all nodes covers a slow manager
+    # Ignore a timeout, because the caller later waits for all nodes, including this manager.
+    with contextlib.suppress(WaitTimeout):
         wait_for(f"{manager} reports a leader", knows_leader, timeout_s=_RAFT_TICK_S, slowest_s=0.05)
 
 
 def _join(book: Book, name: str, address: str, remote: str, token: str) -> None:
-    """Join through the API, because every user on the node could read a token on a command line."""
+    """Join a node to the swarm through the engine's API.
+
+    On a command line, every user on the node could read the join token.
+    """
     register(token)
     listen = f"{address}:{_MANAGER_PORT}"
     started = time.monotonic()

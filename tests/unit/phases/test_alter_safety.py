@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from swarmbook.components.sql.schema import Column
-from swarmbook.phases.alter.safety import TableLayout, losses, narrows, obstacle_to_copy
+from swarmbook.phases.alter.safety import TableLayout, is_narrowing, losses, obstacle_to_copy
 
 NAME = Column("varchar(9)", collation="utf8mb4_bin")
 TABLE = TableLayout({"id": Column("int(11)"), "name": NAME}, {"PRIMARY": (("id", None),), "name": (("name", None),)})
@@ -24,7 +24,7 @@ def with_columns(**columns):
     ],
 )  # fmt: skip
 def test_only_a_change_to_a_smaller_type_counts_as_narrowing(small, large):
-    assert narrows(Column(large), Column(small)) and not narrows(Column(small), Column(large))
+    assert is_narrowing(Column(large), Column(small)) and not is_narrowing(Column(small), Column(large))
 
 
 @pytest.mark.parametrize(
@@ -39,7 +39,7 @@ def test_only_a_change_to_a_smaller_type_counts_as_narrowing(small, large):
     ],
 )
 def test_other_lossy_column_changes_are_detected(old, new):
-    assert narrows(old, new)
+    assert is_narrowing(old, new)
 
 
 @pytest.mark.parametrize(

@@ -223,7 +223,7 @@ def test_a_malformed_snapshot_list_is_rejected(row: dict[str, Any]) -> None:
         read_snapshots([row] if row else {})
 
 
-def test_a_backup_is_complete_only_with_its_marker() -> None:
+def test_a_backup_counts_as_complete_only_with_its_completion_marker() -> None:
     data, marker = (
         snapshot(1, complete=False, position="", token="t"),
         snapshot(2, token="t", source="7-7", replicated_gtids="8-8-1,9-9-1"),
@@ -284,7 +284,7 @@ def backups(*snapshots: Snapshot, **other: Any) -> RepositoryState:
     )
 
 
-def test_the_backup_plan_creates_backs_up_and_cleans_up_as_needed() -> None:
+def test_the_backup_plan_includes_repository_creation_and_cleanup_only_when_needed() -> None:
     plan = TakeBackup().plan
     assert [change.action for change in plan(Params(), backups(exists=False))] == [
         Action.MAKE_REPOSITORY,
@@ -325,7 +325,7 @@ def test_a_repository_that_disappeared_is_not_created_again(open_book: Callable[
         contents_of(book)
 
 
-def test_cancel_names_the_backups_that_lose_their_password(open_book: Callable[..., Book]) -> None:
+def test_cancel_names_the_backups_whose_password_it_would_delete(open_book: Callable[..., Book]) -> None:
     book = open_book("26", backup_repository="/mnt/nas")
     record_repository_use(book)
     assert "backups in" not in _describe_folder(book.cluster)[0]
@@ -565,7 +565,7 @@ def test_a_killed_run_leaves_no_truncated_snapshot(repository: Restic) -> None:
     assert contents_in(repository).segments == []
 
 
-def test_work_is_repeated_while_another_cluster_holds_the_lock(repository: Restic) -> None:
+def test_restic_commands_are_retried_while_another_cluster_locks_the_repository(repository: Restic) -> None:
     repository.initialize()
     errors = [Code.REPOSITORY_FAILED, Code.REPOSITORY_LOCKED, Code.REPOSITORY_LOCKED]
 

@@ -110,7 +110,8 @@ def test_a_stopped_engine_is_not_treated_as_empty(before: OriginalEngineState | 
         refuse_stopped_engine("sw1", down)
     refuse_stopped_engine("sw1", replace(down, engine_running=True))
     refuse_stopped_engine("sw1", replace(down, engine_before=OriginalEngineState.ABSENT))
-    refuse_stopped_engine("sw1", replace(down, files=("/etc/swarmbook",)))  # a run killed after the revert
+    # An earlier run was killed after it had restored the engine.
+    refuse_stopped_engine("sw1", replace(down, files=("/etc/swarmbook",)))
     refuse_stopped_engine("sw1", Installation())
 
 
@@ -120,7 +121,8 @@ def test_deletion_does_not_cross_a_mount_point() -> None:
         refuse_nested_mounts("sw1", mounted)
     assert "umount /var/lib/docker/volumes/x/_data" in str(refused.value.next)
     refuse_nested_mounts("sw1", INSTALLED)
-    refuse_nested_mounts("sw1", replace(mounted, engine_before=OriginalEngineState.HELD))  # nothing is emptied there
+    # The mount is harmless here, because the data of this engine is kept.
+    refuse_nested_mounts("sw1", replace(mounted, engine_before=OriginalEngineState.HELD))
 
 
 def test_a_folder_with_a_mount_below_it_is_not_emptied(tmp_path: Path) -> None:
@@ -256,7 +258,8 @@ def test_a_layout_is_not_undone_if_something_else_is_mounted_in_its_place() -> N
 def test_an_engine_is_reverted_to_its_original_state(before: OriginalEngineState) -> None:
     (script,) = commands(Action.SET_BACK_ENGINE, before.value)
     assert "mv -f /etc/docker/daemon.json.before-swarmbook /etc/docker/daemon.json;" in script
-    # An engine with foreign data loses only the swarm's bridge. An emptied engine loses all its interfaces.
+    # If the engine keeps the owner's data, only the swarm's bridge is removed. If the engine is emptied, all of its
+    # interfaces are removed.
     assert ("docker network rm docker_gwbridge" in script) is not before.ours
     assert ("systemctl restart docker.service" in script) is (before is OriginalEngineState.RUNNING)
     assert ("systemctl disable -q --now docker.service" in script) is (before is not OriginalEngineState.RUNNING)

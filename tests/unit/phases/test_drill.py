@@ -32,7 +32,7 @@ def synced(*times: float, size: int = 3) -> list[Sample]:
     return [Sample(at, "Synced", size) for at in times]
 
 
-def test_detection_time_is_that_of_the_first_unaffected_member() -> None:
+def test_detection_time_ends_when_the_first_unaffected_member_reports_the_change() -> None:
     samples = {
         "sw1": [*synced(0, 1), Sample(2.5), *synced(9)],
         "sw2": [*synced(0, 1, 2), *synced(4, size=2)],
@@ -43,12 +43,12 @@ def test_detection_time_is_that_of_the_first_unaffected_member() -> None:
     assert detection_time({name: synced(0, 1, 2) for name in samples}, ["sw1"], 0.5) is None
 
 
-def test_any_member_counts_for_detection_if_all_were_hit() -> None:
+def test_detection_time_uses_any_member_if_the_fault_affected_all_members() -> None:
     samples = {"sw1": [*synced(0), Sample(2)], "sw2": [*synced(0), Sample(1), Sample(3, "Initialized", 0)]}
     assert detection_time(samples, ["sw1", "sw2"], 0.5) == 2.5
 
 
-def test_recovery_time_is_that_of_the_last_recovery() -> None:
+def test_recovery_time_ends_at_the_last_recovery() -> None:
     samples = {
         "sw1": [*synced(1, 2), Sample(3), *synced(4, 5), Sample(6, "Joined", 3), *synced(7, 8)],
         "sw2": synced(1, 2, 3, 4, 5, 6, 7, 8),
@@ -80,7 +80,7 @@ def commits_by(member: str, *times: float) -> list[Commit]:
     return [Commit(at, 0.01, member=member) for at in times]
 
 
-def test_two_writers_overlap_but_a_handover_does_not() -> None:
+def test_concurrent_writers_count_as_an_overlap_but_a_handover_does_not() -> None:
     old = commits_by("sw1", 0.1, 0.5, 1.2)
     assert longest_writer_overlap([*old, *commits_by("sw2", 1.6, 2.0, 2.4)]) == 0.0
     assert longest_writer_overlap([*commits_by("sw2", 0.9, 1.6, 2.0), *old]) == pytest.approx(0.29)
@@ -97,7 +97,7 @@ def test_two_writers_overlap_but_a_handover_does_not() -> None:
 RESULT = Result("kill", 1, "sw1", 2.1, 2.5, 2.7, 9.0, 1000, 4, 0, 1, 3, 500, 0.0, True)
 
 
-def test_data_loss_is_prominent_on_the_page() -> None:
+def test_the_results_page_highlights_data_loss() -> None:
     good, bad = (
         RESULT,
         replace(
@@ -110,7 +110,7 @@ def test_data_loss_is_prominent_on_the_page() -> None:
     assert "Data lost" not in page([good], MACHINE, "2026-11-28")
 
 
-def test_the_page_counts_drills_that_never_recovered() -> None:
+def test_the_results_page_counts_drills_that_never_recovered() -> None:
     row = rows([RESULT, replace(RESULT, seed=2, whole_s=None), replace(RESULT, seed=3, whole_s=11.0)])[1]
     assert "10.0 / 11.0 s, 1 never" in row and "2.1 / 2.1 s" in row
 
@@ -144,7 +144,7 @@ def test_drills_run_only_on_labs() -> None:
     assert "provider: softlayer" in str(caught.value) and "swarmbook drill params/lab.yaml" in str(caught.value)
 
 
-def test_the_page_matches_the_recorded_results() -> None:
+def test_the_results_page_matches_the_recorded_drills() -> None:
     data = json.loads((ROOT / "docs" / "drills.json").read_text())
     results = [Result(**{**one, "wrong": tuple(one["wrong"])}) for one in data["drills"]]
     assert (ROOT / "docs" / "failure-behaviour.md").read_text() == page(results, data["machine"], data["date"])

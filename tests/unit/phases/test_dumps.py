@@ -50,7 +50,7 @@ def test_only_the_statements_for_user_tables_are_run(tmp_path, encode):
 
 
 @pytest.mark.parametrize("encode", FORMATS)
-def test_a_dump_that_is_cut_anywhere_is_refused(tmp_path, encode):
+def test_a_dump_truncated_at_any_point_is_refused(tmp_path, encode):
     data = encode(DUMP)
     for size in range(0, len(data) - 1, 7):
         (file := tmp_path / str(size)).write_bytes(data[:size])
@@ -59,7 +59,7 @@ def test_a_dump_that_is_cut_anywhere_is_refused(tmp_path, encode):
 
 
 @pytest.mark.parametrize("extra", [b"\\! touch x;", b"system touch x;", b"UPDATE t SET a = 1;", b"SHUTDOWN;"])
-def test_a_statement_that_no_dump_contains_is_refused(tmp_path, extra):
+def test_a_statement_that_dump_programs_never_write_is_refused(tmp_path, extra):
     (file := tmp_path / "dump").write_bytes(DUMP + extra)
     with raises(Code.DUMP_INVALID):
         scan_dump(file, "app")
@@ -70,7 +70,7 @@ TEMPLATES = ["INSERT INTO `t` VALUES ('{}')", 'INSERT INTO `t` VALUES ("{}")', "
 
 
 @given(st.lists(st.tuples(st.sampled_from(TEMPLATES), st.lists(st.sampled_from(BAIT)))), st.integers(1, 99))
-def test_strings_survive_any_chunk_size(rows, size):
+def test_string_literals_are_split_correctly_at_any_chunk_size(rows, size):
     expected = [
         template.format("\n".join(map(escape_string, "".join(parts).split("\n")))).encode() for template, parts in rows
     ]

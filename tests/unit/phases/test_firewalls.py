@@ -150,7 +150,8 @@ def test_the_scan_distinguishes_open_and_closed_ports() -> None:
         ("10.5.0.1", "10.0.0.1", ["10.0.0.0/8"], True),
         ("10.5.0.1", "10.0.0.1", [], False),
         ("192.168.1.2", "8.8.8.8", ["10.0.0.0/8"], False),
-        ("192.168.1.2", "8.8.8.8", ["9.9.9.0/24"], True),  # NAT may map it into that network
+        # NAT may translate the private source address to an address in the client network.
+        ("192.168.1.2", "8.8.8.8", ["9.9.9.0/24"], True),
     ],
 )
 def test_a_source_in_the_client_networks_counts_as_a_client(

@@ -19,7 +19,7 @@ from swarmbook.api.selection import selected_notebooks
 from swarmbook.base.codes import Code
 from swarmbook.components.ca_rotation import expiry_alert_days
 from swarmbook.components.monitoring.api import _alert, _series
-from swarmbook.components.monitoring.config import node_targets, prometheus_yml, rules_yaml
+from swarmbook.components.monitoring.config import node_exporter_service_name, prometheus_yml, rules_yaml
 from swarmbook.components.monitoring.services import document
 from swarmbook.diagnosis.metrics import exposition, row_metrics
 from swarmbook.diagnosis.status import NodeStatus
@@ -71,7 +71,8 @@ def test_alerts_fire_and_resolve_as_specified(file: Path, tmp_path: Path) -> Non
 def test_each_alert_has_a_test_case_and_a_next_command() -> None:
     cases = "".join(file.read_text() for file in RULES.glob("*.yaml"))
     for rule in alerts(Params()):
-        if rule["alert"] in ("MetricMissing", "Silence"):  # see tests/unit/components/monitoring
+        # These two alerts are tested in tests/unit/components/monitoring.
+        if rule["alert"] in ("MetricMissing", "Silence"):
             continue
         assert f"alertname: {rule['alert']}\n        exp_alerts" in cases, f"no case in which {rule['alert']} fires"
         assert re.search(r"\bswarmbook [a-z]+", rule["annotations"]["next"]), rule["alert"]
@@ -266,4 +267,4 @@ def test_charts_have_a_text_summary() -> None:
 
 
 def test_the_node_exporters_consul_service_is_named_after_the_database() -> None:
-    assert node_targets(SHOP) == "shop-watch-node"
+    assert node_exporter_service_name(SHOP) == "shop-watch-node"

@@ -77,7 +77,7 @@ def test_a_missing_prerequisite_is_accepted_only_if_an_earlier_step_has_changes(
     def missing_prerequisite(book: Book) -> Any:
         raise OutOfOrder("run 03 first")
 
-    with pytest.raises(OutOfOrder):  # no earlier step creates it, so the run would stop here too
+    with pytest.raises(OutOfOrder):  # No earlier step creates the prerequisite, so a real run would stop here too.
         plan_step(book, creating_step(observe=missing_prerequisite, assume=assume_observed_state))
     plan_step(book, creating_step(("sw1",)))
     plan_step(book, creating_step(observe=missing_prerequisite, assume=assume_observed_state))
@@ -93,7 +93,7 @@ def test_steps_after_an_unknown_outcome_are_not_planned(book: PlannedBook) -> No
     assert book.ahead.steps[-1] == PlannedStep("02", "making", unknown="sw2 is down")
 
 
-def test_a_node_that_no_step_creates_is_an_error(book: PlannedBook) -> None:
+def test_planning_fails_for_a_missing_node_that_no_step_creates(book: PlannedBook) -> None:
     book.cluster.save_nodes(book.cluster.nodes[:1], "lab")
     with raises(Code.OUT_OF_ORDER, "sw2", "01"):
         _ = book.nodes
@@ -158,7 +158,9 @@ def test_generated_secrets_are_stored_only_when_a_change_is_applied(cluster: Clu
 # -- the whole book ------------------------------------------------------------------------------------------------------
 
 
-def test_a_whole_build_is_planned_before_anything_exists(from_nothing: Callable[..., Plan], home: Path) -> None:
+def test_a_complete_deployment_can_be_planned_before_any_machine_exists(
+    from_nothing: Callable[..., Plan], home: Path
+) -> None:
     plan = from_nothing()
     reported = {f"{s.phase} {s.step}": [f"{c.host}: {c.action}: {sentence(c)}" for c in s.changes] for s in plan.steps}
     wanted = yaml.safe_load(NOTHING.read_text(encoding="utf-8"))

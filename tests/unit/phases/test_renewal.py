@@ -36,7 +36,7 @@ def book(open_book: Callable[..., Book]) -> Book:
     return book
 
 
-def test_each_expired_holder_gets_its_own_new_certificate(book: Book) -> None:
+def test_each_service_with_an_expired_certificate_gets_its_own_new_one(book: Book) -> None:
     expired, valid = NOW - timedelta(minutes=5), NOW + timedelta(days=300)
     seen = {"sw1": {AGENT: expired, MEMBER: expired}, "sw2": {AGENT: valid, MEMBER: valid}}
     wanted = renew.want(book, seen)
@@ -62,7 +62,7 @@ def test_valid_certificates_are_not_renewed(book: Book) -> None:
 
 @pytest.mark.parametrize("cluster", ["galera-b", "other"])
 def test_a_node_cannot_obtain_another_nodes_certificate(book: Book, cluster: str) -> None:
-    """``galera-b`` on ``sw4`` would have the name of ``galera`` on ``b-sw4``."""
+    """Member names can collide: database ``galera-b`` on node ``sw4`` has the same name as ``galera`` on ``b-sw4``."""
     spoofed = CertificateHolder(f"/var/lib/docker/volumes/{cluster}-data/_data", cluster)
     assert renew.want(book, {"sw4": {spoofed: NOW - timedelta(days=1)}}).files == {"sw4": {}}
 
@@ -104,5 +104,5 @@ def test_unrelated_files_are_ignored(tmp_path: Path) -> None:
     }
 
 
-def test_the_member_uses_the_same_expiry_margin() -> None:
+def test_the_member_image_uses_the_same_expiry_margin_as_the_renewal_step() -> None:
     assert EXPIRY_MARGIN.total_seconds() == EXPIRING_S

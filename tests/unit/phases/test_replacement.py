@@ -31,7 +31,7 @@ def test_a_book_for_a_subset_of_nodes_shares_the_transcript(node: Callable[..., 
     assert [n.name for n in book.nodes] == ["sw1", "sw2", "sw3"]
 
 
-def test_no_worker_takes_the_place_of_an_excluded_manager() -> None:
+def test_excluding_a_manager_does_not_promote_a_worker() -> None:
     book = Book("23", Params(nodes=["sw1", "sw2", "sw3", "sw4"], replace=["sw1"]))
     assert book.over(["sw2", "sw3", "sw4"]).params.managers() == ["sw2", "sw3"]
 

@@ -120,7 +120,7 @@ def test_old_and_new_cas_overlap_except_for_the_engine_ca(open_cluster: Callable
     assert book.authority(Purpose.CONSUL).stage is RotationStage.INTRODUCED, "a rotation in progress continues"
 
 
-def test_observing_again_does_not_rotate_again(open_cluster: Callable[..., Book]) -> None:
+def test_a_rotated_credential_is_not_planned_again_in_the_same_run(open_cluster: Callable[..., Book]) -> None:
     book = open_cluster("gossip-key")
     made = begin.want(book, frozenset())
     before = secrets_of(book)
@@ -203,18 +203,18 @@ def test_excluding_the_last_member_is_refused() -> None:
         (["01", "02", "03", "04"], ["02", "03", "04"]),
         (["07", "08"], ["03", "07", "08"]),
         (["29", "04"], ["29", "03", "04"]),
-        (["05", "08"], ["05", "08"]),  # read-only notebooks do not need 03
+        (["05", "08"], ["05", "08"]),  # Read-only notebooks do not need notebook 03 to run first.
         (["05"], ["05"]),
     ],
 )
-def test_excluding_a_node_runs_notebook_03_before_other_changes(
+def test_notebook_03_runs_before_other_changes_if_a_node_is_excluded(
     numbers: list[str], run: list[str], tmp_path: Path
 ) -> None:
     assert adapt_to_skipped_nodes(numbers, FIVE) == numbers
     assert adapt_to_skipped_nodes(numbers, without_nodes(FIVE, ["sw5"])) == run
 
 
-def test_a_declared_users_password_rotates_alone_in_two_stages(open_cluster: Callable[..., Book]) -> None:
+def test_one_declared_users_password_can_be_rotated_separately_in_two_stages(open_cluster: Callable[..., Book]) -> None:
     book = open_cluster("password", mariadb_users=["report", "etl"], rotate_users=["report"])
     for user in ("report", "etl"):
         book.cluster.secret(f"galera.{user}-password")

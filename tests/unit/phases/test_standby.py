@@ -68,7 +68,7 @@ def test_two_clusters_have_different_gtid_domains() -> None:
     assert A != B and all(10_000 <= number < 100_000 for number in (A, B)), "the members' local domains begin at 100000"
 
 
-def test_a_fresh_standby_begins_where_its_backup_ends() -> None:
+def test_a_new_standby_starts_replicating_at_the_position_of_its_backup() -> None:
     assert start_position(pair(origin=f"{A}-{A}-5")) == f"{A}-{A}-5,100007-{A}-2"
     changes = FollowSource().plan(desired(), pair(origin=f"{A}-{A}-5"))
     assert [change.action for change in changes] == [Action.FOLLOW] and not any(change.word for change in changes)
@@ -157,7 +157,7 @@ def test_a_source_with_a_new_history_is_refused() -> None:
     assert TakeOver().plan(promotion("switch"), with_histories("", "new")), "a standby from 0.1.0 has recorded no UUID"
 
 
-def test_a_takeover_from_a_lost_source_requires_that_it_accepts_no_writes() -> None:
+def test_a_takeover_is_refused_if_the_lost_source_still_accepts_writes() -> None:
     (change,) = TakeOver().plan(promotion("lost"), pair(row=ROW, upstream=None, standby=f"{A}-{A}-7"))
     assert (change.action, change.word) == (Action.TAKE_OVER, Word.PROMOTE) and "transaction 7" in change.because  # fmt: skip
     with raises(Code.STANDBY_LAGS, "f1", "--take-over switch"):

@@ -28,7 +28,7 @@ wipe_disks:      # none, since spring
 """
 
 
-def test_rewrite_changes_only_the_values_that_differ() -> None:
+def test_updating_a_parameter_file_changes_only_the_values_that_differ() -> None:
     assert update_params_text(FILE, {"cluster": "shop", "wipe_disks": ["sw1", "sw2"]}) == FILE
     changed = update_params_text(
         FILE, {"cluster": "bar", "nodes": ["a1"], "swarm_managers": 1, "wipe_disks": [], "mariadb_port": 3306}
@@ -43,7 +43,7 @@ def test_rewrite_changes_only_the_values_that_differ() -> None:
     )
 
 
-def test_rewrite_appends_missing_parameters() -> None:
+def test_updating_a_parameter_file_appends_missing_parameters() -> None:
     assert update_params_text("", {"cluster": "bar", "nodes": ["a1", "b1"]}) == "cluster: bar\nnodes: [a1, b1]\n"
     assert update_params_text("cluster: x1", {"cluster": "x1", "datacenter": "dc2"}) == "cluster: x1\ndatacenter: dc2\n"
 
@@ -122,7 +122,7 @@ def test_a_new_cluster_name_saves_and_activates_a_new_file(form: ParamsForm, tmp
     assert active_params(tmp_path, "lab", "lab") == tmp_path / "bar.yaml"
 
 
-def test_every_parameter_has_a_field_that_takes_its_default(tmp_path: Path) -> None:
+def test_every_parameter_has_a_form_field_that_accepts_its_default(tmp_path: Path) -> None:
     form = ParamsForm(tmp_path / "new.yaml", tmp_path)
     assert set(form.fields) == set(Params.model_fields) and form.values() == Params().model_dump()
     form.save_button.click()

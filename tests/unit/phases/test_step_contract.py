@@ -42,7 +42,7 @@ def test_step_names_are_unique_within_a_phase() -> None:
 def test_plan_and_verify_have_no_access_to_the_book(step: Step[Any, Any]) -> None:
     for verb in ("plan", "verify"):
         assert list(inspect.signature(getattr(step, verb)).parameters) == ["wanted", "seen"], verb
-    # They must not use the book or any I/O module indirectly either.
+    # `plan` and `verify` must not use the book or an I/O module, not even indirectly.
     for verb in ("plan", "verify"):
         tree = ast.parse(textwrap.dedent(inspect.getsource(type(step))))
         for function in ast.walk(tree):

@@ -19,7 +19,7 @@ from swarmbook.components.workload.connections import DirectConnector, SshConnec
 from swarmbook.components.workload.folder import (
     create_run_folder,
     last_run_folder,
-    mark_removed,
+    mark_tables_removed,
     save_figures,
     workload_lock,
 )
@@ -50,7 +50,7 @@ def test_the_workload_phase_runs_only_on_request() -> None:
     assert "swarmbook use params/lab.yaml" in CliRunner().invoke(main, ["use", "--help"]).output
 
 
-def test_use_without_a_cluster_suggests_swarmbook_run(home: Path) -> None:
+def test_the_use_command_suggests_swarmbook_run_if_there_is_no_cluster(home: Path) -> None:
     (home / "p.yaml").write_text("cluster: nowhere-at-all\n")
     result = CliRunner().invoke(main, ["use", str(home / "p.yaml")])
     assert (
@@ -120,7 +120,7 @@ def test_the_last_completed_run_is_found(home: Path) -> None:
     assert last_run_folder("lab") == second, "the other run did not finish"
     save_figures(first, {})
     assert last_run_folder("lab").parent == first.parent
-    mark_removed("lab")
+    mark_tables_removed("lab")
     with raises(Code.OUT_OF_ORDER, "swarmbook use"):
         last_run_folder("lab")
 

@@ -46,7 +46,7 @@ from swarmbook.model.pitr import (
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.backup import find_statements
-from swarmbook.phases.backup.archiving import _OverSsh
+from swarmbook.phases.backup.archiving import _SshLogSource
 from swarmbook.phases.restore.replay import _require_continuity, extract_command
 from swarmbook.ssh.channel import Output
 from swarmbook.testing.errors import raises
@@ -154,14 +154,14 @@ def test_a_malformed_binlog_stream_is_rejected(stream: bytes) -> None:
         parse(stream)
 
 
-def test_the_index_precedes_the_logs() -> None:
+def test_the_commit_index_precedes_the_logs_in_a_segment() -> None:
     for logs in (STREAM, empty_tar()):
         assert parse(index_file(b"1 2 3\n") + logs, 100).index == b"1 2 3\n"
     with pytest.raises(InvalidStream):
         parse(index_file(b"1 2 3\n"))
 
 
-def test_transactions_received_as_a_standby_are_noticed() -> None:
+def test_the_reader_reports_gtids_received_as_a_standby() -> None:
     stream = tar_of(binlog_000007=log(transaction(5), transaction(80, domain=9, server=9), transaction(6)))
     assert parse(stream, through=5).replicated_gtids == "" and parse(stream, through=6).replicated_gtids == "9-9-80"
     listed = event(163, struct.pack("<IIIQIIQ", 2, 7, 7, 5, 9, 9, 80))
@@ -195,7 +195,7 @@ def test_statements_are_read_from_every_kind_of_event() -> None:
     ]
 
 
-def test_find_statements_reports_each_match_once_with_the_target_before_it() -> None:
+def test_find_statements_lists_each_match_once_with_a_restore_target_just_before_it() -> None:
     drop, user = query(b"DROP  TABLE `orders`"), query(b"CREATE USER a IDENTIFIED BY 'hunter2'")
     logs = {
         "a": log(transaction(5), drop, transaction(6), user),
@@ -256,7 +256,7 @@ def test_a_scheduler_merges_only_its_own_segments(first: str, merges: bool) -> N
         return produce(lambda _: None)
 
     members = {"sw3": node.member}
-    source = _OverSsh(cast("Any", SimpleNamespace(params=Params(), fleet={"sw3": node})), members)
+    source = _SshLogSource(cast("Any", SimpleNamespace(params=Params(), fleet={"sw3": node})), members)
     coverages = [Coverage(base(10), 10, "7-7", segments)]
     ArchiveRun(source, cast("Any", SimpleNamespace(save=save)), template, members, coverages, node.member.log).merge(
         all_members=False
@@ -264,7 +264,7 @@ def test_a_scheduler_merges_only_its_own_segments(first: str, merges: bool) -> N
     assert [{"merged=1", "numbers=11-11"} <= set(tags) for tags in saved] == [True] * merges
 
 
-def test_empty_sequence_numbers_are_not_a_gap_in_a_0_1_0_archive() -> None:
+def test_unlogged_sequence_numbers_are_not_a_gap_in_an_archive_from_release_0_1_0() -> None:
     tags = ["swarmbook-binlog", "source=7-7", "numbers=11-12+14-15", "until=5"]
     (parsed,) = read_segments([{"id": "f" * 64, "time": "2030-01-01T00:00:00Z", "tags": tags}])
     assert (parsed.span, parsed.position, parsed.since) == ((11, 15), 15, None)
@@ -422,7 +422,7 @@ def test_a_target_after_a_gap_is_refused() -> None:
     )
 
 
-def test_reused_numbers_after_a_restore_resolve_to_the_right_history() -> None:
+def test_sequence_numbers_reused_after_a_restore_resolve_to_the_right_history() -> None:
     """Sequence number 12 occurs twice: in the history before the restore, and in the one after it."""
     restored = base(11, 200, position=f"{OTHER}:1")
     later = segment((12, 14), until=260, history=OTHER)
@@ -460,19 +460,19 @@ def test_the_commit_index_converts_a_time_to_a_gtid() -> None:
 
 
 @pytest.mark.parametrize(("skew", "refused"), [(0, False), (1, False), (5, True), (-5, True), (20, True)])
-def test_a_time_is_refused_if_one_clock_is_wrong(skew, refused):
+def test_a_target_time_is_refused_if_one_members_clock_is_wrong(skew, refused):
     """One commit per second, recorded by a member with a correct clock and by one whose clock is off."""
     index = {number: (number + min(skew, 0), number + max(skew, 0)) for number in range(10, 26)}
     plan = plan_to(18, [base(10)], INDEXED, index=index)
     assert plan == Refusal(Obstacle.CLOCKS) if refused else parts(plan) == [(10, 18 - skew)]
 
 
-def test_a_second_between_two_indexes_is_not_approximated() -> None:
+def test_a_target_time_between_two_commit_indexes_is_not_approximated() -> None:
     segments = [segment((11, 12), 30, since=at(0)), segment((13, 20), 50, since=at(40))]
     assert obstacle(plan_to(35, [base(10)], segments, index=INDEX)) is Obstacle.UNRECORDED
 
 
-def test_a_period_as_a_standby_is_refused_until_the_next_backup() -> None:
+def test_a_restore_across_a_standby_period_is_refused_until_the_next_backup() -> None:
     segments = [segment((11, 12), 30, since=at(0)), segment((13, 25), 120, since=at(31), replicated_gtids="9-9-80")]
     bases = [base(10), base(25, 100, replicated_gtids="9-9-80")]
     assert parts(plan_to(20, bases, segments, index=INDEX)) == [(10, 12)]
@@ -484,7 +484,7 @@ def test_a_period_as_a_standby_is_refused_until_the_next_backup() -> None:
         _require_continuity(RestorePlan(bases[0], "7-7", ()), part, logs, None)
 
 
-def test_numbers_reused_by_version_0_1_0_are_not_spliced_together() -> None:
+def test_histories_with_sequence_numbers_reused_by_version_0_1_0_are_not_joined() -> None:
     abandoned, real = segment((11, 33), 50), segment((24, 54), 500)
     assert obstacle(plan_to(gtid(30), [base(10), base(26, 200)], [abandoned])) is Obstacle.AFTER_THE_END
     plan = plan_to(gtid(30), [base(10), base(26, 200)], [abandoned, real])
@@ -498,7 +498,7 @@ def test_numbers_reused_by_version_0_1_0_are_not_spliced_together() -> None:
 DAY = 86400
 
 
-def test_retention_keeps_the_archives_base_backup_despite_newer_backups() -> None:
+def test_retention_keeps_the_backup_that_the_archive_starts_from() -> None:
     bases, segments = (
         [base(10), base(12, 60), base(12, 120), base(12, 180)],
         [segment((11, 12), 70), segment(None, 190)],
@@ -534,7 +534,10 @@ def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None
 def test_every_plan_is_contiguous_and_no_restorable_target_is_refused(
     spans: list[tuple[int, int]], numbers: list[int], target: int | float
 ) -> None:
-    """Transaction N commits at second N. A segment that ends with it closes then, and a backup ends 0.5 s later."""
+    """Transaction N commits at second N.
+
+    A segment that ends with transaction N closes at second N, and a backup ends 0.5 s later.
+    """
     segments = [segment((first, first + more), until=first + more, time=at(99)) for first, more in spans]
     snapshots = [base(number, number + 0.5) for number in sorted(numbers)]
     archived = {number for first, more in spans for number in range(first, first + more + 1)}
@@ -571,7 +574,7 @@ def test_every_plan_is_contiguous_and_no_restorable_target_is_refused(
 
 
 class Node:
-    """A member with one closed log that holds some numbers, and an empty current log."""
+    """A fake member with one closed log that holds the given sequence numbers, and an empty current log."""
 
     def __init__(self, name: str, before: int, numbers: list[int], **state: int) -> None:
         self.name, self.stream = name, tar_of(binlog_000001=log(*map(transaction, numbers)))
@@ -587,7 +590,7 @@ class Node:
 
 
 def archive_run(*nodes: Node) -> tuple[list[tuple[str, Span | None]], list[Span]]:
-    """Archive what follows a backup at number 10, and return the new segments and the remaining gaps."""
+    """Archive the transactions after a backup at sequence number 10. Return the new segments and the remaining gaps."""
     rows: list[dict[str, Any]] = []
 
     def save(_: str, tags: list[str], __: str, produce: Any) -> Any:
@@ -597,7 +600,7 @@ def archive_run(*nodes: Node) -> tuple[list[tuple[str, Span | None]], list[Span]
 
     book = SimpleNamespace(params=Params(), fleet={n.name: n for n in nodes})
     members, coverages = {node.name: node.member for node in nodes}, [Coverage(base(10), 10, "7-7", ())]
-    source, template = _OverSsh(cast("Any", book), members), Segment("", NOW, "lab", "galera")
+    source, template = _SshLogSource(cast("Any", book), members), Segment("", NOW, "lab", "galera")
     run = ArchiveRun(source, cast("Any", SimpleNamespace(save=save)), template, members, coverages, nodes[0].member.log)
     run.store(run.gaps(), 0)
     return [(one.member, one.span) for one in read_segments(rows)], run.gaps()
@@ -608,7 +611,7 @@ def test_sequence_numbers_without_log_events_are_not_a_gap() -> None:
 
 
 @pytest.mark.parametrize("before", [13, 0])
-def test_another_member_supplies_what_a_replaced_member_lacks(before: int) -> None:
+def test_logs_missing_on_a_replaced_member_are_archived_from_another_member(before: int) -> None:
     replaced = Node("sw3", before, [14, 15])
     assert archive_run(replaced) == ([("galera-sw3", (14, 15))], [(11, 13)])
     both = [("galera-sw3", (14, 15)), ("galera-sw1", (11, 15))]
@@ -623,7 +626,7 @@ def test_a_damaged_log_is_an_error_only_if_no_member_has_a_copy() -> None:
         archive_run(damaged)
 
 
-def test_a_member_that_ran_without_a_binary_log_does_not_hide_the_gap() -> None:
+def test_a_period_without_binary_logging_remains_a_gap_in_the_archive() -> None:
     assert archive_run(Node("sw3", 10, [40], unlogged=int(at(60).timestamp()))) == ([("", None)], [(11, 40)])
 
 

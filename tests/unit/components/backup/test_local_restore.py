@@ -22,7 +22,7 @@ from tests.unit.servers import listening
 
 pytestmark = pytest.mark.long
 SETTINGS = [f"user={getpass.getuser()}"]
-#: More tables than the soft limit on open files.
+#: The database has more tables than the soft limit on open files allows.
 TABLES, LIMIT = 150, 100
 SQL = (
     "CREATE DATABASE app; USE app; CREATE SEQUENCE s; CREATE TABLE big (id INT PRIMARY KEY, v TEXT, FULLTEXT (v)); "
@@ -61,7 +61,7 @@ def _small_limits(source, monkeypatch):
     resource.setrlimit(resource.RLIMIT_NOFILE, limits)
 
 
-def test_more_tables_than_the_soft_limit_are_backed_up_and_restored(source):
+def test_backup_and_restore_work_with_more_tables_than_the_open_file_limit(source):
     back_up, checksum = source
     with pytest.raises(subprocess.CalledProcessError):
         back_up(f"ulimit -Hn {LIMIT}; ")
@@ -69,7 +69,7 @@ def test_more_tables_than_the_soft_limit_are_backed_up_and_restored(source):
     assert report.checksums["app.big"] == checksum and len(report.tables) > TABLES
 
 
-def test_a_bad_backup_or_a_full_disk_fails_the_test(source, monkeypatch):
+def test_a_test_restore_fails_on_a_bad_backup_or_a_full_disk(source, monkeypatch):
     stream, read_tables, folders = source[0](), local_restore._read_tables, []
     with pytest.raises(InvalidBackupStream):
         restore_and_check(BACKUP, [stream[:-100]], SETTINGS, 120)
@@ -89,11 +89,11 @@ def test_a_bad_backup_or_a_full_disk_fails_the_test(source, monkeypatch):
     assert not folders[0].exists()
 
 
-def test_a_reader_tests_the_latest_backup_once_and_the_writer_never(source, home, monkeypatch):
+def test_the_latest_backup_is_test_restored_once_on_a_reader_and_never_on_the_writer(source, home, monkeypatch):
     monkeypatch.setenv("RESTIC_CACHE_DIR", str(home / "cache"))
     monkeypatch.setattr(scheduler, "METRICS", str(home))
     monkeypatch.setattr(scheduler, "STATUS", str(home / "status.json"))
-    monkeypatch.setattr(scheduler, "_announce_busy", contextlib.nullcontext)
+    monkeypatch.setattr(scheduler, "_listen_on_busy_port", contextlib.nullcontext)
     monkeypatch.setattr(scheduler, "restore_due", lambda _, tested, now: not tested)
     restic, backup = Restic(str(home / "db"), Secret("password", PASSWORD), 600), replace(BACKUP, token="1")
     restic.initialize()

@@ -15,7 +15,7 @@ from swarmbook.ssh.commands import Script, sh
 
 @pytest.fixture
 def pipe(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
-    monkeypatch.setattr(pipes, "MYSQL", str(os.getuid()))
+    monkeypatch.setattr(pipes, "MYSQL_UID", str(os.getuid()))
     return str(tmp_path / "one")
 
 

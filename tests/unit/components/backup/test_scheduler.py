@@ -40,12 +40,12 @@ def segment(name, days):
 
 
 @pytest.mark.parametrize(("age_s", "due"), [(60, ["sw2"]), (91, ["sw3", "sw2"]), (211, NODES)])
-def test_the_last_archiver_continues_and_the_others_take_over_in_turn(age_s, due):
+def test_the_scheduler_that_archived_last_continues_and_others_take_over_by_rank(age_s, due):
     last = Segment("", NOW - timedelta(seconds=age_s), member="galera-sw2")
     assert [node for node in NODES if archive_due(schedule(node), last, NOW)] == due
 
 
-def test_the_writer_backs_up_last():
+def test_the_writers_scheduler_waits_longest_before_starting_a_backup():
     def first_round(node):
         return next(rounds for rounds in range(10) if backup_due(schedule(node), rounds, writable=node == "sw3"))
 
@@ -76,7 +76,7 @@ def segment_of(name, days, first, last):
     return replace(segment(name, days), history=HISTORY, source="7-7", span=(first, last), position=last)
 
 
-def test_forged_times_and_numbers_do_not_stop_the_archive():
+def test_forged_timestamps_and_sequence_numbers_do_not_stop_archiving():
     snapshots = [backup_at("a", 3, 10), backup_at("f", 2, 10**12), backup_at("b", 1, 20), backup_at("e", -1, 10**12)]
     contents = Contents(snapshots, [segment_of("1", 0.5, 21, 25), segment_of("2", -1, 26, 10**12)]).until(NOW)
     log = BinlogPosition(True, HISTORY, "7-7", 30)
@@ -108,7 +108,7 @@ def test_the_image_has_every_module_that_the_scheduler_imports(tmp_path):
     assert result.stdout.startswith(str(tmp_path)), result.stderr
 
 
-def test_the_pause_after_a_failure_grows_with_the_failures_and_their_duration():
+def test_the_retry_delay_grows_with_the_number_and_duration_of_failures():
     assert [retry_delay_s(schedule("sw1"), failures, 0) for failures in (1, 2, 5000)] == [120, 240, 3600]
     assert retry_delay_s(schedule("sw1"), 1, 1000) == 5120
 

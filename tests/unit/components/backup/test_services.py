@@ -7,7 +7,7 @@ from swarmbook.components.backup.services import backup_stack
 from swarmbook.params import Params, load_params
 
 
-def test_the_stack_does_not_take_a_database_name_that_release_0_1_0_accepted(tmp_path):
+def test_the_backup_stack_name_cannot_collide_with_a_valid_database_name(tmp_path):
     file = tmp_path / "lab.yaml"
     file.write_text("mariadb_cluster_name: galera-backup\n")
     assert load_params(str(file)).mariadb_cluster_name == "galera-backup"

@@ -37,7 +37,7 @@ def archiver(home, repository, monkeypatch):
         yield IdleScheduler(f"rest:http://{at}/db/")
 
 
-def test_a_full_repository_gets_a_shard_from_which_the_operator_restores(home, repository, archiver):
+def test_a_full_repository_gets_a_new_shard_that_restores_can_read(home, repository, archiver):
     fill(home / "db", 4, 4)
     archiver.run_round()
     archiver.run_round()

@@ -73,7 +73,9 @@ def book(wait_timeout: float = 20) -> Book:
     return cast("Book", SimpleNamespace(params=SimpleNamespace(wait_timeout=wait_timeout, nodes=["sw1"])))
 
 
-def test_a_busy_operation_is_restarted_from_its_first_read(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_operation_is_repeated_from_the_start_if_consul_is_busy(
+    consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Under load, phase 04 failed because one of seven agents had not responded yet.
 
     A request that returned an error may still have taken effect, so the state is read again before a retry.
@@ -112,14 +114,16 @@ def test_a_read_is_retried_only_if_there_is_a_leader(consul: ConsulApi, monkeypa
     assert read_tokens() == frozenset()
 
 
-def test_keys_are_unknown_unless_all_agents_respond(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_gossip_keys_are_unknown_unless_all_agents_respond(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
     calls = script_responses(monkeypatch, (500, BUSY))
     assert gossip.known_keys(consul) == frozenset() and len(calls) == 1
     calls = script_responses(monkeypatch, (200, b'[{"Keys": {"one": 7}}]'))
     assert len(gossip.known_keys(consul)) == 1 and len(calls) == 1
 
 
-def test_an_agent_replaced_during_a_poll_is_awaited(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_waiting_continues_if_an_agent_is_replaced_during_a_poll(
+    consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """When workers were promoted, a client reported the leader and was gone by the next request."""
     members, raft = b'[{"Name": "sw1", "Status": 1}]', b'{"Servers": [{"Node": "sw1", "Voter": true}]}'
     full_poll = [LEADER, (200, members), (200, b"[]"), (200, raft), (200, b'[{"Node": "sw1"}]')]

@@ -74,25 +74,26 @@ def test_unmanaged_daemon_settings_are_kept(managed: dict[str, Any], existing: d
     assert merged["labels"] == [*kept, "dc=ams3", "instance_type=lab"]
     assert managed["log-opts"].items() <= merged["log-opts"].items()
     if existing.get("log-driver") != "json-file":
-        assert merged["log-opts"] == managed["log-opts"]  # another driver's options would keep the engine from starting
+        # The old log options are dropped, because options of another log driver would keep the engine from starting.
+        assert merged["log-opts"] == managed["log-opts"]
     else:
         assert existing.get("log-opts", {}).keys() <= merged["log-opts"].keys()
 
 
 @given(daemon)
-def test_a_second_merge_changes_nothing(managed: dict[str, Any], existing: dict[str, Any]) -> None:
+def test_merging_daemon_json_twice_changes_nothing(managed: dict[str, Any], existing: dict[str, Any]) -> None:
     once = merge_settings("sw1", json.dumps(existing), managed)
     assert merge_settings("sw1", once, managed) == once
     assert merge_settings("sw1", json.dumps(json.loads(once)), managed) == once
 
 
 @pytest.mark.parametrize("text", ["", "  \n", "{}"])
-def test_an_empty_file_gets_only_the_managed_settings(managed: dict[str, Any], text: str) -> None:
+def test_an_empty_daemon_json_gets_only_the_managed_settings(managed: dict[str, Any], text: str) -> None:
     assert json.loads(merge_settings("sw1", text, managed)) == managed
 
 
 @pytest.mark.parametrize("text", ["{", "[]", "null", "7", "{'a': 1}"])
-def test_an_invalid_file_is_refused(managed: dict[str, Any], text: str) -> None:
+def test_an_invalid_daemon_json_is_refused(managed: dict[str, Any], text: str) -> None:
     with raises(Code.ENGINE_SETTINGS_NOT_READ, "sw1", "/etc/docker/daemon.json"):
         merge_settings("sw1", text, managed)
 
@@ -111,7 +112,7 @@ def test_an_invalid_value_of_a_managed_key_is_replaced_or_refused(
     assert merged[key] == managed[key]
 
 
-def test_hosts_in_daemon_json_is_refused(managed: dict[str, Any]) -> None:
+def test_the_hosts_key_in_daemon_json_is_refused(managed: dict[str, Any]) -> None:
     """dockerd refuses `hosts` in daemon.json together with the unit's -H; the API's address is in the unit."""
     with raises(Code.UNEXPECTED, "hosts", "unix:///var/run/docker.sock"):
         merge_settings("sw1", '{"hosts": ["unix:///var/run/docker.sock"]}', managed)
@@ -127,7 +128,7 @@ def test_the_drop_in_resets_exec_start_first() -> None:
 
 
 def test_the_certificate_names_only_the_node_and_its_private_address(node: MakeNode) -> None:
-    """Loopback would match the tunnel to every node, and the engine does not listen on the public address."""
+    """A loopback name would match the SSH tunnel to any node, and the engine does not listen on the public address."""
     assert api_names(node()) == ["sw1", "10.9.0.1"]
 
 

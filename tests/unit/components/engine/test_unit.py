@@ -104,7 +104,8 @@ def test_the_original_files_are_restored_byte_for_byte(
     run(save_settings(**arguments))
     for file in (paths["settings"], paths["drop_in"]):
         file.write_text("ours")
-    run(save_settings(**arguments))  # a second save, for the next file or after a killed run, keeps the originals
+    # Saving again, as for the next file or after a killed run, must keep the original copies.
+    run(save_settings(**arguments))
     assert run(restore_settings(**arguments)), "the caller detects a rollback by its output"
     for file, content in ((paths["settings"], settings), (paths["drop_in"], drop_in)):
         assert (file.read_bytes() if file.exists() else None) == content

@@ -40,7 +40,7 @@ def test_a_schema_difference_needs_two_attempts_and_names_the_minority() -> None
     assert result.check("sw2", "schema").code is Code.MEMBERS_DIFFER
 
 
-def test_without_a_majority_every_member_is_named() -> None:
+def test_every_member_is_reported_as_different_if_there_is_no_majority() -> None:
     assert failures(Comparison().add(attempt({T: "a"}, {T: "b"}, at=7))).keys() == {"sw1", "sw2"}
 
 
@@ -52,7 +52,7 @@ def test_a_difference_is_not_confirmed_if_ddl_ran_between_attempts() -> None:
     assert result.finished and not failures(result), "the table is gone everywhere, and the trigger is new"
 
 
-def test_a_table_that_ddl_made_unreadable_is_read_again() -> None:
+def test_a_table_is_read_again_if_concurrent_ddl_made_it_unreadable() -> None:
     result = Comparison().add(attempt({T: "", V: "a"}, {T: "", V: "a"}, ddl=(5, 6), at=7))
     assert (result.finished, result.suspects) == (False, {T})
     check = result.add(attempt({T: ""}, {T: ""}, at=9)).check("sw1", "table contents")
@@ -84,7 +84,7 @@ def test_malformed_client_output_is_rejected(text: str) -> None:
         parse_digests(Output(0, f"{text}\n", ""), "sw1")
 
 
-def test_a_diverged_data_directory_fails_and_so_does_an_unreadable_folder(tmp_path: Path) -> None:
+def test_the_check_fails_for_a_diverged_datadir_or_an_unreadable_folder(tmp_path: Path) -> None:
     def check(folder: Path) -> tuple[bool, str, Code]:
         probe = diverged_datadirs_probe(str(folder))
         result = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=True)

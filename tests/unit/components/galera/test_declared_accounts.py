@@ -14,7 +14,13 @@ from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import PlannedBook, plan_step
 from swarmbook.components.galera.catalog import Account, Catalog, catalog_probe
-from swarmbook.components.galera.declared import Declarations, declared_checks, plan_declared, read_declarations, sql_of
+from swarmbook.components.galera.declared import (
+    Declarations,
+    declared_checks,
+    plan_declared,
+    read_declarations,
+    sql_for_change,
+)
 from swarmbook.components.galera.users import ED25519, Login
 from swarmbook.model.change import Action
 from swarmbook.params import Params, load_params, mistakes_in
@@ -42,7 +48,7 @@ def declare(open_book: Callable[..., Book]) -> Declare:
 
 
 def sql(declared: Declarations, catalog: Catalog, logins: Mapping[str, Login] | None = None) -> list[str]:
-    return "".join(map(sql_of, plan_declared(declared, catalog, logins or {}))).splitlines()
+    return "".join(map(sql_for_change, plan_declared(declared, catalog, logins or {}))).splitlines()
 
 
 def failed(declared: Declarations, catalog: Catalog) -> dict[str, str]:
@@ -64,7 +70,7 @@ def test_an_empty_server_gets_all_declared_databases_users_and_grants(declare: D
     assert failed(declare(), Catalog())["database my_shop"] == "missing"
 
 
-def test_a_matching_server_needs_nothing(declare: Declare) -> None:
+def test_no_changes_are_planned_if_the_server_matches_the_declarations(declare: Declare) -> None:
     assert (sql(declare(), UP_TO_DATE), failed(declare(), UP_TO_DATE), listed(declare(), UP_TO_DATE)) == ([], {}, [])
 
 
@@ -80,7 +86,7 @@ def test_only_the_difference_is_granted_and_revoked(declare: Declare) -> None:
     assert failed(declare(), drifted) == {"grants of report": "SELECT on app; DROP on my_shop"}
 
 
-def test_other_privileges_are_reset_and_the_declared_ones_granted_again(declare: Declare) -> None:
+def test_undeclared_privilege_kinds_cause_a_reset_to_the_declared_grants(declare: Declare) -> None:
     drifted = replace(UP_TO_DATE, other_privileges={"report": frozenset({"roles"})})
     assert sql(declare(), drifted) == [
         "REVOKE ALL PRIVILEGES, GRANT OPTION FROM 'report'@'%';",
@@ -96,13 +102,13 @@ def test_a_changed_application_database_is_created_and_the_old_grants_stay(decla
     assert sql(declared, catalog) == ["CREATE DATABASE IF NOT EXISTS `next`;", "GRANT ALL ON `next`.* TO 'app'@'%';"]
 
 
-def test_privileges_that_were_narrowed_by_hand_stay_until_grants_are_declared(declare: Declare) -> None:
+def test_manually_revoked_privileges_stay_revoked_until_grants_are_declared(declare: Declare) -> None:
     narrowed = replace(UP_TO_DATE, grants={**UP_TO_DATE.grants, "app": {"app": SELECT}})
     assert declare(narrowed, mariadb_grants=[]).grants["app"] == {"app": SELECT}
     assert sql(declare(narrowed), narrowed) == ["GRANT ALL ON `app`.* TO 'app'@'%';"]
 
 
-def test_a_grant_narrows_the_application_user(declare: Declare) -> None:
+def test_a_declared_grant_reduces_the_application_users_privileges(declare: Declare) -> None:
     declared = declare(mariadb_grants=["SELECT on app to app", "INSERT on app to app"])
     assert declared.grants["app"] == {"app": {"SELECT", "INSERT"}}
 
@@ -115,7 +121,7 @@ def test_a_grant_narrows_the_application_user(declare: Declare) -> None:
         ({"definer": True, "locked": True}, []),
     ],
 )
-def test_removing_entries_drops_no_data(declare: Declare, state: dict[str, Any], statements: list[str]) -> None:
+def test_removing_declarations_drops_no_data(declare: Declare, state: dict[str, Any], statements: list[str]) -> None:
     declared = declare(mariadb_databases=[], mariadb_users=[], mariadb_grants=[])
     catalog = replace(UP_TO_DATE, accounts=(Account("report", managed=True, **state),))
     assert sql(declared, catalog) == statements
@@ -123,7 +129,7 @@ def test_removing_entries_drops_no_data(declare: Declare, state: dict[str, Any],
     assert "my_shop" in listed(declared, catalog)
 
 
-def test_other_accounts_are_listed_and_left_alone(declare: Declare) -> None:
+def test_undeclared_accounts_are_listed_but_not_changed(declare: Declare) -> None:
     catalog = replace(UP_TO_DATE, accounts=(*UP_TO_DATE.accounts, Account("legacy"), Account("report", "10.%")))
     assert (sql(declare(), catalog), failed(declare(), catalog)) == ([], {})
     assert listed(declare(), catalog) == ["legacy@%, report@10.%"]
@@ -140,13 +146,14 @@ def test_an_existing_account_is_adopted_only_with_its_password(declare: Declare)
     ("standby_of", "source", "following", "passive"),
     [
         ("near.yaml", "", False, True),
-        ("near.yaml", "lab/galera", False, True),  # restored from a source that once took over from this cluster
+        # A standby that was restored from a source which once took over from this cluster.
+        ("near.yaml", "lab/galera", False, True),
         ("near.yaml", "near/galera", True, True),
-        ("near.yaml", "near/galera", False, False),  # promoted
-        ("", "far/galera", True, True),  # the former source after a switchover
+        ("near.yaml", "near/galera", False, False),  # A standby that has been promoted.
+        ("", "far/galera", True, True),  # A former source that became the standby in a switchover.
     ],
 )
-def test_a_standby_leaves_the_declarations_to_its_source(
+def test_declared_accounts_are_not_applied_on_a_standby(
     declare: Declare, standby_of: str, source: str, following: bool, passive: bool
 ) -> None:
     catalog = Catalog(accounts=(Account("etl", managed=True),), source=source, following=following)
@@ -165,7 +172,7 @@ def test_a_plan_assumes_nothing_about_the_accounts_in_a_backup(open_book: Callab
     assert step.changes and not step.differs([]) and not step.differs(step.changes)
 
 
-def test_names_follow_a_server_that_stores_them_in_lowercase(declare: Declare) -> None:
+def test_database_names_are_lowercased_if_the_server_stores_them_in_lowercase(declare: Declare) -> None:
     catalog = replace(UP_TO_DATE, lowercase=True)
     assert sql(declare(catalog, mariadb_database="App"), catalog) == []
 

@@ -63,7 +63,7 @@ def test_settings_after_64_kib_of_comments_are_read(tmp_path: Path) -> None:
     assert settings_of(params).splitlines()[2:] == ["max_connections=5000", "wait_timeout=600"]
 
 
-def test_the_shared_socket_is_left_to_the_container(tmp_path: Path) -> None:
+def test_socket_and_port_in_the_client_server_group_are_ignored(tmp_path: Path) -> None:
     assert settings_of(params_for(tmp_path, "[client-server]\nsocket=/run/a\nport=3306\n")) == settings_of(Params())
 
 
@@ -81,7 +81,7 @@ def test_the_temporary_server_gets_a_quoted_value_in_an_option_file(tmp_path: Pa
 
 @pytest.mark.long
 @pytest.mark.parametrize("case", READ)
-def test_mariadb_reads_the_same_options_from_both_files(tmp_path: Path, case: str) -> None:
+def test_mariadb_reads_the_same_options_from_the_original_and_the_generated_file(tmp_path: Path, case: str) -> None:
     def options(file: Path) -> list[str]:
         groups = "mysqld server mariadb mariadbd mysqld-11.8 mariadb-11.8 mariadbd-11.8 client-server galera"
         command = ["my_print_defaults", f"--defaults-file={file}", *groups.split()]

@@ -8,7 +8,7 @@ from pathlib import Path
 from swarmbook.components.galera.probe import member_probe
 from swarmbook.params import Params
 
-#: A fake Docker whose member becomes Synced at the moment its status is read.
+#: A fake docker command. Its member becomes Synced at the moment when the probe reads the status.
 DOCKER = """echo '2026-12-25T10:00:00.000000000Z galera: got the data' > log
 docker() { case $1 in
   ps) echo '0123456789ab running Up 2 seconds (healthy)' ;;

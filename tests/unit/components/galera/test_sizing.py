@@ -41,7 +41,7 @@ def test_the_sizes_fit_the_machine(memory: int, cores: int, disk: int, nodes: in
     assert lab.buffer_pool_mb == 128 or lab.buffer_pool_mb * nodes <= memory / 2
 
 
-def test_a_slightly_different_memory_size_changes_nothing() -> None:
+def test_a_slightly_different_memory_size_gives_the_same_member_sizes() -> None:
     assert sizes_for(Machine(15_990, 4, 100_000), 3) == sizes_for(Machine(15_900, 4, 99_900), 3)
 
 
@@ -62,7 +62,7 @@ def stack(open_book: Callable[..., Book], **params: Any) -> GaleraStack:
     return build_stack(open_book("07", **params), machines={"sw1": SMALL, "sw2": SMALL, "sw3": LARGE, "sw4": LARGE})
 
 
-def test_the_default_keeps_the_settings_of_existing_clusters(open_book: Callable[..., Book]) -> None:
+def test_default_sizing_keeps_the_settings_of_existing_clusters(open_book: Callable[..., Book]) -> None:
     galera_stack = stack(open_book)
     assert list(galera_stack.settings.values()) == [
         "[mariadbd]\ninnodb_buffer_pool_size=128M\ncharacter_set_server=utf8mb4\n"

@@ -107,7 +107,7 @@ def test_no_timeline_is_drawn_without_samples(home: Path, shown: list[str]) -> N
 
 
 def test_a_removed_bootstrap_node_is_not_replaced_by_another_member() -> None:
-    """Otherwise that member's specification would change, and it would be restarted unnecessarily."""
+    """A new bootstrap node would get a different service specification, and its member would restart unnecessarily."""
     serving = Member(data=True, running=True, healthy=True, spec="s", wsrep=Wsrep("Synced", "Primary", True, 2, "u"))
     down = Member(data=True, spec="s")
     assert Galera({"sw2": serving, "sw3": serving}).bootstrap_node == ""

@@ -40,7 +40,9 @@ CONTAINER = "0123456789ab"
         (NATIVE, "password", "*2470C0C06DEE42FD1618BB99005ADCA2EC9D1E19"),
     ],
 )
-def test_password_hashes_match_the_servers_and_are_masked(plugin: str, password: str, expected_hash: str) -> None:
+def test_password_hashes_equal_those_computed_by_mariadb_and_are_masked(
+    plugin: str, password: str, expected_hash: str
+) -> None:
     assert password_hash(plugin, Secret("p", password)) == expected_hash
     assert expected_hash not in mask(f"IDENTIFIED VIA {plugin} USING '{expected_hash}'"), (
         "a leaked hash would allow offline guessing"
@@ -150,7 +152,7 @@ def test_the_network_login_of_root_is_removed(open_book: Callable[..., Book]) ->
     assert [check.seen for check in accounts.verify(desired, before) if not check.ok] == ["root"]
 
 
-def test_a_former_administrator_is_removed_but_another_clusters_is_kept(
+def test_a_former_admin_account_is_removed_unless_it_belongs_to_another_cluster(
     open_book: Callable[..., Book],
 ) -> None:
     book = open_book("07", mariadb_admin="new")

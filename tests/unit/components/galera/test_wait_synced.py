@@ -102,7 +102,9 @@ def test_a_joiner_fails_only_after_four_exits(cluster: FakeCluster) -> None:
         wait._poll()
 
 
-def test_probing_backs_off_only_if_consul_stays_wrong(cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_probing_backs_off_only_if_consul_keeps_reporting_unready_members_as_healthy(
+    cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
     waited: list[float] = []  # probing a member also advances the clock by a second
     clock = SimpleNamespace(monotonic=lambda: len(cluster.probed) + sum(waited), time=float)
     monkeypatch.setattr(wait_synced, "time", clock)

@@ -95,7 +95,7 @@ def test_only_newly_installed_packages_are_recorded(
     assert host(install("docker.io", "libc6")).returncode == 0
     assert read_record(tmp_path) == ["purge containerd", "purge docker.io", "purge iptables", "purge runc"]
     with (tmp_path / "installed").open("a") as installed:
-        installed.write("installed web\n")  # by someone else, meanwhile
+        installed.write("installed web\n")  # Someone else installs a package between swarmbook's two installations.
     assert host(install("lvm2")).returncode == 0
     assert [each for each in read_record(tmp_path) if "docker" not in each] == ["purge containerd", "purge dmsetup", "purge iptables", "purge runc", "remove lvm2"]  # fmt: skip
     assert sorted(path.name for path in (tmp_path / "note").iterdir()) == ["added", "asked"]

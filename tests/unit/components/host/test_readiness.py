@@ -78,7 +78,7 @@ def test_a_lock_timeout_names_the_process(make: Callable[[], Any]) -> None:
         run_package_command(make(), INSTALL, 0.01)
 
 
-def test_no_wait_is_shown_while_our_own_command_runs():
+def test_no_waiting_message_is_shown_while_the_package_command_itself_runs():
     host, shown = Host(["dpkg (process 500)", ""]), []
     host.run = lambda *_, **__: shown.append(activity.now())
     run_package_command(host, INSTALL, 60)
@@ -92,7 +92,7 @@ def test_other_failures_are_not_retried() -> None:
     assert host.ran == [INSTALL]
 
 
-def test_cloud_init_is_awaited_and_named_on_timeout() -> None:
+def test_cloud_init_is_awaited_and_named_in_the_timeout_error() -> None:
     wait_for_first_boot(Host(["cloud-init is at work: a", "cloud-init is at work: b", ""]), 60)  # type: ignore[arg-type]
     with raises(Code.STARTS_YET, "sw1", "cloud-init", "Unpacking", "wait_timeout"):
         wait_for_first_boot(Host(["cloud-init is at work: Unpacking"]), 0.01)  # type: ignore[arg-type]
@@ -115,7 +115,7 @@ def test_the_script_finds_the_process_that_holds_a_lock(tmp_path: Any) -> None:
     script = LOCK_HOLDERS_SCRIPT.replace("/var/lib/dpkg/lock ", f"{lock} ")
     assert str(lock) in script
 
-    def users() -> set[str]:  # someone may be installing packages on this computer just now
+    def users() -> set[str]:  # Other processes may hold package locks on this computer while the test runs.
         result = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True)
         return {line.split()[0] for line in result.stdout.splitlines()}
 

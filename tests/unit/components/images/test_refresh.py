@@ -31,7 +31,7 @@ class FakeEngine:
     name = "this computer"
 
     def __init__(self, version: str) -> None:
-        self.version = version  # the version of its Consul image, or empty if it has no images
+        self.version = version  # The version of the engine's Consul image, or empty if the engine has no images.
 
     def image_content(self, tag: str) -> str:
         return CONTENT if self.version else ""
@@ -81,7 +81,7 @@ def test_rebuilt_images_are_pinned_and_consul_keeps_its_version(
     assert sorted(json.loads((book.cluster.folder / "images.json").read_text())["images"]) == ["consul", "galera"]
 
 
-def test_the_version_is_read_on_a_node_and_survives_a_new_recipe(
+def test_the_consul_version_is_read_from_a_node_even_after_the_recipe_changes(
     book: Book, built: dict[str, Recipe], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pin(book.cluster.folder, {"consul": f"localhost:1/swarmbook/consul:an0lderrec1p-{CONTENT[:12]}"})

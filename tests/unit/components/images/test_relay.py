@@ -42,7 +42,7 @@ def run_relay(nodes: list[Node]) -> list[str]:
 
 
 @given(st.lists(st.booleans(), max_size=40))
-def test_each_node_receives_the_images_once_or_is_reported(blocked: list[bool]) -> None:
+def test_each_node_receives_the_images_once_or_is_reported_as_unreached(blocked: list[bool]) -> None:
     nodes = [Node("n0"), *(Node(f"n{at}", blocked=is_blocked) for at, is_blocked in enumerate(blocked, 1))]
     unreached = run_relay(nodes)
     assert len(unreached) == len(set(unreached))

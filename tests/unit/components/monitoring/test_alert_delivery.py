@@ -122,7 +122,7 @@ def test_the_heartbeat_stops_while_mail_cannot_be_delivered(alertmanager, tmp_pa
             assert any("Example" in each["Subject"] for each in mail.received)
 
 
-def test_a_silence_holds_back_its_alerts_but_not_the_heartbeat(alertmanager, tmp_path, monkeypatch):
+def test_a_silence_suppresses_its_alerts_but_not_the_heartbeat(alertmanager, tmp_path, monkeypatch):
     monkeypatch.setattr(silences, "_FOLDER", str(tmp_path))
     exporter = ["prometheus-node-exporter", "--collector.disable-defaults", "--collector.textfile"]
     with (

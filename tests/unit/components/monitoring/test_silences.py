@@ -32,7 +32,7 @@ def durations(monkeypatch):
     ("image", "fails", "expected"),
     [("prometheus", False, [900, 30]), ("prometheus", True, [900, 0]), ("galera", False, [])],
 )
-def test_a_restart_is_silenced_until_it_ends_or_fails(open_book, durations, phase, image, fails, expected):
+def test_alerts_are_silenced_until_a_planned_restart_ends_or_fails(open_book, durations, phase, image, fails, expected):
     book = open_book(phase)
     pin(book.cluster.folder, {image: "tag"})
     with contextlib.suppress(WorldError), planned_restart(book):

@@ -85,14 +85,14 @@ def test_a_manager_is_unlocked_by_the_current_or_previous_key(book: Book, swarm:
     autolock.configure_autolock(book, "sw1", True)
     autolock.rotate_unlock_key(book, "sw1")
     assert book.cluster.secret(autolock.UNLOCK_KEY_NAME).reveal() == NEW
-    for key in (NEW, OLD):  # OLD: a manager that has not received the new key yet
+    for key in (NEW, OLD):  # The OLD key unlocks a manager that has not received the new key yet.
         swarm.key, swarm.locked = key, True
         autolock.unlock_manager(book, "sw1")
         assert not swarm.locked
     autolock.unlock_manager(book, "sw1")  # does nothing if the manager is not locked
 
 
-def test_a_missing_or_wrong_key_names_the_locked_manager(book: Book, swarm: Swarm) -> None:
+def test_the_error_for_a_missing_or_wrong_key_names_the_locked_manager(book: Book, swarm: Swarm) -> None:
     swarm.locked = True
     with raises(Code.SWARM_LOCKED, "sw1", "docker swarm unlock-key", autolock.UNLOCK_KEY_NAME):
         autolock.unlock_manager(book, "sw1")

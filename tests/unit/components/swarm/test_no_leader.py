@@ -41,7 +41,8 @@ class Manager:
 def test_a_missing_container_is_distinguished_from_a_missing_leader(
     monkeypatch: pytest.MonkeyPatch, leader: bool, error: type[Exception], words: str
 ) -> None:
-    read_only_host = SimpleNamespace(name="sw1", ask=Manager(leader=leader).ask)  # as while a step observes
+    # This host can only run probes, like the hosts that a step gets in `observe`.
+    read_only_host = SimpleNamespace(name="sw1", ask=Manager(leader=leader).ask)
     book: Any = SimpleNamespace(fleet={"sw1": read_only_host}, params=Params())
     monkeypatch.setattr(sql, "require_swarm", lambda _: "sw1")
     monkeypatch.setattr(sql, "ask_cached", lambda _, host, probe: host.ask(probe))
@@ -50,7 +51,8 @@ def test_a_missing_container_is_distinguished_from_a_missing_leader(
 
 
 def test_a_network_is_found_once_the_election_has_ended(monkeypatch: pytest.MonkeyPatch) -> None:
-    answers = iter([None, None, "the network"])  # no network; a leader exists; the network
+    # The probes return, in order: no network, no leader error, and then the network.
+    answers = iter([None, None, "the network"])
     book: Any = SimpleNamespace(fleet={"sw1": SimpleNamespace(ask=lambda *_, **__: next(answers))}, params=Params())
     monkeypatch.setattr(overlay, "ask_cached", lambda _, host, probe: host.ask(probe))
     assert overlay.find_network(book, "sw1") is not None

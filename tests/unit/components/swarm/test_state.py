@@ -34,7 +34,7 @@ def without_engine(reason: str) -> LocalSwarmState:
 
 
 def book(third: LocalSwarmState, *before: Any) -> Any:
-    """Return a three-node book in which sw3 reports `third`, and sw1 first returns the answers in `before`."""
+    """Return a three-node book. sw3 reports the state `third`, and the first answers of sw1 are those in `before`."""
     fleet = Fleet(sw1=Host("sw1", *before, UP), sw2=Host("sw2", UP), sw3=Host("sw3", third))
     return SimpleNamespace(fleet=fleet, params=Params(), ready=lambda: list(fleet))
 
@@ -90,7 +90,7 @@ def test_an_election_timeout_reports_that_there_is_no_leader(monkeypatch: pytest
         list_nodes(cast(Any, fake_book), "sw1")
 
 
-def test_a_node_that_consul_has_forgotten_needs_no_force_leave():
+def test_force_leave_tolerates_a_node_that_consul_no_longer_lists():
     def failing_api(message):
         def write(*_):
             raise shrinking.ConsulBusy("Consul failed", seen=message)
@@ -102,7 +102,7 @@ def test_a_node_that_consul_has_forgotten_needs_no_force_leave():
         shrinking._force_leave(failing_api("500 No cluster leader"), "sw4")
 
 
-def test_no_consul_server_leaves_until_the_remaining_servers_vote(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_consul_server_leaves_until_the_remaining_servers_are_voters(monkeypatch: pytest.MonkeyPatch) -> None:
     """If the last voter left, the remaining servers could never elect a leader."""
     rafts = [{"sw1": False, "sw2": True}, {"sw1": True, "sw2": True}]
     monkeypatch.setattr(shrinking, "api", lambda *_: SimpleNamespace(leader=lambda: "sw2:8300"))
@@ -132,7 +132,7 @@ def test_a_worker_that_claims_to_be_a_manager_receives_no_secret(reachable: list
         require_swarm(fake_book)
 
 
-def test_a_new_machine_does_not_join_the_swarm_of_a_worker() -> None:
+def test_a_new_machine_does_not_join_a_swarm_whose_manager_should_be_a_worker() -> None:
     impostor = LocalSwarmState(SwarmState.ACTIVE, "id-sw2", manager=True, swarm="s" * 25)
     fleet = Fleet(sw2=Host("sw2", (node("sw2"),)))
     fake_book: Any = SimpleNamespace(fleet=fleet, params=Params(nodes=["sw1", "sw2"], swarm_managers=1), ready=list)

@@ -23,8 +23,8 @@ def service(state: str | None, before: Mapping[str, Any] | None) -> Service:
 @pytest.mark.parametrize(
     ("state", "before", "late"),
     [
-        (None, None, None),  # new
-        (None, {"TaskTemplate": NEW}, None),  # other labels, the same containers
+        (None, None, None),  # A new service.
+        (None, {"TaskTemplate": NEW}, None),  # Only the labels changed, so the containers stay.
         (None, {"TaskTemplate": OLD}, "not started"),  # just deployed: the old container still runs
         ("updating", {"TaskTemplate": OLD}, "updating"),
         ("paused", {"TaskTemplate": OLD}, "paused"),

@@ -36,7 +36,7 @@ def test_the_plan_adds_missing_labels_and_deployment(
 
 
 def test_the_anchor_exits_on_sigterm() -> None:
-    """Otherwise the engine would wait ten seconds whenever the anchor is removed."""
+    """If it ignored SIGTERM, the engine would wait ten seconds whenever the anchor is removed."""
     command = DESIRED.document["services"]["anchor"]["entrypoint"]
     with subprocess.Popen(
         [*command[:2], command[2].replace("sleep", "echo up; sleep")], stdout=subprocess.PIPE, start_new_session=True
@@ -45,4 +45,5 @@ def test_the_anchor_exits_on_sigterm() -> None:
         assert process.stdout.readline() == b"up\n"
         process.send_signal(signal.SIGTERM)
         assert process.wait(5) == 0
-        subprocess.run(["pkill", "-s", str(process.pid)], check=False)  # in a container, the sleep would end too
+        # Kill the shell's `sleep` child. In a container, it would end together with the shell.
+        subprocess.run(["pkill", "-s", str(process.pid)], check=False)

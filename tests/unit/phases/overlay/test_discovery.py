@@ -57,7 +57,10 @@ def test_a_restarted_anchor_is_pinged_again(monkeypatch: pytest.MonkeyPatch) -> 
 
 
 def test_at_most_three_anchors_are_restarted_if_all_pings_fail(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A firewall is not a missed announcement. Verification reports the blocked traffic."""
+    """If all pings fail, the cause is a firewall, which restarts cannot fix.
+
+    Verification reports the blocked traffic.
+    """
     names = [f"sw{n}" for n in range(1, 8)]
     hosts = {name: Host(name, {other: NOTHING for other in names if other != name}) for name in names}
     endpoints = {name: OverlayEndpoint("10.200.0.9", name, 42) for name in names}

@@ -71,7 +71,10 @@ def test_an_unroutable_address_gives_no_result() -> None:
 
 
 def test_many_connections_are_tested_at_once(listening: int) -> None:
-    """This is more tests than fifty nodes need. The wait continues as long as tests keep finishing."""
+    """The test uses more connections than fifty nodes need.
+
+    The wait continues as long as connections keep finishing.
+    """
     tests = [LinkTest(f"sw{n}", "tcp", listening) for n in range(400)]
     answers = run_probe(_run_tests("sw1", tests, {test.target: "127.0.0.1" for test in tests}, 1500))
     assert answers.reached == frozenset(tests)

@@ -120,7 +120,7 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
 
 
 @pytest.mark.parametrize(("changes", "name", "words"), CASES.values(), ids=CASES)
-def test_a_fault_is_reported_with_its_fix(changes: dict[str, Any], name: str, words: str) -> None:
+def test_an_unmet_requirement_is_reported_with_its_fix(changes: dict[str, Any], name: str, words: str) -> None:
     failed = [check for check in run_checks(**changes) if not check.ok and check.host == "s1"]
     assert [check.name for check in failed] == [name] and words in failed[0].seen, failed
 

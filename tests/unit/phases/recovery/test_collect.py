@@ -14,7 +14,7 @@ CRASHED = MemberState(data=True, position=Position("a", 7), view=3)
 
 
 def test_waiting_ends_once_a_member_reports_unreadable_data() -> None:
-    """The other members cannot resume without it, so they get no time to do so."""
+    """The other members cannot resume without that member, so there is no reason to wait for them."""
     starting, unreadable = MemberState(data=True, view=3), MemberState(data=True, view=3, unreadable=True)
     polls = [{"sw1": CRASHED, "sw2": CRASHED, "sw3": third} for third in (starting, unreadable)]
     fleet = Mock(hosts=list(polls[0]), each=Mock(side_effect=polls))

@@ -41,7 +41,7 @@ FORK = (Position(A, 23), "19")
 FORKED = {"sw1": crashed(33), "sw2": replace(crashed(25), forks=(FORK,)), "sw3": replace(crashed(25), forks=(FORK,))}
 
 
-def test_recovery_refuses_diverged_histories_despite_a_highest_seqno() -> None:
+def test_recovery_refuses_diverged_histories_even_if_one_member_has_the_highest_seqno() -> None:
     assert any(all(detail in why for detail in ("sw1", "sw2", "23")) for why in decide(FORKED, {}).refused)
     for name, others in (("sw1", {"sw2": None, "sw3": None}), ("sw2", {"sw1": None, "sw3": None})):
         verdict = overrule(FORKED, {}, name)
