@@ -10,14 +10,14 @@ import sys
 
 def main() -> None:
     """Run the command line."""
-    # With JupyterLab installed, jsonschema (imported by nbformat) builds 38 URI grammars that no notebook needs, which
-    # takes 1.4 s of CPU time, and imports a duration parser. It skips both if these modules cannot be imported.
+    # Block these optional imports of jsonschema, which nbformat imports. With JupyterLab installed, jsonschema would
+    # build 38 URI grammars, which takes 1.4 s of CPU time, and import a duration parser. No notebook needs either.
     for unused in ("rfc3987_syntax", "rfc3986_validator", "isoduration"):
         sys.modules.setdefault(unused, None)  # type: ignore[arg-type]
     # Otherwise pydantic searches all installed packages for plugins, here and in each kernel.
     os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "1")
-    # Objects created by imports are never freed, yet the garbage collector scans them repeatedly and again at exit.
-    # That costs a fifth of the startup time.
+    # Collect garbage less often. The collector would otherwise repeatedly scan the objects that imports create, which
+    # are never freed. Those scans and the scan at exit cost a fifth of the startup time.
     gc.set_threshold(50_000)
     atexit.register(gc.freeze)
     try:

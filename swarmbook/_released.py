@@ -23,7 +23,8 @@ MOVED = {
     "swarmbook.phases.walls": "swarmbook.phases.firewalls",
     "swarmbook.phases.watch": "swarmbook.phases.monitoring",
 }
-#: The modules that notebooks imported before release 0.1.0. Their steps have changed too, so an alias would not help.
+#: The modules that notebooks imported before release 0.1.0. They get no alias, because their steps have also changed
+#: and the old notebooks would fail anyway.
 REMOVED = {
     f"swarmbook.{name}"
     for name in (
@@ -34,7 +35,7 @@ REMOVED = {
 
 
 class MovedModules:
-    """An import hook that returns the module itself under its old name, so that its classes exist only once."""
+    """An import hook that maps an old module name to the current module object, so that no class is defined twice."""
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
         if name not in MOVED and name not in REMOVED:

@@ -43,14 +43,15 @@ __all__ = ["open_book", "warm"]
 
 #: A block of shell commands in a Markdown cell.
 _SHELL_BLOCK = re.compile(r"^```sh\n(.*?)^```", re.DOTALL | re.MULTILINE)
-#: The record of an interactive notebook. The list has at most one entry.
+#: The record of the running interactive notebook, if any. The list has at most one entry.
 _active_records: list[InteractiveRecord] = []
 
 
 def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[str, Any] | None = None) -> Book:
     """Open the book in a notebook or a script.
 
-    In an interactive notebook, parameters that its cell leaves at their defaults come from the active parameter file.
+    In an interactive notebook, any parameter that the parameters cell leaves at its default comes from the active
+    parameter file.
 
     Example:
         >>> book = open_book("05", globals())  # doctest: +SKIP
@@ -80,7 +81,8 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         injected.turn_to(phase if phase in PHASES else injected.phase)
         return injected
     with translate_errors():
-        if isinstance(earlier := namespace.get("book"), Book):  # the cell was run again, possibly with other parameters
+        # The cell is being run again, possibly with other parameters, so close the previous book.
+        if isinstance(earlier := namespace.get("book"), Book):
             earlier.close()
         interactive, headless = _is_interactive(namespace), RunFolder.of_this_process() is not None
         path = None if headless else _running_notebook_path(namespace)
@@ -100,13 +102,15 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         book = Book(phase if own is None or phase in PHASES else own.reference, params, file=file)
         book.notebook, book.checks_only = own, bool(headless and injected and injected["checks_only"])
         book.interactive = interactive
-        if not headless and approvers_file(home()):  # only `swarmbook run` can apply an approved plan
+        # This project requires a second approver, and only `swarmbook run` can apply an approved plan.
+        if not headless and approvers_file(home()):
             book.checks_only = True
             display({"text/plain": "This project requires a second approver, so steps only check here."}, raw=True)
         if own is not None and is_standalone(params, [book.phase]):
             book.use_listed_hosts()
         _add_import_path(own)
-        if is_interactive_kernel() and not book.standalone:  # a headless run avoids the imports of the status board
+        # Only interactive notebooks show the status board, so headless runs skip its imports.
+        if is_interactive_kernel() and not book.standalone:
             from swarmbook.diagnosis import board
 
             board.show_board(params, book.cluster)
@@ -144,7 +148,7 @@ def _own_params(
     injected: Mapping[str, Any] | None,
     interactive: bool,
 ) -> tuple[Params, dict[str, Any]]:
-    """Return the parameters of a user's notebook, and those that differ from its parameter file.
+    """Return the parameters of a user's notebook, and the values in which the notebook overrides its parameter file.
 
     Also sets the notebook's variables to these parameters.
     """
@@ -156,9 +160,11 @@ def _own_params(
     elif saved is not None:
         stored = stored_values(saved, [own])
         values |= notebook_values(own, stored, saved.cluster) | changed
-    elif not interactive:  # papermill -f injects every value of the file
+    elif not interactive:
+        # Under `papermill -f`, every value of the parameter file is a variable in the namespace.
         stored = {name: namespace[name] for name in Params.model_fields if name in namespace and name not in values}
-    if (stored | values).get("hosts"):  # listed hosts are not the nodes of the default cluster
+    # A notebook that lists its own hosts must not use the default cluster's name and nodes.
+    if (stored | values).get("hosts"):
         stored.setdefault("cluster", runs_folder_name(own))
     params = runbook_params(own, stored, values)
     namespace.update(values)
@@ -188,7 +194,7 @@ def _parameter_file(namespace: Mapping[str, Any]) -> Path | None:
 def _require_matching_cluster(
     file: Path, params: Params, changed: Mapping[str, Any], namespace: Mapping[str, Any]
 ) -> None:
-    """Refuse a confirmation in a cell that names a different cluster than the parameter file."""
+    """Refuse a confirmation if the notebook's cell and the parameter file name different clusters."""
     if "confirm" in changed and namespace.get("cluster") != params.cluster:
         raise UsageError(
             f"the parameters cell confirms {changed['confirm']} for cluster {namespace.get('cluster')}, "
@@ -225,7 +231,8 @@ def _adapted_commands(notebook: Path, params: Params, file: str) -> list[str]:
         return []
     try:
         cells = json.loads(read_when_saved(notebook))["cells"]
-    except (OSError, ValueError, LookupError):  # the commands are optional, so do not fail
+    except (OSError, ValueError, LookupError):
+        # The example commands are optional, so an unreadable notebook is not an error.
         return []
     text = "\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")
     originals, adapted = (
@@ -235,7 +242,7 @@ def _adapted_commands(notebook: Path, params: Params, file: str) -> list[str]:
 
 
 def _start_record(path: Path, book: Book, params: Params, interactive: bool) -> None:
-    """Record the cells that run from now on as a run of this notebook, after sealing the previous record."""
+    """Start recording the following cells as a run of this notebook. Any previous record is sealed first."""
     from IPython import get_ipython
 
     from swarmbook.model.results import NotebookJob

@@ -11,7 +11,11 @@ from pathlib import Path
 
 
 def encodings(value: str) -> list[str]:
-    """Return a value as is, in hex, in base64 at three alignments, and escaped for URLs, HTML and JSON (twice)."""
+    """Return the forms in which a value could leak.
+
+    These are the plain value, hex, base64 at three alignments, and the value escaped for URLs, HTML, JSON and nested
+    JSON.
+    """
     data = value.encode()
     found = [
         value,
@@ -28,7 +32,7 @@ def encodings(value: str) -> list[str]:
 
 
 def search(canaries: Iterable[str], places: Mapping[str, bytes]) -> set[tuple[str, str]]:
-    """Return a (canary, place) pair for every canary that occurs in a place's content."""
+    """Search the content of each place for each secret test value, and return a (value, place) pair for every match."""
     forms = [(canary, form.encode()) for canary in canaries for form in encodings(canary)]
     return {(canary, place) for place, content in places.items() for canary, form in forms if form in content}
 

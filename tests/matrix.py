@@ -127,7 +127,7 @@ EXCLUDED = {
     "on_failure",
     "confirm",
 }
-#: Ports that do not conflict with each other, including the highest valid one.
+#: Port numbers that do not conflict with each other. They include the highest valid port.
 PORTS = {
     "docker_api_port": [2376, 2399], "consul_https_port": [8501, 65535], "mariadb_port": [0, 3306],
     "endpoint_writer_port": [0, 3307], "endpoint_reader_port": [0, 3308],

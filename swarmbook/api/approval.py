@@ -16,7 +16,7 @@ from swarmbook.model.plan import Approval, Plan
 from swarmbook.record.evidence import user
 from swarmbook.render.changes import sentence
 
-_HEADINGS = {
+_HEADINGS_BY_WORD = {
     Word.ORDER: "The following will be ordered and charged to your account:",
     Word.LOSE: "The following will be permanently lost:",
     Word.PROMOTE: "This cluster will accept writes instead of its source cluster:",
@@ -51,7 +51,10 @@ def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> 
     for word, changes in plan.words().items():
         items = [f"{change.host}: {sentence(change)}" for change in changes]
         custom = any(change.action is Action.CUSTOM for change in changes)
-        say("The following changes are destructive:" if custom else _HEADINGS.get(word, _DEFAULT_HEADING), err=err)
+        say(
+            "The following changes are destructive:" if custom else _HEADINGS_BY_WORD.get(word, _DEFAULT_HEADING),
+            err=err,
+        )
         for item in items:
             say(f"  {item}", err=err)
         if word is Word.ORDER:

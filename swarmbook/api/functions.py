@@ -36,9 +36,10 @@ Notebook = str | int | Path | None
 def load_target(
     params: Parameters | None, only: NotebookSelection = None, given: Sequence[str] = ()
 ) -> tuple[Params, NotebookSelection]:
-    """Return the parameters and the selected notebooks. ``given`` overrides the values in a file.
+    """Return the parameters and the selected notebooks. The values in ``given`` override the parameter file.
 
-    Without a file, a runbook that declares its cluster uses ``params/CLUSTER.yaml`` if that exists, as in JupyterLab.
+    If no parameter file is given and a runbook names its cluster, ``params/CLUSTER.yaml`` is used if that file exists.
+    The runbook behaves the same way in JupyterLab.
     """
     if not isinstance(params, Params):
         file = None if params is None else os.fspath(params)
@@ -103,10 +104,13 @@ def run(
     overridden: Sequence[str] = (),
     **options: Any,
 ) -> Run:
-    """Run notebooks, and write a signed record. A failed notebook is a result, not an exception.
+    """Run notebooks, and write a signed record.
+
+    A notebook's failure is reported in the result, and raises no exception.
 
     Args:
-        params: The parameters, or their file. A trusted plan or run supplies its own.
+        params: The parameters, or their file. Optional with a trusted ``plan`` or ``resume``, which stores its
+            parameters.
         only: Run only this notebook, or this list of notebooks.
         first: The first build notebook.
         last: The last build notebook.
@@ -138,7 +142,8 @@ def run(
         )
         return Session(stored, trusted_plan.order, "run", plan=trusted_plan, plan_file=file, **options).run()
     assert given is not None
-    if without:  # the machines are left unchanged
+    # A run that skips nodes omits the notebook that provisions machines.
+    if without:
         given = without_nodes(given, without)
         numbers = selection.adapt_to_skipped_nodes(selection.selected_notebooks(given, first, last, only), given)
     else:
@@ -151,7 +156,7 @@ def run(
 
 
 def verify(params: Parameters, *, only: NotebookSelection = None, deep: bool = False, **options: Any) -> Run:
-    """Run the notebooks that check the cluster, and those in ``with_notebooks``. No step applies changes.
+    """Run the notebooks that check the cluster, and the notebooks in ``with_notebooks``. No step applies changes.
 
     Args:
         params: The parameters, or their file.
@@ -179,7 +184,7 @@ def status(params: Parameters) -> pandas.DataFrame:
 def history(
     params: Parameters | None = None, *, since: str = "", until: str = "", allowed_signers: str | None = None
 ) -> pandas.DataFrame:
-    """Audit the recorded runs, and return one row per run, oldest first. A missing run also has a row.
+    """Audit the recorded runs, and return one row per run, oldest first. A run whose folder is missing also has a row.
 
     Args:
         params: List only the runs of this cluster or notebook; by default, all runs of the project.

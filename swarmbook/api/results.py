@@ -50,12 +50,12 @@ class Run:
 
     @property
     def ok(self) -> bool:
-        """Whether every notebook completed, and so every check passed."""
+        """Whether every notebook completed, which implies that every check passed."""
         return self.exit_code == 0
 
     @cached_property
     def record(self) -> Record:
-        """Everything that was recorded."""
+        """The run's complete record, read from its folder."""
         from swarmbook.record.reader import read_record
 
         return read_record(self.folder) if self.folder else Record(Path(), status="completed", exit_code=0)

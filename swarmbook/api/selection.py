@@ -25,8 +25,9 @@ if TYPE_CHECKING:
     from swarmbook.record.resume import Parent
 
 
-BUILD_NOTEBOOKS = numbers_of(Kind.START, Kind.BUILD)  # 00 runs only when selected by number
-#: The built-in notebooks that can run alone. Each of the others has its own command.
+# Notebook 00 is in this list, but runs only when it is selected by number.
+BUILD_NOTEBOOKS = numbers_of(Kind.START, Kind.BUILD)
+#: The built-in notebooks that `run --only` accepts. Every other built-in notebook has its own command.
 _RUNNABLE_ALONE = [
     *BUILD_NOTEBOOKS,
     PhaseId.WORKLOAD,
@@ -35,7 +36,7 @@ _RUNNABLE_ALONE = [
     PhaseId.MONITORING,
     PhaseId.DRILL,
 ]
-#: The notebooks that each command runs. For `run`, they depend on the options.
+#: The notebooks that each command runs. The list for `run` is empty, because its notebooks depend on its options.
 COMMAND_NOTEBOOKS = {
     "run": [],
     "migrate": [PhaseId.MIGRATE],
@@ -66,7 +67,8 @@ def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
         return params, [PhaseId.RESTORE_COPY]
     if command == "rotate":
         return _for_rotation(params)
-    if command == "rebuild":  # it continues from 03, so it keeps the packages that 02 installed
+    # `rebuild` builds again from notebook 03, so the teardown must keep the packages that notebook 02 installed.
+    if command == "rebuild":
         params = params.model_copy(update={"undo_packages": "never"})
     return params, with_services(COMMAND_NOTEBOOKS[command], params)
 
@@ -78,8 +80,9 @@ def _for_rotation(params: Params) -> tuple[Params, list[str]]:
     everything = not params.rotate or "all" in params.rotate
     names = [name for name in ROTATIONS if everything or name in params.rotate]
     numbers = dict.fromkeys(with_services(adapt_to_skipped_nodes(rotation_phases(names), params), params))
-    numbers.pop(PhaseId.ENDPOINT, None)  # HAProxy has no secrets
-    # `run --only 24` deploys monitoring without with_watch.
+    # HAProxy holds no secrets, so a rotation does not redeploy it.
+    numbers.pop(PhaseId.ENDPOINT, None)
+    # Monitoring may exist although with_watch is false, because `run --only 24` deploys it too.
     if not params.with_watch and not saved_file(Cluster(params.cluster), monitoring_stack(params)).exists():
         numbers.pop(PhaseId.MONITORING, None)
     return params.model_copy(update={"rotate": ["all"] if everything else names}), list(numbers)
@@ -129,7 +132,7 @@ def selected_notebooks(
     """List the notebooks that ``--from``, ``--to`` and ``--only`` select.
 
     Raises:
-        UsageError: They select none, or a notebook that has its own command.
+        UsageError: The options select no notebook, or select a notebook that has its own command.
     """
     if only is not None:
         return _named_notebooks(only, _RUNNABLE_ALONE)
@@ -146,7 +149,7 @@ def selected_notebooks(
 
 
 def verification_notebooks(params: Params, only: NotebookSelection) -> list[str]:
-    """List the notebooks of a verification."""
+    """List the notebooks that ``swarmbook verify`` runs."""
     numbers = [phase.number for phase in PHASES.values() if phase.only_verifies]
     if only is not None:
         return _named_notebooks(only, numbers)
@@ -172,15 +175,15 @@ def _named_notebooks(notebooks: NotebookSelection, allowed: list[str]) -> list[s
 
 
 def run_to_resume(folder: Path, params: Params | None, named: Sequence[str]) -> tuple[Params, Parent]:
-    """Read the run to resume and its parameters."""
-    from swarmbook.record.resume import read_parent
+    """Return the run to resume, and the parameters that are stored in its record."""
+    from swarmbook.record.resume import read_run_to_resume
     from swarmbook.record.trust import require_trusted_run
 
-    parent = read_parent(folder)
+    parent = read_run_to_resume(folder)
     stored = params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters, parent.cluster)
     _require_same_parameters(params, stored, named, "the run to resume", folder)
     trusted = require_trusted_run(folder, home(), parent.chapters, params.cluster if params else None)
-    parent = read_parent(folder, trusted)
+    parent = read_run_to_resume(folder, trusted)
     return params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters, parent.cluster), parent
 
 
@@ -230,7 +233,10 @@ def plan_to_apply(
 def _require_same_parameters(
     given: Params | None, stored: Params, named: Sequence[str], source: str, where: Path
 ) -> None:
-    """Refuse given parameters that differ from the stored ones. ``named`` lists those that an option overrides."""
+    """Raise UsageError if the given parameters differ from those stored in a plan or a run record.
+
+    Per-run parameters, such as ``confirm``, are compared only if they are listed in ``named``.
+    """
     if given is None:
         return
     if given.cluster != stored.cluster:

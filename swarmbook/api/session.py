@@ -1,4 +1,4 @@
-"""One run: approval first, then the notebooks."""
+"""Obtain the approval for a run, and then execute its notebooks."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ _SECRETS_CHECKED_EARLY = {
     PhaseId.SCHEDULED_BACKUPS: ("backup_node_login",),
     PhaseId.MONITORING: ("alert_smtp_password", "alert_webhook", "alert_heartbeat"),
 }
-#: Errors that the nodes' logs cannot explain further.
+#: After these errors the nodes' logs are not collected, because the logs would add no information.
 _SELF_EXPLANATORY_CODES = (Code.LOCK_HELD, Code.PLAN_MISMATCH)
 
 
@@ -77,7 +77,7 @@ class Session:
         approve: The digest of a plan that was approved beforehand.
         on_change: Print nothing and call no hook if the result equals that of the previous run of the same kind.
         reason: A ticket number or comment for the record.
-        plan_file: The file of ``plan``. Signed approvals beside it go into the record.
+        plan_file: The file of ``plan``. Signed approvals in the same folder are copied into the record.
         checks_only: The steps of the user's notebooks report pending changes instead of applying them.
     """
 
@@ -113,15 +113,16 @@ class Session:
 
     def run(self) -> Run:
         """Execute the notebooks, and show the result."""
-        from swarmbook.runner.hooks import call_hooks, hooks_of
+        from swarmbook.runner.hooks import call_hooks, resolve_hooks
 
         cluster = Cluster(self.params.cluster, home())
         chapters = {number: self._build_chapter(number, cluster) for number in self.numbers}
         if self._standalone:
-            host_names(self.params)  # fails now if the list is ambiguous
+            # Called only for validation: it raises ParameterError if the list of hosts is ambiguous.
+            host_names(self.params)
         _preflight(self.params, cluster, list(self.numbers))
         self._require_second_approver(cluster)
-        hooks = hooks_of(self.params, cluster.root)
+        hooks = resolve_hooks(self.params, cluster.root)
         signatures = self._plan_signatures(cluster)
         plan, approvals = self.approved(cluster)
         changes = plan.changes if plan is not None else []
@@ -130,7 +131,8 @@ class Session:
             return Run(None)
         for step, change in changes:
             if change.word:
-                # A user's notebook that passes a built-in phase's number to open_book is planned under that number.
+                # If a user's notebook passes a built-in phase's number to open_book, its steps are planned under that
+                # number, which is not in this run. Give the confirmation to the run's last notebook in that case.
                 number = step.phase if step.phase in chapters else self.numbers[-1]
                 parameters = {**chapters[number].parameters, "confirm": typed(change.word, [change])}
                 chapters[number] = replace(chapters[number], parameters=parameters)
@@ -164,9 +166,11 @@ class Session:
         if not reason:
             return
         file, first, digest = self.plan_file, "", ""
-        if file is None and self._user_notebooks:  # planning would execute a runbook's cells
+        # Planning here would execute the cells of the user's notebook, so tell the user how to make the plan.
+        if file is None and self._user_notebooks:
             file, first = Path("plan.json"), "repeat the command as swarmbook plan, with --out plan.json; "
-        elif file is None:  # most commands have no other way to save their plan
+        elif file is None:
+            # Save the plan here, because most commands have no option that saves their plan.
             plan = plan_with_progress(self.params, self.numbers, cluster)
             file, digest = Path(f"plan-{plan.digest[-8:]}.json"), f" --approve {plan.digest}"
             plan.save(file)
@@ -207,7 +211,9 @@ class Session:
                 say(f"warning: {notebook.path.name} does not use the parameter {name}", err=True)
             for name, declared in notebook.parameters.items():
                 if declared.secret and (reference := given.get(name, declared.default)) != "generate":
-                    cluster.secret(name, reference)  # fails now if it is missing, and is masked from now on
+                    # Resolve the secret now, so that a missing secret fails early and the value is masked in all later
+                    # output.
+                    cluster.secret(name, reference)
         before = self.parent is not None and number in self.parent.completed
         return replace(chapter, already_completed=before, file=current_file(), checks_only=self.checks_only)
 
@@ -312,8 +318,8 @@ def needs_approval(params: Params, numbers: Sequence[str]) -> bool:
 
         if costs_money(params):
             return True
-    # Planning executes a user's notebook, so only notebooks that appear destructive are planned. A destructive step in
-    # any other notebook still requires confirmation when it runs.
+    # Planning executes a user's notebook, so plan it only if its code appears to be destructive. If this search misses
+    # a destructive step, that step still requires confirmation when it runs.
     own = any(
         own_notebook(number).mentions(r"destructive|\bWord\b|swarmbook\.phases")
         for number in numbers
@@ -358,19 +364,20 @@ def _log_collector(params: Params, folder: Path, console: Console) -> LogCollect
 
 
 def _files_using_secrets_of(cluster: Cluster) -> list[str]:
-    """List the project's parameter files that read a secret from the cluster's directory, as a standby may."""
+    """List the parameter files that read a secret from this cluster's directory, such as the file of a standby."""
     reference = re.compile(rf"^[^#\n]*file:\S*clusters/{re.escape(cluster.name)}/", re.MULTILINE)
     files = sorted(file for file in (cluster.root / "params").glob("*.y*ml") if file.is_file())
     return [f"params/{file.name}" for file in files if reference.search(file.read_text("utf-8", "replace"))]
 
 
 def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
-    """Run the checks, beyond parameter validation, that are possible before any notebook starts."""
+    """Run the checks that need no notebook and that parameter validation does not cover."""
     allow_open_files()
     register_secrets(params)
     if {PhaseId.GALERA, PhaseId.VERIFY_GALERA} & set(numbers):
         for user, reference in map(parse_user, params.mariadb_users):
-            if reference != "generate":  # fails now if it is missing, and is masked from now on
+            # Resolve the secret now, so that a missing secret fails early and the value is masked in all later output.
+            if reference != "generate":
                 cluster.secret(password_name(params, user), reference)
     for number, names in _SECRETS_CHECKED_EARLY.items():
         for name in names if number in numbers else ():
@@ -384,7 +391,7 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
     if PhaseId.GALERA in numbers and params.mariadb_init_scripts:
         from swarmbook.components.galera.scripts import initial_scripts
 
-        # The scripts are read only at bootstrap, so they need not exist afterwards.
+        # The init scripts are read only at bootstrap, so they need not exist once the cluster has been built.
         initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())
     if phase_of(numbers[-1]).kind is not Kind.TEARDOWN:
         cluster.refuse_missing_secrets()

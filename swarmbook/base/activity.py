@@ -15,7 +15,7 @@ _lock = threading.Lock()
 
 @contextlib.contextmanager
 def doing(where: str, what: str) -> Iterator[Callable[[str], None]]:
-    """Report an activity while the context is open.
+    """Show an activity in the progress line for the duration of the ``with`` block.
 
     Args:
         where: A node, ``here`` for this computer, or an empty string.

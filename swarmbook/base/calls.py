@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 
-#: The environment variable that names the file to which all processes of a run append. If unset, nothing is logged.
+#: The environment variable that names the call log. All processes of a run append to that file. If the variable is
+#: unset, nothing is logged.
 CALL_LOG_VARIABLE = "SWARMBOOK_CALLS"
 
 
@@ -24,7 +25,8 @@ class CallKind(str, Enum):
     LOGIN = "login"
     SSH = "ssh"
     DOCKER = "docker"
-    #: The pause before a wait's final poll. It is an upper bound on the time that polling lost.
+    #: The pause before a wait's final poll. The condition became true during this pause, so polling delayed the run by
+    #: at most this long.
     LAST_PAUSE = "last pause"
 
 
@@ -48,7 +50,7 @@ def log_call(kind: CallKind, host: str, seconds: float) -> None:
 
 @contextlib.contextmanager
 def timed_call(kind: CallKind, host: str) -> Iterator[None]:
-    """Log the duration of the context as a call, even if it raises an error."""
+    """Log the ``with`` block as one call with its duration, even if the block raises an error."""
     began = time.monotonic()
     try:
         yield

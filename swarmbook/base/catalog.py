@@ -20,7 +20,7 @@ class CatalogEntry:
 
     Args:
         name: Its name for ``swarmbook explain``, and the anchor of its heading in ``docs/troubleshooting.md``.
-        codes: The error codes that it explains. A message that matches ``foreign`` gets the first code.
+        codes: The error codes that it explains. A message that matches ``foreign`` gets the first of these codes.
         foreign: Regular expressions for messages from engines and servers, never for swarmbook's own messages.
         means: The usual cause.
         fix: The fix, in Markdown.
@@ -54,7 +54,10 @@ def _parse_entries(data: dict[str, dict[str, Any]]) -> Iterator[CatalogEntry]:
 
 
 def find_entry(code: Code, seen: str | None = None) -> CatalogEntry | None:
-    """Find the entry for an error code. If the code has none, match ``seen``, a message from a host or server."""
+    """Find the catalogue entry for an error code.
+
+    If the code has no entry, find an entry that matches ``seen``, which is a message from a host or a server.
+    """
     for candidate in (code, recognise(seen or "")):
         for failure in catalog_entries():
             if candidate in failure.codes:

@@ -14,7 +14,7 @@ class Code(str, Enum):
     error is raised, as in ``code=Code.DISK_NOT_EMPTY``. mypy and the error's constructor both reject a misspelt code.
     """
 
-    # The default code of each error class.
+    # The default codes of the error classes.
     FAILED = "failed"
     CHECK_FAILED = "check-failed"
     USAGE = "usage"
@@ -35,7 +35,7 @@ class Code(str, Enum):
     WAIT_TIMEOUT = "wait-timeout"
     INTERRUPTED = "interrupted"
 
-    # Refusals before any change is made.
+    # Requests that are refused before any change is made.
     APPROVED_ANOTHER_PLAN = "approved-another-plan"
     APPROVAL_MISSING = "approval-missing"
     BOOK_NOT_HERE = "book-not-here"
@@ -91,7 +91,7 @@ class Code(str, Enum):
     ANSWER_REFUSED = "answer-refused"
     OUTPUT_TOO_LONG = "output-too-long"
 
-    # Machines.
+    # Errors in provisioning or reaching machines.
     ADDRESS_UNKNOWN = "address-unknown"
     CAPABILITIES_REFUSED = "capabilities-refused"
     CLEARTEXT_REFUSED = "cleartext-refused"
@@ -128,7 +128,7 @@ class Code(str, Enum):
     SUDO_ASKS = "sudo-asks"
     WALL_TAKEN_BACK = "wall-taken-back"
 
-    # Preflight checks.
+    # Failed preflight checks.
     CLOCKS_DIFFER = "clocks-differ"
     NAME_DIFFERS = "name-differs"
     PACKETS_TOO_LARGE = "packets-too-large"
@@ -136,7 +136,7 @@ class Code(str, Enum):
     PORTS_OPEN = "ports-open"
     PORT_HELD = "port-held"
 
-    # Disks and engines.
+    # Errors of disks and Docker Engines.
     BUILD_FAILED = "build-failed"
     DISK_FULL = "disk-full"
     DISK_NOT_EMPTY = "disk-not-empty"
@@ -151,7 +151,7 @@ class Code(str, Enum):
     IMAGE_NOT_TAKEN = "image-not-taken"
     NOT_FOUND = "not-found"
 
-    # Swarm, Consul, network, members.
+    # Errors of the swarm, Consul, the overlay network and Galera members.
     CONSUL_PORT_TAKEN = "consul-port-taken"
     COMMITS_STALLED = "commits-stalled"
     MEMBER_EVICTED = "member-evicted"

@@ -60,7 +60,7 @@ __all__ = [
 ]
 
 
-#: The MIME type of the error's data in the output of the failed cell.
+#: The MIME type under which a failed notebook cell outputs the error's structured data.
 ERROR_MIME = "application/vnd.swarmbook.error+json"
 
 
@@ -122,11 +122,15 @@ class SwarmbookError(Exception):
                 lines.extend(f"            {line}" for line in rest)
         return plain("\n".join(lines))
 
-    def __reduce__(self) -> tuple[Any, ...]:  # keep all fields when pickled
+    # Overridden so that pickling keeps all fields.
+    def __reduce__(self) -> tuple[Any, ...]:
         return (_unpickle_error, (type(self), self.what, self.where, self.wanted, self.seen, self.next, self.code))
 
     def _render_traceback_(self) -> list[str]:
-        """Give IPython the message instead of a traceback, and output the code, which a cell's error cannot hold."""
+        """Make IPython show the message instead of a traceback.
+
+        Also emit the error code as a separate output, because a notebook's error output has no field for it.
+        """
         import os
         import traceback
 
@@ -184,7 +188,7 @@ class ConfirmationMissing(UsageError):
 
 
 class OutOfOrder(UsageError):
-    """A notebook ran before the one it depends on."""
+    """A notebook ran before a notebook that it depends on."""
 
     code = Code.OUT_OF_ORDER
 

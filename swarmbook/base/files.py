@@ -16,7 +16,7 @@ _SAVE_TIMEOUT_S = 2.0
 
 
 def runtime_folder() -> Path:
-    """Return the folder for files that last only for the user's session. It may not exist yet."""
+    """Return the folder for temporary files of the user's login session. The folder may not exist yet."""
     return Path(os.environ.get("XDG_RUNTIME_DIR") or f"{tempfile.gettempdir()}/swarmbook-{os.getuid()}")
 
 
@@ -78,7 +78,7 @@ def _make_folder(folder: Path, mode: int = 0o777) -> None:
 
 
 def _sync_folder(folder: Path) -> None:
-    """Sync a folder's entries. Otherwise a power cut may leave a file's old content, or no file."""
+    """Call fsync on a folder. Without this call, a power cut can undo a recent rename or file creation."""
     try:
         handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     except PermissionError:  # the folder is writable but not readable

@@ -16,12 +16,14 @@ def add_to_gitignore(folder: Path, pattern: str = "*") -> None:
 
 
 def ignore_keys(root: Path) -> None:
-    """Protect the directories of a project that hold keys, including those that an earlier release created."""
+    """Make Git ignore a project's key directories, including directories that an earlier release created."""
     clusters = root / "clusters"
-    # A command may run in an unrelated directory that has a clusters/ of its own.
+    # Check that this is a swarmbook project, because a command may run in an unrelated directory that also has a
+    # clusters/ folder.
     if (root / ".swarmbook.json").exists() or any(any(clusters.glob(each)) for each in (".records", "*/id_ed25519")):
         add_to_gitignore(clusters)
-    if (root / "hosts" / "id_ed25519").exists():  # the key that lab-hosts generates for the sample parameters
+    # `swarmbook lab-hosts` generates this key for the sample parameter file.
+    if (root / "hosts" / "id_ed25519").exists():
         add_to_gitignore(root / "hosts", "/id_ed25519")
     if (root / "rehearsal" / "account.json").exists():
         add_to_gitignore(root / "rehearsal")

@@ -12,7 +12,7 @@ _file, _sudo = "", False
 
 
 def use_file(file: str) -> None:
-    """Set the parameter file of this process. An empty string means that the file is unknown."""
+    """Set the parameter file that suggested commands name. An empty string means that the file is unknown."""
     global _file
     _file = file
 
@@ -29,7 +29,9 @@ def current_file() -> str:
 
 
 def insert_params_file(text: str, file: str = "") -> str:
-    """Insert the parameter file into each swarmbook command in a text. If the file is unknown, PARAMS stays.
+    """Replace the placeholder PARAMS with the parameter file in each swarmbook command in a text.
+
+    If the file is unknown, the placeholder is kept.
 
     ``file`` overrides the file that :func:`use_file` set.
 

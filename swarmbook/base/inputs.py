@@ -1,4 +1,4 @@
-"""Read the files that users supply: encodings, line endings and the limits in ``docs/limits.md``."""
+"""Read user-supplied files: detect the encoding, convert line endings, and enforce the limits in ``docs/limits.md``."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ MAX_DEPTH = 100
 _MAX_VALUES = 5_000
 _MAX_ENTRIES = 10_000
 _MAX_LISTED_ITEMS = 30
-#: UTF-32 comes first, because its little-endian mark starts with that of UTF-16.
+#: The encoding for each byte order mark. UTF-32 comes first, because its little-endian mark starts with the UTF-16
+#: mark.
 _ENCODINGS = {
     "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),
     "utf-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
@@ -76,15 +77,19 @@ def read_input(path: Path, max_bytes: int = MAX_BYTES, *, errors: str = "replace
 
 
 def compose_yaml(text: str, max_values: int = _MAX_VALUES, loader: Any = yaml.SafeLoader) -> Any:
-    """Parse YAML into nodes, after checking how large and deep it is with its aliases expanded.
+    """Parse YAML into nodes, after checking the size and depth that the document has once its aliases are expanded.
 
     Raises:
         yaml.YAMLError: The text is not YAML.
         BadInput: A limit is exceeded; ``key`` is the top-level key at which that happens.
     """
-    anchors: dict[str, tuple[int, int]] = {}  # the number of values and levels that an alias adds
-    stack: list[tuple[str, int, int, float]] = []  # the open collections: anchor, counters at the start, entry weight
-    entries: list[float] = []  # of each open collection; a key and its value count as one half each
+    # For each anchor, the number of values and of nesting levels that an alias to it adds.
+    anchors: dict[str, tuple[int, int]] = {}
+    # For each open collection: its anchor, the values of `values` and `deepest` at its start, and the amount that each
+    # child adds to `entries`.
+    stack: list[tuple[str, int, int, float]] = []
+    # The number of entries in each open collection. In a mapping, a key and its value each add 0.5.
+    entries: list[float] = []
     values = deepest = 0
     key = ""
     for event in yaml.parse(text, Loader=loader):
@@ -103,7 +108,8 @@ def compose_yaml(text: str, max_values: int = _MAX_VALUES, loader: Any = yaml.Sa
         elif isinstance(event, yaml.CollectionStartEvent):
             stack.append((event.anchor or "", values, deepest, 0.5 if isinstance(event, yaml.MappingStartEvent) else 1))
             entries.append(0)
-            anchors[event.anchor or ""] = 1, MAX_DEPTH  # an alias inside its own anchor nests without end
+            # An alias inside its own anchor would nest endlessly, so count the anchor as too deep until it is closed.
+            anchors[event.anchor or ""] = 1, MAX_DEPTH
             values, deepest = values + 1, len(stack)
         elif isinstance(event, yaml.CollectionEndEvent):
             anchor, before, outer, _ = stack.pop()

@@ -12,7 +12,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-#: The environment variable that names the kernels' shared private folder. If unset, nothing is cached.
+#: The environment variable that names the cache folder, which the kernels of one run share. If the variable is unset,
+#: nothing is cached.
 CACHE_FOLDER_VARIABLE = "SWARMBOOK_LATELY"
 #: Seconds for which a result is valid.
 _TTL_S = 10.0
@@ -38,7 +39,8 @@ def put(key: str, asked: float, answer: Any) -> None:
     ``asked`` is the time at which the probe started, on the monotonic clock, which all local processes share.
     """
     if (folder := _folder()) is not None:
-        with contextlib.suppress(OSError):  # for example a full disk; the next caller probes again
+        # Ignore write errors, such as a full disk. The next caller then runs the probe again.
+        with contextlib.suppress(OSError):
             _write(folder / _file_name(key), {"asked": asked, "answer": answer})
 
 
@@ -47,7 +49,8 @@ def invalidate() -> None:
     if (folder := _folder()) is not None:
         try:
             _write(folder / _LAST_CHANGE_FILE, {"asked": time.monotonic()})
-        except OSError:  # removal works on a full disk too, and disables the cache
+        except OSError:
+            # Remove the cache folder instead, which works even on a full disk and disables the cache.
             shutil.rmtree(folder, ignore_errors=True)
 
 

@@ -27,8 +27,8 @@ def handle_signals(handler: Callable[[int, FrameType | None], Any] = signal.defa
     before = {}
     if threading.current_thread() is threading.main_thread():
         for signum in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            # Respect an ignored SIGHUP (nohup). An ignored SIGINT only means that the process was started with "&", so
-            # an explicit SIGINT should still stop it.
+            # Leave SIGHUP alone if it is ignored, as under nohup. Handle SIGINT even if it is ignored: a shell ignores
+            # SIGINT for every job started with "&", and an explicit SIGINT should still stop that job.
             if signum != signal.SIGHUP or signal.getsignal(signum) is not signal.SIG_IGN:
                 before[signum] = signal.signal(signum, handler)
     try:

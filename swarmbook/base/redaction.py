@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterator
 from urllib.parse import quote, quote_plus
 
 MASK = "********"
-_MIN_LENGTH = 6  # a shorter form would blank out ordinary words
+_MIN_LENGTH = 6  # masking a shorter string would also mask ordinary words
 _FRAGMENT_LENGTH = 16
 _PEM_PRIVATE_KEY = re.compile(
     r"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----(.*?)-----END [A-Z0-9 ]*PRIVATE KEY-----", re.DOTALL
@@ -64,8 +64,8 @@ def _escaped_forms(value: str) -> Iterator[str]:
         yield text.replace("&#x27;", "&apos;")
     yield shlex.quote(value).removeprefix("'").removesuffix("'")
     yield value.replace("'", "'\\''")
-    yield re.sub(r"([^\w@%+=:,./-])", r"\\\1", value)  # printf %q
-    yield re.sub(r'([\\"$`])', r"\\\1", value)  # within double quotes
+    yield re.sub(r"([^\w@%+=:,./-])", r"\\\1", value)  # escaped as by printf %q
+    yield re.sub(r'([\\"$`])', r"\\\1", value)  # escaped for a double-quoted shell string
     yield value.replace("'", "''")
     yield value.replace("\\", "\\\\").replace("'", "\\'")
 
@@ -75,7 +75,8 @@ def encoded_forms(value: str) -> set[str]:
     data = value.encode("utf-8", "surrogatepass")
     found = {value, *_escaped_forms(value), *_base64_forms(data), data.hex(), data.hex().upper()}
     if len(value) % 4 == 0 and re.fullmatch(r"[A-Za-z0-9+/]{16,}={0,2}", value) and re.search(r"[+/=]", value):
-        raw = base64.b64decode(value)  # the value is a base64 key, so also match its other encodings
+        # If the value is itself base64, such as a gossip key, also match other encodings of the decoded bytes.
+        raw = base64.b64decode(value)
         found |= {value.rstrip("="), base64.urlsafe_b64encode(raw).decode().rstrip("="), raw.hex(), raw.hex().upper()}
     return {form for form in found if len(form) >= _MIN_LENGTH}
 
@@ -83,20 +84,20 @@ def encoded_forms(value: str) -> set[str]:
 def pem_fragments(text: str) -> set[str]:
     """Split the body of each private key in a PEM text into fragments that match wherever the lines are broken.
 
-    The public half of a P-256 key is omitted, because at one of the three alignments it also appears in the
-    certificate.
+    The public half of a P-256 key is omitted, because the certificate contains it too, and at one of the three base64
+    alignments the encoded text is identical.
     """
     pieces: set[str] = set()
     for block in _PEM_PRIVATE_KEY.finditer(text):
         lines = [line.strip() for line in block[1].splitlines() if line.strip() and ":" not in line]
-        body = _private_part("".join(lines))
+        body = _strip_public_key("".join(lines))
         pieces.update(line for line in lines if len(line) >= _FRAGMENT_LENGTH and line in body)
         pieces.update(
             body[at : at + _FRAGMENT_LENGTH] for at in range(0, len(body) - _FRAGMENT_LENGTH + 1, _FRAGMENT_LENGTH)
         )
         if len(body) >= _FRAGMENT_LENGTH:
             pieces.add(body[-_FRAGMENT_LENGTH:])
-    # The encoded key type is not secret, and appears in every certificate.
+    # Omit the fragments that encode the key type, which is not secret and appears in every certificate.
     return {
         piece
         for piece in pieces
@@ -104,7 +105,7 @@ def pem_fragments(text: str) -> set[str]:
     }
 
 
-def _private_part(body: str) -> str:
+def _strip_public_key(body: str) -> str:
     """Return the body of a key without its public half."""
     try:
         at = base64.b64decode(body, validate=True).find(_PUBLIC_KEY_PREFIX)
@@ -114,7 +115,7 @@ def _private_part(body: str) -> str:
 
 
 def _within_a_name(text: str, start: int, end: int, names: Collection[str]) -> bool:
-    """Tell whether `text[start:end]` is a name or part of a name.
+    """Tell whether `text[start:end]` lies within one of the names that are exempt from masking.
 
     The range is first extended to the longest run of characters that are valid in a name.
     """
@@ -146,19 +147,20 @@ class SecretFinder:
         self.max_match_length = _JOIN_TOKEN_LENGTH
 
     def add(self, needles: Collection[str]) -> None:
-        """Register the forms of one value."""
+        """Register all encoded forms of one secret."""
         new = sorted(set(needles) - self._needles, key=len)
         self._needles.update(new)
         self.max_match_length = max(self.max_match_length, *map(len, new), 0) if new else self.max_match_length
         probes: list[str] = []
-        for needle in new:  # the quick test can skip a form that contains a shorter form
+        # May_contain_secret() need not search for a string that contains a shorter registered string.
+        for needle in new:
             if not any(probe in needle for probe in probes):
                 probes.append(needle)
         self._shortest_needles += probes
         self._sorted_needles = []
 
     def mask(self, text: str, names: Collection[str] = ()) -> str:
-        """Mask every match, merging overlaps. A match that is part of one of ``names`` is left unchanged."""
+        """Mask every secret in a text, merging overlapping matches. A match within one of ``names`` is not masked."""
         return self.mask_all_but_tail(text, 0, names)[0]
 
     def may_contain_secret(self, text: str) -> bool:
@@ -207,7 +209,7 @@ class SecretFinder:
         return ("".join([*parts, text[done:at]]), text[at:]) if parts or at < len(text) else (text, "")
 
     def partial_match_length(self, text: str) -> int:
-        """Return the length of the longest suffix that could be the start of a match."""
+        """Return the length of the text's longest suffix that could be the start of a secret."""
         if not self._sorted_needles:
             self._sorted_needles = sorted(self._needles)
         for start in range(max(0, len(text) - self.max_match_length + 1), len(text)):

@@ -1,7 +1,8 @@
 """Remove terminal control sequences and bidirectional overrides from untrusted text.
 
-Hosts, images, engines, databases and services control their own output. It is sanitized on input (:mod:`swarmbook.ssh`,
-:mod:`swarmbook.providers`) and again on output (errors, tables, markup, the terminal and log files).
+Hosts, images, engines, databases and services can put any characters in their output. That output is sanitized on input
+(:mod:`swarmbook.ssh`, :mod:`swarmbook.providers`) and again on output (errors, tables, markup, the terminal and log
+files).
 """
 
 from __future__ import annotations

@@ -84,19 +84,24 @@ _COMMON_WORDS = frozenset(
         "replication",
     ]
 )
-_SEQUENCES = ("abcdefghijklmnopqrstuvwxyz", "01234567890", "qwertyuiopasdfghjklzxcvbnm", "qwertzuiopasdfghjklyxcvbnm")
+_KEYBOARD_AND_ALPHABET_SEQUENCES = (
+    "abcdefghijklmnopqrstuvwxyz",
+    "01234567890",
+    "qwertyuiopasdfghjklzxcvbnm",
+    "qwertzuiopasdfghjklyxcvbnm",
+)
 _LEETSPEAK = str.maketrans("013457@$!", "oleastasi")
 
 
-def weakness(value: str, words: Iterable[str] = ()) -> str:
-    """Return the reason why a value is unacceptable as a secret, or an empty string. The reason never quotes it.
+def rejection_reason(value: str, words: Iterable[str] = ()) -> str:
+    """Return the reason why a value is unacceptable as a secret, or an empty string. The reason never quotes the value.
 
     Example:
-        >>> weakness("galera")
+        >>> rejection_reason("galera")
         'it has 6 characters'
-        >>> weakness("Galera-2026!")
+        >>> rejection_reason("Galera-2026!")
         'it is based on a common word'
-        >>> weakness("Vo4ieghu8eeNgei")
+        >>> rejection_reason("Vo4ieghu8eeNgei")
         ''
 
     Args:
@@ -110,7 +115,7 @@ def weakness(value: str, words: Iterable[str] = ()) -> str:
     if len(set(value)) < _MIN_DISTINCT_CHARACTERS:
         return "it has too few different characters"
     lower = value.casefold()
-    if any(lower in row or lower in row[::-1] for row in _SEQUENCES):
+    if any(lower in row or lower in row[::-1] for row in _KEYBOARD_AND_ALPHABET_SEQUENCES):
         return "it is a keyboard, alphabet or number sequence"
     core = re.sub(r"^[\W\d_]+|[\W\d_]+$", "", lower)
     if {core, core.translate(_LEETSPEAK), re.sub(r"[\W\d_]+$", "", lower.translate(_LEETSPEAK))} & _COMMON_WORDS:

@@ -28,11 +28,11 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_private
 from swarmbook.base.redaction import MASK, SecretFinder, encoded_forms, pem_fragments
-from swarmbook.base.secret_policy import MIN_SECRET_LENGTH, weakness
+from swarmbook.base.secret_policy import MIN_SECRET_LENGTH, rejection_reason
 
 __all__ = [
     "MASK",
-    "REFERENCE",
+    "REFERENCE_PATTERN",
     "Secret",
     "StreamMask",
     "exempt_names",
@@ -49,10 +49,10 @@ __all__ = [
 
 #: The pattern of a reference, in pydantic's regular expression syntax. It accepts the same paths as
 #: :mod:`swarmbook.params.kinds`.
-REFERENCE = r"^(generate|env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)$"
+REFERENCE_PATTERN = r"^(generate|env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)$"
 _EXTERNAL_REFERENCE = re.compile(r"(env|file):(.+)")
-_known: set[str] = set()
-_structure: set[str] = set()
+_registered_secrets: set[str] = set()
+_exempt_names: set[str] = set()
 _finder, _values_in_finder = SecretFinder(), set[str]()
 _watched: dict[Path, dict[str, tuple[int, int]]] = {}
 _folder_mtimes: dict[Path, int] = {}
@@ -94,10 +94,10 @@ def register(value: str) -> None:
 
     For a PEM private key, fragments of the key are masked too.
     """
-    for form in (value, value.strip()):  # some programs strip whitespace
-        if len(form) >= 6:  # shorter ones would blank out ordinary words
+    for form in (value, value.strip()):  # some programs strip whitespace from a secret before printing it
+        if len(form) >= 6:  # masking a shorter value would also mask ordinary words
             with _lock:
-                _known.add(form)
+                _registered_secrets.add(form)
 
 
 def register_references(values: object, cwd: Path | None = None) -> None:
@@ -149,7 +149,8 @@ def _scan_watched_folders() -> None:
                 state = entry.stat()
                 if files.get(entry.path) != (state.st_mtime_ns, state.st_size):
                     files[entry.path] = state.st_mtime_ns, state.st_size
-                    with contextlib.suppress(ValueError):  # a binary file is not a secret, and must not stop the scan
+                    # A binary file holds no secret, so skip it and continue the scan.
+                    with contextlib.suppress(ValueError):
                         register(Path(entry.path).read_text(encoding="utf-8").strip())
         except OSError:  # the folder does not exist yet, or is being removed
             continue
@@ -159,14 +160,16 @@ def _scan_watched_folders() -> None:
 
 def _current_finder() -> SecretFinder | None:
     """Return the finder, updated with all registered secrets; None if masking is turned off."""
-    if os.environ.get("SWARMBOOK_MASK") == "off":  # lets a test prove that its search would detect a leak
+    # Tests turn masking off to prove that their search for leaked secrets works.
+    if os.environ.get("SWARMBOOK_MASK") == "off":
         return None
     global _finder
     _scan_watched_folders()
-    if not _values_in_finder <= _known:  # only tests unregister secrets
+    # Rebuild the finder if a secret was unregistered, which only tests do.
+    if not _values_in_finder <= _registered_secrets:
         _finder = SecretFinder()
         _values_in_finder.clear()
-    for value in _known - _values_in_finder:
+    for value in _registered_secrets - _values_in_finder:
         pieces = pem_fragments(value)
         for piece in pieces:
             _finder.add(encoded_forms(piece) if len(piece) > 16 else {piece})
@@ -179,25 +182,26 @@ def _current_finder() -> SecretFinder | None:
 def exempt_names(words: Iterable[str]) -> None:
     """Register names that are never masked, such as those of files, notebooks, nodes and keys.
 
-    :func:`resolve` refuses a secret that equals such a name. Earlier versions allowed it, and masking the name would
-    corrupt the record. The names must not contain whitespace.
+    :func:`resolve` refuses a secret that equals such a name. Earlier versions allowed such secrets, and masking the
+    name would corrupt the record. The names must not contain whitespace.
     """
     with _lock:
-        _structure.update(words)
+        _exempt_names.update(words)
 
 
 def mask(text: str) -> str:
     """Mask every known secret in a text, except within a name that :func:`exempt_names` registered."""
     with _lock:
         finder = _current_finder()
-        return finder.mask(text, _structure) if finder else text
+        return finder.mask(text, _exempt_names) if finder else text
 
 
 def mask_data(data: Any, *, keys: bool = True) -> Any:
-    """Mask all strings in nested lists and mappings. Pass ``keys=False`` if the keys are trusted."""
+    """Mask all strings in nested lists and mappings. With ``keys=False``, mapping keys are not masked."""
     with _lock:
         finder = _current_finder()
-        # Scan everything once first: most data has no secrets, and a notebook is masked at every save.
+        # Search all strings in one quick pass first, because most data has no secrets and a notebook is masked at every
+        # save.
         if finder is not None and not finder.may_contain_secret("\n".join(_strings_in(data, keys))):
             finder = None
         return _masked_copy(data, finder, keys)
@@ -219,7 +223,7 @@ def _strings_in(data: Any, keys: bool) -> Iterator[str]:
 def _masked_copy(data: Any, finder: SecretFinder | None, keys: bool) -> Any:
     """Return a copy of nested data, masked unless ``finder`` is None."""
     if isinstance(data, str):
-        return finder.mask(data, _structure) if finder else data
+        return finder.mask(data, _exempt_names) if finder else data
     if isinstance(data, Mapping):
         return {
             _masked_copy(key, finder, keys) if keys and isinstance(key, str) else key: _masked_copy(value, finder, keys)
@@ -244,7 +248,7 @@ class StreamMask:
             if finder is None:
                 self._buffer = ""
                 return text
-            shown, self._buffer = finder.mask_all_but_tail(text, finder.partial_match_length(text), _structure)
+            shown, self._buffer = finder.mask_all_but_tail(text, finder.partial_match_length(text), _exempt_names)
             return shown
 
     def flush(self) -> str:
@@ -286,7 +290,8 @@ def resolve(name: str, reference: str, folder: Path, make: Callable[[], str] = p
         where = f"environment variable {rest}" if kind == "env" else rest
         try:
             value = _read_reference(kind, rest)
-        except (OSError, ValueError) as error:  # do not quote undecodable bytes, which may be the secret
+        except (OSError, ValueError) as error:
+            # Do not quote undecodable bytes in the error, because they may be the secret.
             problem = getattr(error, "strerror", None) or (
                 "not UTF-8" if isinstance(error, UnicodeDecodeError) else str(error)
             )
@@ -300,7 +305,9 @@ def resolve(name: str, reference: str, folder: Path, make: Callable[[], str] = p
                 code=Code.SECRET_NOT_THERE,
             ) from None
         check_format = _FORMAT_CHECKS.get(make)
-        if reason := weakness(value, _structure) or (check_format(value) if check_format is not None else ""):
+        if reason := rejection_reason(value, _exempt_names) or (
+            check_format(value) if check_format is not None else ""
+        ):
             raise UsageError(
                 f"the secret {name} is too weak or has the wrong format; nothing was changed",
                 where=where,
@@ -347,5 +354,5 @@ def _token_problem(value: str) -> str:
     return "it is not a Consul token (a UUID, as printed by `uuidgen`)"
 
 
-#: The format check for each kind of secret, by its generator.
+#: The function that validates the format of each kind of secret, keyed by the function that generates that kind.
 _FORMAT_CHECKS: dict[Callable[[], str], Callable[[str], str]] = {gossip_key: _gossip_key_problem, token: _token_problem}

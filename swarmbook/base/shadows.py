@@ -13,7 +13,7 @@ def shadowing_files() -> list[str]:
     for entry in sys.path:
         folder = os.path.realpath(entry or os.curdir)
         if folder == stdlib:
-            break  # later entries cannot shadow the standard library
+            break  # later entries of sys.path cannot shadow the standard library
         try:
             names = sorted(os.listdir(folder))
         except OSError:  # not a folder, for example the standard library's zip file

@@ -1,4 +1,4 @@
-"""Write to the terminal. It has few imports, so that it can report import errors."""
+"""Write to the terminal. This module has few imports, so that it still works when other imports fail."""
 
 from __future__ import annotations
 

@@ -31,7 +31,9 @@ def many(number: int, noun: str, several: str = "") -> str:
 
 
 def describe_progress(done: int, total: int, per_second: float, unit: str = "MB") -> str:
-    """Describe the amount done and the time remaining. Amounts in ``MB`` are given in bytes; 0 means unknown.
+    """Describe the amount done and the time remaining.
+
+    If the unit is ``MB``, pass the amounts in bytes. Pass 0 for a total or a rate that is unknown.
 
     Example:
         >>> describe_progress(10**9, 5 * 10**9, 10**7), describe_progress(12, 0, 0, "tables")
@@ -56,7 +58,7 @@ def format_hosts(hosts: Iterable[str]) -> str:
     """
     runs: list[list[str]] = []
     for host in sorted(set(hosts), key=natural_sort_key):
-        if runs and host == _successor(runs[-1][-1]):
+        if runs and host == _increment_last_number(runs[-1][-1]):
             runs[-1].append(host)
         else:
             runs.append([host])
@@ -68,7 +70,7 @@ def natural_sort_key(name: str) -> list[str | int]:
     return [int(part) if at % 2 else part for at, part in enumerate(re.split("([0-9]+)", name))]
 
 
-def _successor(name: str) -> str:
+def _increment_last_number(name: str) -> str:
     """Return the name with its last number incremented, or an empty string if it has no number."""
     found = re.fullmatch(r"(.*?)([0-9]+)([^0-9]*)", name)
     return f"{found[1]}{int(found[2]) + 1:0{len(found[2])}}{found[3]}" if found else ""

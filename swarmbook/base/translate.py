@@ -27,7 +27,10 @@ _TOO_MANY_FILES = (errno.EMFILE, errno.ENFILE)
 
 @dataclass(frozen=True)
 class LibraryGroup:
-    """Libraries whose exceptions become the same ``error`` and ``code``, with a default message and next step."""
+    """A group of libraries whose exceptions are converted to the same ``error`` class and ``code``.
+
+    The group also supplies a default message and next step.
+    """
 
     packages: frozenset[str]
     error: type[SwarmbookError]
@@ -83,7 +86,7 @@ LIBRARY_GROUPS = (
 
 
 def _packages_of(error: BaseException) -> Iterator[str]:
-    """Yield the top-level packages of an exception's classes, and then that of the code that raised it."""
+    """Yield the top-level packages of an exception's classes, and then the package of the code that raised it."""
     for cls in type(error).__mro__:
         if cls.__module__ != "builtins":
             yield cls.__module__.partition(".")[0]
@@ -99,11 +102,11 @@ def _traceback_frames(error: BaseException) -> list[tuple[FrameType, int]]:
 
 def _library_group_of(error: BaseException) -> LibraryGroup | None:
     if isinstance(error, OSError) and error.errno in (*_DISK_FULL, *_TOO_MANY_FILES):
-        return None  # a local resource problem, whichever library reported it
+        return None  # this computer ran out of a resource, which is not the library's fault
     for package in _packages_of(error):
         for kind in LIBRARY_GROUPS:
             if package in kind.packages:
-                # A missing file is not a format error.
+                # A missing or unreadable file must not be reported as a format error.
                 plain_file = kind.code is Code.NOT_UNDERSTOOD and type(error).__module__ == "builtins"
                 return None if plain_file and isinstance(error, OSError) else kind
     return None
@@ -127,11 +130,12 @@ def describe_error(error: BaseException) -> str:
     if type(error).__module__.partition(".")[0] in ("pydantic", "pydantic_core"):
         return f"{name}: {getattr(error, 'title', '')}"
     if isinstance(error, OSError) and error.errno in _DISK_FULL:
-        return errno.errorcode[error.errno]  # the usual message would be matched as a node's full disk
+        # Use the errno name, because the error catalogue would mistake the usual message for a full disk on a node.
+        return errno.errorcode[error.errno]
     if isinstance(error, OSError) and error.strerror:
         return mask(str(error.strerror))[:_MAX_MESSAGE_LENGTH]
     text = str(error).strip()
-    # An exit code or a bare `Channel closed.` is unclear without the class name.
+    # Include the class name, because a message such as a bare exit code or `Channel closed.` is unclear without it.
     return mask(f"{name}: {text}" if text else name)[:_MAX_MESSAGE_LENGTH]
 
 

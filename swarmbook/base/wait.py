@@ -13,16 +13,17 @@ from swarmbook.base.errors import WaitTimeout
 
 __all__ = ["scaled", "wait_for"]
 
-#: The longest pause during the initial period of a wait, and that period's length. Later pauses grow with the time
-#: waited.
-_INITIAL_MAX_PAUSE_S, _INITIAL_PERIOD_S = 0.2, 20.0
+#: The length of a wait's initial period, in seconds. After this period, pauses grow with the time waited.
+_INITIAL_PERIOD_S = 20.0
+#: The longest pause between polls during the initial period, in seconds.
+_INITIAL_MAX_PAUSE_S = 0.2
 _PROGRESS_INTERVAL_S = 10.0
 
 T = TypeVar("T")
 
 
 def scaled(seconds: float, wait_timeout: float) -> float:
-    """Stretch a short time limit by the factor by which ``wait_timeout`` exceeds its default of 300 s.
+    """Scale a short time limit by ``wait_timeout / 300``, if ``wait_timeout`` exceeds its default of 300 s.
 
     Short limits report a real failure early. Scaling them lets one parameter adapt all of them to slow machines.
 
@@ -107,7 +108,8 @@ def wait_for(
                 report(advance)
             elif isinstance(state, str) and state:
                 report(f"waiting for: {what} (now {state})")
-            # A host that stays slow is busy. Probe it at most half of the time, to avoid adding to its load.
+            # If probes are still slow after the initial period, the host is busy. Pause for as long as the probe took,
+            # up to `rest_s`, to avoid adding to the host's load.
             rest = min(now - probe_started, rest_s) if now - started > _INITIAL_PERIOD_S else 0.0
             slept = min(max(pause, rest), left)
             sleep(slept)

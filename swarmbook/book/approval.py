@@ -32,7 +32,8 @@ def confirm(book: Book, changes: Iterable[Change]) -> None:
     """Refuse changes that cost money or destroy data unless they are confirmed.
 
     Raises:
-        ConfirmationMissing: The word is not in the parameter ``confirm``, and was not typed into the notebook's prompt.
+        ConfirmationMissing: The confirmation word is not in the parameter ``confirm``, and was not typed into the
+            notebook's prompt.
     """
     words: dict[Word, list[Change]] = {}
     for change in changes:

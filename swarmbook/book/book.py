@@ -65,12 +65,12 @@ class Book:
         self._fleet: Fleet | None = None
         #: The user's notebook that has opened this book, if any.
         self.notebook: OwnNotebook | None = None
-        #: Set during a plan or a verification: steps do not apply changes, and cells may not run commands directly.
+        #: True during a plan or a verification. Steps then apply no changes, and cells may not run commands directly.
         self.checks_only = False
         #: Whether a person is running the notebook, in JupyterLab or an editor.
         self.interactive = False
         self._in_observe = self._in_look = self._command_trusted = False
-        #: Whether the book works on the hosts in the parameters, and has no cluster.
+        #: Whether the book has no cluster, and works on the hosts in the `hosts` parameter instead.
         self.standalone = False
         self._opened_services: ClusterServices | None = None
         self._tunnels: dict[tuple[str, int], Endpoint] = {}
@@ -78,7 +78,8 @@ class Book:
         self._tunnel_lock = threading.Lock()
         self._services_lock = threading.Lock()
         self._granted: set[tuple[str, tuple[str, ...]]] = set()
-        #: The member states that a step observed while waiting: Unix time, member and state.
+        #: The Galera member states that a step observed while waiting. Each sample is the Unix time, the member and its
+        #: state.
         self.samples: list[tuple[float, str, str]] = []
 
     def turn_to(self, phase: str) -> None:
@@ -96,11 +97,11 @@ class Book:
 
     @property
     def leaving(self) -> list[str]:
-        """The inventory's nodes that the parameters no longer list. Nodes in ``without`` do not count."""
+        """The inventory's nodes that are in neither the ``nodes`` nor the ``without`` parameter."""
         return self.cluster.leaving([*self._all_params.nodes, *self._all_params.without])
 
     def over(self, names: Iterable[str]) -> Book:
-        """Return a book for the same cluster and phase on other nodes of the inventory.
+        """Return a book for the same cluster and phase that works on a different selection of the inventory's nodes.
 
         The new book records to the same transcript.
 
@@ -170,12 +171,12 @@ class Book:
 
     @property
     def asked(self) -> list[Host]:
-        """The hosts of :attr:`fleet` if it has been used, otherwise an empty list."""
+        """The names of the hosts in :attr:`fleet`, or an empty list if the fleet has not been used yet."""
         return list(self._fleet) if self._fleet is not None else []
 
     @property
     def _services(self) -> ClusterServices:
-        with self._services_lock:  # steps use one thread per node
+        with self._services_lock:  # a step may call this from several threads, one per node
             if self._opened_services is None:
                 self._opened_services = extension("services")(self, self._all_params.wait_timeout)
             return self._opened_services
@@ -216,7 +217,7 @@ class Book:
     def grants(self, word: str, things: list[str]) -> bool:
         """Tell whether the user has typed the confirmation word for exactly these items.
 
-        If not, show the prompt in an interactive notebook. Each confirmation can be used once.
+        If the user has not, an interactive notebook shows the confirmation prompt. Each confirmation can be used once.
 
         Args:
             word: The confirmation, such as ORDER, DESTROY or CANCEL.
@@ -254,11 +255,14 @@ class Book:
             setattr(self, flag, before)
 
     def asking(self) -> contextlib.AbstractContextManager[None]:
-        """Allow only probes on the hosts while a step observes."""
+        """Within the ``with`` block, allow only probes on the hosts. A step observes inside this block."""
         return self._with_flag("_in_observe")
 
     def looking(self) -> contextlib.AbstractContextManager[None]:
-        """Allow commands while a step that only checks is running."""
+        """Within the ``with`` block, allow commands even during a plan or a verification.
+
+        A step that only checks runs inside this block.
+        """
         return self._with_flag("_in_look")
 
     def run(
@@ -297,7 +301,8 @@ class Book:
             )
         data = input.reveal() if isinstance(input, Secret) else input
         flow = Flow(sent=None if data is None else [data.encode() if isinstance(data, str) else data])
-        with self._with_flag("_command_trusted"):  # like a probe, a command in observe is trusted to be read-only
+        # A command that a step runs in observe() is trusted to be read-only, as a probe is.
+        with self._with_flag("_command_trusted"):
             outputs = self.fleet.each(
                 lambda host: host.run(cast("Script", command), check=check, flow=flow, root=root), names
             )
@@ -341,7 +346,10 @@ class Book:
         return self.cluster.secret(f"notebook-{name}", getattr(self.params, name))
 
     def plans(self, step: Any) -> StepResult | None:
-        """Return None, which lets the step run. ``PlannedBook`` overrides this to plan the step instead."""
+        """Return None, which tells the caller to run the step.
+
+        ``PlannedBook`` overrides this to plan the step instead.
+        """
         return None
 
     def __enter__(self) -> Book:

@@ -48,8 +48,8 @@ class PlannedBook(Book):
     def __init__(self, phase: str, params: Params, cluster: Cluster) -> None:
         super().__init__(phase, params, cluster=cluster)
         self.ahead = Forecast()
-        #: Used while a user's notebook is planned. `observing`: a step is being planned. `incomplete`: an earlier cell
-        #: received a placeholder result.
+        #: Both flags apply while a user's notebook is planned. `observing` is true while one of its steps is being
+        #: planned. `incomplete` is true once a cell has received a placeholder instead of a step's real result.
         self.observing = self.incomplete = False
 
     def plans(self, step: Step[Any, Any] | None) -> StepResult:
@@ -77,7 +77,7 @@ class PlannedBook(Book):
         ]
 
     def ready(self, names: Iterable[str] | None = None) -> list[str]:
-        """Return the given nodes that can be probed now."""
+        """Return the given nodes, omitting nodes that a planned step must first create or prepare."""
         return [name for name in super().ready(names) if name not in self.ahead.absent]
 
     @property
@@ -112,7 +112,8 @@ def plan_step(book: PlannedBook, step: Step[Any, Any]) -> None:
             with book.asking():
                 found, observed = step.observe(book), True
         except OutOfOrder:
-            # This is expected if an earlier planned step creates this step's prerequisites.
+            # OutOfOrder is expected if an earlier step of the plan would create this step's prerequisites. In every
+            # other case, it is a real error.
             if book.notebook or not step.asks_nodes or not any(earlier.changes for earlier in ahead.steps):
                 raise
     if step.asks_nodes:

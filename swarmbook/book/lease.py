@@ -31,15 +31,17 @@ def _folder_id(cluster: Cluster) -> str:
 
 @contextlib.contextmanager
 def lock_nodes(book: Book, what: str) -> Iterator[None]:
-    """Lock the nodes that a step has probed while it changes them.
+    """Lock the nodes that a step has probed, for as long as the step changes them.
 
     A node may still be locked by an earlier run from this folder that lost its connection. That run has ended, because
-    this run holds the folder's lock, so wait until the node's lock expires. ``what`` describes the work to other runs.
+    this run holds the folder's lock, so wait until the node's lock expires. ``what`` is the description that blocked
+    runs display.
 
     Raises:
         LockHeld: Another run holds a node's lock. The error names the run and its start time.
     """
-    if book.standalone:  # a lock would require root, and leave files on the hosts
+    # Hosts outside a cluster are not locked, because a lock would require root and leave files on them.
+    if book.standalone:
         yield
         return
     since = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")

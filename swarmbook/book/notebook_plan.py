@@ -30,11 +30,11 @@ def review_of(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: Cluster
     register_references([stored, [each.default for each in notebook.parameters.values()]], cluster.root)
     values = {name: declared.default_source for name, declared in notebook.parameters.items()}
     given = notebook_values(notebook, stored, cluster.name)
-    # pformat sorts keys, as a plan does.
+    # pformat sorts dictionary keys, so the values appear in the same order as in the plan file.
     values |= {name: pprint.pformat(value, width=sys.maxsize) for name, value in given.items()}
     parts = [(f"cell {c.number}{''.join(f' [{tag}]' for tag in c.tags)}", c.source) for c in notebook.cells]
     parts += [(str(m.relative_to(notebook.path.parent)), m.read_text("utf-8", "replace")) for m in notebook.modules]
-    # Code is indented, so that it cannot imitate a heading.
+    # Indent the code, so that a line of code cannot imitate a heading in the review.
     source = [
         line for title, code in parts for line in (f"{title}:", *(f"    {each}" for each in mask(code).splitlines()))
     ]
@@ -76,7 +76,8 @@ def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -
     finally:
         book.close()
         sys.path[:] = path
-        for module in set(sys.modules) - modules:  # so that the next plan reads an edited module again
+        # Unload the modules that the notebook imported, so that the next plan sees any edits to them.
+        for module in set(sys.modules) - modules:
             if getattr(sys.modules[module], "__file__", None) in [str(file) for file in notebook.modules]:
                 del sys.modules[module]
 

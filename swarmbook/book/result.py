@@ -45,7 +45,10 @@ class StepResult:
 
     @property
     def frame(self) -> pandas.DataFrame:
-        """The checks as host, check, expected, actual and ok; or the table of a step that has no checks."""
+        """The checks as a DataFrame with the columns host, check, expected, actual and ok.
+
+        For a step without checks, the DataFrame holds the step's own table.
+        """
         import pandas
 
         if not isinstance(self.table, CheckTable):
@@ -100,7 +103,7 @@ class StepResult:
 
 
 class Displayed(StepResult):
-    """A result that the notebook already shows."""
+    """A result that has already been displayed, and that IPython therefore does not display again."""
 
     def _ipython_display_(self) -> None:
         pass

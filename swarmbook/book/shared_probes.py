@@ -17,7 +17,7 @@ T = TypeVar("T")
 def ask_cached(book: Book, host: Host, probe: Probe[T], *, quiet: bool = False) -> T:
     """Run a probe, or reuse its recent result if no step has changed anything since.
 
-    Results are reused only in the build notebooks of a run, because nothing else changes the nodes in between. An
+    Results are reused only between the build notebooks of one run, during which nothing else changes the nodes. An
     interactive cell always probes again. Do not use this for polling. ``quiet`` omits the probe from the transcript.
 
     Raises:

@@ -80,8 +80,8 @@ class Step(ABC, Generic[Seen, Wanted]):
     def want(self, book: Book, seen: Seen) -> Wanted:
         """Return the desired state, based on the parameters and the cluster's folder.
 
-        Missing keys and secrets are generated in a staging area, and are kept only if a change is applied. By default,
-        the desired state is the parameters.
+        Missing keys and secrets are generated in a staging area, and are kept only if a change is applied. The default
+        implementation returns the parameters.
         """
         return cast("Wanted", book.params)
 
@@ -132,7 +132,7 @@ class Step(ABC, Generic[Seen, Wanted]):
 
     #: Whether :meth:`observe` probes the nodes. If it does not, the step can be planned before any node exists.
     asks_nodes: ClassVar[bool] = True
-    #: Whether :meth:`observe` reads the database's contents, which a plan cannot know if a restore comes first.
+    #: Whether :meth:`observe` reads the database's contents. Such a step cannot be planned if a restore precedes it.
     reads_data: ClassVar[bool] = False
 
     def hosts(self, book: Book) -> int:
@@ -170,7 +170,7 @@ class Step(ABC, Generic[Seen, Wanted]):
             checks = _checks_of(self, wanted, seen)
             while all(check.ok for check in checks) and self.advance(book):
                 invalidate()
-                # The plan of the first stage also covers the later stages.
+                # Later stages are not compared with the plan, because the approval of the first stage covers them.
                 changes, wanted, seen = self._run_stage(book)
                 done += changes
                 checks = _checks_of(self, wanted, seen)
@@ -302,7 +302,7 @@ def _require_list_of(kind: type[T], found: object, source: str) -> list[T]:
 
 
 class _Execution:
-    """One execution of a step. It attributes the commands that run meanwhile to the step's result or error."""
+    """One execution of a step. It collects the commands that run during the step, for the step's result or error."""
 
     def __init__(self, book: Book) -> None:
         self._book = book
@@ -320,7 +320,7 @@ class _Execution:
         if isinstance(raw, Exception):
             error = to_swarmbook_error(raw)
         if isinstance(error, SwarmbookError) and not isinstance(error, CheckFailed):
-            # The error ends the cell, so show the commands that ran before it now.
+            # The error will end the cell, so display the commands that the step has run so far.
             commands = self._book.transcript.since(self._position)
             if commands:
                 table = Table(["step"], [["stopped: " + error.what]])
@@ -331,12 +331,13 @@ class _Execution:
             raise error from raw
 
     def _report_machine_costs(self, *, failed: bool) -> None:
-        """After a failure outside a run, print the cost of the new machines, unless the database is serving."""
+        """After a step fails outside ``swarmbook run``, print what the new machines cost, unless the database is up."""
         book = self._book
         if RunFolder.of_this_process() is not None:
             return
         if failed and (notice := billing_notice(book.cluster)):
-            from swarmbook.base.terminal import say  # a notebook that succeeds need not import click
+            # Imported here, so that a notebook that succeeds need not import click.
+            from swarmbook.base.terminal import say
 
             say(notice, err=True)
         elif not failed and phase_of(book.phase).database_available and phase_of(book.phase).only_verifies:
@@ -356,7 +357,7 @@ class _Execution:
         if isinstance(shown, CheckTable):
             book.transcript.record_checks(shown.checks)
         commands = book.transcript.since(self._position)
-        # A read-only step gets no timeline, so that the output of two runs can be compared.
+        # A read-only step gets no timeline, because its output must be identical from one run to the next.
         work = [] if looked else book.transcript.work_since(self._position, self._started)
         seconds = time.monotonic() - self._started
         picture = timeline(with_control_host([(0.0, seconds)], work), "Timeline of this step") if work else ""
@@ -371,13 +372,15 @@ class _Execution:
                     f"fix the cause, then: swarmbook run PARAMS --only {shell_quoted(book.phase)}" if book.phase else ""
                 )
             notebook = phase.file.removesuffix(".ipynb")
-            # Repeating a notebook that only checks would give the same result.
+            # If the notebook only checks, do not suggest repeating it, because the result would be the same.
             shown.raise_for_failures(
                 f"swarmbook run PARAMS, which fixes what it can; {notebook} only checks"
                 if phase.only_verifies
                 else f"review the step's commands and output in {notebook}; then: swarmbook run PARAMS --from {book.phase}"
             )
-        if book.notebook is not None:  # the record counts what is displayed, and a user's cell may discard the result
+        # Display the result explicitly. The record is built from a cell's outputs, and a user's cell may discard the
+        # return value.
+        if book.notebook is not None:
             display(result)
             return Displayed(**vars(result))
         return result

@@ -62,14 +62,14 @@ _HELP_SECTIONS = {
     "Learn and practise": "use drill challenge grades lab-hosts rehearse",
     "Remove a cluster": "destroy cancel rebuild",
 }
-#: The commands to suggest for the words that other tools use.
+#: Words that other tools use for their commands, each with the swarmbook command to suggest instead.
 _SYNONYMS = {
     **dict.fromkeys(("delete", "remove", "rm", "down"), "'destroy' (keeps the machines) or 'cancel' (deletes them)"),
     **dict.fromkeys(("apply", "build", "create", "deploy", "up"), "'run'"),
 }
 
-#: The commands that always run notebooks. They start the fork server early, so that both processes import their modules
-#: in parallel.
+#: The commands that always run notebooks. They start the fork server early, so that the fork server and this process
+#: import their modules in parallel.
 _NOTEBOOK_COMMANDS = ("rebuild", "replace", "restore", "run", "scale", "verify")
 
 
@@ -107,7 +107,7 @@ class _MainGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find the command. If it will need notebook kernels, start their parent process first."""
+        """Find the command. If it will run notebooks, first start the fork server, which creates their kernels."""
         if args[0] in _NOTEBOOK_COMMANDS and not ctx.resilient_parsing and not {"-h", "--help"} & set(args):
             prestart_server(preload=not any(word.endswith(".ipynb") for word in args))
         if args[0] in _SYNONYMS and not ctx.resilient_parsing:
@@ -126,7 +126,8 @@ class _MainGroup(click.Group):
 
     def invoke(self, ctx: click.Context) -> Any:
         try:
-            with handle_signals():  # SIGTERM and SIGHUP end a command like Ctrl-C, with its cleanup
+            # SIGTERM and SIGHUP end a command as Ctrl-C does, so that its cleanup runs.
+            with handle_signals():
                 return super().invoke(ctx)
         except (KeyboardInterrupt, click.Abort):  # click raises Abort at a prompt
             say("interrupted", err=True)

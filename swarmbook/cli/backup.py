@@ -21,7 +21,7 @@ from swarmbook.model.phases import PhaseId
 from swarmbook.model.pitr import format_time, parse_target
 from swarmbook.params import Params, params_from_record
 
-#: Less than a minute, because cron starts a new run every minute, even if the previous run has not finished.
+#: The timeout is below a minute, because cron starts `archive` every minute even if the previous job has not finished.
 _ARCHIVE_TIMEOUT_S = 50
 
 
@@ -66,13 +66,13 @@ def archive(params: Params, as_json: bool) -> None:
     """
     from swarmbook.book.book import Book
     from swarmbook.phases.backup import archived
-    from swarmbook.runner.hooks import hooks_of
+    from swarmbook.runner.hooks import resolve_hooks
     from swarmbook.runner.repeated import report_if_changed
 
     require_machines(params, "archive")
     register_secrets(params)
     book = Book(PhaseId.BACKUP, params)
-    hooks, database = hooks_of(params, book.cluster.root), params.mariadb_cluster_name
+    hooks, database = resolve_hooks(params, book.cluster.root), params.mariadb_cluster_name
 
     def notify(problem: str, message: str) -> None:
         for line in report_if_changed(

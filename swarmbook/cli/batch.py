@@ -118,7 +118,7 @@ def batch(
 def _load_files(
     files: Sequence[str], given: Sequence[str], only: tuple[str, ...] | None
 ) -> dict[str, tuple[str, Params]]:
-    """Load all files before anything runs, and return each cluster's file and parameters by its name."""
+    """Load all parameter files before anything runs. Return each file and its parameters, keyed by cluster name."""
     clusters: dict[str, tuple[str, Params]] = {}
     errors = []
     for path in files:
@@ -146,7 +146,7 @@ def _load_files(
 
 
 def _plan_needing_approval(params: Params, only: tuple[str, ...] | None) -> dict[str, Plan]:
-    """Return a cluster's plan by its name if the plan needs approval; otherwise an empty mapping."""
+    """Return ``{cluster name: plan}`` if the cluster's plan needs approval, and an empty mapping otherwise."""
     numbers = selected_notebooks(params, None, None, only) if only is not None else default_notebooks(params)
     if not needs_approval(params, numbers):
         return {}
@@ -204,7 +204,7 @@ def _unconfirmed_error(name: str, plan: Plan) -> ConfirmationMissing:
 
 
 def _combine_plans(plans: Mapping[str, Plan]) -> Plan:
-    """Combine the plans into one, whose digest covers all of their digests."""
+    """Combine several plans into one plan, whose digest covers the digests of all of them."""
     steps = [
         replace(step, changes=tuple(replace(change, host=f"{name} {change.host}") for change in step.changes))
         for name, plan in plans.items()
@@ -272,7 +272,7 @@ def _parse_result(outcome: Outcome) -> dict[str, Any]:
 
 def _change_count(result: Mapping[str, Any]) -> str:
     count, unknown = result.get("changes", ""), result.get("unknown_effects")
-    if "steps" in result:  # a plan
+    if "steps" in result:  # only a plan has the key "steps"
         count = sum(len(step["changes"]) for step in result["steps"])
         unknown = any(review["unknown_cells"] for review in result.get("reviews", {}).values())
     return f"{count} + unknown".removeprefix("0 + ") if unknown else str(count)

@@ -50,10 +50,10 @@ def exit_with(run: Run) -> NoReturn:
 
 
 def read_params(file: str, *, names_cluster: bool = False, given: Sequence[str] = ()) -> Params:
-    """Load the command's parameter file, and name that file in hints.
+    """Load the command's parameter file, and make suggested commands name that file.
 
-    If ``-p`` overrides the cluster, hints keep the placeholder, because the file alone would select a different
-    cluster.
+    If ``-p`` overrides the cluster, suggested commands keep the placeholder PARAMS, because the file alone would select
+    a different cluster.
     """
     use_file("" if any(override.startswith("cluster=") for override in given) else file)
     params = load_params(file, names_cluster=names_cluster, given=given)
@@ -118,7 +118,7 @@ def require_machines(params: Params, verb: str) -> None:
 
 
 def with_skip_nodes_option(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add ``--without`` to a command that has parameters."""
+    """Add the ``--without`` option to a command that takes a parameter file."""
 
     @without_option
     @wraps(command)

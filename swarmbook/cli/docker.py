@@ -15,7 +15,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, json_option, say
 from swarmbook.cli.completion import node_names
 from swarmbook.cli.status import cluster_option, find_node, select_cluster
-from swarmbook.docker.local import NODE_ENGINE, OWN_ENGINE, VARIABLES, own_environment
+from swarmbook.docker.local import NODE_ENGINE_VARIABLE, OWN_ENGINE_VARIABLE, VARIABLES, own_environment
 from swarmbook.model.node import Node
 from swarmbook.state.cluster import Cluster
 
@@ -36,7 +36,7 @@ def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
     from swarmbook.docker.tunnel import socket_path
 
     before, hint = own_environment().get("DOCKER_HOST", ""), ""
-    values: dict[str, str | None] = dict.fromkeys([*VARIABLES, NODE_ENGINE, OWN_ENGINE])
+    values: dict[str, str | None] = dict.fromkeys([*VARIABLES, NODE_ENGINE_VARIABLE, OWN_ENGINE_VARIABLE])
     if unset:
         values["DOCKER_HOST"] = before or None
     else:
@@ -48,8 +48,9 @@ def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
         else:
             docker_host = f"unix://{socket_path(selected.name, node)}"
             hint = f"# first, in a separate terminal: swarmbook tunnel {node} --cluster {selected.name}\n"
-        # The last two variables let swarmbook recognize this DOCKER_HOST and keep using the local engine.
-        values |= {"DOCKER_HOST": docker_host, NODE_ENGINE: docker_host, OWN_ENGINE: before}
+        # The two extra variables let swarmbook recognize that `swarmbook env` has set DOCKER_HOST, so that swarmbook
+        # itself keeps using the local engine.
+        values |= {"DOCKER_HOST": docker_host, NODE_ENGINE_VARIABLE: docker_host, OWN_ENGINE_VARIABLE: before}
         hint += f'# eval "$(swarmbook env {node})"'
     if as_json:
         say(json.dumps(values, indent=2))

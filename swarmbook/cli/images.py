@@ -41,7 +41,7 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
     if refresh:
         if notice := download_notice(book.cluster.folder, params):
             say(notice, err=True)
-        # Without a cluster there is nothing to lock, and the lock would create its folder.
+        # Skip the lock if the cluster does not exist, because taking the lock would create the cluster's folder.
         with book.cluster.lock("images") if book.cluster.exists() else nullcontext():
             tags = refresh_images(book)
         say("\n".join(f"built {tag}" for tag in tags.values()), err=as_json)

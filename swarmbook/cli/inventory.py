@@ -16,7 +16,7 @@ from swarmbook.inventory import FORMATS, read_hosts
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, mistakes_in
 from swarmbook.params.kinds import suggest_node_name
-from swarmbook.ssh.config_parser import look_up
+from swarmbook.ssh.config_parser import read_host_config
 from swarmbook.state.cluster import Cluster
 
 
@@ -138,7 +138,7 @@ def _user_data(params: Params) -> str:
 def _login_user(login: str, params: Params) -> str:
     user, at, _ = login.partition("@")
     if not at and params.ssh_config:
-        setting = look_up(home() / Path(params.ssh_config).expanduser(), login).first("user")
+        setting = read_host_config(home() / Path(params.ssh_config).expanduser(), login).first("user")
         return setting.value if setting else "root"
     return user if at else "root"
 

@@ -21,17 +21,20 @@ if TYPE_CHECKING:
     from swarmbook.record.audit_all import HistoryAudit
 
 
-#: The key in click's context for the address from which a remote run was downloaded.
+#: The key under which click's context stores the address that a remote run was downloaded from.
 _FETCHED_ADDRESS_KEY = "swarmbook.fetched"
 
 
 class _RunLocation(click.Path):
-    """A run's local folder or store address. A remote run is downloaded, and deleted when the command ends."""
+    """A click parameter type for a run's local folder or its address in a store.
+
+    A remote run is downloaded, and the copy is deleted when the command ends.
+    """
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        from swarmbook.record.store import downloaded_runs, is_address
+        from swarmbook.record.store import downloaded_runs, is_store_url
 
-        if ctx is not None and isinstance(value, str) and is_address(value):
+        if ctx is not None and isinstance(value, str) and is_store_url(value):
             ctx.meta[_FETCHED_ADDRESS_KEY] = value
             return ctx.with_resource(downloaded_runs(value))
         return super().convert(value, param, ctx)

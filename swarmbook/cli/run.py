@@ -72,7 +72,7 @@ signing_key_option = click.option(
 reason_option = click.option("--reason", metavar="TEXT", help="Ticket number or comment to store in the run record.")
 
 
-def _with_target(command: Callable[..., Any]) -> Callable[..., Any]:
+def _with_params_or_notebook(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add the argument that names a parameter file or a notebook, and load the parameters."""
 
     @click.argument("params", type=click.Path(dir_okay=False), metavar="PARAMS|NOTEBOOK")
@@ -163,9 +163,9 @@ def run(
 
 
 def _stored_notebooks(plan_file: Path | None, resume: Path) -> list[str]:
-    from swarmbook.record.resume import read_parent
+    from swarmbook.record.resume import read_run_to_resume
 
-    names = read_plan(plan_file).order if plan_file else read_parent(resume).chapters
+    names = read_plan(plan_file).order if plan_file else read_run_to_resume(resume).chapters
     return [name if name.isdigit() else str(home() / name) for name in names]
 
 
@@ -173,7 +173,7 @@ def _stored_notebooks(plan_file: Path | None, resume: Path) -> list[str]:
     epilog=example("swarmbook plan params/lab.yaml --out plan.json && swarmbook run params/lab.yaml --plan plan.json")
 )
 @overrides_option
-@_with_target
+@_with_params_or_notebook
 @with_skip_nodes_option
 @_from_option
 @_to_option
@@ -212,14 +212,14 @@ def plan(
     Lists the changes by notebook and host, and prints the plan's SHA-256 checksum (digest). To apply exactly this plan
     without a prompt, pass the checksum to `swarmbook run PARAMS --approve DIGEST`.
     """
-    from swarmbook.record.review import inputs_text
+    from swarmbook.record.review import describe_inputs
 
     made = api.plan(params, only=only, first=first, last=last, command=command)
     if out is not None:
         made.save(out)
         _sign_plan_file(out, Cluster(params.cluster), signing_key)
     if made.reviews and not as_json:
-        say(inputs_text(made) + "\n")
+        say(describe_inputs(made) + "\n")
     say(made.canonical().decode() if as_json else plan_text(made, terminal_width()), nl=not as_json)
     sys.exit(1 if check and (made.changes or any(step.unknown for step in made.steps)) else 0)
 
@@ -227,9 +227,10 @@ def plan(
 def _sign_plan_file(file: Path, cluster: Cluster, key: str | None) -> None:
     """Sign the plan file if a signing key is available."""
     from swarmbook.record.signing import CannotSign, Signing
-    from swarmbook.record.trust import SIGNATURE, sign_plan
+    from swarmbook.record.trust import SIGNATURE_SUFFIX, sign_plan
 
-    file.with_name(file.name + SIGNATURE).unlink(missing_ok=True)  # the signature of an earlier plan
+    # Remove any signature that an earlier plan with this file name has left.
+    file.with_name(file.name + SIGNATURE_SUFFIX).unlink(missing_ok=True)
     signing = Signing(cluster, key)
     try:
         message = sign_plan(file, signing) if signing.has_key() else "unsigned: there is no signing key yet"
@@ -256,7 +257,7 @@ def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_jso
     audit` checks it.
     """
     from swarmbook.record.approvals import sign_approval
-    from swarmbook.record.review import inputs_text, source_texts
+    from swarmbook.record.review import describe_inputs, sources_to_review
     from swarmbook.record.signing import CannotSign, Signing
 
     made = read_plan(file)
@@ -264,8 +265,8 @@ def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_jso
     key = ""
     with contextlib.suppress(CannotSign):  # sign_approval reports an unusable key
         key = signing.fingerprint() if signing.personal else ""
-    code = source_texts(made, home(), key, whole=source)
-    say("\n\n".join([*code, inputs_text(made), plan_text(made, terminal_width())]), err=as_json)
+    code = sources_to_review(made, home(), key, whole=source)
+    say("\n\n".join([*code, describe_inputs(made), plan_text(made, terminal_width())]), err=as_json)
     if not yes and not (sys.stdin.isatty() and click.confirm("Approve this plan?", err=as_json)):
         raise ConfirmationMissing("the plan was not approved", next="repeat the command in a terminal, or add --yes")
     signature = sign_approval(file, made, signing)
@@ -274,7 +275,7 @@ def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_jso
 
 @click.command(epilog=example("swarmbook verify params/lab.yaml --quiet"))
 @overrides_option
-@_with_target
+@_with_params_or_notebook
 @with_skip_nodes_option
 @click.option("--deep", is_flag=True, help="Also compare the contents of all tables between the members.")
 @click.option("--production", is_flag=True, help="Also list the unmet requirements for production, with their fixes.")

@@ -14,7 +14,7 @@ from swarmbook.base.files import write_atomic
 from swarmbook.cli.common import example, read_params, require_machines, say
 from swarmbook.model.rundir import home
 from swarmbook.render.schedule import COMMANDS, INTERVAL_MINUTES, Schedule, cron_line, units
-from swarmbook.state.ssh_config import ENVIRONMENT
+from swarmbook.state.ssh_config import AGENT_FROM_ENVIRONMENT
 
 #: Prefixes of the environment variables that hold restic's credentials, by the type of repository.
 _CREDENTIAL_PREFIXES = {
@@ -63,7 +63,7 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
     params = read_params(path)
     require_machines(params, what)
     from_environment = [name for name, value in params.model_dump().items() if str(value).startswith("env:")]
-    if params.ssh_agent == ENVIRONMENT:
+    if params.ssh_agent == AGENT_FROM_ENVIRONMENT:
         from_environment.append("ssh_agent")
     if from_environment:
         raise UsageError(

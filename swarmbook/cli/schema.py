@@ -17,7 +17,7 @@ from swarmbook.params import Params, params_from_record
 
 
 def _run_notebook(command: str, params: Params, options: Mapping[str, Any]) -> None:
-    """Run a command's notebook. An option with the name of a parameter overrides that parameter."""
+    """Run a command's notebook. An option that has the same name as a parameter overrides that parameter."""
     given = {name: value for name, value in options.items() if name in Params.model_fields and value not in (None, ())}
     for name, value in given.items():
         if name in ("migrate_dump", "alter_file"):

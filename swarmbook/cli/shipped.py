@@ -37,7 +37,7 @@ _SHIPPED_PATTERNS = (
     "docs/decisions/*.md",
 )
 _SHARE_FOLDER = "share/swarmbook/"
-#: The files of a project without a cluster, each with the shipped file that it copies.
+#: The files of a project that has only runbooks. Each project path maps to the shipped file that is copied there.
 _RUNBOOK_FILES = {
     "notebooks/certificate_expiry.ipynb": "examples/certificate_expiry.ipynb",
     "notebooks/rolling_update.ipynb": "examples/rolling_update.ipynb",
@@ -61,7 +61,7 @@ def shipped_files() -> dict[str, Path]:
     installed = {}
     for file in importlib.metadata.files("swarmbook") or []:
         _, share, rest = file.as_posix().partition(_SHARE_FOLDER)
-        # pip compiles the Python examples when it installs them.
+        # Skip the bytecode that pip compiles from the Python examples when it installs them.
         if share and "__pycache__" not in file.parts and Path(str(file.locate())).exists():
             installed[rest] = Path(str(file.locate())).resolve()
     if not installed:
@@ -76,7 +76,7 @@ def shipped_files() -> dict[str, Path]:
 
 
 def has_only_runbooks(folder: Path) -> bool:
-    """Tell whether ``init --runbooks`` created a project."""
+    """Tell whether the project in this folder was created by ``init --runbooks``."""
     return (folder / VERSION_FILE).exists() and "params/servers.yaml" in _read_project_version(folder)[1]
 
 
@@ -128,7 +128,7 @@ def copy_to(folder: Path, *, runbooks: bool = False) -> list[str]:
     none of the cluster's files.
 
     Raises:
-        ForeignData: The folder has files of the same names that swarmbook did not put there.
+        ForeignData: The folder has a file that swarmbook did not create, under the name of a shipped file.
     """
     files = _files_for(folder, runbooks)
     existing = [path for path in files if (folder / path).exists()]
@@ -187,7 +187,7 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
         mine = _source_hash(path, file.read_bytes()) if file.is_file() else None
         if mine != current.get(path):
             if mine != original.get(path) or file.is_symlink() or file.is_dir():
-                continue  # the user has edited, created or deleted it
+                continue  # keep the file as it is, because the user has edited, created or deleted it
             if mine is not None:
                 if backup is None:
                     (folder / _BACKUP_FOLDER).mkdir(exist_ok=True)
@@ -204,7 +204,8 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
             marks[path] = current[path]
         else:
             del marks[path]
-    # The recorded version is that of the oldest file, because the message "changed since VERSION" quotes it.
+    # Record the new version only if every file was upgraded. The message "changed since VERSION" quotes the recorded
+    # version, which must therefore be the version of the oldest file.
     _save_project_version(folder, __version__ if marks == current else version, marks)
     return written, removed, backup
 
@@ -218,8 +219,9 @@ class Difference:
     """A project's file that differs from the shipped version.
 
     Args:
-        description: Says whether the user or swarmbook changed it.
-        lines: A unified diff from the project's file to the shipped one; for a notebook, of its cells' source.
+        description: Whether the user or swarmbook changed the file.
+        lines: A unified diff from the project's file to the shipped file. For a notebook, only the cells' source is
+            compared.
     """
 
     path: str
@@ -280,7 +282,8 @@ def _source_lines(path: str, data: bytes) -> list[str]:
         return [
             line
             for cell in cells
-            # JupyterLab adds an empty cell after the last one is run, and papermill adds cells that point to an error.
+            # Ignore empty cells, which JupyterLab adds after the last cell is run, and the cells that papermill adds to
+            # point to an error.
             if "".join(cell["source"]).strip()
             and "papermill-error-cell-tag" not in cell.get("metadata", {}).get("tags", ())
             for line in [f"# [{cell['cell_type']}] {cell.get('id', '')}", *"".join(cell["source"]).splitlines()]

@@ -96,7 +96,7 @@ def rehearse_command(
             f"{'injected faults: ' + '; '.join(injected) if injected else 'no faults are injected'}"
         )
     if serve:
-        _serve(port)
+        _serve_simulator(port)
 
 
 def _write_rehearsal_file(path: Path, out: Path, params: Params) -> None:
@@ -132,7 +132,7 @@ def _write_rehearsal_file(path: Path, out: Path, params: Params) -> None:
     load_params(out)
 
 
-def _serve(port: int) -> None:
+def _serve_simulator(port: int) -> None:
     from swarmbook.providers.softlayer.simulator.auth import slcli_config_file
     from swarmbook.providers.softlayer.simulator.service import rehearse
 

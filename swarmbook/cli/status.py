@@ -113,7 +113,10 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
 
 
 def select_cluster(name: str | None, node: str = "") -> Cluster:
-    """Return the named cluster, or else the only cluster, or else the only cluster with this node."""
+    """Return the named cluster.
+
+    Without a name, return the project's only cluster, or the only one that has ``node``.
+    """
     if node.endswith((".yaml", ".yml")):
         raise UsageError(
             "this command takes a node's name, not a parameter file",
@@ -142,7 +145,8 @@ def select_cluster(name: str | None, node: str = "") -> Cluster:
 def _has_node(cluster: str, node: str) -> bool:
     try:
         return any(each.name == node for each in Cluster(cluster).nodes)
-    except SwarmbookError:  # another cluster's broken folder must not block this one
+    except SwarmbookError:
+        # A broken folder of one cluster must not prevent the search in the other clusters.
         return False
 
 
@@ -197,7 +201,7 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
         return
 
     def describe_ssh(node: Node) -> str:
-        via = "by way of" if as_json else "via"  # keep the JSON value of earlier releases
+        via = "by way of" if as_json else "via"  # the JSON output keeps the wording of earlier releases
         return f"{node.ssh} {via} {node.jump.ssh}" if node.jump else str(node.ssh)
 
     nodes = select_cluster(cluster).nodes
@@ -225,7 +229,7 @@ class _RemoteCommand(click.Command):
                 own.append(word)
             else:
                 rest.append(word)
-        # An unfinished --cluster stays last, so that click reports or completes it.
+        # If --cluster has no value yet, leave it as the last argument, so that click can report or complete it.
         unchanged = len(rest) < 2 or own[-1:] == ["--cluster"]
         return super().parse_args(ctx, args if unchanged else [*own, "--", *rest])
 

@@ -19,8 +19,10 @@ if TYPE_CHECKING:
     from swarmbook.workload.tally import Counters
 
 
-#: The averaging window of the progress line, and the interval between lines when the output is not a terminal.
-_WINDOW_S, _PRINT_INTERVAL_S = 3.0, 10.0
+#: The period over which the progress line averages its figures, in seconds.
+_WINDOW_S = 3.0
+#: The interval between progress lines when the output is not a terminal, in seconds.
+_PRINT_INTERVAL_S = 10.0
 
 
 @click.command(epilog=example("swarmbook use params/lab.yaml --seconds 120"))

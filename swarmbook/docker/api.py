@@ -31,7 +31,8 @@ __all__ = ["Engine", "Info", "JoinTokens", "Service", "SwarmNode", "Task", "conn
 
 _TIMEOUT_S = 60
 _LOCAL_TIMEOUT_S = 600
-#: The newest API version that swarmbook was tested with (Docker 28). An older engine is addressed in its own version.
+#: The newest API version that swarmbook was tested with (Docker 28). With an older engine, the engine's own API version
+#: is used.
 _NEWEST_API = (1, 51)
 _MAX_MESSAGE_LENGTH = 4000
 
@@ -96,7 +97,7 @@ class Engine:
     # -- the engine --------------------------------------------------------------------------------------------
 
     def ping(self) -> None:
-        """Raise unless the engine responds."""
+        """Raise an error if the engine does not respond."""
         with self.request("a ping"):
             self.client.ping()
 
@@ -260,9 +261,10 @@ def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeou
     import docker.tls
 
     try:
-        tls = docker.tls.TLSConfig(ca_cert=str(ca_file), verify=True)  # without this, docker-py accepts any certificate
+        # Without a TLS configuration, docker-py accepts any certificate.
+        tls = docker.tls.TLSConfig(ca_cert=str(ca_file), verify=True)
         context = NamedContext.of(name, ca_file.read_bytes(), operator)
-        # _negotiate replaces this version below.
+        # _negotiate_api_version replaces this initial API version below.
         client = docker.DockerClient(base_url=f"tcp://{endpoint}", tls=tls, timeout=timeout_s, version="1.44")
         client.api.mount("https://", NamedAdapter(context))
         client.api.trust_env = False  # REQUESTS_CA_BUNDLE in the environment would replace our CA

@@ -190,7 +190,7 @@ class Containers:
             with self._engine.request(f"docker start {name}"):
                 self._api.start(name)
         except WorldError as error:
-            if "apply caps" in (error.seen or ""):  # runc's message
+            if "apply caps" in (error.seen or ""):  # this text comes from runc
                 error.code = Code.CAPABILITIES_REFUSED
             raise
 
@@ -289,10 +289,12 @@ def exec_in_container(api: Any, name: str, command: Sequence[str]) -> tuple[int,
     url = f"{api.base_url}/v{api.api_version}/exec/{id}/start"
     response = api.post(url, json={"Tty": False, "Detach": False}, stream=True, timeout=api.timeout)
     with contextlib.closing(response):
-        api._raise_for_status(response)  # raises docker-py's own errors, which Engine translates
+        # Raise docker-py's own exception types, which Engine then translates.
+        api._raise_for_status(response)
         framed: bytes = response.content
 
-    def has_exited() -> tuple[bool, int]:  # the exit code appears shortly after the output ends
+    # Polled, because the engine reports the exit code shortly after the output ends.
+    def has_exited() -> tuple[bool, int]:
         code = api.exec_inspect(id)["ExitCode"]
         return code is not None, -1 if code is None else int(code)
 

@@ -193,6 +193,7 @@ def stop_own_engine(timeout_s: float = 30) -> bool:
 
 
 def _has_exited(pid: int) -> bool:
-    with contextlib.suppress(ChildProcessError):  # the engine is a child only if this process started it
+    # Waitpid fails if another process started the engine, because the engine is then not our child.
+    with contextlib.suppress(ChildProcessError):
         os.waitpid(pid, os.WNOHANG)
     return not Path(f"/proc/{pid}").exists()

@@ -151,7 +151,8 @@ def pull_image(engine: Engine, name: str, *, again: bool = False, architecture: 
     try:
         with engine.request(f"docker pull {name}"):
             engine.client.images.pull(name, platform=_platform(architecture))
-    except WorldError:  # not an error, because the caller can bootstrap a base image instead
+    except WorldError:
+        # A failed pull is not an error, because the caller can bootstrap a base image instead.
         return present
     return True
 

@@ -7,12 +7,14 @@ from collections.abc import Mapping
 
 #: The variables with which Docker clients select an engine.
 VARIABLES = ("DOCKER_HOST", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH")
-#: The value that `swarmbook env` gave DOCKER_HOST, and the previous value.
-NODE_ENGINE, OWN_ENGINE = "SWARMBOOK_NODE_ENGINE", "SWARMBOOK_OWN_ENGINE"
+#: The environment variable that stores the DOCKER_HOST that `swarmbook env` has set.
+NODE_ENGINE_VARIABLE = "SWARMBOOK_NODE_ENGINE"
+#: The environment variable that stores the DOCKER_HOST from before `swarmbook env`.
+OWN_ENGINE_VARIABLE = "SWARMBOOK_OWN_ENGINE"
 
 
 def own_environment(ambient: Mapping[str, str] = os.environ) -> dict[str, str]:
-    """Return the environment without the changes of `swarmbook env`, so that no lab is built on a node's engine.
+    """Return the environment as it was before `swarmbook env`, so that a lab is never built on a node's engine.
 
     Example:
         >>> node = "tcp://10.0.0.1:2376"
@@ -21,9 +23,9 @@ def own_environment(ambient: Mapping[str, str] = os.environ) -> dict[str, str]:
         KeyError: 'DOCKER_HOST'
     """
     own = dict(ambient)
-    if own.get(NODE_ENGINE) and own[NODE_ENGINE] == own.get("DOCKER_HOST"):
+    if own.get(NODE_ENGINE_VARIABLE) and own[NODE_ENGINE_VARIABLE] == own.get("DOCKER_HOST"):
         for name in VARIABLES:
             own.pop(name, None)
-        if before := own.get(OWN_ENGINE):
+        if before := own.get(OWN_ENGINE_VARIABLE):
             own["DOCKER_HOST"] = before
     return own

@@ -19,13 +19,13 @@ _CHUNK_BYTES = 1 << 20
 _MAX_MESSAGE_LENGTH = 4000
 #: The timeout in seconds for loading an image after all of it was sent, even if the engine keeps reporting progress.
 _LOAD_TIMEOUT_S = 600
-#: A 32 KiB window with a gzip header, which every engine decompresses automatically.
+#: The zlib setting for a 32 KiB window and a gzip header. Every Docker Engine decompresses gzip automatically.
 _GZIP_WBITS = 16 + zlib.MAX_WBITS
 
 
 @contextlib.contextmanager
 def archive_of(source: Engine, names: Sequence[str]) -> Iterator[Iterator[bytes]]:
-    """Export images from an engine, and yield the chunks of one archive, in which shared layers appear once."""
+    """Export images from an engine as one archive, and yield its chunks. A shared layer appears only once."""
     api = source.client.api
     with source.request("docker save " + " ".join(names)):
         response = api._get(api._url("/images/get"), params={"names": list(names)}, stream=True)
@@ -35,7 +35,7 @@ def archive_of(source: Engine, names: Sequence[str]) -> Iterator[Iterator[bytes]
 
 
 def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engine], *, packed: bool = False) -> None:
-    """Send images from one engine to several others, and read them only once.
+    """Send images from one engine to several other engines. The images are exported only once.
 
     Args:
         names: The images' tags.
@@ -43,7 +43,8 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
         packed: Compress the stream. This cuts it to a third, and costs one CPU second per 80 MB.
 
     Raises:
-        WorldError: An engine rejected the images (``disk-full``, ``image-not-taken``). The error names each one.
+        WorldError: An engine rejected the images (``disk-full``, ``image-not-taken``). The error names each such
+            engine.
     """
     if not targets or not names:
         return

@@ -24,7 +24,7 @@ from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
 
 _CHUNK_BYTES = 65536
-#: The maximum number of bytes that the login may print before the engine's response.
+#: The maximum number of bytes that the login shell may print, such as a banner, before the engine's response.
 _MAX_BANNER_BYTES = 1 << 20
 _OPEN_TIMEOUT_S = 15
 #: The maximum length of a socket path in bytes. macOS allows three bytes less than Linux.
@@ -50,7 +50,8 @@ def serve(path: Path, host: Host) -> Iterator[None]:
     """
     host.connection()
     _prepare_socket_path(path)
-    connect = host.connection  # called for each request, so that it uses the new transport after a reconnect
+    # Look up the connection for each request, so that requests use the new transport after a reconnect.
+    connect = host.connection
     frame = Frame()
     command = frame.command(host.node.user, "docker", "system", "dial-stdio")
 
@@ -85,7 +86,7 @@ def serve(path: Path, host: Host) -> Iterator[None]:
 
 
 def _forward_output(channel: Any, client: socket.socket, start_marker: bytes) -> None:
-    """Forward the engine's output to the client, and discard anything that the login printed first."""
+    """Forward the engine's output to the client, and discard anything that the login shell printed first."""
     with contextlib.suppress(OSError):
         received = b""
         while (
@@ -114,7 +115,7 @@ def _prepare_socket_path(path: Path) -> None:
         try:
             probe.connect(str(path))
         except OSError:
-            path.unlink(missing_ok=True)  # left by a killed process
+            path.unlink(missing_ok=True)  # remove the stale socket of a killed process
             return
     raise WorldError(
         "another process is already forwarding this Docker Engine",

@@ -12,7 +12,8 @@ from swarmbook.model.health import Role, SwarmState
 from swarmbook.ssh.probe import address, container_id, line, name, node_id, number, word
 
 _TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{40,60}-[0-9a-z]{20,30}")
-#: Limits on the number and length of labels, because an image can set any. swarmbook's own are far below them.
+#: Limits on the number and length of labels, because an image can set arbitrary labels. swarmbook's own labels are far
+#: below these limits.
 _MAX_LABELS, _MAX_LABEL_LENGTH = 1000, 16 << 10
 
 
@@ -144,7 +145,8 @@ class Service:
         labels: The service's labels, not those of its containers.
         update: The state of its last update, such as ``completed``, ``updating`` or ``paused``; empty if it was never
             updated or the update has not begun.
-        replaces_containers: Whether its last update replaces containers. Other updates, such as of labels, never get a state.
+        replaces_containers: Whether its last update replaces containers. Docker reports no update state for other
+            updates, such as a change of labels.
         stopped: Whether it is scaled to zero replicas.
     """
 

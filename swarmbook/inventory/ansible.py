@@ -15,15 +15,23 @@ from typing import Any
 import yaml
 
 from swarmbook.base.inputs import MAX_DEPTH, BadInput
-from swarmbook.inventory.host import MAX_HOSTS, MAX_NODES, HostSelection, InventoryHost, Problem, check_count, lines_of
+from swarmbook.inventory.host import (
+    MAX_HOSTS,
+    MAX_NODES,
+    HostSelection,
+    InventoryHost,
+    Problem,
+    require_count_within_limit,
+    split_lines,
+)
 from swarmbook.inventory.nodes import line_of, mapping_entries, text_of
 
 _SECTION = re.compile(r"\[(?P<group>[^\]:\s]+)(?::(?P<kind>\w+))?\]\s*(?:[#;].*)?")
 _RANGE = re.compile(r"\[(?P<first>\w{0,9}):(?P<last>\w{1,9})(?::(?P<step>[0-9]{1,9}))?\]")
 _HOST_WITH_PORT = re.compile(r"(?:\[(?P<six>[^]]*:[^]]*:[^]]*)\]|(?P<host>(?:[^:\[\]]|\[[^]]*\])+)):(?P<port>[0-9]+)")
-#: Ansible evaluates an INI value as a Python literal if it can, which drops quotes and a comment.
+#: Ansible evaluates an INI value as a Python literal if it can. That removes the quotes and any trailing comment.
 _PYTHON_LITERAL = re.compile(r"""(?:"([^"]*)"|'([^']*)'|([0-9]+))\s*(?:#.*)?""")
-#: The variables for each field, in the order of precedence of Ansible's SSH plugin.
+#: The Ansible variables that can supply each field of a host, in the order of precedence of Ansible's SSH plugin.
 _VARIABLES_BY_FIELD = {
     "address": ("ansible_ssh_host", "ansible_host"),
     "user": ("ansible_ssh_user", "ansible_user"),
@@ -38,7 +46,7 @@ _IMPORTED_VARIABLES = {
 }
 _JUMP_OPTION = re.compile(r"""(?<!\S)(?:-J\s*|-o\s*['"]?(?i:ProxyJump)[= ]+)['"]?(?P<jump>[^\s'"]+)['"]?""")
 _SSH_CONNECTION_TYPES = ("ssh", "smart", "paramiko", "paramiko_ssh")
-#: Shell-style words; shlex takes seconds for a large inventory.
+#: These patterns split shell-style words. shlex is not used, because it takes seconds for a large inventory.
 _QUOTED = re.compile(r"""'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)""")
 _WORD = re.compile(rf"""#.*|(?P<word>(?:{_QUOTED.pattern}|[^\s'"\\#]+)+)|(?P<open>\S)""")
 #: The value and line of each variable. The value is None if it is encrypted or a collection.
@@ -47,16 +55,18 @@ Variables = dict[str, tuple[str | None, int]]
 
 @dataclass
 class _Group:
-    hosts: dict[str, int] = field(default_factory=dict)  # with the line that names each
+    hosts: dict[str, int] = field(default_factory=dict)  # maps each host to the line that lists it
     variables: Variables = field(default_factory=dict)
-    parents: dict[str, int] = field(default_factory=dict)  # with the line that makes the group a child
+    # Maps each parent group to the line that declares this group as its child.
+    parents: dict[str, int] = field(default_factory=dict)
 
 
 @dataclass
 class _Host:
     line: int
     groups: list[str] = field(default_factory=list)
-    variables: list[Variables] = field(default_factory=list)  # one item for each line that names the host
+    # One set of variables for each line that lists the host.
+    variables: list[Variables] = field(default_factory=list)
     problems: list[Problem] = field(default_factory=list)
 
 
@@ -80,11 +90,11 @@ class _Inventory:
             host.groups.append(group)
             host.variables.append(variables)
             self._entries += 1
-        check_count(len(self.hosts), line)
-        check_count(self._entries, line, "group memberships", 10 * MAX_HOSTS)
+        require_count_within_limit(len(self.hosts), line)
+        require_count_within_limit(self._entries, line, "group memberships", 10 * MAX_HOSTS)
 
     def select_hosts(self, only: str) -> HostSelection:
-        check_count(len(self.groups), 0, "groups")
+        require_count_within_limit(len(self.groups), 0, "groups")
         order = sorted(self.groups, key=lambda name: (self._depth(name), self._priority(name), name))
         selected = {only}
         for name in order:  # parents come before their children
@@ -96,7 +106,8 @@ class _Inventory:
             groups = set(host.groups) - {"all", "ungrouped"} or {"ungrouped"}
             if groups & selected or fnmatch.fnmatchcase(name, only or "*"):
                 matching.append((name, host, groups))
-        if len(matching) > MAX_NODES:  # the caller refuses these, so their variables are not needed
+        # The caller refuses a selection of this size, so skip resolving the hosts' variables.
+        if len(matching) > MAX_NODES:
             return HostSelection([InventoryHost(name, host.line) for name, host, _ in matching])
         hosts = []
         for name, host, groups in matching:
@@ -130,7 +141,8 @@ class _Inventory:
 def _resolve_host(name: str, host: _Host, effective: Variables) -> InventoryHost:
     """Convert a host's variables to its connection settings."""
     problems = list(host.problems)
-    for variables in host.variables:  # a host can be in several groups, but its own settings must agree
+    # A host may be listed in several groups, but the variables on those lines must not conflict.
+    for variables in host.variables:
         for key in variables.keys() & _IMPORTED_VARIABLES:
             (value, line), (first, at) = variables[key], effective[key]
             if value != first:
@@ -180,13 +192,13 @@ def _expand_ranges(pattern: str, line: int) -> list[str]:
         between = []
         if first.isdecimal() and last.isdecimal() and step and width in (1, len(last)):
             numbers = range(int(first), int(last) + 1, step)
-            check_count(len(numbers), line)
+            require_count_within_limit(len(numbers), line)
             between = [str(number).zfill(width) for number in numbers]
         elif len(first) == len(last) == 1 and first in ascii_letters and last in ascii_letters and step:
             between = list(ascii_letters[ascii_letters.index(first) : ascii_letters.index(last) + 1 : step])
         if not between:
             raise BadInput(line, f"{match[0]} is not a valid range", "use a range such as [01:03] or [a:c]")
-        check_count(len(names) * len(between), line)
+        require_count_within_limit(len(names) * len(between), line)
         names, end = [name + pattern[end : match.start()] + each for name in names for each in between], match.end()
     return [name + pattern[end:] for name in names]
 
@@ -200,7 +212,7 @@ def read_ini(text: str, only: str) -> HostSelection:
     inventory = _Inventory()
     group, kind = "ungrouped", ""
     declared, mentioned = {"all", "ungrouped"}, dict[str, int]()
-    for line, raw in enumerate(lines_of(text), 1):
+    for line, raw in enumerate(split_lines(text), 1):
         written = raw.strip()
         if not written or written[0] in "#;":
             continue
@@ -211,7 +223,7 @@ def read_ini(text: str, only: str) -> HostSelection:
         ):
             group, kind = section["group"], section["kind"] or ""
             inventory.groups.setdefault(group, _Group())
-            check_count(len(inventory.groups), line, "groups")
+            require_count_within_limit(len(inventory.groups), line, "groups")
             mentioned.setdefault(group, line)
             declared |= set() if kind == "vars" else {group}
         elif written[0] == "[" and written[-1] == "]":
@@ -224,7 +236,7 @@ def read_ini(text: str, only: str) -> HostSelection:
         elif kind == "children":
             child = written.partition("#")[0].strip()
             inventory.groups[child].parents[group] = line
-            check_count(len(inventory.groups), line, "groups")
+            require_count_within_limit(len(inventory.groups), line, "groups")
             mentioned.setdefault(child, line)
         else:
             first, *rest = _split_words(written, line)
@@ -293,7 +305,7 @@ def _read_group(inventory: _Inventory, name: str, node: Any) -> None:
 
 
 def _hosts_or_children(node: Any, of: str) -> dict[str, tuple[int, Any]]:
-    """Read hosts or children, which are a mapping, a list of names or a single name."""
+    """Read a group's ``hosts`` or ``children`` entry, which is a mapping, a list of names or a single name."""
     items = node.value if isinstance(node, yaml.SequenceNode) else [node]
     names = {_scalar_text(item) or "": (line_of(item), None) for item in items}
     return mapping_entries(node, of) if "" in names else dict(names)

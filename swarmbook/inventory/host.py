@@ -14,15 +14,18 @@ __all__ = [
     "HostSelection",
     "InventoryHost",
     "Problem",
-    "check_count",
-    "fields_of",
-    "lines_of",
+    "find_field_positions",
+    "require_count_within_limit",
+    "split_lines",
 ]
 
-#: The limits for a file, and for the hosts that are selected from it.
-MAX_HOSTS, MAX_NODES = 10_000, 100
+#: The maximum number of hosts in a file.
+MAX_HOSTS = 10_000
+#: The maximum number of hosts that can be selected from a file.
+MAX_NODES = 100
 _MAX_LINES, _MAX_LINE_LENGTH = 200_000, 10_000
-#: The titles of each field in tables and outputs, without separators, in order of preference.
+#: The column titles and output keys that can supply each field of a host, in order of preference. They are written in
+#: lower case and without separators.
 _TITLES_BY_FIELD = {
     "name": "name node nodename hostname host server servername",
     "address": "address ansiblehost publicip publicipaddress ipv4address accessipv4 ipaddress ip ipv4 sshhost ssh host",
@@ -35,10 +38,10 @@ _TITLES_BY_FIELD = {
 
 @dataclass(frozen=True)
 class InventoryHost:
-    """One host.
+    """One host from an inventory file.
 
     Args:
-        line: The line that names it.
+        line: The number of the line that lists the host.
         address: Its SSH address; empty if the file has none.
         port: The SSH port; empty for 22.
         key: The file of the private key.
@@ -68,8 +71,8 @@ class HostSelection:
     problems: list[Problem] = field(default_factory=list)
 
 
-def check_count(count: int, line: int, what: str = "hosts", limit: int = MAX_HOSTS) -> None:
-    """Stop reading a file that lists too many hosts or groups.
+def require_count_within_limit(count: int, line: int, what: str = "hosts", limit: int = MAX_HOSTS) -> None:
+    """Raise BadInput if a file lists too many hosts or groups.
 
     Raises:
         BadInput: The count exceeds the limit.
@@ -78,7 +81,7 @@ def check_count(count: int, line: int, what: str = "hosts", limit: int = MAX_HOS
         raise BadInput(line, f"the file lists more than {limit:,} {what}", "copy the cluster's hosts to a smaller file")
 
 
-def lines_of(text: str) -> list[str]:
+def split_lines(text: str) -> list[str]:
     """Split a table or an INI file into lines.
 
     Raises:
@@ -93,10 +96,10 @@ def lines_of(text: str) -> list[str]:
     return lines
 
 
-def fields_of(titles: Sequence[str], *, named: bool = False) -> dict[str, int]:
+def find_field_positions(titles: Sequence[str], *, named: bool = False) -> dict[str, int]:
     """Find the position of each field among column titles or keys, ignoring letter case and separators.
 
-    ``named`` means that the host already has a name, so that ``host`` is its address.
+    Pass ``named`` if the host already has a name. A column titled ``host`` is then read as its address.
     """
     plain = [re.sub(r"[\W_]", "", title).lower() for title in titles]
     positions: dict[str, int] = {}

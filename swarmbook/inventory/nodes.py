@@ -1,4 +1,4 @@
-"""Read YAML and JSON as nodes, which keep their line numbers."""
+"""Parse YAML and JSON into PyYAML nodes, which keep their line numbers."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ def parse_document(text: str) -> Any:
     Raises:
         BadInput: The syntax is invalid, or a limit is exceeded.
     """
-    # JSON writes an emoji as a pair of surrogates, which libyaml rejects. No imported value can contain one.
+    # Replace escaped surrogates, which JSON uses for emoji and libyaml rejects. No value that swarmbook imports can
+    # contain an emoji.
     text = re.sub(r"\\u[dD][89a-fA-F][0-9a-fA-F]{2}", r"\\ufffd", text)
     try:
         return compose_yaml(text, _MAX_VALUES, getattr(yaml, "CSafeLoader", yaml.SafeLoader))

@@ -16,13 +16,13 @@ from swarmbook.base.inputs import BadInput, join_truncated, read_input
 from swarmbook.base.text import many, shell_quoted
 from swarmbook.base.translate import describe_error
 from swarmbook.inventory.ansible import read_ini, read_yaml
-from swarmbook.inventory.host import MAX_NODES, HostSelection, InventoryHost, Problem, check_count
+from swarmbook.inventory.host import MAX_NODES, HostSelection, InventoryHost, Problem, require_count_within_limit
 from swarmbook.inventory.nodes import mapping_entries, parse_document
 from swarmbook.inventory.table import read_table
 from swarmbook.inventory.terraform import read_outputs
 from swarmbook.params import mistakes_in
 from swarmbook.params.kinds import suggest_node_name
-from swarmbook.ssh.config_parser import look_up
+from swarmbook.ssh.config_parser import read_host_config
 
 #: The values of ``--format``.
 FORMATS = ("ansible-ini", "ansible-yaml", "outputs", "ssh", "csv")
@@ -125,13 +125,14 @@ def _read_selection(path: Path, text: str, format: str, only: str) -> tuple[str,
 
 
 def _read_ssh(path: Path, only: str) -> HostSelection:
-    """Read the hosts that an SSH configuration names, except for their jump hosts."""
-    lines = look_up(path, "-").host_lines
-    check_count(len(lines), 0)
+    """Read the hosts that an SSH configuration names, omitting those that serve as jump hosts."""
+    lines = read_host_config(path, "-").host_lines
+    require_count_within_limit(len(lines), 0)
     names = fnmatch.filter(lines, only or "*")
-    if len(names) > 2 * MAX_NODES:  # too many even if each host has its own jump host
+    # This exceeds the limit even if half of the entries are jump hosts.
+    if len(names) > 2 * MAX_NODES:
         return HostSelection([InventoryHost(name, lines[name]) for name in names])
-    configured = [look_up(path, name) for name in names]
+    configured = [read_host_config(path, name) for name in names]
     proxies = [proxy.value for entry in configured if (proxy := entry.first("proxyjump"))]
     jumps = {re.sub(r"^.*@|:\d+$", "", hop) for proxy in proxies for hop in proxy.split(",")}
     return HostSelection(

@@ -10,7 +10,14 @@ from collections.abc import Iterator
 from typing import Any
 
 from swarmbook.base.inputs import BadInput, join_truncated
-from swarmbook.inventory.host import HostSelection, InventoryHost, Problem, check_count, fields_of, lines_of
+from swarmbook.inventory.host import (
+    HostSelection,
+    InventoryHost,
+    Problem,
+    find_field_positions,
+    require_count_within_limit,
+    split_lines,
+)
 
 _MAX_HEADER_LINE = 50
 
@@ -21,9 +28,9 @@ def read_table(text: str, only: str) -> HostSelection:
     Raises:
         BadInput: The table has no usable header, or is malformed.
     """
-    lines = lines_of(text)
+    lines = split_lines(text)
     start, delimiter, titles = _find_header(lines)
-    columns = fields_of(titles)
+    columns = find_field_positions(titles)
     for index in columns.values():
         if [title.lower() for title in titles].count(titles[index].lower()) > 1:
             raise BadInput(start, f"the column {titles[index]} appears twice", "remove or rename one of the two")
@@ -38,12 +45,15 @@ def read_table(text: str, only: str) -> HostSelection:
         extra = Problem(line, "the row has more cells than the header", f"quote the cells that contain {delimiter!r}")
         problems = [extra] if "".join(row[len(titles) :]).strip() else []
         hosts.append(InventoryHost(line=line, problems=problems, ignored=ignored, **{"name": "", **cells}))
-        check_count(len(hosts), line)
+        require_count_within_limit(len(hosts), line)
     return HostSelection([host for host in hosts if fnmatch.fnmatchcase(host.name, only or "*")])
 
 
 def _numbered_rows(lines: list[str], start: int, delimiter: str) -> Iterator[tuple[int, list[str]]]:
-    """Yield each row with its first line. Strict parsing keeps an unclosed quote from swallowing the rows below it."""
+    """Yield each row with the number of its first line.
+
+    Parsing is strict, so that an unclosed quote cannot swallow the rows below it.
+    """
     rows = csv.reader(
         (f"{each.rstrip(' ')}\n" for each in lines[start:]), delimiter=delimiter, skipinitialspace=True, strict=True
     )
@@ -58,14 +68,16 @@ def _numbered_rows(lines: list[str], start: int, delimiter: str) -> Iterator[tup
 
 
 def _find_header(lines: list[str]) -> tuple[int, str, list[str]]:
-    """Find the header below any title, and return its line number, delimiter and titles."""
-    declared = re.match('"?sep=(.)', lines[0], re.IGNORECASE)  # written for Excel
+    """Find the header row, which may follow a caption, and return its line number, delimiter and column titles."""
+    # Excel reads a first line such as "sep=;" as a declaration of the delimiter.
+    declared = re.match('"?sep=(.)', lines[0], re.IGNORECASE)
     for number, line in enumerate(lines[:_MAX_HEADER_LINE], 1):
         for delimiter in declared[1] if declared else ",;\t| ":
             with contextlib.suppress(csv.Error, ValueError):
                 titles = [each.strip() for each in next(csv.reader([line], delimiter=delimiter, skipinitialspace=True))]
-                columns = fields_of(titles)
-                # With spaces as the delimiter, a title such as "Server IP list" must not pass for the header.
+                columns = find_field_positions(titles)
+                # If the delimiter is a space, a caption such as "Server IP list" must not be mistaken for the header
+                # row.
                 if {"name", "address"} <= columns.keys() and (delimiter != " " or len(columns) == len(titles)):
                     return number, delimiter, titles
     what = f"the columns name and address are required; found: {join_truncated([lines[0] or 'nothing'])}"

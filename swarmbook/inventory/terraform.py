@@ -8,12 +8,20 @@ from typing import Any
 import yaml
 
 from swarmbook.base.inputs import BadInput, join_truncated
-from swarmbook.inventory.host import HostSelection, InventoryHost, Problem, check_count, fields_of
+from swarmbook.inventory.host import (
+    HostSelection,
+    InventoryHost,
+    Problem,
+    find_field_positions,
+    require_count_within_limit,
+)
 from swarmbook.inventory.nodes import line_of, mapping_entries, text_of
 
 
 def read_outputs(root: Any, only: str = "") -> HostSelection:
-    """Read hosts from the output ``only``; by default ``hosts``, or the only output that contains addresses.
+    """Read hosts from the output named ``only``.
+
+    The default is the output ``hosts``, or else the only output that contains addresses.
 
     Raises:
         BadInput: No single output lists the hosts.
@@ -41,20 +49,26 @@ def read_outputs(root: Any, only: str = "") -> HostSelection:
 
 
 def _read_output_hosts(node: Any) -> list[InventoryHost]:
-    """Read a map of names to addresses or objects, or a list of objects that have a name."""
+    """Read hosts from one output.
+
+    The output maps host names to addresses or objects, or is a list of objects that each have a name.
+    """
     if isinstance(node, yaml.MappingNode):
         named = [(name, line, value) for name, (line, value) in mapping_entries(node, "the output").items()]
     else:
         named = [("", line_of(value), value) for value in node.value] if isinstance(node, yaml.SequenceNode) else []
-    check_count(len(named), line_of(node))
+    require_count_within_limit(len(named), line_of(node))
     hosts = []
     for name, line, value in named:
         fields: dict[str, Any] = {"name": name, "address": text_of(value) or ""}
         if isinstance(value, yaml.MappingNode):
             texts = {key: text_of(item) for key, (_, item) in mapping_entries(value, name).items()}
             keys = [key for key, text in texts.items() if text]
-            # In an output, `key` is rarely a file on this computer, and can be the private key itself.
-            used = {field: keys[at] for field, at in fields_of(keys, named=bool(name)).items() if field != "key"}
+            # Do not import the field `key`. In an output, it is rarely the path of a local file, and may be the private
+            # key itself.
+            used = {
+                field: keys[at] for field, at in find_field_positions(keys, named=bool(name)).items() if field != "key"
+            }
             fields |= {field: texts[key] for field, key in used.items()}
             fields["ignored"] = [f"key {key}" for key, text in texts.items() if text != "" and key not in used.values()]
         hosts.append(InventoryHost(line=line, **fields))

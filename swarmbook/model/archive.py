@@ -20,10 +20,11 @@ from swarmbook.model.snapshots import Snapshot, snapshots_with_tag
 SEGMENT_TAG = "swarmbook-binlog"
 #: The first and last value of a range.
 Span = tuple[int, int]
-#: For each transaction number, the first and last Unix second during which it was the cluster's latest commit. See
-#: ``agent/commit_index.py``.
+#: The commit index. It maps each transaction number to the first and last Unix second during which that transaction was
+#: the cluster's latest commit. See ``agent/commit_index.py``.
 Index = Mapping[int, Span]
-#: The tolerated disagreement between the members' commit times. Even equal clocks can disagree by one second.
+#: The tolerated difference between the members' commit times, in seconds. Even with synchronized clocks, the recorded
+#: times can differ by one second.
 _MAX_SKEW_S = 2
 _SPAN = re.compile(r"([0-9]{1,19})-([0-9]{1,19})")
 _DOMAIN_AND_SERVER = re.compile(r"[0-9]{1,10}-[0-9]{1,10}")
@@ -45,10 +46,10 @@ class Segment:
         until: The time up to which the segment is complete.
         size: Bytes of the logs.
         position: No transaction that was committed before ``until`` has a higher number.
-        since: Its index runs from this time to ``until``; None if it has no index.
+        since: The start of the period that its commit index covers, which ends at ``until``; None if it has no index.
         replicated_gtids: The last GTIDs that the cluster had received as a standby at ``until``.
-        merged: It repeats several earlier segments, so that they can be removed.
-        scheduled: The scheduler of ``member`` stored it, with only that member's index.
+        merged: Whether it combines several earlier segments, which can therefore be removed.
+        scheduled: Whether the backup scheduler of ``member`` stored it. Its index then comes from that member alone.
     """
 
     id: str
@@ -74,7 +75,7 @@ class Segment:
 
     @property
     def owner(self) -> str:
-        """The cluster and database that it belongs to."""
+        """The names of the cluster and the database that the segment belongs to."""
         return f"{self.cluster}/{self.database}"
 
 
@@ -96,7 +97,7 @@ def tags_of(segment: Segment) -> list[str]:
         "bytes": segment.size,
         "position": segment.position,
         "since": f"{segment.since.timestamp():.0f}" if segment.since else "",
-        # restic splits tags at commas.
+        # Replace commas, because restic splits tags at commas.
         "followed": segment.replicated_gtids.replace(",", ";"),
         "merged": int(segment.merged),
         "scheduled": int(segment.scheduled),
@@ -118,7 +119,8 @@ def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segmen
     source = tags.get("source", "")
     if source and not _DOMAIN_AND_SERVER.fullmatch(source):
         raise ValueError(f"invalid domain and server: {source[:80]!r}")
-    # Version 0.1.0 split the range around sequence numbers without log events: 1-5+9-9 means 1 to 9.
+    # Version 0.1.0 stored several ranges if some numbers had no log events. Its tag 1-5+9-9 means the single range from
+    # 1 to 9.
     spans = [_parse_span(each) for each in tags.get("numbers", "").split("+") if each]
     until, since = (
         datetime.fromtimestamp(int(tags[key]), timezone.utc) if key in tags else None for key in ("until", "since")
@@ -160,7 +162,7 @@ def missing_spans(segments: Iterable[Segment], after: int, through: int) -> list
 
 
 def superseded_segments(segments: Sequence[Segment]) -> list[Segment]:
-    """List the segments whose logs and index are repeated in a merged segment.
+    """List the segments that are redundant, because a merged segment contains their logs and their index.
 
     ``segments`` must have one owner, and be sorted oldest first.
     """
@@ -198,14 +200,15 @@ def read_index(text: bytes, seconds: Span = (0, 1 << 33)) -> Index:
 
 
 def index_text(index: Index) -> bytes:
-    """Return the lines that :func:`read_index` reads."""
+    """Serialize a commit index in the format that :func:`read_index` parses."""
     return "".join(f"{first} {last} {number}\n" for number, (first, last) in index.items()).encode()
 
 
 def last_seqno_before(index: Index, second: int) -> int | None:
-    """Return the last transaction before a second, or None if no member recorded that second.
+    """Return the number of the last transaction committed before ``second``, or None if no index covers that second.
 
-    If members disagree, the lowest number is returned, because a later transaction may be the mistake to undo.
+    If members disagree, the lowest number is returned, because a later transaction may be the mistake that the restore
+    is meant to undo.
     """
     return min((number for number, (first, last) in index.items() if first <= second <= last), default=None)
 
@@ -217,7 +220,7 @@ def clocks_disagree(index: Index, second: int) -> bool:
         >>> [clocks_disagree({5: (10, 30), 6: (20, 40)}, second) for second in (19, 20, 30, 31)]
         [False, True, True, False]
     """
-    latest = 0  # the last second of any lower number
+    latest = 0  # the latest second recorded for any lower transaction number
     for _, (first, last) in sorted(index.items()):
         if first <= second <= latest and latest - first > _MAX_SKEW_S:
             return True
@@ -226,7 +229,7 @@ def clocks_disagree(index: Index, second: int) -> bool:
 
 
 def describe_gtid_range(source: str, span: Span) -> str:
-    """Name transactions by their GTIDs.
+    """Describe a range of transaction numbers as GTIDs.
 
     Example:
         >>> describe_gtid_range("7-7", (6, 8)), describe_gtid_range("7-7", (6, 6))

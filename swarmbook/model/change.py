@@ -22,7 +22,7 @@ class Word(str, Enum):
     CANCEL = "CANCEL"
     RESTORE = "RESTORE"
     PROMOTE = "PROMOTE"
-    LOSE = "LOSE"  # followed by the amount; see :func:`typed`
+    LOSE = "LOSE"  # the operator also types the number of lost transactions; see :func:`typed`
 
 
 class Action(str, Enum):
@@ -43,7 +43,7 @@ class Action(str, Enum):
         action._value_, action.fields = value, tuple(fields.split())
         return action
 
-    # A user's own step
+    # A step in a user's notebook
     CUSTOM = "custom", "*details"  # details: the user's description of the change
     # 14 and 15: migrations and schema changes
     OVERWRITE = "overwrite", "*names"
@@ -53,28 +53,30 @@ class Action(str, Enum):
     CUT_OVER = "cut-over", "source *details"
     ABANDON_MIGRATION = "abandon-migration", "source"
     REMOVE_COPY = "remove-copy", "table"
-    ALTER = "alter", "label name method seconds *details"  # the statement's ID and text, and the longest write pause
+    # Here label is the statement's ID, name is its text, and seconds is the longest write pause.
+    ALTER = "alter", "label name method seconds *details"
     # 01: the key, the machines, the inventory
     TAKE_KEY = "take-key", "path"
     GENERATE_KEY = "generate-key"
     START_ENGINE_HERE = "start-engine-here"
     CREATE = "create", "*details"  # details: the price, if any
     ADOPT = "adopt"
-    ORDER = "order", "name *details"  # the kind of machine, and its price
+    ORDER = "order", "name *details"  # name is the kind of machine; details hold its price
     AWAIT_MACHINE = "await-machine"
     START_MACHINE = "start-machine"
     PUT_KEY = "put-key"
-    SECURITY_GROUP = "security-group", "*addresses"  # the ranges that may use SSH
+    SECURITY_GROUP = "security-group", "*addresses"  # the address ranges that may connect over SSH
     JOIN_SECURITY_GROUP = "join-security-group"
     TAG = "tag", "*names"
     INVENTORY = "inventory"
     PIN = "pin"
-    REMOVE = "remove", "name"  # one of the provider's resources, or the cluster's folder
+    REMOVE = "remove", "name"  # name is a provider resource or the cluster's folder
     # 02: packages and the second disk
     UPDATE = "update"
     INSTALL = "install", "*names"
     WIPE_DISK = "wipe-disk", "device *layers"
-    LAY_OUT = "lay-out", "device layout? *layers"  # only the device if the kernel is unknown
+    # Only the device is given if the node's kernel is not known yet.
+    LAY_OUT = "lay-out", "device layout? *layers"
     MOUNT = "mount", "device path"
     REMOUNT = "remount", "device options"
     FSTAB = "fstab", "device options"
@@ -82,15 +84,16 @@ class Action(str, Enum):
     # 03: firewalls, engines, the swarm, images
     WALL = "wall", "*rules"  # "PORT/PROTOCOL for SOURCES"
     REMOVE_WALL = "remove-wall", "table *paths"
-    OPEN_PORTS = "open-ports", "*rules"  # in the host's own firewall
-    CLOSE_PORTS = "close-ports", "*rules"  # in the host's own firewall
+    OPEN_PORTS = "open-ports", "*rules"  # ports to open in the host's own firewall
+    CLOSE_PORTS = "close-ports", "*rules"  # ports to close in the host's own firewall
     ISSUE = "issue", "name"  # a certificate that is kept on this computer
     INSTALL_ENGINE = "install-engine", "source?"  # "system" or "docker"
-    CERTIFICATE = "certificate", "*names"  # the subject's names
+    CERTIFICATE = "certificate", "*names"  # the certificate's subject alternative names
     REPLACE_AUTHORITY = "replace-authority", "name"  # the CA's purpose
     RENEW_IN_PLACE = "renew-in-place", "name"  # the certificate's owner
     SETTINGS = "settings", "path"
-    LISTEN = "listen", "*addresses port"  # the kind of address is missing from early records
+    # Records of early versions omit the kind of address from `addresses`.
+    LISTEN = "listen", "*addresses port"
     ENABLE = "enable"
     START = "start"
     RESTART = "restart"
@@ -109,8 +112,8 @@ class Action(str, Enum):
     FORGET = "forget", "node_id role"
     IMAGES = "images", "*names"  # tags, or a description of the image
     # 04: Consul
-    SECRET = "secret", "name"  # without the content hash
-    REMOVE_SECRETS = "remove-secrets", "*names"  # with their content hashes
+    SECRET = "secret", "name"  # the secret's name without its content hash
+    REMOVE_SECRETS = "remove-secrets", "*names"  # the secrets' names, including their content hashes
     PUT_FILES = "put-files", "*paths"
     RESTART_AGENT = "restart-agent", "service"
     AWAIT_AGENT = "await-agent", "service"
@@ -125,7 +128,8 @@ class Action(str, Enum):
     MAKE_FOLDER = "make-folder", "path"
     SET_ASIDE = "set-aside", "path"
     WITHDRAW_MARK = "withdraw-mark", "path"
-    ALONE = "alone", "*paths state"  # only in records of release 0.1.0; "yes" or "no"
+    # This action occurs only in records of release 0.1.0. Its state is "yes" or "no".
+    ALONE = "alone", "*paths state"
     LIST_MEMBERS = "list-members", "path *names"
     BOOTSTRAP = "bootstrap"
     AWAIT_FIRST = "await-first"
@@ -139,7 +143,8 @@ class Action(str, Enum):
     MARK_LOGIN = "mark-login", "user"
     GRANT = "grant", "user database *privileges"
     REVOKE = "revoke", "user database *privileges"
-    RESET_GRANTS = "reset-grants", "user *privileges"  # the kinds of undeclared privileges
+    # The privileges are the kinds that the user holds but the parameters do not declare.
+    RESET_GRANTS = "reset-grants", "user *privileges"
     LOCK_LOGIN = "lock-login", "user"
     DROP_USER = "drop-user", "user"
     CONVERT_TABLE = "convert-table", "table"  # DATABASE.TABLE
@@ -148,7 +153,7 @@ class Action(str, Enum):
     # 12: restore a copy
     RESTORE_COPY = "restore-copy", "name database source"  # the source is a snapshot and a point in time
     # 20: the endpoint
-    ELECT = "elect", "name"  # the first writer
+    ELECT = "elect", "name"  # name is the member that becomes the first writer
     AWAIT_ENDPOINT = "await-endpoint", "service"
     # 21: scale
     DEMOTE = "demote"
@@ -161,7 +166,8 @@ class Action(str, Enum):
     # 24: monitoring
     AWAIT_WATCH = "await-watch"
     # 25: recovery
-    RECOVER = "recover", "position state transactions?"  # "living" or "stopped"; lost transactions, or "UNKNOWN"
+    # The state is "living" or "stopped". `transactions` is the number of lost transactions, or "UNKNOWN".
+    RECOVER = "recover", "position state transactions?"
     REJOIN = "rejoin", "transactions"  # the number of missing transactions, or "all"
     # 26: backup
     MAKE_REPOSITORY = "make-repository", "repository"
@@ -169,7 +175,7 @@ class Action(str, Enum):
     FORGET_BACKUPS = "forget-backups", "options"  # the retention policy
     EXPIRE_BACKUPS = "expire-backups", "segments *names"
     REMOVE_BROKEN = "remove-broken", "*names"  # incomplete snapshots
-    REMOVE_MERGED = "remove-merged", "segments"  # the segments that a merged segment repeats
+    REMOVE_MERGED = "remove-merged", "segments"  # the segments that a merged segment has superseded
     # 27: restore
     FETCH = "fetch", "snapshot source position"
     REPLAY = "replay", "position segments *details"
@@ -180,21 +186,23 @@ class Action(str, Enum):
     SOURCE_LOGIN = "source-login", "source user method"
     FOLLOW = "follow", "source source_hosts"
     FENCE_SOURCE = "fence-source", "source"
-    TAKE_OVER = "take-over", "source method"  # "switch" or "lost"
+    TAKE_OVER = "take-over", "source method"  # method is "switch" or "lost"
     # 29: rotation
     ROTATE = "rotate", "name"
     END_OVERLAP = "end-overlap", "name"
     # 90: destroy
     REMOVE_SERVICES = "remove-services", "*names"
     LEAVE_SWARM = "leave-swarm"
-    REMOVE_CONTAINERS = "remove-containers", "*names"  # without the task IDs
+    REMOVE_CONTAINERS = "remove-containers", "*names"  # the containers' names without their task IDs
     REMOVE_VOLUMES = "remove-volumes", "*names"
     REMOVE_DATA = "remove-data", "path"
     REMOVE_IMAGES = "remove-images", "*names"
-    SET_BACK_ENGINE = "set-back-engine", "state *paths"  # an OriginalEngineState, and the folders to empty
+    # The state is an OriginalEngineState, and the paths are the folders to empty.
+    SET_BACK_ENGINE = "set-back-engine", "state *paths"
     REMOVE_FILES = "remove-files", "*paths"
     REMOVE_PACKAGES = "remove-packages", "*names"  # packages and repository files
-    UNDO_LAYOUT = "undo-layout", "device *layers"  # followed by the user's own Docker objects on the disk
+    # After the layers, `things` lists the user's own Docker objects that are stored on the disk.
+    UNDO_LAYOUT = "undo-layout", "device *layers"
 
     def __str__(self) -> str:
         return self._value_
@@ -219,7 +227,10 @@ WAITS = frozenset(
 
 
 class _Field(Generic[_T]):
-    """A typed, read-only view of the part of ``Change.things`` that the change's action declares under this name."""
+    """A descriptor for one field of a change.
+
+    It returns the values in ``Change.things`` that the action declares under the field's name.
+    """
 
     def __init__(self, convert: Callable[[Any], _T]) -> None:
         self._convert = convert
@@ -332,7 +343,7 @@ class Change:
         return " ".join(self.things)
 
     def is_part_of(self, other: Change) -> bool:
-        """Tell whether another change covers this one: same action and host, and a superset of its ``things``."""
+        """Tell whether ``other`` has the same action and host as this change, and includes all of its ``things``."""
         same = (self.host, self.action, self.word) == (other.host, other.action, other.word)
         return same and set(self.things) <= set(other.things)
 
@@ -344,7 +355,8 @@ def typed(word: Word, changes: Iterable[Change]) -> str:
         >>> typed(Word.LOSE, [Change("sw2", Action.RECOVER, ("a:7", "stopped", "17"), Word.LOSE)])
         'LOSE 17'
     """
-    # The number of lost transactions is always the last value, because a user's step may also require LOSE.
+    # Read the number of lost transactions by position instead of by field name, because a user's step with any action
+    # may also require LOSE.
     return " ".join([word.value, *(change.things[-1] for change in changes if word is Word.LOSE)])
 
 
@@ -357,7 +369,9 @@ def by_host(changes: Iterable[Change]) -> dict[str, list[Change]]:
 
 
 class Todo:
-    """The changes to apply, taken one action at a time. Leaving any change untaken is an error.
+    """The changes that a step must apply, which it takes one action at a time.
+
+    It is an error to leave the ``with`` block before every change has been taken.
 
     ::
 

@@ -44,7 +44,7 @@ class Check:
     code: Code = Code.CHECK_FAILED
 
     def __post_init__(self) -> None:
-        # A user's check may hold numbers, including NumPy types.
+        # Convert the fields, because a user's check may pass numbers or NumPy types.
         for name, convert in (("wanted", str), ("seen", str), ("ok", bool)):
             object.__setattr__(self, name, convert(getattr(self, name)))
 
@@ -64,7 +64,7 @@ def equal(host: str, name: str, wanted: object, seen: object) -> Check:
     return Check(host, name, str(wanted), str(seen), str(wanted) == str(seen))
 
 
-#: If more hosts than this pass a check with distinct values, their values are listed in one row.
+#: If more than this number of hosts pass a check, each with a different value, one row lists all their values.
 _MAX_ROWS_PER_CHECK = 3
 
 
@@ -169,7 +169,11 @@ _LEFT_ALIGNED = "text-align: left"
 
 
 def _html(columns: Sequence[str], rows: Iterable[tuple[Sequence[str], str]]) -> Markup:
-    """Render rows, each with the style of its first cell. Cells carry their column's name for narrow layouts."""
+    """Render rows as an HTML table.
+
+    Each row comes with the style for its first cell. Every cell carries its column's name, which narrow layouts show as
+    a label.
+    """
     head = tag("tr", *(tag("th", column, style=_LEFT_ALIGNED) for column in columns))
     lines = (
         tag(
@@ -198,12 +202,15 @@ class CheckTable(Table):
         super().__init__(columns, [[c.host, c.name, c.wanted, c.seen, "ok" if c.ok else "FAILED"] for c in self.checks])
 
     def to_text(self, width: int = 0) -> str:
-        """Render the checks with their display titles. ``columns`` and ``rows`` keep the IDs, for programs."""
+        """Render the checks with their display titles. ``columns`` and ``rows`` keep the stable IDs instead."""
         rows = ([c.host, *c.displayed(), "ok" if c.ok else "FAILED"] for c in self.checks)
         return Table(["host", "check", "expected", "actual", "result"], rows).to_text(width)
 
     def to_html(self) -> Markup:
-        """Render the checks, merging identical ones. The result comes first, so that it is visible on narrow pages."""
+        """Render the checks, merging identical ones.
+
+        The result column comes first, so that it is visible on narrow pages.
+        """
         rows = []
         for hosts, check in alike(self.checks):
             words = [mask(plain(text)) for text in (hosts, *check.displayed())]
@@ -229,7 +236,7 @@ class CheckTable(Table):
             next: The command to suggest.
 
         Raises:
-            CheckFailed: The error lists the failed checks, and has the first specific code among them.
+            CheckFailed: The error lists the failed checks, and has the code of the first failed check that sets one.
         """
         if self.failed:
             seen = "\n".join("{}: {}: expected {}, actual {}".format(c.host, *c.displayed()) for c in self.failed[:20])

@@ -19,7 +19,7 @@ _DIGEST = re.compile(r"sha256:([0-9a-f]{64})")
 
 
 class Kind(str, Enum):
-    """The kind of a material. The value is the type in its package URL."""
+    """The kind of deployed software. Each value is the type that is used in a package URL."""
 
     IMAGE = "docker"
     DEB = "deb"

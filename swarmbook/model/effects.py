@@ -66,7 +66,9 @@ def has_known_effects(node: ast.AST, defined: Mapping[str, bool]) -> bool:
 
 
 def uncalled_steps(cells: Mapping[int, ast.Module | str]) -> dict[int, list[str]]:
-    """Return the steps that no cell uses, by the cell that defines them. A cell that cannot be parsed is text.
+    """Return the names of the steps that no cell calls, keyed by the cell that defines them.
+
+    A cell that cannot be parsed is passed as its source text.
 
     Example:
         >>> uncalled_steps({3: ast.parse("class Publish(Step): ..."), 4: ast.parse("step = Publish()")})

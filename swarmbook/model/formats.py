@@ -29,7 +29,10 @@ class Format:
     next: str = "install the version of swarmbook that wrote it, or a later one (see docs/compatibility.md)"
 
     def refusal(self, found: object) -> str:
-        """Return the reason why a format version is unsupported, or an empty string. None means the oldest version."""
+        """Return the reason why a format version is unsupported, or an empty string.
+
+        A version of None is treated as the oldest supported version.
+        """
         number = self.oldest if found is None else found
         if not isinstance(number, int) or isinstance(number, bool):
             return f"{self.description} has an invalid format number: {found!r:.40}"

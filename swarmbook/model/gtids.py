@@ -20,7 +20,8 @@ def highest_seqno(gtids: str, domain: int) -> int:
 def replicated_gtids(gtids: str, source: str) -> str:
     """Return the highest GTID of each domain that a cluster has replicated from another cluster.
 
-    A member's local writes have their own domain too, but they carry the cluster's server ID.
+    A member's local writes also have a separate domain. They are excluded, because they carry this cluster's own server
+    ID.
 
     Example:
         >>> replicated_gtids("7-7-12,9-9-1,100001-7-3,9-9-4", "7-7")
@@ -37,7 +38,7 @@ def replicated_gtids(gtids: str, source: str) -> str:
 
 
 def gtids_ahead_of(gtids: str, known: str) -> str:
-    """Return the GTIDs of the first list that the second list has not reached.
+    """Return the GTIDs in ``gtids`` that are ahead of the position ``known``.
 
     Example:
         >>> gtids_ahead_of("8-8-2,9-9-4", "8-8-2,9-9-3")

@@ -42,7 +42,7 @@ class MachineState(_ReportedState):
     HALTED = "halted"
     UNRESPONSIVE = "no answer"
     ABSENT = "absent"
-    # A lab machine's container:
+    # The remaining states are those of a lab machine's container.
     CREATED = "created"
     RESTARTING = "restarting"
     REMOVING = "removing"
@@ -74,7 +74,7 @@ class OriginalEngineState(_StrEnum):
 
     @property
     def ours(self) -> bool:
-        """Whether the engine was absent or empty, so that its contents are swarmbook's."""
+        """Whether the engine was absent or empty, which means that swarmbook created everything that it now holds."""
         return self in (OriginalEngineState.ABSENT, OriginalEngineState.STOPPED)
 
 

@@ -5,7 +5,8 @@ before :meth:`Ledger.append` returns, so a killed process loses at most the line
 after every event, except that frequent events, such as commands, checks and steps, are synced at most once a second. A
 crash of the computer can lose those.
 
-A torn (unfinished) line is left in place. The next append starts a new line that reports it and holds its hash.
+A torn (unfinished) line is left in place. The next append starts a new line, which reports the torn line and holds its
+hash.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ FILE = "ledger.jsonl"
 #: The format of the ledger and the manifest. Since format 2, a run records the previous run and the deployed software.
 RUN_FORMAT = Format("the run", 2)
 FORMAT = RUN_FORMAT.newest
-#: The first line's placeholder for the hash of the previous line.
+#: The value that the first line stores as the hash of the previous line.
 INITIAL_HASH = "0" * 64
 EVENTS = frozenset(
     ("run", "plan", "approval", "chapter", "step", "command", "check", "material", "failure", "interruption", "end")
@@ -84,7 +85,7 @@ class Ledger:
 
     @property
     def head(self) -> str:
-        """The hash of the last line that this object wrote, or START if it has written none."""
+        """The hash of the last line that this object wrote, or ``INITIAL_HASH`` if it has written none."""
         return self._cached_end[2]
 
     def append(self, event: str, **fields: Any) -> None:
@@ -149,7 +150,8 @@ def _read_chain_end(file: int, size: int) -> tuple[int, str, bool]:
         data = os.pread(file, size - offset, offset)
         lines = data.split(b"\n")
         last = len(lines) - 2  # the text after the last newline is empty or a torn line
-        while last >= (1 if offset else 0):  # the block may start in the middle of a line
+        # Skip the block's first line unless the block starts the file, because that line may be incomplete.
+        while last >= (1 if offset else 0):
             number = _sequence_number(lines[last])
             if number is not None:
                 rest = b"\n".join(lines[last + 1 :])
@@ -204,9 +206,10 @@ class Chain:
         return self.events[-1] if self.events and self.events[-1]["event"] == "end" else None
 
     def up_to(self, head: str) -> Chain | None:
-        """Return the part of the chain that ends with an earlier head, or None if the chain never had that head.
+        """Return the chain up to the line whose hash is ``head``, or None if no line has that hash.
 
-        Anyone who can write to the file can extend the chain, so a head proves nothing about the lines after it.
+        Anyone who can write to the file can extend the chain, so a trusted hash proves nothing about the lines after
+        it.
         """
         if head == self.head:
             return self
@@ -301,7 +304,7 @@ def format_of(data: bytes) -> object:
 
 
 def _matches_manifest(folder: Path, chain: Chain) -> bool:
-    """Tell whether the manifest, if there is one, names this ledger's head."""
+    """Tell whether the manifest records the hash of this ledger's last line. True if there is no manifest."""
     try:
         sealed = json.loads((folder / "manifest.json").read_bytes())
         return bool(sealed["ledger"]["head"] == chain.head)
@@ -313,7 +316,8 @@ def _matches_manifest(folder: Path, chain: Chain) -> bool:
 
 def _count_torn_lines(lines: list[bytes], index: int, number: int) -> int:
     """Count the lines from ``index`` on that a later event reports as torn."""
-    for later in reversed(range(index + 1, min(index + 9, len(lines)))):  # the reporting event may itself be torn
+    # The event that reports a torn line may itself be torn, so look several lines ahead.
+    for later in reversed(range(index + 1, min(index + 9, len(lines)))):
         if b'"what":"torn line"' in lines[later]:
             raw = b"\n".join(lines[index:later])
             try:

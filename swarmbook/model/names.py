@@ -27,7 +27,7 @@ _RECORD_FILES = (
 
 
 def exempt_names_from_masking(more: Iterable[str] = ()) -> None:
-    """Exempt the built-in names from masking, and also ``more``: the names of the cluster, nodes and databases."""
+    """Exempt the built-in names and ``more`` from masking. ``more`` holds the cluster, node and database names."""
     exempt_names({*_built_in_names(), *filter(None, more)})
 
 

@@ -36,7 +36,7 @@ class Identity:
 
     @property
     def own(self) -> bool:
-        """Whether it is the cluster's own key."""
+        """Whether this identity is the cluster's own SSH key."""
         return not self.file and not self.public
 
 

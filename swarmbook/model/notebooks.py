@@ -1,6 +1,7 @@
 """Find the user's own notebooks, and read what they declare without executing them.
 
-A notebook is named by a reference: its number if it is a phase, or else its path relative to the project folder.
+A *reference* identifies a notebook. It is the notebook's number, or for a notebook without a number, its path relative
+to the project folder.
 """
 
 from __future__ import annotations
@@ -28,12 +29,13 @@ from swarmbook.model.rundir import home
 #: The number or path of a notebook, or several of them.
 NotebookSelection = str | int | Path | Sequence[str | int | Path] | None
 USER_NOTEBOOK_NUMBER = re.compile(r"[4-8]\d")
-#: The variable through which a run or a plan tells ``open_book`` about a user's notebook.
+#: The name of the notebook variable through which a run or a plan passes its context to ``open_book``.
 RUN_VARIABLE = "swarmbook_run"
 _PARAMETER_TYPES: Mapping[str, Any] = {
     "str": str, "int": int, "float": float, "bool": bool, "list[str]": list[str], "list[int]": list[int], "Secret": str,
 }  # fmt: skip
-#: Saved outputs make notebooks large. The limit also applies to plans, which contain the code of notebooks.
+#: The maximum size of a notebook file. It is high because saved outputs make notebooks large. It also applies to plan
+#: files, which contain the code of notebooks.
 MAX_BYTES = 256 << 20
 _CHANGE_DIRECTORY_HINT = "change to the project directory, or: export SWARMBOOK_HOME=DIRECTORY"
 _GUIDE_HINT = "see docs/own-notebooks.md, or start from a template: swarmbook new NAME"
@@ -67,7 +69,7 @@ def notebook_path(name: str, root: Path | None = None) -> Path:
     """Return the file that a reference names.
 
     Raises:
-        UsageError: There is no such notebook, or several have its number.
+        UsageError: There is no such notebook, or several notebooks have this number.
     """
     root = root or home()
     if name.isdigit() and name not in PHASES:
@@ -147,7 +149,7 @@ class OwnNotebook:
         name: Its reference.
 
     Raises:
-        UsageError: It is missing or contains a mistake. The message names the cell.
+        UsageError: The notebook is missing or contains a mistake. The message names the cell.
     """
 
     def __init__(self, name: str) -> None:
@@ -170,7 +172,8 @@ class OwnNotebook:
                     )
                 opened = opened or "open_book(" in ast.unparse(statement)
             opened = opened or "open_book(" in cell.source
-        self.is_plain = not self.mentions(r"open_book\(")  # a module may open the book for the notebook
+        # Imported modules are searched too, because a module may call open_book for the notebook.
+        self.is_plain = not self.mentions(r"open_book\(")
         self.parameters = dict(self._plain_parameters() if self.is_plain else self._runbook_parameters())
 
     def mistake(self, what: str, cell: Cell | None = None, line: int | None = 0, next: str = _GUIDE_HINT) -> UsageError:
@@ -195,7 +198,7 @@ class OwnNotebook:
 
     @cached_property
     def unknown_cells(self) -> list[int]:
-        """The numbers of the cells whose effects no step reports."""
+        """The numbers of the cells that run code outside a step, and whose effects are therefore unknown."""
         modules = [ast.parse(path.read_bytes()) for path in self.modules]
         defined = effects.classify_definitions([*modules, *(cell.tree for cell in self.cells if cell.tree)])
         active_modules = not all(effects.has_known_effects(module, defined) for module in modules)
@@ -236,7 +239,8 @@ class OwnNotebook:
         try:
             return Cell(number, source, tags, _parse(source))
         except SyntaxError as error:
-            if self.is_plain:  # its kernel may accept the cell, as IPython accepts `pip list`
+            # A plain notebook's kernel may accept code that is not Python, as IPython accepts `pip list`.
+            if self.is_plain:
                 return unparsed
             raise self.mistake(f"syntax error: {error.msg}", unparsed, error.lineno, "correct the cell") from None
 
@@ -269,7 +273,10 @@ class OwnNotebook:
                         raise self.mistake(str(error), cell, statement.lineno) from None
 
     def _follow_imports(self, tree: ast.AST) -> str:
-        """Add the modules beside the notebook that this code imports. Return the name of one of them."""
+        """Add the local modules that this code imports to ``self.modules``, recursively.
+
+        Return the name of the last local module that the code imports directly, or an empty string.
+        """
         found = ""
         for node in ast.walk(tree):
             names = [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
@@ -304,7 +311,7 @@ def _parse_ipython(source: str) -> ast.Module:
 
 
 def _parse_declaration(statement: ast.stmt) -> tuple[str, DeclaredParameter]:
-    """Read ``name: type = default``. Without a type, the default's type applies."""
+    """Parse a declaration ``name: type = default``. Without an annotation, the default's type is used."""
     match statement:
         case ast.AnnAssign(ast.Name(name), annotation, ast.expr() as value):
             written = ast.unparse(annotation).strip("'").removeprefix("swarmbook.").removeprefix("typing.")

@@ -1,6 +1,6 @@
 """The cluster's phases, with one entry per notebook.
 
-A new built-in notebook is one entry below, one folder (or file) in ``swarmbook/phases``, and one notebook.
+To add a built-in phase, add an entry below, a folder or file in ``swarmbook/phases``, and the notebook.
 """
 
 from __future__ import annotations
@@ -201,7 +201,8 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
     )
 })  # fmt: skip
 
-#: The credentials that phase 29 rotates, each with the phases that deploy it. Phase 29 itself deploys the rest.
+#: The credentials that phase 29 rotates, each with the other phases that deploy its new value. If no phase is listed,
+#: phase 29 deploys the value itself.
 ROTATIONS: Mapping[str, tuple[str, ...]] = MappingProxyType({
     "engine": (PhaseId.SWARM,),
     "consul": (PhaseId.CONSUL,),

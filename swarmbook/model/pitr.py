@@ -28,7 +28,8 @@ _TIME = (
     " ?(?:Z|UTC|([+-])([0-9]{2})(?::?([0-5][0-9]))?)?"
 )
 _GTID = "(?:GTID )?([0-9]{1,10}-[0-9]{1,10})-([0-9]{1,19})(?:@([0-9a-f]{8}))?"
-#: Every accepted spelling of a target. If a time and a GTID are both given, as swarmbook prints them, the GTID applies.
+#: Matches every accepted form of a restore target. swarmbook prints a target as a time followed by a GTID; in that
+#: form, the GTID takes precedence.
 TARGET_PATTERN = f"(?:{_TIME}|(?:{_TIME}, )?{_GTID})"
 
 
@@ -40,7 +41,7 @@ class RecoveryTarget:
         at: The time. Transactions committed in this second or later are left out.
         source: Domain and server of the transaction's GTID.
         number: The number of the last transaction to include.
-        history: The start of the cluster UUID, for a GTID that occurs in several histories.
+        history: A prefix of the cluster UUID. It is needed if the same GTID occurs under several UUIDs.
     """
 
     at: datetime | None = None
@@ -102,7 +103,7 @@ class ReplayRange:
 
 @dataclass(frozen=True)
 class RestorePlan:
-    """The backup and segments that reach a target.
+    """The backup and the archive segments that restore the database to a target.
 
     Args:
         base: The backup.
@@ -141,7 +142,7 @@ class Obstacle(str, Enum):
 
 @dataclass(frozen=True)
 class Refusal:
-    """A target that cannot be restored.
+    """The reason why a target cannot be restored, and the nearest alternative.
 
     Args:
         nearest: The nearest target that can be restored, as ``--to`` accepts it; empty if there is none.
@@ -161,7 +162,7 @@ class Coverage:
         base: The backup.
         number: The number of its last transaction.
         source: Domain and server of the GTIDs.
-        segments: The segments of its history that were stored after it began.
+        segments: The segments with the backup's cluster UUID that were stored after the backup began.
     """
 
     base: Snapshot
@@ -171,17 +172,17 @@ class Coverage:
 
     @cached_property
     def end(self) -> int:
-        """The highest number that the cluster is known to have reached."""
+        """The highest transaction number that the cluster is known to have reached."""
         return max([self.number, *(max(segment.position, *segment.span or (0, 0)) for segment in self.segments)])
 
     @cached_property
     def gap(self) -> Span | None:
-        """The first range of missing numbers."""
+        """The first range of transaction numbers that is missing from the archive."""
         return next(iter(missing_spans(self.segments, self.number, self.end)), None)
 
     @property
     def last(self) -> int:
-        """The last number before any gap."""
+        """The last transaction number that can be restored, which precedes the first gap if there is one."""
         return self.gap[0] - 1 if self.gap else self.end
 
     @property
@@ -207,7 +208,7 @@ class Coverage:
         return bool(gtids and gtids_ahead_of(gtids, self.base.contained_gtids))
 
     def plan_to(self, number: int) -> RestorePlan | Refusal:
-        """Plan a restore to a transaction number with the fewest segments."""
+        """Plan a restore up to a transaction number, using as few segments as possible."""
         if number > self.last:
             return self.refusal_beyond_end()
         waiting = sorted(
@@ -241,8 +242,8 @@ def coverage_of(snapshots: Sequence[Snapshot], segments: Sequence[Segment], owne
         source = base.source or (own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2])
         number = last_seqno_of(base, source) if source else None
         if base.complete and base.owner == owner and base.history and number is not None:
-            # An older segment has higher sequence numbers only if version 0.1.0 discarded those transactions and reused
-            # their numbers.
+            # Ignore segments that are older than the backup. They can hold higher transaction numbers only if version
+            # 0.1.0 discarded those transactions and reused their numbers.
             later = tuple(segment for segment in own if segment.source == source and segment.time >= base.time)
             found.append(Coverage(base, number, source, later))
     return found
@@ -300,8 +301,9 @@ def _plan_to_indexed_time(
         )
     own = [coverage for coverage in coverages if coverage.base.history == history]
     usable = [coverage for coverage in own if coverage.number <= number and coverage.base.completed_at <= at]
-    # A backup that ended after the target time is usable if it contains no later commit. A standby's sequence number
-    # cannot prove that, because it does not count replicated transactions.
+    # A backup that ended after the target time is still usable if its last transaction number shows that it contains no
+    # later commit. That test does not work for a standby, whose transaction numbers do not count replicated
+    # transactions.
     usable = (
         usable or [coverage for coverage in own if coverage.number <= number and not coverage.base.replicated_gtids][:1]
     )
@@ -343,7 +345,8 @@ def expired_by_policy(
         last = needed[-1] if needed and needed[-1].base.history == coverage.base.history else None
         if last and coverage.base.completed_at <= start:
             needed[-1] = coverage
-        # Keep one backup per day. Otherwise an old backup would remain the base, and its segments would never expire.
+        # Keep one backup per day. Otherwise every restore would start from the same old backup, and the segments after
+        # that backup would never expire.
         elif (
             not last
             or last.last < coverage.number
@@ -361,10 +364,11 @@ def expired_by_policy(
 def expired_by_age(
     snapshots: Sequence[Snapshot], segments: Sequence[Segment], backups_from: datetime, logs_from: datetime
 ) -> tuple[list[Snapshot], list[Segment]]:
-    """List one cluster's backups from before ``backups_from``, and its segments from before ``logs_from``.
+    """List one cluster's backups that are older than ``backups_from``, and its segments older than ``logs_from``.
 
-    This is the retention for a repository that the nodes write to, where counting backups would let forged snapshots
-    displace real ones. The latest complete backup and the segments after it are kept at any age.
+    This rule applies to a repository that the nodes write to. A rule that kept a number of backups would let a
+    compromised node displace real backups with forged ones. The latest complete backup and the segments after it are
+    kept at any age.
     """
     latest = max((item.time for item in snapshots if item.complete), default=None)
     if latest is None:

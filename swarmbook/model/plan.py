@@ -2,7 +2,7 @@
 
 A plan has one canonical encoding, so its digest is the hash of its file (``sha256sum plan.json``), and the same cluster
 state and parameters give the same digest. Nodes that do not exist yet are *assumed* to start empty. A step that cannot
-be planned until a service runs again is *unknown*, and is allowed no changes.
+be planned until a service runs again is marked *unknown*, and may make no changes when the plan is applied.
 """
 
 from __future__ import annotations
@@ -70,15 +70,19 @@ class PlannedStep:
 
     @property
     def unpredictable_hosts(self) -> set[str]:
-        """The assumed hosts. If there are any, ``cluster`` is included, because its changes depend on theirs."""
+        """The hosts whose changes cannot be predicted exactly.
+
+        These are the assumed hosts and, if there are any, ``cluster``, because cluster-wide changes depend on the
+        changes to those hosts.
+        """
         return {*self.assumed, "cluster"} if self.assumed else set()
 
     def differs(self, changes: Iterable[Change]) -> Mismatch:
         """Compare the changes that are about to be made with the planned ones.
 
-        On observed hosts, the changes must match exactly. On assumed hosts, they may be fewer or have other arguments,
-        such as an address or a version, but every action must have been planned. Waits are ignored, because they change
-        nothing and depend on timing.
+        On observed hosts, the changes must match exactly. On assumed hosts, there may be fewer changes, and their
+        arguments may differ, such as an address or a version, but every action must have been planned. Waits are
+        ignored, because they change nothing and depend on timing.
         """
         loose = self.unpredictable_hosts
         expected = [change for change in self.changes if change.action not in WAITS]
@@ -87,7 +91,8 @@ class PlannedStep:
         planned = Counter(change for change in expected if change.host not in loose)
         actual = Counter(change for change in changes_now if change.host not in loose)
         extra = [c for c in changes_now if c.host in loose and (c.host, c.action, c.word) not in kinds]
-        # Several steps may plan to send the same missing image. After the first has sent it, the others skip it.
+        # A planned image transfer may be absent. Several steps can plan to send the same image, and only the first of
+        # them sends it.
         missing = tuple(c for c in (planned - actual).elements() if c.action is not Action.IMAGES)
         return Mismatch((*extra, *(actual - planned).elements()), missing)
 
@@ -168,7 +173,7 @@ class Plan:
     def order(self) -> list[str]:
         """The notebooks in execution order.
 
-        The file sorts them by number, but ``rebuild`` starts with 90.
+        This may differ from their numeric order in the plan file. For example, ``rebuild`` starts with notebook 90.
         """
         return list(self.sequence) or sorted(
             self.notebooks, key=lambda number: (not phase_of(number).runs_first, number)
@@ -200,7 +205,7 @@ class Plan:
             "format": FORMAT, "cluster": self.cluster, "swarmbook": self.swarmbook, "parameters": dict(self.parameters),
             "notebooks": dict(self.notebooks), "steps": steps, "costs": costs, "partial": self.partial,
         }  # fmt: skip
-        # These keys are optional, so that the plans of earlier releases keep their digests.
+        # Omit these keys when they are empty, so that the plans of earlier releases keep their digests.
         if self.reviews:
             data["reviews"] = {name: asdict(review) for name, review in self.reviews.items()}
         if self.sequence:
@@ -218,7 +223,10 @@ class Plan:
         return len(typed) >= 16 and self.digest.removeprefix(DIGEST_PREFIX).startswith(typed)
 
     def approved_part(self) -> Plan:
-        """Return a partial plan with only the steps that need approval, so that they do no more than was shown."""
+        """Return a partial plan with only the steps that need approval.
+
+        It limits those steps to the changes that the approver saw.
+        """
         return replace(self, steps=tuple(s for s in self.steps if any(c.word for c in s.changes)), partial=True)
 
     def save(self, path: str | Path) -> None:
@@ -238,8 +246,9 @@ class Plan:
         found = planned.differs(changes)
         if not self.partial:
             return found
-        # An approval is an upper bound. For example, a container that an interrupted destroy had started to stop may
-        # exist when the next destroy is approved, and be gone when it runs.
+        # An approval is an upper bound, so a step may change fewer items than were approved. For example, after an
+        # interrupted destroy, a stopping container may still exist when the next destroy is approved, and be gone when
+        # that destroy runs.
         return Mismatch(tuple(c for c in found.extra if not any(c.is_part_of(p) for p in planned.changes)))
 
     def step(self, phase: str, name: str) -> PlannedStep | None:

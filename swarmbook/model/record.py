@@ -1,4 +1,4 @@
-"""The model of a finished run, which reports, comparisons and resuming read."""
+"""The data model of a recorded run. Reports, comparisons and resumed runs all read it."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ class Failure:
 
 @dataclass(frozen=True)
 class Link:
-    """The run that a run resumes.
+    """A reference to the earlier run that this run resumes.
 
     Args:
         run: Its ID.
@@ -166,7 +166,7 @@ class Record:
 
     @property
     def reached(self) -> tuple[NotebookRecord, ...]:
-        """The notebooks that were started."""
+        """The notebooks that the run started, omitting those that it never reached."""
         return tuple(chapter for chapter in self.chapters if chapter.reached)
 
     @property
@@ -185,7 +185,7 @@ class Record:
         return sum(max(step.failed, sum(not check.ok for check in step.checked)) for step in self.steps)
 
     def work(self) -> Iterator[tuple[str, float, float]]:
-        """Yield the host, start and end of each command, in seconds since the start of the run."""
+        """Yield each command's host, start time and end time. The times are in seconds since the start of the run."""
         for command in self.commands:
             ended = command.began + command.seconds - self.began
             yield command.host, max(ended - command.seconds, 0.0), ended

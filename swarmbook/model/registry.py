@@ -1,4 +1,4 @@
-"""The runbook core's view of the built-in phases, which the extension point ``phases`` supplies."""
+"""Types and lookups for the built-in phases. The table of phases comes from the extension point ``phases``."""
 
 from __future__ import annotations
 
@@ -30,7 +30,8 @@ class StepEntry:
         title: The step's heading in the notebook, which reports and progress lines also display.
         id: The step's ID in JSON output and run records, if it differs from the title. Never change a released ID,
             because ``swarmbook diff`` uses it to match runs.
-        plan_id_and_title: The step's ID in plans (``Step.name``) and the title to display there, if the two differ.
+        plan_id_and_title: The step's ID in plans (``Step.name``) and its display title in plans. Set only if they
+            differ.
     """
 
     function: str
@@ -107,7 +108,7 @@ class Phase:
 
 
 class _RegisteredPhases(Mapping[str, Phase]):
-    """Loads the table on first use, because the table's module imports this module."""
+    """A mapping that loads the table of phases on first use, because the table's module imports this module."""
 
     def __getitem__(self, number: str) -> Phase:
         return cast("Phase", extension("phases")[number])
@@ -121,7 +122,7 @@ class _RegisteredPhases(Mapping[str, Phase]):
 
 #: The built-in phases by number, in order.
 PHASES: Mapping[str, Phase] = _RegisteredPhases()
-#: The entry for a cell that the reader has added to a built-in notebook.
+#: The entry for a cell that a user has added to a built-in notebook.
 CUSTOM_CELL = StepEntry("", "Custom cell", id="A cell of one's own")
 
 
@@ -136,12 +137,12 @@ def numbers_of(*kinds: Kind) -> list[str]:
 
 
 def phase_of(reference: str) -> Phase:
-    """Return a built-in phase by its number, or a phase without special properties for any other reference."""
+    """Return the built-in phase with this number. For a user's notebook, return a phase of kind ``USER``."""
     return PHASES.get(reference) or Phase(reference, "", Kind.USER, ())
 
 
 def step_id(title: str) -> str:
-    """Return the ID of the step with this notebook heading. A user's heading is its own ID."""
+    """Return the ID of the step with this notebook heading. For an unknown heading, return the heading itself."""
     return next((step.id for step in _steps() if step.id and step.title == title), title)
 
 

@@ -1,4 +1,4 @@
-"""Display text for the released names and values of checks, which JSON output and run records must keep."""
+"""Display text for check names and values whose released wording must stay unchanged in JSON and run records."""
 
 from __future__ import annotations
 
@@ -45,6 +45,6 @@ def title_of(section: Section, id: str) -> str:
     for pattern, title in _patterns(section):
         if match := pattern.fullmatch(id):
             return title.format_map(match.groupdict())
-    # A value may have details after a comma, such as a duration.
+    # A value may end with a comma and details, such as a duration. Look up only the part before the comma.
     head, comma, details = id.partition(", ")
     return titles()[section].get(head, head) + comma + details if section == "value" else id

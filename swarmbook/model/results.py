@@ -71,7 +71,7 @@ class NotebookJob:
         """Return the job for a user's notebook."""
         stem = notebook.path.stem
         number, _, name = stem.partition("_") if notebook.reference.isdigit() else (stem, "", "")
-        # Such a name would be mistaken for a phase or a temporary file.
+        # Such a file name would be mistaken for a phase number or a temporary file.
         if not name and (stem.isdigit() or stem.startswith(".")):
             number = f"notebook-{stem}"
         return cls(notebook.path, parameters, number, name, own=notebook)
@@ -79,7 +79,8 @@ class NotebookJob:
     @property
     def notebook(self) -> str:
         """File name of the executed notebook in the run's folder."""
-        if self.number.lower() == "report":  # its page must not replace the run's report.html
+        # The HTML page of a notebook named "report" would overwrite the run's report.html.
+        if self.number.lower() == "report":
             return f"notebook-{self.number}.ipynb"
         return f"{self.number}_{self.name}.ipynb" if self.name else f"{self.number}.ipynb"
 
@@ -134,8 +135,9 @@ class StepRecord:
         began: Its start as Unix time; 0 if not recorded.
         planned: Its planned changes.
         checked: Its checks.
-        unknown_effects: It ran code outside a ``Step``, so it may have changed more than ``changes`` counts.
-        warning: Set if it completed but may have done nothing, such as a check without rows.
+        unknown_effects: Whether the cell ran code outside a ``Step``. It may then have made more changes than
+            ``changes`` counts.
+        warning: A message if the step completed but may have done nothing, such as a check that returned no rows.
     """
 
     number: str
@@ -167,14 +169,14 @@ class StepRecord:
 
     @property
     def caveats(self) -> dict[str, Any]:
-        """The stored form of ``unknown_effects`` and ``warning``, which are omitted unless they are set."""
+        """The fields ``unknown_effects`` and ``warning`` as JSON data. Each is omitted unless it is set."""
         return {name: value for name in ("unknown_effects", "warning") if (value := getattr(self, name))}
 
     def with_caveats(self, data: Mapping[str, Any]) -> StepRecord:
-        """Return a copy with the stored :attr:`caveats` in ``data``."""
+        """Return a copy whose ``unknown_effects`` and ``warning`` are read from ``data``; see :attr:`caveats`."""
         return replace(self, unknown_effects=bool(data.get("unknown_effects")), warning=str(data.get("warning") or ""))
 
-    def counted(self, counts: Counts) -> StepRecord:
+    def with_counts(self, counts: Counts) -> StepRecord:
         """Return a copy with these counts."""
         return replace(self, hosts=counts.hosts, changes=counts.changes, checks=counts.checks, failed=counts.failed)
 
@@ -183,11 +185,11 @@ class StepRecord:
         """Read a step of a ``summary.json``."""
         number, chapter, title, status = (str(data.get(key)) for key in ("number", "chapter", "title", "status"))
         step = cls(number, chapter, title, status, seconds=float(data.get("seconds") or 0))
-        return step.counted(Counts.from_json(data)).with_caveats(data)
+        return step.with_counts(Counts.from_json(data)).with_caveats(data)
 
 
 def count_changes(steps: Iterable[StepRecord], noun: bool = True) -> str:
-    """Describe the number of changes for display. Unknown effects are never shown as zero."""
+    """Describe the number of changes for display. If a step has unknown effects, the text never claims zero changes."""
     steps = list(steps)
     count = sum(step.changes for step in steps)
     known = many(count, "change") if noun else f"{count:,}"
@@ -207,7 +209,8 @@ class NotebookRecord:
 
     Args:
         error: The name, message and code of the error that ended it.
-        proof: Set if the resumed run had completed it: ``verified`` if nothing changed, or ``drifted`` after repairs.
+        proof: Set only in a resumed run, for a notebook that the earlier run had completed. It is ``verified`` if the
+            notebook changed nothing, and ``drifted`` if it had to make repairs.
         lines: The relevant lines of the collected logs.
     """
 
@@ -232,7 +235,7 @@ class NotebookRecord:
     @property
     def reached(self) -> bool:
         """Whether the notebook was started."""
-        return self.status not in states.UNREACHED
+        return self.status not in states.NOT_STARTED_STATES
 
     def to_json(self) -> dict[str, Any]:
         """Return the notebook's entry in ``summary.json``."""
@@ -270,7 +273,7 @@ class NotebookRecord:
 
 @dataclass(frozen=True)
 class RunResult:
-    """The result of a run. ``status`` is that of the notebook that ended the run."""
+    """The result of a run. ``status`` is the status of the notebook that ended the run."""
 
     folder: Path
     status: str

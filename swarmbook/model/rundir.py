@@ -55,6 +55,6 @@ def home() -> Path:
 
 
 def approvers_file(root: Path) -> Path | None:
-    """Return the project's list of operators and approvers. If it exists, runs require a second approver."""
+    """Return the project's file of operators and approvers. If that file exists, runs require a second approver."""
     file = root / "required_approvers"
     return file if os.path.lexists(file) else None

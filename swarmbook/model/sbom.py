@@ -40,7 +40,7 @@ class Component:
 
     @classmethod
     def python(cls, name: str, version: str) -> Component:
-        """Return a distribution of the Python Package Index."""
+        """Create the component for a Python package from PyPI."""
         return cls(f"pkg:pypi/{quote(re.sub(r'[-_.]+', '-', name).lower())}@{quote(version)}", name, version)
 
 

@@ -17,8 +17,8 @@ from swarmbook.base.sanitize import plain
 
 #: The tag of every backup and completion marker.
 BACKUP_TAG = "swarmbook-backup"
-#: The tag of backups from version 0.1.0. Later backups use another tag, because that version knows no completion
-#: markers and would delete those backups as incomplete.
+#: The tag of backups from version 0.1.0. Later backups use another tag, because version 0.1.0 does not recognize
+#: completion markers, and would delete the later backups as incomplete.
 LEGACY_BACKUP_TAG = "swarmbook"
 _ID = re.compile(r"[0-9a-f]{64}")
 _TIME = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d{1,6})\d*)?(?:Z|([+-])(\d\d):(\d\d))", re.ASCII)
@@ -92,7 +92,7 @@ class Snapshot:
 
     @property
     def history(self) -> str:
-        """The ``uuid`` of the cluster's history."""
+        """The Galera cluster UUID at the time of the backup."""
         return self.position.partition(":")[0]
 
     @property
@@ -113,7 +113,7 @@ def tags_of(snapshot: Snapshot) -> list[str]:
         "database": snapshot.database,
         "member": snapshot.member,
         "position": snapshot.position,
-        # A comma would begin another tag.
+        # Replace commas, because restic splits tags at commas.
         "gtid": snapshot.gtid.replace(",", ";"),
         "server": snapshot.server,
         "bytes": snapshot.size or "",
@@ -138,7 +138,8 @@ def read_snapshots(rows: Any) -> list[Snapshot]:
     for at, backup in enumerate(backups):
         if marker := markers.pop(backup.token, None):
             backups[at] = replace(marker, id=backup.id, time=backup.time, marker=marker.id)
-    # A marker whose data was removed by hand counts as an incomplete backup, so the next backup removes it.
+    # If a backup's data snapshot was removed by hand, list its completion marker as an incomplete backup. The next
+    # backup then removes the marker.
     backups += [replace(marker, complete=False) for marker in markers.values()]
     return sorted(backups, key=lambda backup: (backup.time, backup.id))
 
@@ -208,8 +209,8 @@ def select_snapshot(snapshots: Sequence[Snapshot], wanted: str, owner: str) -> S
 def retained_snapshots(policy: str, snapshots: Sequence[Snapshot]) -> list[Snapshot]:
     """Return the backups that a policy such as ``7 daily, 4 weekly`` keeps.
 
-    Each rule keeps the last backup of each of the most recent periods that have a backup, in local time, as restic
-    does.
+    The rules work as in restic. For example, ``7 daily`` keeps the last backup of each of the 7 most recent days that
+    have a backup. Periods are in local time.
 
     Args:
         policy: The rules; empty to keep everything.

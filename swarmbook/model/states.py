@@ -7,4 +7,4 @@ TIMEOUT, INTERRUPTED, KERNEL_DIED, NOT_RUN = "timeout", "interrupted", "kernel-d
 #: Some steps of a notebook were run interactively, and the others were skipped.
 PARTIAL = "partial"
 #: The states of notebooks and cells that were never started.
-UNREACHED = (NOT_RUN, PENDING)
+NOT_STARTED_STATES = (NOT_RUN, PENDING)

@@ -18,7 +18,7 @@ from swarmbook.model.results import Counts, RecordedChange, read_check
 from swarmbook.model.transcript import Command
 
 STEP_MIME = "application/vnd.swarmbook.step+json"
-#: The output of a cell that ends with a step but does not call it. The value has the key ``name``.
+#: The MIME type that a cell outputs if it ends with a step object without calling it. The data has the key ``name``.
 UNCALLED_MIME = "application/vnd.swarmbook.uncalled+json"
 FORMAT = Format("the step", 2)
 _MAX_COMMAND_LENGTH = 600
@@ -116,7 +116,7 @@ def uncalled_warning(name: str) -> str:
 
 
 def output_warning(outputs: Iterable[Mapping[str, Any]]) -> str:
-    """Return a warning if a cell's outputs show an uncalled step, or a step without changes, checks or rows."""
+    """Return a warning if a cell left a step uncalled, or if its step produced no changes, checks or rows."""
     for data in (output.get("data") or {} for output in outputs):
         if isinstance(uncalled := data.get(UNCALLED_MIME), Mapping):
             return uncalled_warning(str(uncalled.get("name")))

@@ -9,7 +9,8 @@ from ipaddress import IPv4Network
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 
-#: The ranges to search for a free subnet. Docker's bridges use the rest of 172.16.0.0/12, and 192.168.0.0/16.
+#: The ranges to search for a free subnet. They avoid the rest of 172.16.0.0/12 and all of 192.168.0.0/16, which Docker
+#: uses for its bridges.
 _CANDIDATE_RANGES = ("10.200.0.0/13", "172.16.0.0/16", "198.18.0.0/15", "100.64.0.0/10")
 _SUBNET_PARAMETERS = ("overlay_subnet", "swarm_address_pool")
 
@@ -27,7 +28,9 @@ class Networks:
     remote: tuple[str, ...] = ()
 
     def conflict(self, subnet: str) -> str:
-        """Return a network that a container in ``subnet`` could not reach; empty if there is none.
+        """Return a network of the node that conflicts with ``subnet``, or an empty string.
+
+        A container in ``subnet`` could not reach that network.
 
         A route that merely covers the subnet, such as 10.0.0.0/8, does not show that any host uses the subnet.
 
@@ -48,7 +51,8 @@ def subnet_advice(parameter: str, subnets: Mapping[str, str], networks: Iterable
     ``subnets`` has the current values of both parameters.
     """
     used = [*networks, Networks(tuple(subnets.values()))]
-    # Choose the free overlay subnet first, so that the suggested address pool does not overlap it.
+    # When suggesting an address pool, first reserve the overlay subnet that would be suggested, so that the two
+    # suggestions do not overlap.
     for name in _SUBNET_PARAMETERS[: _SUBNET_PARAMETERS.index(parameter) + 1]:
         size = IPv4Network(subnets[name]).prefixlen
         ranges = (each for each in map(IPv4Network, _CANDIDATE_RANGES) if each.prefixlen <= size)

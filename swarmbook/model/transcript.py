@@ -49,19 +49,19 @@ class Transcript:
     def record_in(self, ledger: Ledger | None) -> None:
         """Also write subsequent entries to a ledger, or stop doing so if the ledger is None.
 
-        This is for notebooks that were not started by a run.
+        Interactive notebooks use this method, because no run has given them a ledger.
         """
         self._ledger = ledger
 
     def record(self, host: str, text: str, exit: int, seconds: float, output: str = "") -> None:
-        """Add a command, masked."""
+        """Add a command to the transcript, with secrets masked."""
         tail = mask("\n".join(plain(output).strip().splitlines()[-5:]))[-800:] if exit else ""
         command = Command(host, mask(plain(text)), exit, round(seconds, 3), tail, time.time() - seconds)
         with self._lock:
             self._commands.append(command)
             self._ended.append(time.monotonic())
         if self._ledger is not None:
-            # The start time is the event's time minus its duration.
+            # Omit `began`, because a reader can compute it from the event's time and the command's duration.
             row = {name: value for name, value in vars(command).items() if name != "began"}
             self._ledger.append("command", **row)
 
@@ -92,12 +92,12 @@ class Transcript:
             return len(self._commands)
 
     def since(self, position: int) -> tuple[Command, ...]:
-        """Return the commands recorded from a position on."""
+        """Return the commands that were recorded at or after a :meth:`position`."""
         with self._lock:
             return tuple(self._commands[position:])
 
     def work_since(self, position: int, began: float) -> list[tuple[str, float, float]]:
-        """Return the host, start and end of each command recorded from a position on.
+        """Return the host, start time and end time of each command that was recorded at or after ``position``.
 
         The times are in seconds since ``began``, which is on the monotonic clock.
         """

@@ -11,8 +11,8 @@ from typing import Any
 
 import requests
 
-#: The maximum response size in bytes. The largest legitimate response, 100 nodes with their services, is below a tenth
-#: of it.
+#: The maximum response size in bytes. The largest legitimate response lists 100 nodes with their services, and is less
+#: than a tenth of this size.
 MAX_RESPONSE_BYTES = 16 << 20
 _TOTAL_TIMEOUT_S = 120.0
 _CHUNK_BYTES = 65536
@@ -41,7 +41,7 @@ def limit_responses(
                 response.close()
                 excess = f"more than {most >> 20} MiB" if len(body) > most else f"still incomplete after {whole_s:g} s"
                 raise requests.ConnectionError(f"the response exceeded a limit: {excess}")
-        response._content = bytes(body)  # where requests caches the body
+        response._content = bytes(body)  # requests caches the body in this private attribute
 
     session.hooks["response"].append(read)
-    session.max_redirects = 0  # never send the token to another server
+    session.max_redirects = 0  # a redirect could send the API token to another server

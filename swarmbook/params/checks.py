@@ -18,18 +18,19 @@ if TYPE_CHECKING:
     from swarmbook.params import Params
 
 
-#: System and Docker directories. The data path may not be one of them or below them.
+#: System and Docker directories. The data path may be neither one of these directories nor inside one.
 _SYSTEM_FOLDERS = (
     "/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/proc", "/root", "/run", "/sbin", "/sys", "/tmp", "/usr",  # noqa: S108
     "/var/cache", "/var/lib/containerd", "/var/lib/docker", "/var/lib/dpkg", "/var/lib/rpm", "/var/lib/swarmbook", "/var/log", "/var/run",
     "/var/spool", "/var/tmp",  # noqa: S108
 )  # fmt: skip
-#: Shared parent directories. The data path may be below them, but may not be one of them.
+#: Shared parent directories. The data path may be inside one of these directories, but may not be the directory itself.
 _SHARED_FOLDERS = ("/", "/home", "/media", "/mnt", "/opt", "/var", "/var/lib")
 
-#: Accounts of MariaDB, and of swarmbook, which has its own login and schema for verification.
+#: User names that MariaDB or swarmbook reserves. swarmbook has its own login and schema for verification.
 _RESERVED_USERS = ("root", "mysql", "swarmbook", "public", "mariadb")
-#: `test` is dropped when a cluster is bootstrapped.
+#: Database names that the user may not declare. `test` is included because it is dropped when a cluster is
+#: bootstrapped.
 _RESERVED_SCHEMAS = (
     "mysql",
     "sys",
@@ -68,7 +69,10 @@ def _may_hold_data(path: str) -> bool:
 
 
 def cross_checks(p: Params, invalid: set[str]) -> Iterator[Mistake]:
-    """Check values against each other. The names in ``invalid`` have placeholder values, and are not checked."""
+    """Check that the parameters are consistent with each other.
+
+    The parameters in ``invalid`` have placeholder values, and are not checked.
+    """
     for key in ("nodes", "galera_nodes", "wipe_disks"):
         names: list[str] = getattr(p, key)
         for duplicate in sorted({n for n in names if names.count(n) > 1}):
@@ -331,7 +335,10 @@ def _check_restore_target(p: Params, invalid: set[str]) -> Iterator[Mistake]:
 
 
 def _check_standby(p: Params, invalid: set[str]) -> Iterator[Mistake]:
-    """Refuse a standby without binary logs, which track its GTIDs, or without the endpoint, which elects its writer."""
+    """Refuse a standby that has no binary logs or no endpoint.
+
+    The binary logs track the standby's GTIDs, and the endpoint elects its writer.
+    """
     if not p.standby_of or "standby_of" in invalid:
         return
     if not p.mariadb_binlog_days and "mariadb_binlog_days" not in invalid:
@@ -381,8 +388,8 @@ def _check_service_names(p: Params, invalid: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0, "galera_nodes" if p.galera_nodes else "nodes", f"the member on {node} would have the same name as the endpoint, {p.mariadb_cluster_name}-{node}", "rename the node"
         )  # fmt: skip
-    # The monitoring stack has services with these names, and members are identified by the suffix of their service
-    # name.
+    # A node with one of these names would be ambiguous. Members are identified by the suffix of their service name, and
+    # the monitoring services have these suffixes.
     monitoring_services = ("prometheus", "node-exporter", "mysqld-exporter")
     for node in [name for name in dict.fromkeys(p.nodes) if name in monitoring_services and "nodes" not in invalid]:
         yield Mistake(0, "nodes", f"{node} is reserved for a monitoring service", "rename the node")
@@ -393,7 +400,10 @@ def _check_service_names(p: Params, invalid: set[str]) -> Iterator[Mistake]:
 
 
 def _check_settings(p: Params, invalid: set[str]) -> Iterator[Mistake]:
-    """Refuse settings that would break the cluster. Phase 07 checks those in a file before it changes anything."""
+    """Refuse MariaDB settings that would break the cluster.
+
+    Settings in an option file are checked later, by phase 07 before it changes anything.
+    """
     if "mariadb_settings" in invalid:
         return
     names = [entry for entry in p.mariadb_settings if not entry.startswith("file:")]
@@ -415,9 +425,12 @@ def _check_ports(p: Params, invalid: set[str]) -> Iterator[Mistake]:
 
 
 def _check_subnet_size(p: Params, subnet: ipaddress.IPv4Network) -> Iterator[Mistake]:
-    """Refuse a subnet without enough addresses for the members, and for each node's engine and phase 06 test."""
-    # Each node needs two more addresses with the endpoint, and one more with monitoring. Running phases 20 and 24
-    # manually is not visible in the parameters, and is not counted.
+    """Refuse an overlay subnet that is too small.
+
+    It needs addresses for the members, for each node's engine, and for each node's test container in phase 06.
+    """
+    # Each node needs two more addresses with the endpoint, and one more with monitoring. An endpoint or monitoring that
+    # was deployed with `--only` is not counted, because the parameters do not show it.
     per_node = 2 + 2 * p.with_endpoint + p.with_watch
     required = (1 + p.with_backups) * len(set(p.members())) + per_node * len(set(p.nodes)) + 1 + 2 * p.with_watch
     if subnet.num_addresses - 2 < required:

@@ -89,7 +89,8 @@ class _DecimalOnlyLoader(yaml.SafeLoader):
             line, written = node.start_mark.line + 1, node.value.replace("_", "")
             if ":" in written:
                 raise BadInput(line, "YAML reads digits with a colon as a base-60 number", "put the value in quotes")
-            if re.fullmatch("[-+]?0+[1-7][0-7]+", written):  # 07 has the same value in both bases
+            # A single digit such as 07 has the same value in octal and decimal, so it is accepted.
+            if re.fullmatch("[-+]?0+[1-7][0-7]+", written):
                 fix = "remove the leading zero, or put the value in quotes if it is text"
                 raise BadInput(line, "YAML reads a number with a leading zero as octal", fix)
         return super().construct_object(node, deep)
@@ -105,7 +106,8 @@ def yaml_value(node: yaml.Node | None) -> Any:
         return None
     try:
         value = _DecimalOnlyLoader("").construct_object(node, deep=True)
-        # Plans and records store JSON. This also fails for an integer with thousands of digits.
+        # Check that the value can be stored as JSON, as plans and records require. This also rejects an integer with
+        # thousands of digits.
         value = json.loads(json.dumps(value))
     except BadInput:
         raise

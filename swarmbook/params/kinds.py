@@ -1,4 +1,4 @@
-r"""The pattern and description of each kind of string parameter.
+r"""The validation pattern and description for each type of string parameter.
 
 No pattern admits a newline, or a character that is special to a shell, SQL, YAML or a terminal. Values are still quoted
 wherever they are used, as a second line of defence. pydantic evaluates the patterns with Rust's regular expressions, in
@@ -13,7 +13,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, StringConstraints
 
-from swarmbook.base.secrets import REFERENCE
+from swarmbook.base.secrets import REFERENCE_PATTERN
 from swarmbook.model.pitr import TARGET_PATTERN
 
 #: The description of each pattern, for error messages.
@@ -34,7 +34,8 @@ def string_constraints(pattern: str, description: str, max_length: int = 255) ->
 
 def suggest_node_name(text: str) -> str:
     """Derive a valid node name from a host name: DB_1.example.com becomes db-1."""
-    short = text if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else text.partition(".")[0]  # keep all of an IP address
+    # Keep an IP address whole, and shorten a host name to its first label.
+    short = text if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else text.partition(".")[0]
     short = "".join(each for each in unicodedata.normalize("NFKD", short) if not unicodedata.combining(each))
     label = re.sub("[^a-z0-9-]+", "-", short.lower()).strip("-")
     if not label[:1].isalpha():
@@ -48,7 +49,7 @@ _HOST_NAME = "[A-Za-z0-9][A-Za-z0-9._-]*"
 _HOST = rf"({_HOST_NAME}|\[[0-9a-fA-F:]+\])"
 _HOST_AND_PORT = f"{_HOST}(:[0-9]{{1,5}})?"
 _SFTP_USER = "[A-Za-z0-9_][A-Za-z0-9_.-]*@"
-#: Excludes @, so that the password in an address cannot be accepted as part of a path.
+#: Excludes @, so that a URL with a password (user:password@host) cannot match as a path.
 _URL_PATH_CHARACTER = "[A-Za-z0-9._~%+=,/-]"
 _LOGIN_SYNTAX = "[USER@]ADDRESS[:PORT]"
 
@@ -125,7 +126,9 @@ ConsulVersion = Annotated[
         r"^((1\.22|2\.[1-9]?[0-9])\.[1-9]?[0-9])?$", "a Consul version such as 2.0.4 (1.22.0 or later), or empty", 8
     ),
 ]
-SecretReference = Annotated[str, string_constraints(REFERENCE, "a reference: generate, env:NAME or file:PATH", 4096)]
+SecretReference = Annotated[
+    str, string_constraints(REFERENCE_PATTERN, "a reference: generate, env:NAME or file:PATH", 4096)
+]
 #: An absolute path on a node, without `..` or characters that are special to mount, sed or a shell.
 HostFolder = Annotated[
     str,
@@ -142,7 +145,8 @@ Image = Annotated[
     string_constraints(r"^[A-Za-z0-9][A-Za-z0-9._-]*(:[0-9]+)?(/[A-Za-z0-9][A-Za-z0-9._-]*)*(:[A-Za-z0-9_][A-Za-z0-9._-]*)?(@sha256:[0-9a-f]{64})?$",
          "the name of an image, such as debian:trixie-slim", 400),
 ]  # fmt: skip
-#: apt would treat a trailing hyphen as a removal, and a leading one as an option.
+#: A package name. It may not end with a hyphen, which apt treats as a removal, or start with one, which apt treats as
+#: an option.
 Package = Annotated[
     str, string_constraints("^[A-Za-z0-9]([A-Za-z0-9+._-]*[A-Za-z0-9+])?$", "the name of a package", 128)
 ]
@@ -174,7 +178,7 @@ HookTarget = Annotated[
         4096,
     ),
 ]
-#: A URL without credentials. URLs with other requirements have their own patterns.
+#: A service's URL, without credentials.
 ServiceUrl = Annotated[
     str,
     string_constraints(
@@ -277,7 +281,7 @@ UserName = Annotated[
 DeclaredUser = Annotated[
     str,
     string_constraints(
-        f"^{_USER}(={REFERENCE[1:-1]})?$", "a lowercase user name, NAME=env:VARIABLE or NAME=file:PATH", 4096
+        f"^{_USER}(={REFERENCE_PATTERN[1:-1]})?$", "a lowercase user name, NAME=env:VARIABLE or NAME=file:PATH", 4096
     ),
 ]
 Grant = Annotated[
@@ -288,7 +292,7 @@ Grant = Annotated[
         400,
     ),
 ]
-#: A MariaDB series. YAML reads an unquoted one as a number.
+#: A MariaDB release series, such as "11.8". YAML reads the value as a number unless it is quoted.
 MariadbSeries = Annotated[
     Literal["11.8", "10.11"], BeforeValidator(lambda value: str(value) if isinstance(value, float) else value)
 ]
@@ -316,5 +320,6 @@ DatabaseLogin = Annotated[
         "^[A-Za-z0-9_][A-Za-z0-9_.-]*@[A-Za-z0-9][A-Za-z0-9._-]*(:[0-9]{1,5})?$", "USER@HOST or USER@HOST:PORT"
     ),
 ]
-#: The only kind that admits quotes. It is sent to a server as SQL, and is quoted everywhere else.
+#: The only parameter type that allows quotes. The value is sent to the database server as SQL, and is quoted wherever
+#: else it is used.
 Sql = Annotated[str, string_constraints(r"^[\P{C}\n\t]*$", "SQL without control characters", 10_000)]

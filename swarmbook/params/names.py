@@ -8,7 +8,7 @@ from typing import Any
 
 from swarmbook.params.schema import Params
 
-#: The parameter file of the cluster that the notebooks were written for.
+#: The lab's parameter file, which the example commands in the notebooks name.
 LAB_FILE = "params/lab.yaml"
 _LAB_PARAMS = Params()
 #: A fenced code block or inline code.
@@ -23,7 +23,9 @@ _LAB_NAMES = re.compile(
 
 
 def adapt_examples(text: str, parameters: Mapping[str, Any], file: str) -> str:
-    """Replace the lab's file, node, folder and service names in the code of a notebook's Markdown.
+    """Adapt the code examples in a notebook's Markdown to a cluster.
+
+    The lab's file, node, folder and service names are replaced.
 
     Args:
         parameters: The target cluster's parameters, by name.
@@ -39,7 +41,8 @@ def adapt_examples(text: str, parameters: Mapping[str, Any], file: str) -> str:
     }
 
     def substitute(match: re.Match[str]) -> str:
-        if match["node"]:  # in a smaller cluster, fall back to the last node
+        # If the cluster has fewer nodes than the example assumes, use its last node.
+        if match["node"]:
             return nodes[min(_LAB_PARAMS.nodes.index(match["node"]), len(nodes) - 1)]
         return names[str(match.lastgroup)]
 

@@ -31,7 +31,8 @@ def parse_overrides(
     for override in given:
         name, equals, text = override.partition("=")
         if not equals:
-            shown = name if name in Params.model_fields else "NAME=VALUE"  # unknown text may be a secret
+            # Do not print an unknown name, because the text may be a secret.
+            shown = name if name in Params.model_fields else "NAME=VALUE"
             mistakes.append(
                 _mistake(shown, "no value was given", f"use NAME=VALUE, such as {OVERRIDE_OPTION} wait_timeout=600")
             )

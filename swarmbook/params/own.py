@@ -25,12 +25,12 @@ from swarmbook.params.schema import Params
 NOTEBOOK_KEY_PREFIX = "notebook."
 #: The built-in parameters that apply to a run of plain notebooks.
 RUN_SETTINGS = ("cluster", "wait_timeout", "on_finish", "on_failure", "runs_store")
-#: A runbook always gets the run's value of these parameters.
+#: A runbook always gets these parameters from the run, whatever defaults its parameters cell declares.
 _SET_BY_THE_RUN = ("cluster", "confirm")
 
 
 class ExtendedParams(Params):
-    """The built-in parameters, and values for those of the user's notebooks."""
+    """The built-in parameters, plus the values of the parameters that the user's notebooks declare."""
 
     model_config = ConfigDict(frozen=True, strict=True, extra="allow")
 
@@ -87,10 +87,11 @@ def stored_values(params: Params, notebooks: Sequence[OwnNotebook], *, defaults:
 
 
 def notebook_values(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: str) -> dict[str, Any]:
-    """Return the values that replace a notebook's defaults, from the result of :func:`stored_values`."""
+    """Return the values to inject into a notebook. ``stored`` is the result of :func:`stored_values`."""
     values = {k: v for k, v in stored.items() if k in notebook.parameters and not is_default(k, v)}
     values |= {k.removeprefix(NOTEBOOK_KEY_PREFIX): v for k, v in stored.items() if k not in Params.model_fields}
-    if notebook.is_plain:  # papermill also injects values that the notebook does not declare
+    # A plain notebook also gets values that it does not declare, as it would under papermill.
+    if notebook.is_plain:
         return values
     return {
         k: v
@@ -105,7 +106,10 @@ def uses_parameter(notebook: OwnNotebook, name: str) -> bool:
 
 
 def parse_papermill_value(text: str, default: object) -> Any:
-    """Convert the text of an override as ``papermill -p`` does, unless the default's type calls for ``-r`` or ``-y``.
+    """Convert the text of an override as ``papermill -p`` does.
+
+    Depending on the type of the default, the text is instead kept as a string (like ``-r``) or parsed as YAML (like
+    ``-y``).
 
     Example:
         >>> parse_papermill_value("007", None), parse_papermill_value("007", "1"), parse_papermill_value("[a, b]", [])
@@ -171,7 +175,8 @@ def _validation_error(declared: DeclaredParameter, value: object) -> str:
     try:
         TypeAdapter(SecretReference if declared.secret else declared.type).validate_python(value, strict=True)
     except ValidationError as error:
-        if declared.secret:  # the value may be the secret itself, so it is not repeated
+        # The value may be the secret itself, so the message does not quote it.
+        if declared.secret:
             return "a secret must be given as generate, env:NAME or file:PATH"
         return f"{error.errors()[0]['msg'].lower()} (actual: {value!r:.100})"
     return ""

@@ -14,7 +14,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import ParameterError
 from swarmbook.base.extensions import extension
 from swarmbook.base.inputs import BadInput, join_truncated, read_input
-from swarmbook.base.secrets import REFERENCE
+from swarmbook.base.secrets import REFERENCE_PATTERN
 from swarmbook.base.text import many, shell_quoted, truncate
 from swarmbook.model.notebooks import NotebookSelection, OwnNotebook, reference, references
 from swarmbook.model.registry import PHASES
@@ -37,7 +37,7 @@ from swarmbook.params.own import (
     uses_parameter,
 )
 from swarmbook.params.schema import Params, phase_params
-from swarmbook.params.standalone import declared_cluster, is_built, runs_folder_name, with_host_names
+from swarmbook.params.standalone import declared_cluster, is_provisioned, runs_folder_name, with_host_names
 
 _PER_RUN_PARAMETERS = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
 
@@ -77,7 +77,7 @@ def load_params(
         given, lambda name: only_plain and any(uses_parameter(n, name) for n in own)
     )
     mistakes += override_mistakes
-    # An empty file may have been truncated.
+    # Refuse an empty file, because it may have been truncated by accident.
     if not (values or overrides or mistakes or path is None or only_plain):
         fix = "set at least the cluster name, such as cluster: lab"
         mistakes.append(Mistake(1, "cluster", "the file contains no parameters", fix))
@@ -139,7 +139,10 @@ def _undo_yaml_coercion(name: str, value: Any) -> Any:
 def _split_plain_notebook_values(
     notebooks: Sequence[OwnNotebook], file: Mapping[str, Any], overrides: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """Separate the values for plain notebooks from the built-in parameters. A value from the file can be both."""
+    """Separate the values for plain notebooks from the built-in parameters.
+
+    A value from the parameter file can belong to both groups.
+    """
     defaults = {name: each.default for notebook in notebooks for name, each in notebook.parameters.items()}
     values = {}
     for source in (file, overrides):
@@ -163,8 +166,8 @@ def _validate_own_run(
     hosts = with_host_names(values.get("hosts"))
     lists_hosts = bool(hosts) and not values.keys() & {"nodes", "provider"}
     default = Params.model_fields["cluster"].default
-    fallback = default if has_file and is_built(default) and not lists_hosts else runs_folder_name(notebooks[0])
-    built = is_built(cluster := values.get("cluster", fallback))
+    fallback = default if has_file and is_provisioned(default) and not lists_hosts else runs_folder_name(notebooks[0])
+    built = is_provisioned(cluster := values.get("cluster", fallback))
     if built and lists_hosts and not all(each.is_plain for each in notebooks):
         fix = f"give these hosts a name of their own, such as {OVERRIDE_OPTION} cluster=web"
         return None, [Mistake(0, "hosts", f"the cluster {cluster} has its own nodes", fix)]
@@ -204,7 +207,7 @@ def params_from_namespace(phase: str, namespace: Mapping[str, Any], file: Params
     values = {name: namespace[name] for name in names if name in namespace}
     if file is not None:
         values = {name: getattr(file, name) for name in names} | changed_in(phase, namespace)
-    params, mistakes = _validate(values, values)
+    params, mistakes = _validate_built_in(values, values)
     _raise_for_mistakes(mistakes, f"the parameters cell of {PHASES[phase].file}")
     assert params is not None
     return params
@@ -241,7 +244,8 @@ def params_from_record(
 def runbook_params(notebook: OwnNotebook, stored: Mapping[str, Any], variables: Mapping[str, Any]) -> Params:
     """Return ``book.params`` for a runbook: the run's values, overridden by the variables of its parameters cell.
 
-    A default that the built-in parameter of the same name rejects, such as ``provider = "stripe"``, is only a variable.
+    A default that is invalid for the built-in parameter of the same name, such as ``provider = "stripe"``, stays a
+    notebook variable and does not enter ``book.params``.
     """
     known = Params.model_fields.keys() | declared_parameters([notebook.reference], ()).keys()
     values = {name: value for name, value in stored.items() if name in known}
@@ -279,7 +283,10 @@ def with_own_values(params: Params, values: Mapping[str, Any]) -> Params:
 def _validate_all(
     values: Mapping[str, Any], notebooks: Iterable[str], texts: Collection[str] = (), cluster: str = ""
 ) -> tuple[Params | None, list[Mistake]]:
-    """Validate built-in parameters and those of the user's notebooks. ``cluster`` replaces the default name."""
+    """Validate the built-in parameters and the parameters of the user's notebooks.
+
+    ``cluster`` is the cluster name to use if the values set none.
+    """
     names = list(notebooks)
     only_own = bool(names) and not any(name in PHASES for name in names)
     only_plain = only_own and all(own_notebook(name).is_plain for name in names)
@@ -295,9 +302,10 @@ def _validate_all(
     built_in = {name: value for name, value in values.items() if name not in own and name not in unchecked}
     if "hosts" in built_in and not built_in.keys() & {"nodes", "provider"}:
         built_in["hosts"] = with_host_names(built_in["hosts"])
-    # The defaults describe a cluster, so they need not agree with the values for a user's notebook.
+    # If only the user's notebooks run, do not cross-check their values against the built-in defaults, which describe a
+    # cluster.
     checked = () if only_plain else built_in if only_own else Params.model_fields
-    params, mistakes = _validate(({"cluster": cluster} if cluster else {}) | built_in, checked)
+    params, mistakes = _validate_built_in(({"cluster": cluster} if cluster else {}) | built_in, checked)
     mistakes += declared_parameter_errors(own, declared, texts)
     if params is None or mistakes:
         return None, mistakes
@@ -321,10 +329,13 @@ def _location(mistake: Mistake) -> str:
     return f"line {mistake.line}: {mistake.key}" if mistake.line else mistake.key
 
 
-def _validate(
+def _validate_built_in(
     values: Mapping[str, Any], names: Iterable[str] = Params.model_fields
 ) -> tuple[Params | None, list[Mistake]]:
-    """Validate the parameters in ``names``. The others are at their defaults, as in a notebook's cell."""
+    """Validate the values, and cross-check only the parameters in ``names``.
+
+    The other parameters are assumed to be at their defaults, as in a notebook's parameters cell.
+    """
     mistakes: list[Mistake] = []
     valid = dict(values)
     try:
@@ -367,7 +378,9 @@ def _mistake(key: str, item: Any) -> Mistake:
         )
     field = Params.model_fields[key]
     at = "".join(f"[{part}]" for part in item["loc"][1:])
-    secret = key == "mariadb_users" or any(getattr(limit, "pattern", "") == REFERENCE for limit in field.metadata)
+    secret = key == "mariadb_users" or any(
+        getattr(limit, "pattern", "") == REFERENCE_PATTERN for limit in field.metadata
+    )
     # An invalid reference may be the secret itself, so it is not shown.
     actual = "" if secret else f" (seen: {truncate(repr(item['input']), 200)})"
     fix = f"{field.description}; default {field.default!r}"

@@ -7,7 +7,8 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 _ON_PATTERN = "|on|true|1"
-#: The managed settings that accept some values: a regular expression for the values, and its description.
+#: The settings that swarmbook manages but the operator may still set to certain values. Each has a regular expression
+#: for those values, and a description of them.
 _ACCEPTED_VALUES = {
     "wsrep_on": (_ON_PATTERN, "ON"),
     "binlog_format": ("row", "ROW"),
@@ -30,7 +31,8 @@ _ACCEPTED_VALUES = {
         "tuning options, such as evs.*, gcs.*, cert.* and gcache.size",
     ),
 }
-#: The settings that swarmbook manages, as regular expressions for their whole names, each with the reason.
+#: The settings that swarmbook manages. Each entry has a regular expression for the whole name, and the reason why the
+#: operator may not set it.
 _MANAGED_SETTINGS = (
     (r"wsrep_(on|provider(_.*)?|cluster_(name|address)|node_.*|sst_(method|auth|donor|receive_address)|new_cluster|recover|start_position"
      r"|data_home_dir|allowlist)",

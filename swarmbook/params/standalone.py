@@ -15,14 +15,17 @@ from swarmbook.params.own import RUN_SETTINGS, declared_parameters, is_default, 
 from swarmbook.params.schema import Params
 
 
-def is_built(cluster: object) -> bool:
+def is_provisioned(cluster: object) -> bool:
     """Tell whether the project has a cluster of this name with provisioned nodes."""
     return any(file.parent.name == cluster for file in (home() / "clusters").glob("*/cluster.json"))
 
 
 def is_standalone(params: Params, references: Iterable[str]) -> bool:
-    """Tell whether these notebooks run without a cluster: it does not exist, and they use no built-in steps."""
-    return not is_built(params.cluster) and not any(
+    """Tell whether these notebooks run without a cluster.
+
+    That is the case if the cluster does not exist and the notebooks use no built-in steps.
+    """
+    return not is_provisioned(params.cluster) and not any(
         name in PHASES or own_notebook(name).mentions(r"swarmbook\.(phases|exercises)") for name in references
     )
 
@@ -31,11 +34,11 @@ def describes_cluster(params: Params) -> bool:
     """Tell whether the cluster exists, or the user has set a parameter that only a cluster needs."""
     general = {*RUN_SETTINGS, "with_notebooks", "hosts", "ssh_key_file", "ssh_config", "ssh_agent", "ssh_jump"}
     given = (params.model_fields_set & Params.model_fields.keys()) - general
-    return is_built(params.cluster) or bool(given and given - declared_parameters((), ()).keys())
+    return is_provisioned(params.cluster) or bool(given and given - declared_parameters((), ()).keys())
 
 
 def host_names(params: Params) -> list[str]:
-    """Return the hosts of a run without a cluster: those that ``nodes`` selects, or else all of them.
+    """Return the host names for a run without a cluster: the hosts that ``nodes`` selects, or else all of ``hosts``.
 
     Raises:
         ParameterError: Two hosts have the same name, or ``nodes`` names a host that is not listed.
@@ -53,7 +56,7 @@ def host_names(params: Params) -> list[str]:
 
 
 def declared_cluster(notebooks: Sequence[OwnNotebook]) -> str:
-    """Return the first default for ``cluster`` among the runbooks; empty if there is none."""
+    """Return the default of ``cluster`` in the first runbook that declares one; empty if none does."""
     return next(
         (n.parameters["cluster"].default for n in notebooks if not n.is_plain and "cluster" in n.parameters), ""
     )
@@ -62,7 +65,7 @@ def declared_cluster(notebooks: Sequence[OwnNotebook]) -> str:
 def runs_folder_name(notebook: OwnNotebook) -> str:
     """Return the directory in ``runs/`` for a notebook whose parameters name no cluster."""
     name = suggest_node_name(re.sub(r"^\d\d_", "", notebook.path.stem))
-    return f"{name[:23]}-notebook" if is_built(name) else name
+    return f"{name[:23]}-notebook" if is_provisioned(name) else name
 
 
 def with_host_names(hosts: Any) -> Any:

@@ -18,7 +18,8 @@ from swarmbook.record.mismatch import AuditMismatch
 from swarmbook.record.policy import Policy
 from swarmbook.record.signing import CLUSTER_PRINCIPAL_PREFIX, BadSignature, CannotSign, SignatureInfo, Signing, verify
 
-#: This differs from the namespace of records and plans, so that an author's signature cannot pass as an approval.
+#: The SSH signature namespace of approvals. It differs from the namespace of records and plans, so that the author's
+#: signature on a plan cannot be reused as an approval.
 APPROVAL_NAMESPACE = "swarmbook-approval"
 
 
@@ -44,7 +45,9 @@ def sign_approval(file: Path, plan: Plan, signing: Signing) -> Path:
 
 
 def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple[Path, SignatureInfo]]:
-    """Return the approvals beside a plan's file, each with its key and, if ``signers`` list it, its owner.
+    """Return the signed approvals stored next to a plan file.
+
+    Each has the signing key, and the key's owner if an allowed_signers file in ``signers`` lists the key.
 
     Raises:
         UsageError: An approval is for a different plan.
@@ -65,13 +68,13 @@ def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple
 
 
 def missing_approval(file: Path | None, plan: Plan | None, signing: Signing, approvers: Path) -> str:
-    """Return why a run lacks the second approver that ``approvers`` requires; empty if it has one."""
+    """Return the reason why a run lacks the second approval that ``approvers`` requires; empty if the run has it."""
     if file is None or plan is None or plan.partial:
         return "the run has no approved plan"
     if not signing.personal:
         return "the operator has no personal signing key"
     with tempfile.TemporaryDirectory(prefix="swarmbook-") as folder:
-        # Only a signature proves that the operator holds the key.
+        # Sign a test message to identify the operator, because only a signature proves that the operator holds the key.
         proof, message = Path(folder, "proof"), b"operator"
         try:
             proof.write_bytes(signing.sign(message, trust=False))
@@ -91,7 +94,7 @@ def _is_second_person(approver: SignatureInfo, operator: SignatureInfo) -> bool:
 
 
 def audit_approvals(record: Record, operator: SignatureInfo, policy: Policy) -> tuple[str, ...]:
-    """Verify the signed approvals in a run's folder, and describe each. ``operator`` signed the record.
+    """Verify the signed approvals in a run's folder, and describe each. ``operator`` is the signer of the record.
 
     Raises:
         AuditMismatch: An approval is invalid or not allowed, or a required one is missing.

@@ -17,14 +17,18 @@ from swarmbook.model.released_checks import title_of
 from swarmbook.record import chain as links
 from swarmbook.record import envelope, manifest
 from swarmbook.record.approvals import audit_approvals
-from swarmbook.record.mismatch import CHANGED, UNREADABLE, UNTRUSTED, AuditMismatch
+from swarmbook.record.mismatch import EXIT_MISMATCH, EXIT_UNREADABLE, UNTRUSTED, AuditMismatch
 from swarmbook.record.policy import Policy, policy_for
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import BadSignature, SignatureInfo, fingerprint, verify
 
 __all__ = ["Report", "audit"]
 
-_HEADLINES = {CHANGED: "failed verification", UNREADABLE: "cannot be audited", UNTRUSTED: "intact, but not trusted"}
+_HEADLINES = {
+    EXIT_MISMATCH: "failed verification",
+    EXIT_UNREADABLE: "cannot be audited",
+    UNTRUSTED: "intact, but not trusted",
+}
 
 
 @dataclass(frozen=True)
@@ -127,20 +131,20 @@ def audit(
         facts.update(finding=str(mismatch), exit_code=mismatch.exit_code, code=mismatch.code.value, next=mismatch.next)
     except OSError as error:
         finding = f"{error.filename or folder} cannot be read: {error.strerror}"
-        facts.update(finding=finding, exit_code=UNREADABLE, code=Code.RECORD_NOT_READ.value)
+        facts.update(finding=finding, exit_code=EXIT_UNREADABLE, code=Code.RECORD_NOT_READ.value)
     return Report(**facts)
 
 
 def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
     if not folder.is_dir():
-        raise AuditMismatch("there is no such folder", UNREADABLE)
+        raise AuditMismatch("there is no such folder", EXIT_UNREADABLE)
     path = folder / ledger.FILE
     if not path.is_file():
         advice = "to check the runs of all clusters: swarmbook history" if folder.name == "runs" else ""
-        raise AuditMismatch(f"this is not a run folder: no {ledger.FILE} in it", UNREADABLE, next=advice)
+        raise AuditMismatch(f"this is not a run folder: no {ledger.FILE} in it", EXIT_UNREADABLE, next=advice)
     data = path.read_bytes()
     if not data:
-        raise AuditMismatch(f"{ledger.FILE} is empty: truncated", UNREADABLE)
+        raise AuditMismatch(f"{ledger.FILE} is empty: truncated", EXIT_UNREADABLE)
     _refuse_newer_format(ledger.format_of(data), ledger.FILE)
     if leftovers := sorted(path.name for path in folder.rglob(".*") if path.is_file()):
         facts["notes"] = (
@@ -196,7 +200,7 @@ def _require_trust(key: str, policy: Policy) -> None:
 
 def _refuse_newer_format(version: object, name: str) -> None:
     if refusal := replace(RUN_FORMAT, description=name).refusal(version):
-        raise AuditMismatch(refusal, UNREADABLE)
+        raise AuditMismatch(refusal, EXIT_UNREADABLE)
 
 
 def _parse_manifest(folder: Path, raw: bytes) -> dict[str, Any]:
@@ -219,7 +223,7 @@ def _parse_manifest(folder: Path, raw: bytes) -> dict[str, Any]:
     except (ValueError, RecursionError) as error:
         if is_signed:
             raise AuditMismatch(f"{manifest.FILE} was changed: it is not in the format that swarmbook writes") from None
-        raise AuditMismatch(f"{manifest.FILE} is truncated, or not JSON: {error}", UNREADABLE) from None
+        raise AuditMismatch(f"{manifest.FILE} is truncated, or not JSON: {error}", EXIT_UNREADABLE) from None
     except (AttributeError, KeyError, TypeError):
         valid = False
     if not valid:
@@ -255,7 +259,7 @@ def _check_signature(folder: Path, raw: bytes, manifest_data: dict[str, Any]) ->
 
 def _check_files(folder: Path, manifest_data: dict[str, Any], data: bytes) -> None:
     expected = {entry["path"]: entry for entry in manifest_data["files"]}
-    actual = dict(manifest.files_of(folder))
+    actual = dict(manifest.covered_files(folder))
     for name in sorted({*expected, *actual}):
         if name not in actual:
             raise AuditMismatch(f"{name} is missing")
@@ -373,7 +377,7 @@ def _check_summary_and_notebooks_match_ledger(folder: Path, chain: Chain) -> Non
 def _identify_signer(
     folder: Path, raw: bytes, manifest_data: dict[str, Any], chain: Chain, policy: Policy
 ) -> SignatureInfo:
-    """Identify the signer from the allowed_signers files. Without such a file, the verdict has only the key."""
+    """Look up the signer in the allowed_signers files. If there is no such file, the result has only the key."""
     cluster = policy.cluster or manifest_data["cluster"]
     try:
         when = datetime.strptime((chain.end or {})["time"], "%Y-%m-%dT%H:%M:%S.%fZ").replace(tzinfo=timezone.utc)
@@ -397,7 +401,7 @@ def _identify_signer(
             code=Code.RECORD_FOREIGN_KEY,
             next=f"if you have confirmed the key with the signer and trust it, add it to {policy.signers[-1]}",
         )
-    signer = folder / manifest.SIGNER
+    signer = folder / manifest.SIGNER_FILE
     if signer.is_file() and fingerprint(signer.read_text("utf-8")) != verdict.key:
-        raise AuditMismatch(f"{manifest.SIGNER} is not the key that signed", code=Code.RECORD_FOREIGN_KEY)
+        raise AuditMismatch(f"{manifest.SIGNER_FILE} is not the key that signed", code=Code.RECORD_FOREIGN_KEY)
     return verdict

@@ -15,14 +15,14 @@ from swarmbook.model.ledger import BrokenChain, Chain, read_chain
 from swarmbook.record.audit import Report, audit
 from swarmbook.record.chain import previous_link
 from swarmbook.record.journal import Journal
-from swarmbook.record.mismatch import CHANGED, UNREADABLE, UNTRUSTED
+from swarmbook.record.mismatch import EXIT_MISMATCH, EXIT_UNREADABLE, UNTRUSTED
 from swarmbook.record.policy import policy_for
 from swarmbook.record.runs import runs_in
 
 
 @dataclass(frozen=True)
 class HistoryAudit:
-    """The report of each of a cluster's runs, in order, and the inconsistencies between the runs, with their codes."""
+    """The audit of all runs of a cluster: a report for each run, and any inconsistencies between the runs."""
 
     folder: str
     reports: tuple[Report, ...]
@@ -31,8 +31,8 @@ class HistoryAudit:
     @property
     def exit_code(self) -> int:
         """The most severe exit code, in this order: mismatch, unreadable, no ssh-keygen, not trusted."""
-        codes = {report.exit_code for report in self.reports} | ({CHANGED} if self.findings else set())
-        return next((code for code in (CHANGED, UNREADABLE, 3, UNTRUSTED) if code in codes), 0)
+        codes = {report.exit_code for report in self.reports} | ({EXIT_MISMATCH} if self.findings else set())
+        return next((code for code in (EXIT_MISMATCH, EXIT_UNREADABLE, 3, UNTRUSTED) if code in codes), 0)
 
     def to_json(self) -> dict[str, Any]:
         """Return the report as JSON data."""
@@ -62,8 +62,8 @@ def audit_all(
 ) -> HistoryAudit:
     """Audit every run in ``runs/CLUSTER``, and their order.
 
-    A killed run has no signature. It is accepted if a later trusted run recorded the head of its ledger. The other
-    arguments are as for :func:`swarmbook.record.audit.audit`.
+    A killed run has no signature. It is accepted if a later trusted run recorded the hash of its last ledger line. The
+    other arguments are as for :func:`swarmbook.record.audit.audit`.
 
     Raises:
         UsageError: The folder contains no runs, or the allowed_signers file is missing.
@@ -78,7 +78,7 @@ def audit_all(
             code=Code.RECORD_NOT_READ,
         )
     reports = [audit(run, root, named, cluster=cluster, second_approver=second_approver) for run in runs]
-    chains = {run.name: intact_chain(run) for run in runs}
+    chains = {run.name: read_intact_chain(run) for run in runs}
     for at, report in enumerate(reports):
         successors = [r for r in reports[at + 1 :] if r.exit_code == 0 and _previous_run(chains, r) == runs[at].name]
         if report.code == Code.RECORD_UNFINISHED and successors and _was_extended(chains, runs[at].name, successors[0]):
@@ -98,7 +98,7 @@ def audit_all(
     return HistoryAudit(str(folder), tuple(reports), tuple(findings))
 
 
-def intact_chain(run: Path) -> Chain | None:
+def read_intact_chain(run: Path) -> Chain | None:
     """Return a run's ledger; None if it is unreadable or its hash chain is broken."""
     try:
         return read_chain((run / ledger.FILE).read_bytes())
@@ -112,21 +112,25 @@ def _previous_run(chains: Mapping[str, Chain | None], report: Report) -> str:
 
 
 def _was_extended(chains: Mapping[str, Chain | None], name: str, successor: Report) -> bool:
-    """Tell whether a ledger has lines after the head that the next run recorded."""
+    """Tell whether lines were appended to a run's ledger after the next run recorded the ledger's last hash."""
     chain, after = chains[name], chains[Path(successor.folder).name]
     recorded_head = (previous_link(after) or {}).get("head") if after is not None else None
     return chain is not None and chain.head != recorded_head
 
 
 def _order_findings(names: list[str], chains: Mapping[str, Chain | None]) -> list[tuple[str, Code]]:
-    """List the runs whose recorded predecessor is not the preceding folder, as when a run was added or redated."""
+    """List the runs whose link to the previous run does not match the order of the folders.
+
+    This happens if a run was inserted or its date was changed.
+    """
     findings = []
     for before, name in zip([None, *names], names):
         chain = chains[name]
-        if chain is None or "before" not in chain.run:  # a damaged run has its own report, and old runs have no link
+        # Skip a damaged run, whose own report has the finding, and a run from a version that recorded no link.
+        if chain is None or "before" not in chain.run:
             continue
         named = (previous_link(chain) or {}).get("run")
-        # The run's own report covers a missing predecessor.
+        # Do not report a missing previous run here, because the run's own report already does.
         if named != before and not (named is not None and named not in chains):
             message = f"{name} records {named or 'none'} as the previous run, but {before or 'none'} was found"
             findings.append((f"{message}: a run was added or replaced", Code.RUN_BEFORE_DIFFERS))
@@ -134,7 +138,10 @@ def _order_findings(names: list[str], chains: Mapping[str, Chain | None]) -> lis
 
 
 def _key_findings(reports: list[Report]) -> list[tuple[str, Code]]:
-    """Without an allowed_signers file, report each run that was signed with another key than the first."""
+    """Report each run whose signing key differs from the first run's.
+
+    This check applies only if there is no allowed_signers file.
+    """
     keys = [
         (report, report.signature.split()[2].rstrip(","))
         for report in reports

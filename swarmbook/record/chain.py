@@ -18,8 +18,8 @@ from swarmbook.record.runs import RUN_FOLDER_NAME, runs_in
 def link_to_previous(folder: Path) -> dict[str, str] | None:
     """Return the link from the new run in ``folder`` to the previous run; None for the first run.
 
-    The link has the previous run's ID and the current head of its ledger, even if that run was killed. If its hash
-    chain is broken, the hash of the whole ledger file is used instead.
+    The link has the previous run's ID and the hash of the last line of its ledger, even if that run was killed. If that
+    ledger's hash chain is broken, the hash of the whole ledger file is used instead.
     """
     others = [path for path in runs_in(folder.parent) if path.name != folder.name]
     if not others:
@@ -59,10 +59,10 @@ def check_identity(chain: Chain, policy: Policy) -> None:
 
 
 def ledger_up_to_journaled_head(chain: Chain, policy: Policy) -> Chain | None:
-    """Return the ledger up to the last head in this computer's journal; None if the journal lacks the run.
+    """Return the ledger up to the last hash that this computer's journal recorded; None if the journal lacks the run.
 
     Raises:
-        AuditMismatch: The ledger does not contain that head.
+        AuditMismatch: The ledger does not contain that hash.
     """
     head = Journal(policy.root, policy.cluster).heads().get(policy.run) if policy.in_runs_folder else None
     if head is None:
@@ -81,7 +81,9 @@ def previous_link(chain: Chain) -> dict[str, Any] | None:
 
 
 def check_previous_run(folder: Path, chain: Chain, policy: Policy) -> str:
-    """Check the previous run against this run's link, and describe the result; empty if there is no link field.
+    """Check that the previous run matches this run's link to it, and describe the result.
+
+    The result is empty if this run comes from a version that recorded no link.
 
     Raises:
         AuditMismatch: The previous run is missing or has changed.

@@ -42,7 +42,10 @@ Entity = dict[str, Any]
 
 
 def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
-    """Return the deterministic metadata document of a finished run, given its files' sizes in bytes by name."""
+    """Build the RO-Crate metadata of a finished run.
+
+    The result is deterministic. ``files`` maps each file name to its size in bytes.
+    """
     files = {name: size for name, size in files.items() if name not in (FILE, _MANIFEST)}
     parameters = list(_parameter_entities(record))
     notebooks = [entity for chapter in record.reached for entity in _notebook_entities(record, chapter, files)]

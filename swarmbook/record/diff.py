@@ -23,7 +23,7 @@ class ChangeKind(str, Enum):
     """How a check or a parameter changed between the earlier and the later run."""
 
     SAME = "same"
-    CHANGED = "changed"  # a different value; for a check, with the same result
+    CHANGED = "changed"  # the value differs, but a check's pass or fail result does not
     FIXED = "fixed"  # a check that failed now passes
     BROKE = "broke"  # a check that passed now fails
     NEW = "new"
@@ -74,7 +74,10 @@ class Difference:
 
 
 def _display_value(text: str) -> str:
-    """Reword a value from :func:`_value_text`, whose format is part of the JSON output."""
+    """Convert a value from :func:`_value_text` to display text.
+
+    The original format must stay, because it is part of the JSON output.
+    """
     if match := re.fullmatch(r"(.*) \((ok|FAILED), wanted (.*)\)", text, re.DOTALL):
         return f"{title_of('value', match[1])} ({match[2]}, expected {title_of('value', match[3])})"
     return title_of("value", text)
@@ -82,7 +85,7 @@ def _display_value(text: str) -> str:
 
 @dataclass(frozen=True)
 class Comparison:
-    """The IDs of two runs, the counts by kind and state, and the items that differ, in notebook order."""
+    """The comparison of two runs: their IDs, the counts by kind and state, and the differences in notebook order."""
 
     before: str
     after: str
@@ -91,7 +94,7 @@ class Comparison:
 
     @property
     def exit_code(self) -> int:
-        """1 if they differ, else 0."""
+        """1 if the runs differ, and 0 otherwise."""
         return 1 if self.differences else 0
 
     def to_json(self) -> dict[str, Any]:

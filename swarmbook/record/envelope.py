@@ -23,11 +23,11 @@ from swarmbook.base.files import write_atomic
 from swarmbook.model import ledger
 from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import Chain, read_chain
-from swarmbook.record.mismatch import UNREADABLE, AuditMismatch
+from swarmbook.record.mismatch import EXIT_UNREADABLE, AuditMismatch
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import Signing, fingerprint
 
-#: One envelope on one line, as in an in-toto bundle.
+#: The envelope's file name. The file holds one envelope on one line, which is the format of an in-toto bundle.
 FILE = "manifest.intoto.jsonl"
 PAYLOAD_TYPE = "application/vnd.in-toto+json"
 _STATEMENT_TYPE = "https://in-toto.io/Statement/v1"
@@ -38,14 +38,14 @@ _BUILDER_ID = "urn:swarmbook"
 _MANIFEST, _SIGNER = "manifest.json", "signer.pub"
 
 
-def pae(payload_type: str, payload: bytes) -> bytes:
+def pre_auth_encoding(payload_type: str, payload: bytes) -> bytes:
     """Return the bytes that are signed: DSSE's pre-authentication encoding."""
     kind = payload_type.encode()
     return b"DSSEv1 %d %s %d %s" % (len(kind), kind, len(payload), payload)
 
 
 def build_statement(raw: bytes, chain: Chain, materials: Iterable[Material]) -> dict[str, Any]:
-    """Build the statement of a sealed run from its manifest file's bytes, its ledger and the deployed software."""
+    """Build the in-toto statement of a sealed run from the manifest's bytes, the ledger and the deployed software."""
     manifest, run, end = json.loads(raw), chain.run, chain.end or {}
     files = [(entry["path"], entry["sha256"]) for entry in manifest["files"]]
     subjects = [(_MANIFEST, hashlib.sha256(raw).hexdigest()), *files]
@@ -123,7 +123,7 @@ def write(folder: Path, raw: bytes, signing: Signing) -> None:
     chain = read_chain((folder / ledger.FILE).read_bytes())
     document = build_statement(raw, chain, from_chain(folder, chain).materials)
     payload = json.dumps(document, sort_keys=True, separators=(",", ":")).encode()
-    signature = signing.sign_ed25519(pae(PAYLOAD_TYPE, payload))
+    signature = signing.sign_ed25519(pre_auth_encoding(PAYLOAD_TYPE, payload))
     envelope = {
         "payloadType": PAYLOAD_TYPE,
         "payload": base64.b64encode(payload).decode(),
@@ -158,7 +158,7 @@ def check(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> st
             raise _invalid_envelope_error(
                 f"it is signed by a different key than the manifest: {signature['keyid']}, {key or 'unsigned'}"
             )
-        signer.verify(base64.b64decode(signature["sig"], validate=True), pae(kind, payload))
+        signer.verify(base64.b64decode(signature["sig"], validate=True), pre_auth_encoding(kind, payload))
         document = json.loads(payload)
         _require_known_format(document)
         subjects = {entry["name"]: entry["digest"]["sha256"] for entry in document["subject"]}
@@ -184,7 +184,9 @@ def _require_known_format(document: Mapping[str, Any]) -> None:
         (build.get("buildType"), _BUILD_TYPE),
     ):
         if actual != expected:
-            raise AuditMismatch(f"{FILE} has an unsupported format: found {actual}, expected {expected}", UNREADABLE)
+            raise AuditMismatch(
+                f"{FILE} has an unsupported format: found {actual}, expected {expected}", EXIT_UNREADABLE
+            )
 
 
 def _invalid_envelope_error(reason: str) -> AuditMismatch:

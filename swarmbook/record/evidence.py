@@ -38,8 +38,8 @@ if TYPE_CHECKING:
     from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, StepRecord
 
 
-#: The prefix of the note in a record of an interactive notebook session.
-BY_HAND = "BY HAND"
+#: The prefix of the note that marks a record as coming from an interactive notebook.
+INTERACTIVE_NOTE_PREFIX = "BY HAND"
 
 
 def run_context(root: Path) -> dict[str, Any]:
@@ -62,7 +62,8 @@ def user() -> str:
     """Return the current user's name, or the numeric ID if it has no name."""
     try:
         return pwd.getpwuid(os.getuid()).pw_name
-    except KeyError:  # such as in a container with an arbitrary user ID
+    except KeyError:
+        # The user ID has no passwd entry, as in a container that runs with an arbitrary user ID.
         return str(os.getuid())
 
 
@@ -80,7 +81,8 @@ def _git_state(root: Path) -> dict[str, Any] | None:
 
     try:
         return {"commit": git("rev-parse", "HEAD"), "dirty": bool(git("status", "--porcelain", "--", "."))}
-    except (OSError, subprocess.SubprocessError):  # git is missing, or the repository is missing or another user's
+    except (OSError, subprocess.SubprocessError):
+        # Git is not installed, or the repository is missing or belongs to another user.
         return None
 
 
@@ -160,7 +162,7 @@ class Evidence:
         return dict(current) if changed else {}
 
     def _save_head(self) -> None:
-        """Save the ledger's head in the cluster's journal, so that a substituted ledger is detected."""
+        """Save the hash of the ledger's last line in the cluster's journal, so that a replaced ledger is detected."""
         if self.cluster is not None and self.trouble is None:
             Journal(self.cluster.root, self.cluster.name).append_head(self.folder.name, self.ledger.head)
 
@@ -203,7 +205,8 @@ class Evidence:
             **{"host_keys": {}, "addresses": {}, **self._changed_nodes()},
         )
         self._save_head()
-        with contextlib.suppress(OSError):  # the ledger reports a folder that cannot be written
+        # If the folder is not writable, the failed write to the ledger already reports that.
+        with contextlib.suppress(OSError):
             write_atomic(self.folder / environment.FILE, environment.python_sbom())
 
     def _copy_modules(self, chapter: NotebookJob) -> dict[str, Any]:
@@ -212,12 +215,13 @@ class Evidence:
             return {}
         modules = {str(path.relative_to(chapter.path.parent)): path for path in chapter.own.modules}
         for name, path in modules.items():
-            with contextlib.suppress(OSError):  # the ledger reports a folder that cannot be written
+            # If the folder is not writable, the failed write to the ledger already reports that.
+            with contextlib.suppress(OSError):
                 write_atomic(self.folder / "modules" / name, mask(path.read_text("utf-8", "replace")))
         return {"path": chapter.own.reference, "modules": {name: _file_hash(path) for name, path in modules.items()}}
 
     def planned(self, plan: Plan | None, approvals: Sequence[Approval]) -> None:
-        """Save the run's plan next to the ledger, and record it and its approvals."""
+        """Save the run's plan next to the ledger, and record the plan and its approvals in the ledger."""
         if plan is not None:
             plan.save(self.folder / PLAN_FILE)
             self._append("plan", digest=plan.digest, file=PLAN_FILE, changes=len(plan.changes), partial=plan.partial)
@@ -308,5 +312,6 @@ class Evidence:
 def _file_hash(path: Path) -> str | None:
     try:
         return hashlib.sha256(path.read_bytes()).hexdigest()
-    except OSError:  # reported when the notebook is run
+    except OSError:
+        # An unreadable notebook is reported later, when it is run.
         return None

@@ -23,7 +23,7 @@ from swarmbook.model.record import Record
 from swarmbook.record import page
 from swarmbook.record.approvals import APPROVAL_NAMESPACE
 from swarmbook.record.audit import Report, audit
-from swarmbook.record.audit_all import intact_chain
+from swarmbook.record.audit_all import read_intact_chain
 from swarmbook.record.chain import previous_link
 from swarmbook.record.journal import Journal
 from swarmbook.record.mismatch import UNTRUSTED
@@ -46,7 +46,7 @@ _INTEGRITY_BY_CODE = {
 
 @dataclass(frozen=True)
 class Entry:
-    """One run. Unless ``integrity`` is ``verified``, the other fields are only the claims of its record.
+    """One run in the history. Unless ``integrity`` is ``verified``, the other fields come from an unverified record.
 
     Args:
         operator: The login that started the run, as USER@HOST.
@@ -110,15 +110,19 @@ def _check_date(text: str) -> None:
 
 
 def _expected_runs(root: Path, cluster: str) -> Iterator[tuple[Path, str]]:
-    """Yield each run that exists, or that the journal or another run refers to, with any ordering error."""
+    """Yield every run that should exist, with any error in its order.
+
+    These are the runs on disk, and the runs that the journal or another run refers to.
+    """
     parent = root / "runs" / cluster
     present = [folder.name for folder in runs_in(parent)]
     expected = set(present)
-    with contextlib.suppress(ValueError):  # the directory's name is not a cluster's
+    # The directory's name is not a valid cluster name, so there is no journal for it.
+    with contextlib.suppress(ValueError):
         expected |= Journal(root, cluster).heads().keys()
     problems = {}
     for before, name in zip(["", *present], present):
-        if (chain := intact_chain(parent / name)) is not None and "before" in chain.run:
+        if (chain := read_intact_chain(parent / name)) is not None and "before" in chain.run:
             linked = str((previous_link(chain) or {}).get("run") or "")
             expected.add(linked)
             if linked != before and (not linked or linked in present):
@@ -142,7 +146,7 @@ def _audited_entry(folder: Path, order_problem: str, root: Path, signers: str | 
     )
     try:
         record = read_record(folder)
-    except SwarmbookError:  # the audit has reported why
+    except SwarmbookError:  # the audit's finding already explains the error
         return entry
     return replace(
         entry,
@@ -168,7 +172,10 @@ def _personal_signer(report: Report) -> str:
 
 
 def _approvers(folder: Path, when: datetime, signers: Sequence[Path]) -> Iterator[str]:
-    """Identify the approvers from their signatures, because the operator wrote the names in the ledger."""
+    """Identify the approvers from their signatures.
+
+    The names in the ledger are not trusted, because the operator wrote them.
+    """
     for path in sorted(folder.glob(f"{PLAN_FILE}.approval-*")):
         try:
             verdict = verify((folder / PLAN_FILE).read_bytes(), path, signers, when, namespace=APPROVAL_NAMESPACE)

@@ -18,7 +18,7 @@ _SAFE_CLUSTER_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
 
 
 class Journal:
-    """The successive ledger heads of a cluster's runs.
+    """The local log of a cluster's runs. For each run, it stores the successive hashes of the ledger's last line.
 
     Raises:
         ValueError: The cluster's name is not a safe directory name.
@@ -32,25 +32,25 @@ class Journal:
 
     @property
     def signers(self) -> Path:
-        """The file of trusted keys: those that signed runs on this computer, and those from ``audit --remember``."""
+        """The file of trusted keys, which have signed runs on this computer or come from ``audit --remember``."""
         return self.folder / "allowed_signers"
 
     def append_head(self, run: str, head: str) -> None:
-        """Append a run's current ledger head. Write errors are ignored, so that the run continues."""
+        """Append the current hash of a run's last ledger line. Write errors are ignored, so that the run continues."""
         with contextlib.suppress(OSError):
             self.folder.mkdir(parents=True, exist_ok=True, mode=0o700)
             self.folder.parent.chmod(0o700)
             add_to_gitignore(self.folder.parents[1])
             file = os.open(self._file, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
             try:
-                # The leading newline separates this entry from one that a full disk truncated.
+                # Start with a newline, in case a full disk has truncated the previous entry.
                 os.write(file, b"\n" + json.dumps({"run": run, "head": head}).encode() + b"\n")
                 os.fdatasync(file)
             finally:
                 os.close(file)
 
     def heads(self) -> dict[str, str]:
-        """Return each run's last recorded head, in the order in which the runs began."""
+        """Return the last recorded ledger hash of each run, in the order in which the runs began."""
         heads: dict[str, str] = {}
         try:
             lines = self._file.read_bytes().splitlines()

@@ -1,4 +1,4 @@
-"""The signed manifest: the hash of every file in a run's folder, and the head of the ledger."""
+"""The signed manifest, which holds the hash of every file in a run's folder and of the ledger's last line."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import CannotSign, Signing, to_pem
 
 FILE, SIGNATURE = "manifest.json", "manifest.json.sig"
-#: The signer's public key, in OpenSSH and PEM format.
-SIGNER, SIGNER_PEM = "signer.pub", "signer.pem"
+#: The names of the files that hold the signer's public key, in OpenSSH and in PEM format.
+SIGNER_FILE, SIGNER_PEM_FILE = "signer.pub", "signer.pem"
 
 
 def canonical_json(manifest: Mapping[str, Any]) -> bytes:
@@ -25,7 +25,7 @@ def canonical_json(manifest: Mapping[str, Any]) -> bytes:
     return (json.dumps(manifest, sort_keys=True, indent=1) + "\n").encode()
 
 
-def files_of(folder: Path) -> Iterator[tuple[str, Path]]:
+def covered_files(folder: Path) -> Iterator[tuple[str, Path]]:
     """Yield each file and symlink in a run's folder with its name, except the manifest and its signatures."""
     entries = (
         (path.relative_to(folder).as_posix(), path)
@@ -49,7 +49,7 @@ def build_manifest(folder: Path, cluster: str, signer: str | None) -> bytes:
     """Build the manifest of a run's folder. ``signer`` is the fingerprint of the key that will sign it."""
     chain = read_chain((folder / ledger.FILE).read_bytes())
     files = []
-    for name, path in files_of(folder):
+    for name, path in covered_files(folder):
         if path.is_file() and not path.is_symlink():
             digest, size = hash_and_size(path)
             files.append({"path": name, "sha256": digest, "size": size})
@@ -65,9 +65,9 @@ def seal(folder: Path, cluster: str, signing: Signing | None) -> str:
         if signing is not None:
             try:
                 public = signing.public()
-                write_atomic(folder / SIGNER, public + "\n")
+                write_atomic(folder / SIGNER_FILE, public + "\n")
                 if text := to_pem(public):
-                    write_atomic(folder / SIGNER_PEM, text)
+                    write_atomic(folder / SIGNER_PEM_FILE, text)
                 manifest = build_manifest(folder, cluster, signing.fingerprint())
                 signature = signing.sign(manifest)
                 write_atomic(folder / FILE, manifest)
@@ -80,7 +80,7 @@ def seal(folder: Path, cluster: str, signing: Signing | None) -> str:
                 return outcome
             except CannotSign as reason:
                 unsigned_reason = str(reason)
-                for name in (SIGNER, SIGNER_PEM):
+                for name in (SIGNER_FILE, SIGNER_PEM_FILE):
                     (folder / name).unlink(missing_ok=True)
         write_atomic(folder / FILE, build_manifest(folder, cluster, None))
     except BrokenChain as error:

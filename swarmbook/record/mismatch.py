@@ -5,7 +5,7 @@ from __future__ import annotations
 from swarmbook.base.codes import Code
 
 #: An audit's exit codes for a mismatch, an unreadable run, and an intact but untrusted run.
-CHANGED, UNREADABLE, UNTRUSTED = 1, 2, 4
+EXIT_MISMATCH, EXIT_UNREADABLE, UNTRUSTED = 1, 2, 4
 
 
 class AuditMismatch(Exception):
@@ -14,7 +14,7 @@ class AuditMismatch(Exception):
     ``code`` defaults to ``record-changed`` or ``record-not-read``, depending on the exit code.
     """
 
-    def __init__(self, finding: str, exit_code: int = CHANGED, code: Code | None = None, next: str = "") -> None:
+    def __init__(self, finding: str, exit_code: int = EXIT_MISMATCH, code: Code | None = None, next: str = "") -> None:
         super().__init__(finding)
         self.exit_code, self.next = exit_code, next
-        self.code = code or (Code.RECORD_NOT_READ if exit_code == UNREADABLE else Code.RECORD_CHANGED)
+        self.code = code or (Code.RECORD_NOT_READ if exit_code == EXIT_UNREADABLE else Code.RECORD_CHANGED)

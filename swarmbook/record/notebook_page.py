@@ -33,7 +33,7 @@ def _output_html(output: Mapping[str, Any]) -> Markup:
         return tag("pre", _COLOUR_SEQUENCE.sub("", _joined_text(output["text"])))
     data = output["data"]
     if "text/html" in data:
-        # swarmbook's steps generate this HTML, and escape all host output in it.
+        # This HTML is safe to embed, because swarmbook's steps generate it and escape all host output.
         return tag("div", Markup(_joined_text(data["text/html"])), class_="output")
     text = _joined_text(data.get("text/plain", ""))
     return tag("pre", text) if text.strip() else Markup("")  # a progress line is blank once its step ends

@@ -21,7 +21,7 @@ from swarmbook.model.results import StepRecord
 from swarmbook.model.step_output import output_warning, read_outputs, uncalled_warning
 
 PARAMETER_TAGS = ("parameters", "injected-parameters")
-#: The cell metadata key for the warnings found in the source of a user's cell.
+#: The cell metadata key that stores the warnings from the analysis of a user's cell.
 _CAVEATS_KEY = "swarmbook"
 
 
@@ -66,13 +66,13 @@ def recorded_step(cell: Any, number: str, chapter: str, title: str) -> StepRecor
         checked=shown.checks,
         commands=shown.commands,
     )
-    if isinstance(caveats := cell.metadata.get(_CAVEATS_KEY), Mapping) and step.status not in states.UNREACHED:
+    if isinstance(caveats := cell.metadata.get(_CAVEATS_KEY), Mapping) and step.status not in states.NOT_STARTED_STATES:
         step = step.with_caveats({"warning": output_warning(cell.get("outputs", [])), **caveats})
-    return step.counted(shown.counts)
+    return step.with_counts(shown.counts)
 
 
 def mark_caveats(cells: Iterable[Any], notebook: OwnNotebook) -> None:
-    """Mark the cells that have unknown effects or an uncalled step. The cells are about to be executed."""
+    """Before a notebook is executed, mark the cells that have unknown effects or define a step that is never called."""
     unknown = {cell.source.strip() for cell in notebook.cells if cell.number in notebook.unknown_cells}
     numbers = {cell.source.strip(): cell.number for cell in notebook.cells}
     uncalled = notebook.uncalled_steps()
@@ -95,8 +95,9 @@ def recorded_steps(nb: Any, number: str, chapter: str) -> tuple[StepRecord, ...]
 def step_titles(nb: Any) -> list[str | None]:
     """Return each cell's step ID, or None if the cell is not a step's code.
 
-    Headings above the ``parameters`` cell are front matter, and the cell that opens the book is not a step. After that
-    cell, code without a heading is named by its position. A cell with a caveat is always a step.
+    Headings above the ``parameters`` cell are ignored, and the cell that opens the book is not a step. A later code
+    cell without a heading gets a numbered ID, such as ``Code cell 2``. A cell that :func:`mark_caveats` has marked is
+    always a step.
     """
     tags = [cell.metadata.get("tags", []) for cell in nb.cells]
     start = max((i for i, cell_tags in enumerate(tags) if set(cell_tags) & set(PARAMETER_TAGS)), default=-1)
@@ -108,7 +109,8 @@ def step_titles(nb: Any) -> list[str | None]:
             title = _step_heading(cell.source) or title
         is_step = cell.cell_type == "code" and cell.source.strip() and "bootstrap" not in tags[index]
         if cell.cell_type == "code" and not opened and "open_book(" in cell.source:
-            # A user's cell may also do work after opening the book, which the record must include.
+            # The cell that opens the book counts as a step if it also uses the book, so that the record includes that
+            # work.
             opened, is_step = True, re.search(r"\bbook\b", cell.source.partition("open_book(")[2])
         is_step = is_step and index > start and (title or opened)
         untitled = f"Code cell {1 + sum(map(bool, titles))}"
@@ -147,7 +149,10 @@ def parameter_names(nb: Any, path: Path) -> set[str]:
 
 
 def to_injectable(value: Any) -> Any:
-    """Convert a value so that papermill can inject it. It rejects paths and dates, and turns tuples into strings."""
+    """Convert a value so that papermill can inject it.
+
+    papermill rejects paths and dates, and turns tuples into strings.
+    """
     if isinstance(value, Mapping):
         return {str(key): to_injectable(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
@@ -158,7 +163,7 @@ def to_injectable(value: Any) -> Any:
 
 
 def count_steps(path: Path, own: OwnNotebook | None = None) -> int:
-    """Count a notebook's steps; 0 if it cannot be read, which is reported when it is run."""
+    """Count a notebook's steps. Return 0 for an unreadable notebook, whose error is reported when it is run."""
     try:
         nb = nbformat.reads(read_when_saved(path), as_version=4)
     except Exception:

@@ -27,7 +27,7 @@ def failures_of(record: Record) -> FailureSet:
 
 
 def outcome_changed(folder: Path) -> bool:
-    """Tell whether a run's failures differ from those of the last run of the same notebooks.
+    """Tell whether a run's failures differ from the failures of the previous run of the same notebooks.
 
     A difference is a new, changed or resolved problem. Interrupted runs are skipped. If there is no earlier run, any
     failure counts as a difference.

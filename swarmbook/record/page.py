@@ -86,14 +86,17 @@ def format_duration(seconds: float) -> str:
 def collapsible(head: object, tail: object, body: object, *, opened: bool = False, printed: bool = False) -> Markup:
     """Render a collapsible section, whose summary line has ``head`` on the left and ``tail`` on the right.
 
-    ``opened`` expands it initially, and ``printed`` expands it on paper.
+    ``opened`` expands it initially, and ``printed`` expands it when the page is printed.
     """
     line = tag("summary", tag("span", head, class_="what"), tag("span", tail, class_="tail"))
     return tag("details", line, body, class_="open" if printed else None, open=opened)
 
 
 def table(columns: Sequence[str], rows: Iterable[tuple[str, Sequence[object]]], numbers: Sequence[int] = ()) -> Markup:
-    """Render a table. Each row is a CSS class, which may be empty, and its cells. ``numbers`` lists numeric columns."""
+    """Render a table.
+
+    Each row is a pair of a CSS class, which may be empty, and the row's cells. ``numbers`` lists the numeric columns.
+    """
     kinds = ["num" if at in numbers else None for at in range(len(columns))]
     head = tag("tr", *(tag("th", column, class_=kind) for column, kind in zip(columns, kinds)))
     lines = (

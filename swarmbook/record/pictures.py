@@ -17,7 +17,7 @@ from swarmbook.record.page import muted, status_style
 from swarmbook.render.drawing import CONTROL_HOST_LANE, merge_spans, subtract_spans, total_duration
 
 _WIDTH = 1000
-_NOT_FAILED = (states.COMPLETED, *states.UNREACHED)
+_NOT_FAILED = (states.COMPLETED, *states.NOT_STARTED_STATES)
 
 
 def _timeline_row(name: str, bars: Iterable[tuple[float, float, str, str]], seconds: float, note: str) -> Markup:

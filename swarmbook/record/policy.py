@@ -21,7 +21,7 @@ class Policy:
         cluster: The expected cluster; empty if neither the folder's location nor an option determines it.
         in_runs_folder: The folder is in ``runs/CLUSTER``, so the previous run must be there too.
         signers: The allowed_signers files that apply.
-        signers_given: The auditor supplied the allowed_signers file, so every approver must be in it.
+        signers_given: Whether the auditor supplied the allowed_signers file. If so, that file must list every approver.
         second_approver: Someone other than the operator must have signed the plan.
     """
 
@@ -40,8 +40,8 @@ def policy_for(
     """Return the policy for a run's folder.
 
     Args:
-        signers: The only allowed_signers file to use. By default it is SWARMBOOK_ALLOWED_SIGNERS, or else git's, the
-            cluster's and the journal's files together.
+        signers: The only allowed_signers file to use. By default it is SWARMBOOK_ALLOWED_SIGNERS, or else the
+            allowed_signers files of git, the cluster and the journal are combined.
         cluster: The expected cluster; by default the one in the path ``runs/CLUSTER``.
         run: The expected run ID; by default the folder's name.
 

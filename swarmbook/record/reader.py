@@ -1,6 +1,6 @@
 """Build a record from a run's ledger, summary and notebooks.
 
-The ledger takes precedence. Without one, the same information is read from the summary and the notebooks' outputs.
+The ledger takes precedence. Without a ledger, the same information is read from the summary and the notebooks' outputs.
 """
 
 from __future__ import annotations
@@ -56,7 +56,9 @@ def read_record(folder: Path) -> Record:
 
 
 def read_unbroken(folder: Path) -> Record:
-    """Read a run from its verified ledger alone, for code that acts on the record.
+    """Read a run from its ledger alone, after verifying the hash chain.
+
+    Use this function if decisions depend on the record.
 
     Args:
         folder: The run's folder. A run that was killed is accepted.
@@ -106,7 +108,10 @@ def _read_run_folder(folder: Path) -> Record:
 
 
 def _read_events(path: Path) -> tuple[Sequence[Event], str, str]:
-    """Return the events, the reason if the hash chain is broken, and the head. A broken ledger is read leniently."""
+    """Return the ledger's events, a description of any break in its hash chain, and the hash of its last line.
+
+    A broken ledger is read as far as possible.
+    """
     try:
         data = path.read_bytes()
     except OSError:
@@ -235,7 +240,10 @@ class _RecordBuilder:
             self._chapters[number] = NotebookRecord(number, name, states.NOT_RUN, notebook=notebook)
 
     def _handle_nodes(self, event: Event) -> None:
-        """Update the nodes' host keys and addresses, which run and notebook events include when they have changed."""
+        """Update the nodes' host keys and addresses.
+
+        Run and notebook events include these only when they have changed.
+        """
         if "host_keys" in event:
             self._host_keys = _string_values(event["host_keys"] or {})
         if "addresses" in event:
@@ -272,7 +280,7 @@ class _RecordBuilder:
         if status != states.RUNNING:
             assert self._current_step is not None
             step = replace(self._steps[self._current_step], status=status, seconds=seconds)
-            self._steps[self._current_step] = step.counted(Counts.from_json(event)).with_caveats(event)
+            self._steps[self._current_step] = step.with_counts(Counts.from_json(event)).with_caveats(event)
             self._current_step = None
 
     def _handle_check(self, event: Event) -> None:
@@ -332,7 +340,7 @@ def _with_summary(record: Record, summary: Mapping[str, Any]) -> Record:
     reported = [NotebookRecord.from_json(chapter) for chapter in summary.get("chapters") or ()]
     for chapter in reported:
         recorded = known.get(chapter.number, chapter)
-        recorded = chapter if recorded.status in states.UNREACHED and chapter.reached else recorded
+        recorded = chapter if recorded.status in states.NOT_STARTED_STATES and chapter.reached else recorded
         known[chapter.number] = replace(
             chapter,
             status=recorded.status,
@@ -359,8 +367,8 @@ def _with_summary(record: Record, summary: Mapping[str, Any]) -> Record:
 def _with_notebooks(record: Record) -> Record:
     """Add the information that only the notebooks contain.
 
-    This is each step's summary and the steps that were not reached. Without a ledger, all details come from the
-    notebooks.
+    The notebooks supply each step's summary line, and the steps that were not reached. Without a ledger, all details
+    come from the notebooks.
     """
     from swarmbook.record.notebooks import read_executed, recorded_steps
 
@@ -394,9 +402,9 @@ def _with_notebooks(record: Record) -> Record:
 def _merge_steps(
     recorded_steps: Sequence[StepRecord], notebook_steps: Sequence[StepRecord], has_ledger: bool
 ) -> Iterable[StepRecord]:
-    """Yield the steps in the notebook's order, combining the ledger's or the summary's data with the notebook's.
+    """Yield the steps in notebook order, each merged with its data from the ledger or from ``summary.json``.
 
-    If there is a ledger, the details of steps that it lacks are discarded.
+    If there is a ledger, a step that the ledger lacks is yielded without its changes, checks and commands.
     """
     remaining = list(recorded_steps)
     for step in notebook_steps:
@@ -405,9 +413,10 @@ def _merge_steps(
             yield replace(step, planned=(), checked=(), commands=()) if has_ledger else step
             continue
         recorded = remaining.pop(at)
-        if not recorded.began:  # this comes from the summary, which has only counts
+        # A step without a start time comes from summary.json, which has only counts.
+        if not recorded.began:
             counts = Counts(recorded.hosts, recorded.changes, recorded.checks, recorded.failed)
-            yield replace(step, status=recorded.status).counted(counts)
+            yield replace(step, status=recorded.status).with_counts(counts)
         else:
             yield replace(
                 recorded,

@@ -44,7 +44,9 @@ class Parent:
         return Link(self.run, self.status, self.head)
 
     def left(self) -> list[str]:
-        """List the notebooks to run. Completed ones are included, so that they are verified again.
+        """List the notebooks that the resumed run executes.
+
+        Completed notebooks are included, so that they are verified again.
 
         Completed destructive notebooks are excluded, because they would remove what was built after them.
 
@@ -66,10 +68,10 @@ class Parent:
         return numbers
 
 
-def read_parent(folder: Path, trusted: Chain | None = None) -> Parent:
+def read_run_to_resume(folder: Path, trusted: Chain | None = None) -> Parent:
     """Read the run to resume, which may have been killed.
 
-    ``trusted`` is the part of its ledger that determines what to run; by default all of it.
+    ``trusted`` is the trusted part of the run's ledger, which determines what to run. The default is the whole ledger.
 
     Raises:
         UsageError: The folder is not a run's folder, or its ledger is broken or does not record what was run.

@@ -16,7 +16,7 @@ from swarmbook.record.audit import audit
 from swarmbook.record.runs import runs_in
 
 
-def inputs_text(plan: Plan) -> str:
+def describe_inputs(plan: Plan) -> str:
     """List the plan's notebooks, their parameters, and their cells with unknown effects."""
     lines = [f"Notebooks: {', '.join(plan.order)}"]
     shown = {
@@ -44,10 +44,13 @@ def inputs_text(plan: Plan) -> str:
     return "\n".join(lines)
 
 
-def source_texts(plan: Plan, root: Path, approver: str, *, whole: bool = False) -> Iterator[str]:
-    """Yield the code of each of the user's notebooks, or its changes since its last approved run in this project.
+def sources_to_review(plan: Plan, root: Path, approver: str, *, whole: bool = False) -> Iterator[str]:
+    """Yield the code of each of the user's notebooks.
 
-    ``approver`` is the fingerprint of the reader's key. ``whole`` yields all the code in any case.
+    If a notebook has an approved earlier run in this project, yield only the changes since that run.
+
+    ``approver`` is the fingerprint of the key of the person who reviews the plan. With ``whole``, the complete code is
+    always yielded.
     """
     for name in (name for name in plan.order if name not in PHASES):
         if name not in plan.reviews:
@@ -66,7 +69,9 @@ def source_texts(plan: Plan, root: Path, approver: str, *, whole: bool = False) 
 
 
 def _last_approved(root: Path, cluster: str, name: str, approver: str) -> tuple[str, list[str]] | None:
-    """Return the ID and code of a notebook's last run that the reader or another trusted second person approved.
+    """Return the run ID and the notebook's code from its last run that a trusted second person approved.
+
+    The current approver counts as trusted.
 
     The base of the diff never comes from the plan, because its author could then hide a change.
     """

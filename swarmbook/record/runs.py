@@ -9,7 +9,7 @@ from pathlib import Path
 
 from swarmbook.model import ledger
 from swarmbook.model.record import Record
-from swarmbook.model.states import UNREACHED
+from swarmbook.model.states import NOT_STARTED_STATES
 from swarmbook.record.reader import SUMMARY, read_record
 
 #: Matches the name of a run's folder.
@@ -48,7 +48,7 @@ def _reached_notebooks(folder: Path) -> set[str]:
     """Return the numbers of the notebooks that a run reached. For speed, read only its summary."""
     try:
         summary = json.loads((folder / SUMMARY).read_text("utf-8"))
-        return {str(c["number"]) for c in summary["chapters"] if c["status"] not in UNREACHED}
+        return {str(c["number"]) for c in summary["chapters"] if c["status"] not in NOT_STARTED_STATES}
     except (OSError, ValueError, LookupError, TypeError):
         return set()
 

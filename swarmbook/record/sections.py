@@ -28,9 +28,10 @@ from swarmbook.record.page import (
     value_table,
 )
 
-#: The signature status in a report that is itself covered by the signature.
+#: The signature status to show in a report that is written before the run is signed.
 SIGNATURE_PENDING = "added after this report was written; to verify it, run: swarmbook audit FOLDER"
-_MAX_COMMAND_CHARACTERS = 800_000  # beyond this, the report refers to the ledger
+# If the commands exceed this total length, the report refers to the ledger for the rest.
+_MAX_COMMAND_CHARACTERS = 800_000
 _MAX_CHECK_CHARACTERS = 700_000
 _MAX_COMPARISON_ROWS = 60
 _MAX_TEXT_LENGTH = 4_000
@@ -121,7 +122,7 @@ def comparison_section(record: Record, before: Record | None) -> Markup:
         d for d in comparison.differences if d.kind == "check" and d.state not in (ChangeKind.NEW, ChangeKind.GONE)
     ]
     flipped = [d for d in changed if d.state is not ChangeKind.CHANGED]
-    # Measurements such as free space or latency: a different value with the same result.
+    # These checks have a different value but the same result. They are measurements, such as free space or latency.
     measured = [d for d in changed if d.state is ChangeKind.CHANGED]
     # Different notebooks declare different parameters, so compare only those that both runs have.
     changed_parameters = [d for d in comparison.differences if d.kind == "parameter" and d.state is ChangeKind.CHANGED]

@@ -33,10 +33,10 @@ from swarmbook.model.rundir import approvers_file
 from swarmbook.record.journal import Journal
 from swarmbook.state.cluster import Cluster
 
-#: The SSH signature namespace. A signature in any other namespace is rejected.
+#: The SSH signature namespace of run records. A signature in any other namespace is rejected.
 NAMESPACE = "swarmbook-run"
-#: The prefix of the principal for a cluster's own key, followed by the cluster's name. Such a key is valid only for
-#: that cluster's runs.
+#: A cluster's own key has this prefix and the cluster's name as its principal. Such a key is valid only for that
+#: cluster's runs.
 CLUSTER_PRINCIPAL_PREFIX = "swarmbook@"
 _PUBLIC_KEY = re.compile(r"(?:sk-)?(?:ssh|ecdsa)-[a-z0-9@.-]+ [A-Za-z0-9+/=]+")
 
@@ -92,7 +92,7 @@ def to_pem(public: str) -> bytes:
     """Convert an OpenSSH public key to PEM, for other tools; empty if the key type has no PEM form."""
     try:
         key = load_ssh_public_key(public.encode())
-    except (ValueError, UnsupportedAlgorithm):  # such as a security key
+    except (ValueError, UnsupportedAlgorithm):  # for example, a FIDO security key has no PEM form
         return b""
     return key.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo)
 
@@ -101,7 +101,8 @@ class Signing:
     """The key that signs a cluster's runs.
 
     The first available of these is used: the given key; git's ``user.signingkey`` if ``gpg.format`` is ``ssh``; the
-    cluster's own key, which is created at the end of its first run. Given a public key, the SSH agent signs.
+    cluster's own key, which is created at the end of its first run. If the selected key is a public key, the SSH agent
+    makes the signature.
 
     Args:
         key: A key's path; by default SWARMBOOK_SIGNING_KEY.
@@ -144,7 +145,7 @@ class Signing:
 
         The key is stored next to the journal, because runs are also signed before the cluster exists.
         """
-        earlier = self.cluster.folder / "signing_ed25519"  # the location in older versions
+        earlier = self.cluster.folder / "signing_ed25519"  # older versions stored the key here
         return earlier if earlier.exists() else Journal(self.cluster.root, self.cluster.name).folder / earlier.name
 
     def _load_own_key(self) -> bool:
@@ -164,7 +165,7 @@ class Signing:
 
     @property
     def personal(self) -> bool:
-        """Whether the key is the user's own, and not the cluster's."""
+        """Whether the signing key belongs to the user, as opposed to being the cluster's own key."""
         return self.has_key() and not self._private
 
     def has_key(self) -> bool:
@@ -209,7 +210,9 @@ class Signing:
         return fingerprint(self.public())
 
     def sign(self, message: bytes, namespace: str = NAMESPACE, *, trust: bool = True) -> bytes:
-        """Sign a message. With ``trust``, a key that signs a record or a plan joins the cluster's allowed signers.
+        """Sign a message.
+
+        With ``trust``, signing a record or a plan also adds the key to the cluster's allowed signers.
 
         Raises:
             Unsigned: The key or the agent failed to sign.
@@ -237,7 +240,8 @@ class Signing:
         try:
             secret = self._private or (self._path.read_bytes() if self._path is not None else b"")
             key = load_ssh_private_key(secret, None)
-        except (OSError, ValueError, TypeError, UnsupportedAlgorithm):  # TypeError: it has a passphrase
+        except (OSError, ValueError, TypeError, UnsupportedAlgorithm):
+            # A TypeError means that the key has a passphrase.
             raise CannotSign(f"{self.source} is not available as a key file without a passphrase") from None
         if not isinstance(key, Ed25519PrivateKey):
             raise CannotSign(f"{self.source} is not an ed25519 key")
@@ -256,7 +260,10 @@ class Signing:
 
 
 def add_allowed_signer(file: Path, who: str, public: str) -> None:
-    """Add a public key to an allowed_signers file as ``who``, valid for runs only, unless it is listed."""
+    """Add a public key to an allowed_signers file, unless the file already lists it.
+
+    The entry has the principal ``who``, and is valid only for run records.
+    """
     key = " ".join(public.split()[:2])
     known = file.read_text("utf-8") if file.exists() else ""
     if key not in known:
@@ -317,7 +324,7 @@ def _canonical_signature(signature: bytes) -> bytes:
         blob = base64.b64decode(b"".join(signature.split(b"\n")[1:-2]))
     except binascii.Error:
         return b""
-    if not blob.startswith(b"SSHSIG\0\0\0\1"):  # ssh-keygen also accepts version 0
+    if not blob.startswith(b"SSHSIG\0\0\0\1"):  # require format version 1, although ssh-keygen also accepts version 0
         return b""
     text = base64.b64encode(blob)
     lines = [text[at : at + 70] for at in range(0, len(text), 70)]
@@ -353,7 +360,8 @@ def verify(
         raise BadSignature(error.seen or error.what) from None
     if _canonical_signature(raw := signature.read_bytes()) != raw:
         raise BadSignature("it is not in the format that ssh-keygen writes")
-    time_option = [f"-Overify-time={when.astimezone():%Y%m%d%H%M%S}"] if when else []  # in local time, as git passes it
+    # Pass the time in the local time zone, as git does.
+    time_option = [f"-Overify-time={when.astimezone():%Y%m%d%H%M%S}"] if when else []
     key = next(iter(re.findall(r"SHA256:[A-Za-z0-9+/]+", output)), "")
     elsewhere = ""
     for file in signers:

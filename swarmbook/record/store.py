@@ -14,7 +14,7 @@ from swarmbook.base.text import many
 from swarmbook.base.translate import describe_error
 from swarmbook.model import ledger
 from swarmbook.model.ledger import BrokenChain, read_chain
-from swarmbook.record.evidence import BY_HAND
+from swarmbook.record.evidence import INTERACTIVE_NOTE_PREFIX
 from swarmbook.record.index import index_html
 from swarmbook.record.reader import SUMMARY
 from swarmbook.record.runs import RUN_FOLDER_NAME, runs_in
@@ -23,7 +23,7 @@ from swarmbook.record.runs import RUN_FOLDER_NAME, runs_in
 _COMPLETION_MARKER = ledger.FILE
 
 
-def is_address(text: str) -> bool:
+def is_store_url(text: str) -> bool:
     """Tell whether a location is a store's URL rather than a local folder."""
     return "://" in text
 
@@ -78,12 +78,15 @@ def _copy_new_runs(parent: Path, address: str) -> str:
 
 
 def _is_still_open(folder: Path) -> bool:
-    """Tell whether a run is an interactive session that is still open. A headless run without an end was killed."""
+    """Tell whether a run is an interactive session that is still open.
+
+    An unfinished headless run is treated as killed, not as open.
+    """
     try:
         chain = read_chain((folder / _COMPLETION_MARKER).read_bytes())
     except (OSError, BrokenChain):
         return not (folder / _COMPLETION_MARKER).exists()
-    return chain.end is None and str(chain.run.get("note", "")).startswith(BY_HAND)
+    return chain.end is None and str(chain.run.get("note", "")).startswith(INTERACTIVE_NOTE_PREFIX)
 
 
 def _write_index(fs: Any, root: str, cluster: str) -> None:
@@ -96,7 +99,7 @@ def _write_index(fs: Any, root: str, cluster: str) -> None:
                 continue
             folder.mkdir(parents=True)
             (folder / SUMMARY).write_bytes(data)
-            (folder / "report.html").touch()  # so that the index links to it
+            (folder / "report.html").touch()  # create a placeholder, so that the index links to the report
         # The summaries are untrusted. index_html escapes their content.
         fs.pipe_file(f"{root}/index.html", index_html(parent).encode())
 

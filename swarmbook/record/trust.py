@@ -1,7 +1,7 @@
 """Verify a record before resuming it, and a plan before applying it.
 
-An untrusted record or plan may only select the notebooks to run, and only if the operator supplies the parameters and
-no notebook is destructive. None of its content then reaches a host.
+An untrusted record or plan is accepted only if the operator supplies the parameters and no notebook is destructive. The
+file then only selects the notebooks to run, so none of its content reaches a host.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from swarmbook.record.signing import (
 )
 
 #: The suffix of a plan's signature file.
-SIGNATURE = ".sig"
+SIGNATURE_SUFFIX = ".sig"
 _REPLAN_COMMAND = "swarmbook plan PARAMS --out FILE"
 
 
@@ -48,8 +48,8 @@ def require_trusted_run(folder: Path, root: Path, numbers: Iterable[str], cluste
         cluster: The cluster in the operator's parameter file; None if no file was given.
 
     Returns:
-        The trusted part of the ledger. For a killed run, it ends at the journal's last head, because anyone could have
-            appended the rest.
+        The trusted part of the ledger. For a killed run, that part ends at the last hash in the journal, because anyone
+            could have appended the later lines.
     """
     policy = policy_for(folder, root, cluster=cluster)
     chain = read_run(folder)
@@ -86,7 +86,7 @@ def require_trusted_plan(file: Path, plan: Plan, root: Path, *, given: bool, dig
         given: Whether the operator also gave a parameter file, with the same values.
         digest: Whether the operator gave the plan's digest, which is compared before the run starts.
     """
-    signature = file.with_name(file.name + SIGNATURE)
+    signature = file.with_name(file.name + SIGNATURE_SUFFIX)
     if digest and not signature.exists():
         return
     if file.name == PLAN_FILE and (file.parent / manifest.FILE).exists():
@@ -129,12 +129,12 @@ def sign_plan(file: Path, signing: Signing) -> str:
     Raises:
         Unsigned: The key or the agent failed to sign.
     """
-    write_atomic(file.with_name(file.name + SIGNATURE), signing.sign(file.read_bytes()))
+    write_atomic(file.with_name(file.name + SIGNATURE_SUFFIX), signing.sign(file.read_bytes()))
     return f"signed by {signing.fingerprint()} ({signing.source})"
 
 
 def remember_signer(folder: Path, root: Path, cluster: str | None = None) -> None:
-    """Trust the key that signed an audited run for all of its cluster's runs.
+    """Trust the key that signed an audited run, so that the key is accepted for all runs of that cluster.
 
     The operator must have confirmed the key with the signer. By default, the cluster is derived from the folder's
     location.
@@ -142,12 +142,12 @@ def remember_signer(folder: Path, root: Path, cluster: str | None = None) -> Non
     Raises:
         UsageError: The run is unsigned or lacks its signer's key, or its cluster is unknown.
     """
-    policy, signer = policy_for(folder, root, cluster=cluster), folder / manifest.SIGNER
+    policy, signer = policy_for(folder, root, cluster=cluster), folder / manifest.SIGNER_FILE
     if not (folder / manifest.SIGNATURE).is_file() or not signer.is_file():
         raise UsageError(
             "there is no key to remember",
             where=str(folder),
-            wanted=f"{manifest.SIGNATURE} and {manifest.SIGNER}",
+            wanted=f"{manifest.SIGNATURE} and {manifest.SIGNER_FILE}",
             seen="an unsigned run",
             next=f"swarmbook audit {shell_quoted(folder)}",
         )
@@ -164,7 +164,7 @@ def remember_signer(folder: Path, root: Path, cluster: str | None = None) -> Non
 
 
 def _is_destructive(numbers: Iterable[str]) -> bool:
-    """Tell whether notebooks may destroy something. A user's notebook may do anything."""
+    """Tell whether any of these notebooks may destroy something. A user's notebook always counts as destructive."""
     return any(number not in PHASES or PHASES[number].removes for number in numbers)
 
 

@@ -54,7 +54,11 @@ def _describe_revert(change: Change) -> str:
 
 
 def _template(template: str) -> Callable[[Change], str]:
-    """Return a formatter for a template. ``{user}`` stands for that field, and ``{}`` for all of ``things``."""
+    """Return a function that formats a change with a template.
+
+    A placeholder such as ``{user}`` stands for the change's field of that name, and ``{}`` stands for all of
+    ``things``.
+    """
 
     def value(change: Change, field: str) -> str:
         found = getattr(change, field) if field else " ".join(change.things)

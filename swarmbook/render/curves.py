@@ -38,7 +38,8 @@ def curves(
     known = [(at, value) for curve in drawn for at, value in curve.points if math.isfinite(value)]
     first, last = min((at for at, _ in known), default=0.0), max((at for at, _ in known), default=0.0)
     top = max((value for _, value in known), default=0.0) or 1.0
-    if first == last:  # only one sample so far: draw it at the end of an empty minute
+    # With only one sample, draw a time axis of one minute that ends at the sample.
+    if first == last:
         first = last - 60
     span = last - first
 

@@ -10,12 +10,12 @@ from dataclasses import dataclass
 from swarmbook.base.markup import Markup, joined, tag
 from swarmbook.base.text import natural_sort_key, truncate
 
-#: The name of the control host's lane.
+#: The label of the timeline's row for the control host.
 CONTROL_HOST_LANE = "this computer"
 STATUS_SYMBOLS: Mapping[str, str] = {"ok": "✔", "bad": "✘", "wait": "…", "none": "·"}
 
-#: Every rule starts with the class ``sb``, because an inline style applies to the whole page. On a phone a picture is
-#: half as wide, so ``key`` text grows and ``aside`` text is hidden.
+#: Every CSS rule starts with the class ``sb``, because an inline style applies to the whole page. On a phone a picture
+#: is scaled to half its width, so text of class ``key`` is enlarged and text of class ``aside`` is hidden.
 _STYLE = """<style>
   .sb .page { fill: #ffffff; stroke: #d0d7de } .sb .card { fill: #f6f8fa; stroke: #afb8c1 } .sb .grid { stroke: #d0d7de } .sb .ink { fill: #1f2328 } .sb .faint { fill: #59636e }
   .sb .ok { fill: #1a7f37 } .sb .bad { fill: #cf222e } .sb .wait { fill: #9a6700 } .sb .none { fill: #656c76 } .sb .edge-bad { stroke: #cf222e; stroke-width: 2 } .sb .work { fill: #0969da } .sb .stroke { stroke: #0969da } .sb .void { fill: #cf222e; fill-opacity: 0.14 } .sb .curve { stroke: #0969da; stroke-width: 1.5 } .sb .mark { stroke: #9a6700; stroke-width: 1.5; stroke-dasharray: 4 3 }
@@ -31,7 +31,10 @@ _STYLE = """<style>
 
 
 def picture(width: int, height: int, title: str, summary: str, elements: Iterable[Markup]) -> Markup:
-    """Build an SVG with a title and a text summary. It has no IDs, because a page may contain several pictures."""
+    """Build an SVG with a title and a text summary.
+
+    Its elements have no IDs, which could collide on a page with several pictures.
+    """
     page = tag("rect", class_="page", x=0.5, y=0.5, width=width - 1, height=height - 1, rx=8)
     inside = joined(("", tag("title", title), tag("desc", summary), Markup(_STYLE), page, *elements, ""), "\n")
     return tag(
@@ -139,7 +142,7 @@ def _axis(seconds: float, height: int) -> list[Markup]:
 
 #: The CSS class for each member state. Any other state is drawn as waiting.
 _STATE_CLASSES = {"Synced": "ok", "Joiner": "work", "Donor": "work", "Joined": "work", "not running": "none"}
-#: The legend, for bars that are too narrow for a label.
+#: The legend's label for each CSS class. The legend explains bars that are too narrow for their own label.
 _LEGEND = {"ok": "Synced", "work": "state transfer", "wait": "starting or waiting", "none": "not running"}
 
 
@@ -234,7 +237,9 @@ def subtract_spans(
 def with_control_host(
     steps: Iterable[tuple[float, float]], work: Sequence[tuple[str, float, float]]
 ) -> list[tuple[str, float, float]]:
-    """Add a lane for this computer to the hosts' work: the time within steps in which no host ran a command.
+    """Return the hosts' commands, plus entries for this computer.
+
+    This computer's entries cover the time within steps during which no host ran a command.
 
     Args:
         steps: The start and end of each step.

@@ -41,7 +41,8 @@ def draw_load(
     """Draw a workload's throughput and latency.
 
     Args:
-        columns: The start in seconds, commits per second, and median and maximum latency in seconds (or None).
+        columns: For each time interval: its start in seconds, the commits per second, and the median and maximum
+            latency in seconds. The latencies are None if there was no commit.
         wide: The width of a column, in seconds.
         gaps: The start and end of each period without a commit.
         writers: The time at which each writer was first observed, and its name.
@@ -114,7 +115,7 @@ def _axes(begin: float, end: float, max_rate: float) -> list[Markup]:
             )
         )
         text = f"{seconds:g} s" if seconds >= 1 else f"{seconds * 1000:g} ms"
-        text += "+" if decade == _DECADES else ""  # longer latencies are drawn at this level too
+        text += "+" if decade == _DECADES else ""  # higher latencies are clamped to the top of the axis
         elements.append(
             text_at(
                 f"faint {'aside' if decade % _DECADES else 'key'}",
@@ -143,7 +144,7 @@ def _gap_labels(places: Sequence[tuple[float, str, float]]) -> list[Markup]:
 
 
 def _writer_marks(places: Sequence[tuple[float, str]]) -> list[Markup]:
-    """Draw a line for each writer, and label it if there is room before the next writer."""
+    """Draw a vertical line where each writer took over, and label the line if there is room before the next one."""
     elements, room = [], float(_PLOT_RIGHT)
     for x, name in reversed(places):
         elements.append(

@@ -82,7 +82,8 @@ class ActivityLine:
             self._thread.start()
         elif is_interactive_kernel():
             self._thread = threading.Thread(target=self._display, args=(time.monotonic(),), daemon=True)
-            # Create the output at once, so that a step has the same outputs however long it takes.
+            # Create the output immediately, so that the cell has the same number of outputs however long the step
+            # takes.
             self._progress.show("")
             self._thread.start()
         return self
@@ -99,7 +100,7 @@ class ActivityLine:
 
     def _write(self, path: Path) -> None:
         while not self._stopped.wait(self._every_s):
-            # The step itself reports a missing folder or a full disk.
+            # Ignore a missing folder or a full disk here, because the step itself reports those errors.
             with contextlib.suppress(OSError):
                 path.write_text(current_activity(), encoding="utf-8")
 

@@ -20,8 +20,8 @@ COMMANDS: Mapping[str, tuple[tuple[str, ...], str]] = {
     "backup": (("--verify",), "1d"),
     "archive": ((), "1m"),
 }
-#: The approximate duration of `archive`, in seconds. The pause is shortened by this much, so that no transaction stays
-#: unarchived for longer than the interval.
+#: The approximate duration of `archive`, in seconds. The pause between jobs is shortened by this amount, so that no
+#: transaction stays unarchived for longer than the interval.
 _ARCHIVE_DURATION_S = 20
 
 
@@ -35,7 +35,7 @@ class Schedule:
         program: The absolute path of the swarmbook command.
         every: One of :data:`INTERVAL_MINUTES`.
         what: One of :data:`COMMANDS`.
-        env_file: A file of ``NAME=VALUE`` lines for the job's environment, absolute.
+        env_file: The absolute path of a file of ``NAME=VALUE`` lines for the job's environment.
         path: The job's PATH; empty for the scheduler's default.
     """
 
@@ -55,7 +55,7 @@ class Schedule:
 
 
 def _quote_for_unit(text: str) -> str:
-    """Quote a word of a unit's command line, or of an assignment (systemd.syntax, systemd.unit: specifiers)."""
+    """Quote a word for a command line or an assignment in a systemd unit; see systemd.syntax(7) and systemd.unit(5)."""
     text = text.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
     return f'"{text}"' if re.search(r"[^A-Za-z0-9_./:@+,=%-]", text) else text
 

@@ -12,7 +12,10 @@ from swarmbook.model.rundir import RunFolder
 
 
 def is_interactive_kernel() -> bool:
-    """Tell whether this is a kernel that no run has started, so that a user may be able to respond to widgets."""
+    """Tell whether this process is a kernel that no run has started.
+
+    A user may then be present to respond to widgets.
+    """
     if RunFolder.of_this_process() is not None:
         return False
     try:

@@ -42,14 +42,17 @@ class Outcome:
 
     @property
     def status(self) -> str:
-        """The equivalent run status."""
+        """The run status that corresponds to the exit code."""
         if self.exit_code == Interrupted.exit_code:
             return states.INTERRUPTED if self.seconds else states.NOT_RUN
         return states.FAILED if self.exit_code else states.COMPLETED
 
 
 def _swarmbook_command() -> list[str]:
-    """Return the swarmbook command. The script is preferred, because ``-m`` imports from the current folder."""
+    """Return the command that starts swarmbook.
+
+    The installed script is preferred, because ``python -m`` would import modules from the current folder.
+    """
     script = Path(sys.executable).with_name("swarmbook")
     return [str(script)] if script.exists() else [sys.executable, "-m", "swarmbook"]
 
@@ -68,7 +71,8 @@ def run_jobs(jobs: Sequence[Job], at_once: int, report: Callable[[str], None]) -
             process.send_signal(signal.SIGINT)
 
     def run(job: Job) -> Outcome:
-        with lock:  # a job is either registered for the interrupt, or never started
+        # The lock ensures that an interrupt either finds this job's process or prevents the job from starting.
+        with lock:
             if stop.requested:
                 return Outcome(job.cluster, Interrupted.exit_code)
             report(f"{job.cluster}: started")
@@ -81,7 +85,8 @@ def run_jobs(jobs: Sequence[Job], at_once: int, report: Callable[[str], None]) -
                 text=True,
                 encoding="utf-8",
                 errors="replace",
-                start_new_session=True,  # only this process receives Ctrl-C, and forwards it once
+                # Keep Ctrl-C from reaching the job directly, because this process forwards the signal exactly once.
+                start_new_session=True,
             )
             running.add(process)
         if stop.requested:  # the signal arrived while the job was starting

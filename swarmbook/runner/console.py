@@ -73,7 +73,9 @@ class Console:
             self._bar.set_description_str(f"{number} {truncate(step_title(title) or name, 30, self.ellipsis)} ")
 
     def step_waiting(self, title: str, seconds: float, activity: Callable[[], str] = str) -> None:
-        """Show that a step is still running: in the bar on a terminal, otherwise in a periodic line.
+        """Show that a step is still running.
+
+        On a terminal, update the progress bar; otherwise print a line periodically.
 
         ``activity`` returns the current activity, and is called only when the activity is shown.
         """
@@ -172,7 +174,8 @@ class Console:
             # The reader closed the pipe (| head), or the log's disk is full. The run continues and is still recorded.
             self._bar, self.quiet, self.tty = None, True, False
             with contextlib.suppress(OSError, ValueError):
-                # Flushing the stream's buffer at exit would fail again, and change the exit code.
+                # Redirect the stream to /dev/null. Otherwise flushing its buffer at exit would fail again, and change
+                # the exit code.
                 devnull = os.open(os.devnull, os.O_WRONLY)
                 os.dup2(devnull, self.stream.fileno())
                 os.close(devnull)

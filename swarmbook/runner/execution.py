@@ -56,7 +56,8 @@ def save_notebook(nb: Any, path: Path) -> None:
     masked = nbformat.from_dict(mask_data(nb, keys=False))
     text = str(nbformat.v4.writes_json(masked)) + "\n"
     try:
-        if path.exists() and not path.is_file():  # /dev/null and the like must not be replaced
+        # Never replace a special file, such as /dev/null or a pipe.
+        if path.exists() and not path.is_file():
             path.write_text(text, "utf-8")
         else:
             write_atomic(path.resolve(), text)
@@ -89,7 +90,8 @@ class _MaskingClient(NotebookClient):
         if kind == "execute_input":
             self.execution.cell_begun.set()
         elif kind == "stream":
-            # Mask before the text reaches a listener, a copy or the notebook. A secret may span several messages.
+            # Mask the text before it reaches a listener, an output file or the notebook. The mask buffers text, because
+            # a secret may span several messages.
             content["text"] = self.execution.stream_mask(content["name"]).feed(content["text"])
             if not content["text"]:
                 return None
@@ -207,7 +209,8 @@ class Execution:
                 else:
                     status = await self.run_cells()
         except BaseException:
-            with contextlib.suppress(WorldError):  # the first error is the one to report
+            # Ignore a failed save, so that it does not hide the original error.
+            with contextlib.suppress(WorldError):
                 await self.finish(FAILED, since)
             raise
         await self.finish(status, since)
@@ -233,8 +236,9 @@ class Execution:
         # Record the actual interpreter, because a kernelspec of the same name may point elsewhere.
         version = str(self.kernel.language_info.get("version", ""))
         self.nb.metadata.papermill["kernel"] = {"interpreter": self.kernel.interpreter, "version": version}
-        # Stop at a cell that is tagged to raise, because papermill would fail the notebook afterwards anyway. Missing
-        # iopub output is an error instead of a warning, because it could contain the cell's error.
+        # Stop even at a cell with the tag raises-exception, because papermill would fail the notebook afterwards
+        # anyway. Treat missing iopub output as an error instead of a warning, because the missing output could contain
+        # the cell's error.
         self.client = _MaskingClient(
             self.nb, km=self.kernel.km, log=log, force_raise_errors=True, raise_on_iopub_timeout=True, iopub_timeout=30
         )
@@ -258,7 +262,7 @@ class Execution:
                 return INTERRUPTED
             since = time.monotonic()
             if "skip-execution" in cell.metadata.get("tags", []):
-                continue  # finish() marks it as not run
+                continue  # finish() marks the skipped cell as not run
             cell.metadata.papermill["start_time"] = _now()
             if cell.cell_type != "code" or not cell.source.strip():
                 self.set_status(cell, COMPLETED, since)
@@ -302,14 +306,15 @@ class Execution:
                 verdict = FAILED
                 break
             if self.unsaved and time.monotonic() - self.last_saved >= AUTOSAVE_S:
-                # A failed autosave does not stop the step. The save at its end raises the error.
+                # A failed autosave does not stop the step. If saving still fails when the step ends, the error is
+                # raised then.
                 with contextlib.suppress(WorldError):
                     self.save()
             self.notify("cell_waiting", cell, index, time.monotonic() - since)
         if verdict:
             at = len(cell.outputs)
             await self.interrupt_cell(task)
-            # Insert this before the interrupt's traceback, because papermill reports a cell's first error.
+            # Put this error before the interrupt's traceback, because papermill reports a cell's first error.
             ename, evalue = self.describe_failure(verdict)
             cell.outputs.insert(min(at, len(cell.outputs)), _error(ename, evalue))
             return verdict
@@ -328,7 +333,8 @@ class Execution:
     async def interrupt_cell(self, task: asyncio.Future[Any]) -> None:
         """Interrupt the cell so that its ``finally`` runs, and wait a bounded time for it."""
         assert self.kernel is not None
-        # ipykernel drops an interrupt that arrives before the cell has started.
+        # The interrupt may have no effect, because ipykernel drops an interrupt that arrives before the cell has
+        # started.
         with contextlib.suppress(asyncio.TimeoutError):
             await asyncio.wait_for(self.cell_begun.wait(), 1.0)
         await self.kernel.interrupt()
@@ -349,11 +355,12 @@ class Execution:
             if self.exited and self.allow_exit:
                 return COMPLETED
             if first is None or self.exited:
-                # papermill treats exit(0) as success, although the later cells did not run.
+                # Report exit(0) as an error. papermill would treat it as success, although the later cells did not run.
                 cell.outputs.insert(0, _error(error.ename, f"the cell exited the notebook: {error.evalue}"))
             return FAILED
         except DeadKernelError:
-            if self.stop.requested:  # a whole process group or unit was signalled
+            # The stop signal also killed the kernel, because it was sent to a whole process group or systemd unit.
+            if self.stop.requested:
                 cell.outputs.append(_error(*self.describe_failure(INTERRUPTED)))
                 return INTERRUPTED
             log_tail = self.kernel.log_tail()
@@ -371,7 +378,7 @@ class Execution:
         """Record the final statuses, save the notebook, and release the kernel, whatever the outcome."""
         for index, cell in enumerate(self.nb.cells):
             if index == self.current_index:
-                # Only a failed save or an internal error leaves a cell in this state.
+                # The current cell has no final status yet only after a failed save or an internal error.
                 self.set_status(cell, status, since)
             elif cell.metadata.papermill["status"] == PENDING:
                 cell.metadata.papermill["status"] = NOT_RUN
@@ -381,7 +388,7 @@ class Execution:
                 self.client.set_widgets_metadata()
                 self.nb.metadata.widgets = nbformat.from_dict(mask_data(self.nb.metadata.widgets))
         if status == COMPLETED:
-            self.nb.metadata.papermill["exception"] = None  # as papermill leaves it
+            self.nb.metadata.papermill["exception"] = None  # papermill also stores None here after a success
         try:
             self.save()  # save first: the shutdown may be slow, and a second signal may be SIGKILL
         finally:

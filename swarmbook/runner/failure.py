@@ -34,7 +34,7 @@ def collect_failure_logs(
 
     Args:
         record: The notebook's result. Nothing is collected after a success, an interruption or a usage error.
-        on_failure: Collects the logs into that folder.
+        on_failure: The function that collects the logs.
         stopped: Reports whether a stop signal has arrived.
     """
     if record.status in (states.COMPLETED, states.INTERRUPTED) or exit_code == UsageError.exit_code:
@@ -46,7 +46,8 @@ def collect_failure_logs(
         if lines and record.notebook:
             _append_to_failed_cell(folder / record.notebook, lines)
         return replace(record, lines=lines)
-    except Exception as error:  # no error here may hide the run's original failure
+    except Exception as error:
+        # An error in collecting the logs must not hide the run's original failure.
         log.debug("after the failure of %s", record.notebook, exc_info=True)
         console.note(f"the nodes' logs could not be collected: {(str(error) or type(error).__name__).splitlines()[0]}")
         return record
@@ -60,7 +61,7 @@ def _append_to_failed_cell(path: Path, lines: Sequence[str]) -> None:
         (c for c in nb.cells if c.cell_type == "code" and c.metadata.get("papermill", {}).get("status") not in ended),
         None,
     )
-    if cell is None:  # it failed before its first cell
+    if cell is None:  # the notebook failed before its first cell
         return
     cell.outputs.append(nbformat.v4.new_output("stream", name="stderr", text="\n".join(lines) + "\n"))
     save_notebook(nb, path)

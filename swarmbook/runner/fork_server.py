@@ -21,17 +21,20 @@ from typing import Any
 from swarmbook.base.process import blocked_imports
 from swarmbook.model.registry import Kind, numbers_of
 
-#: Polling detects a kernel's exit even if a child of the kernel keeps the kernel's pipe open.
+#: The interval for polling the kernels, in seconds. Polling detects a kernel's exit even if the kernel's child process
+#: keeps the pipe open.
 _POLL_S = 1.0
 #: The poll interval for a kernel that has closed its pipe and is about to exit.
 _FAST_POLL_S = 0.01
 
 
 def serve(preload: bool = True) -> None:
-    """Fork a kernel for each request. This returns only in a kernel, when that kernel has finished."""
-    gc.disable()  # imported objects are never freed; each kernel enables the collector again
+    """Fork a kernel for each request. This function returns only in a forked child, after its kernel has finished."""
+    # Garbage collection would only slow the imports down. Each kernel enables it again.
+    gc.disable()
     if preload:
-        # The first phase loads in about the time that the runner takes to start. Loading all phases would delay it.
+        # Preload only the first phase, which takes about as long as the runner's own startup. Preloading all phases
+        # here would delay the first notebook.
         _preload_modules(numbers_of(Kind.BUILD)[0])
     # A headless notebook needs no debugger, and importing it takes a tenth of a second.
     with blocked_imports("debugpy"):
@@ -41,7 +44,8 @@ def serve(preload: bool = True) -> None:
             importlib.import_module("ipykernel.debugger")
 
     request = _serve_until_forked(preload)
-    gc.freeze()  # pages that the collector does not touch stay shared
+    # Exclude existing objects from garbage collection, so that their memory pages stay shared with the forked kernels.
+    gc.freeze()
     gc.enable()
     sys.argv = ["ipykernel", *request["argv"]]
     launch_new_instance()
@@ -49,7 +53,8 @@ def serve(preload: bool = True) -> None:
 
 def _preload_modules(*numbers: str) -> None:
     """Import the modules that the given notebooks need; by default those of all notebooks."""
-    with contextlib.suppress(Exception):  # the notebook's own import reports the error
+    # Ignore import errors here, because the notebook's own import reports them.
+    with contextlib.suppress(Exception):
         importlib.import_module("swarmbook.notebook").warm(*numbers)
 
 
@@ -70,7 +75,8 @@ def _exit_code(pid: int) -> int | None:
 
 def _serve_until_forked(preload: bool) -> dict[str, Any]:
     """Serve requests. In each forked child, return the request that created it."""
-    kernels: dict[int, int] = {}  # the read end of each kernel's pipe, by PID; -1 once the kernel has closed it
+    # Maps each kernel's PID to the read end of its pipe, or to -1 once the kernel has closed the pipe.
+    kernels: dict[int, int] = {}
     partial_line = b""
     while True:
         open_pipes = [pipe for pipe in kernels.values() if pipe >= 0]
@@ -103,7 +109,8 @@ def _serve_until_forked(preload: bool) -> dict[str, Any]:
             os.close(write_end)
             kernels[pid] = read_end
             _send_message(order=request["number"], pid=pid)
-        if preload:  # the first notebook has started by now
+        # The first kernel has been forked, so importing the other phases no longer delays it.
+        if preload:
             preload = False
             _preload_modules()
 

@@ -38,7 +38,7 @@ class ForkServer:
         self._env, self._preload = dict(env), preload
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 - the server's stderr; closed by close()
         self._process: subprocess.Popen[bytes] | None = None
-        self._orders = 0
+        self._request_count = 0
         self._pids: dict[int, int] = {}
         self._codes: dict[int, int] = {}
         self._buffer = b""
@@ -57,11 +57,11 @@ class ForkServer:
         if self._process is None or self._process.poll() is not None:
             self.start()
         assert self._process is not None and self._process.stdin is not None
-        self._orders += 1
-        order = {"number": self._orders, "argv": argv, "env": dict(env), "cwd": cwd, "log": str(log)}
+        self._request_count += 1
+        order = {"number": self._request_count, "argv": argv, "env": dict(env), "cwd": cwd, "log": str(log)}
         self._process.stdin.write(json.dumps(order).encode() + b"\n")
         self._process.stdin.flush()
-        return ForkedProcess(self, self._orders)
+        return ForkedProcess(self, self._request_count)
 
     def start(self) -> None:
         """Start the server, which imports its modules in the background."""
@@ -103,7 +103,7 @@ class ForkServer:
 
     def log_tail(self) -> str:
         """Return the last lines of the server's standard error."""
-        # pread leaves the file offset, which the server shares, unchanged
+        # Use pread, which does not move the file offset that this process shares with the server.
         output = os.pread(self._log.fileno(), 1 << 16, 0)
         return "\n".join(output.decode(errors="replace").strip().splitlines()[-6:])
 
@@ -117,7 +117,8 @@ class ForkServer:
         if process is None:
             return
         assert process.stdin is not None and process.stdout is not None
-        if not self._orders:  # it may still be importing, and has nothing to clean up
+        # A server that has received no request may still be importing. It has nothing to clean up, so kill it.
+        if not self._request_count:
             process.kill()
         with contextlib.suppress(OSError):
             process.stdin.close()
@@ -164,7 +165,8 @@ class ForkedProcess:
         if self.returncode is None:
             running = self._server.read_messages()
             self.returncode = self._server.exit_code(self.pid)
-            if self.returncode is None and not running:  # it exits with the server, and no exit code is reported
+            # A kernel exits when the fork server does, and its exit code is then not reported.
+            if self.returncode is None and not running:
                 self.returncode = -signal.SIGKILL
         return self.returncode
 

@@ -28,7 +28,7 @@ from swarmbook.params import Params
 FORMAT = 1
 _URL_SCHEMES = ("http://", "https://")
 _HTTP_TIMEOUTS_S = (10, 20)  # connect and read timeouts of each attempt
-_MAX_RESPONSE_BYTES = 1 << 20  # only the status is used
+_MAX_RESPONSE_BYTES = 1 << 20  # the limit can be small, because only the HTTP status is used
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class Hook:
     url: str = field(default="", repr=False)
 
 
-def hooks_of(params: Params, home: Path) -> tuple[Hook, ...]:
+def resolve_hooks(params: Params, home: Path) -> tuple[Hook, ...]:
     """Resolve the hooks in the parameters. Relative paths start at ``home``.
 
     Raises:
@@ -159,7 +159,7 @@ def _run_program(program: Path, report: Mapping[str, Any], folder: str, timeout_
         "SWARMBOOK_CLUSTER": str(report["cluster"]),
         "SWARMBOOK_EXIT_CODE": str(report["exit_code"]),
     }
-    # A new session allows the program's children to be killed with it.
+    # Start a new session, so that the program and its children can be killed together.
     child = subprocess.Popen(
         [program], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, env=environment,
         start_new_session=True,

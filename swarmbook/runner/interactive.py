@@ -20,7 +20,7 @@ from swarmbook.model.ledger import Ledger
 from swarmbook.model.registry import CUSTOM_CELL, step_title
 from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
-from swarmbook.record.evidence import BY_HAND, Evidence
+from swarmbook.record.evidence import INTERACTIVE_NOTE_PREFIX, Evidence
 from swarmbook.record.notebooks import mark_caveats, read_notebook, recorded_step, step_titles
 from swarmbook.record.runs import new_folder
 from swarmbook.record.signing import Signing
@@ -29,7 +29,7 @@ from swarmbook.runner.execution import save_notebook
 from swarmbook.runner.run import seal_run, write_summary
 from swarmbook.state.cluster import Cluster
 
-_INTERACTIVE_NOTE = f"{BY_HAND}: these cells were run interactively in a notebook, in the order shown"
+_INTERACTIVE_NOTE = f"{INTERACTIVE_NOTE_PREFIX}: these cells were run interactively in a notebook, in the order shown"
 _PAPERMILL_NOTE = "PAPERMILL: this notebook was executed by papermill or a similar tool, not by swarmbook run"
 
 
@@ -96,13 +96,15 @@ class InteractiveRecord:
         shell.display_pub.register_hook(self._on_display)
         atexit.register(self.close)
         if opening := next((source for _, source in self._remaining_steps if "open_book(" in source), ""):
-            self._start_cell(opening)  # the running cell opens the book, and then uses it
+            # The cell that is running now opens the book and then uses it, so record that cell too.
+            self._start_cell(opening)
 
     def _before_cell(self, info: Any) -> None:
         source = str(info.raw_cell).strip()
         if source in self._ignored:
             return
-        if source and "open_book(" not in source:  # a cell that opens the book closes this record and starts the next
+        # Skip a cell that calls open_book, because that call closes this record and starts a new one.
+        if source and "open_book(" not in source:
             self._start_cell(source)
 
     def _start_cell(self, source: str) -> None:
@@ -157,7 +159,8 @@ class InteractiveRecord:
             self._evidence.step_ended(step)
             self._save()
         if not self._interactive and (error is not None or not self._remaining_steps):
-            self.close()  # now, because papermill gives the kernel only seconds to exit
+            # Seal the record now instead of at exit, because papermill gives the kernel only a few seconds to exit.
+            self.close()
 
     # -- the folder --------------------------------------------------------------------------------
 

@@ -33,20 +33,24 @@ log = logging.getLogger("swarmbook.runner")
 # Without a handler, Python prints the warnings of nbclient and jupyter_client to the terminal.
 log.addHandler(logging.NullHandler())
 
-# Defines no names, so that a notebook cannot come to depend on a warmed kernel.
+# The code that warms a kernel up. It defines no names, so that a notebook cannot depend on whether its kernel was
+# warmed.
 WARM_UP_SCRIPT = "try:\n    __import__('swarmbook.notebook')\nexcept Exception:\n    pass"
 
-# A socket path is limited to 108 bytes on Linux and 104 on macOS, including a file name such as "/k-5".
+# The maximum length of the socket folder's path. A socket path is limited to 108 bytes on Linux and 104 on macOS, which
+# must leave room for a file name such as "/k-5".
 _MAX_FOLDER_LENGTH = 96
 _FOLDER_PREFIX = "swbk-"
-# Runs after a kernel's imports. Like the warm-up script, it defines no names.
+# The code that makes a kernel exit with its runner. It runs after the kernel's imports and, like the warm-up script,
+# defines no names.
 _EXIT_WITH_RUNNER = "__import__('swarmbook.base.orphans', fromlist=['*']).exit_with_runner()"
 #: The kernel name in the book's notebooks. It always means this interpreter, regardless of any installed kernelspec.
 DEFAULT_KERNEL = "python3"
 # Seconds that a kernel gets for its ``atexit`` functions and threads before it is killed.
 _EXIT_TIMEOUT_S = 12.0
-# Exits as multiprocessing's children do: join the threads, run the ``atexit`` functions, then call _exit. A full
-# teardown of the interpreter and ipykernel's sockets would cost another 0.3 s per notebook.
+# The code that ends a kernel. Like a multiprocessing child, it does only this: join the threads, run the ``atexit``
+# functions, then call _exit. A full teardown of the interpreter and ipykernel's sockets would cost another 0.3 s per
+# notebook.
 _EXIT_SCRIPT = """
 def _swarmbook_leave():
     import atexit, os, threading
@@ -65,7 +69,8 @@ except Exception:
 """
 
 
-# IPython searches the working directory for modules first, and it may contain a checkout of another swarmbook version.
+# The code that starts a kernel. It imports swarmbook before IPython adds the working directory to the module path,
+# because that directory may contain a checkout of another swarmbook version.
 _LAUNCH_SCRIPT = (
     "import sys; sys.path = [p for p in sys.path if p]; import swarmbook; "
     "from ipykernel.kernelapp import launch_new_instance as start; start()"
@@ -74,13 +79,16 @@ _LAUNCH_SCRIPT = (
 
 def _default_kernel_spec() -> KernelSpec:
     argv = [sys.executable, "-c", _LAUNCH_SCRIPT, "-f", "{connection_file}"]
-    # overrides any provisioner set in the environment
+    # Name the provisioner explicitly, to override any provisioner that the environment selects.
     metadata = {"kernel_provisioner": {"provisioner_name": "local-provisioner"}}
     return KernelSpec(argv=argv, display_name="Python 3", language="python", metadata=metadata)
 
 
 def kernel_for(name: str, language: str) -> str:
-    """Return the kernel for a plain notebook. This interpreter replaces a Python kernel that is not installed."""
+    """Return the kernel name for a plain notebook.
+
+    If the notebook's Python kernel is not installed, the current interpreter is used instead.
+    """
     return name if language != "python" or (name != DEFAULT_KERNEL and name in find_kernel_specs()) else DEFAULT_KERNEL
 
 
@@ -190,7 +198,7 @@ class Kernel:
         return bool(await self.km.is_alive())
 
     async def interrupt(self) -> None:
-        with contextlib.suppress(Exception):  # it may have died in the meantime
+        with contextlib.suppress(Exception):  # the kernel may already have died
             await self.km.interrupt_kernel()
 
     async def _request_exit(self) -> None:
@@ -226,7 +234,8 @@ class Kernel:
         except Exception as error:
             log.warning("shutting a kernel down: %s", error)
         finally:
-            if self._pgid and (now or group or not ended):  # after a failed shutdown, nothing else would stop it
+            # Also kill the process group after a failed shutdown, because nothing else would stop the kernel.
+            if self._pgid and (now or group or not ended):
                 with contextlib.suppress(OSError):
                     os.killpg(self._pgid, signal.SIGKILL)
                 if self.km.provisioner is not None and not ended:
@@ -262,8 +271,8 @@ class KernelPool:
         self._env = dict(env or {})
         self._cwd = os.fspath(cwd) if cwd is not None else None
         self._left = notebooks
-        # A single kernel gains nothing from a server that must still run its imports. On macOS, Python warns about
-        # forking.
+        # Do not start a fork server for a single notebook, because the server's imports take as long as starting the
+        # kernel directly. Avoid forking on macOS, where Python warns about it.
         self._forked = has_prestarted_server() or (notebooks > 1 and sys.platform == "linux")
         self._warm_up = warm_up
         self._loop = asyncio.new_event_loop()
@@ -284,7 +293,7 @@ class KernelPool:
             task = self._loop.create_task(self._boot(kernel_name, 60.0, self._warm_up))
             self._next = (kernel_name, task)
             if not self._loop.is_running():
-                # A brief run of the loop starts the process, which then boots without the loop.
+                # Run the event loop briefly to start the kernel's process, which then boots while the loop is paused.
                 self.run(asyncio.sleep(0.02))
 
     async def take(self, kernel_name: str, start_timeout: float = 60.0) -> Kernel:
@@ -336,7 +345,7 @@ class KernelPool:
     def _socket_folder(self) -> Path:
         """Return a private folder with a path short enough for unix sockets, removed by :meth:`close`."""
         if self._folder is None:
-            # mkdtemp creates a private folder in the shared directory.
+            # A shared directory such as /tmp is safe here, because mkdtemp creates a private folder in it.
             for base in dict.fromkeys((tempfile.gettempdir(), "/tmp", "/var/tmp", "/dev/shm")):  # noqa: S108
                 if len(os.fsencode(base)) + len(_FOLDER_PREFIX) + 8 + 5 > _MAX_FOLDER_LENGTH:
                     continue
@@ -388,7 +397,7 @@ class KernelPool:
 
 
 def _remove_stale_folders(base: Path) -> None:
-    """Remove the folders of killed pools: those that are unlocked and more than a minute old."""
+    """Remove the socket folders that killed runners left: the folders that are unlocked and more than a minute old."""
     for folder in base.glob(_FOLDER_PREFIX + "*"):
         with contextlib.suppress(OSError):
             if folder.is_symlink() or time.time() - folder.stat().st_mtime < 60:

@@ -124,7 +124,8 @@ class SwarmbookEngine:
             asyncio.get_running_loop()
         except RuntimeError:
             return execute()
-        # This thread already runs an event loop, for example in a notebook, and cannot run a second one.
+        # Execute in a separate thread. This thread already runs an event loop, for example in a notebook, and cannot
+        # run a second one.
         stop = stop or StopSignals()
         with ThreadPoolExecutor(1) as executor:
             future = executor.submit(execute)
@@ -139,15 +140,16 @@ def _local_path(save_path: str | os.PathLike[str] | None, output_path: str | Non
     if save_path is not None:
         return Path(save_path).absolute()
     if output_path is None or output_path == "-" or "://" in output_path:
-        return None  # papermill writes these itself, once, at the end
+        return None  # papermill itself writes to standard output or a URL, once, at the end
     from papermill.iorw import papermill_io
 
-    # papermill changes to its ``cwd`` before it calls an engine, and stores the original directory.
+    # Resolve a relative path against the original working directory, which papermill stores before it changes to its
+    # ``cwd``.
     return Path(getattr(papermill_io.get_handler(output_path), "_cwd", None) or os.getcwd(), output_path)
 
 
 class _ProgressBar(Listener):
-    """papermill's own bar, for ``papermill --engine swarmbook`` on a terminal."""
+    """Shows papermill's own progress bar when ``papermill --engine swarmbook`` runs on a terminal."""
 
     def __init__(self, total: int, options: Mapping[str, Any]) -> None:
         from tqdm.auto import tqdm

@@ -62,7 +62,7 @@ class _StepListener:
         self.titles: list[str | None] = []
         self.code: dict[str, str] = {}
 
-    # The engine's Listener interface:
+    # The following methods implement the engine's Listener interface.
 
     def notebook_started(self, nb: Any) -> None:
         if self.chapter.own is not None:
@@ -71,7 +71,8 @@ class _StepListener:
 
     def cell_started(self, cell: Any, index: int, total: int) -> None:
         self.title = self.titles[index] or ""
-        if self.title:  # record it before the cell runs, so that the kernel's events are attributed to this step
+        # Record the step's start before the cell runs, so that the kernel's events are attributed to this step.
+        if self.title:
             step = recorded_step(cell, self.chapter.number, self.chapter.name, self.title)
             self.evidence.step_began(self.chapter, self.title, **step.caveats)
         self.console.step_started(self.chapter.number, self.chapter.name, self.title)
@@ -155,7 +156,7 @@ def run_notebooks(
     with StopSignals() as stop:
         with KernelPool(env=env, cwd=cwd, notebooks=len(chapters), warm_up=warm_up) as pool:
             if chapters:
-                pool.warm()  # boots while the notebooks are read
+                pool.warm()  # the first kernel boots while the notebooks are read
             evidence.began(
                 chapters,
                 {
@@ -247,7 +248,8 @@ def _injected_parameters(chapter: NotebookJob, cluster: str) -> dict[str, Any]:
     """Return the variables that papermill sets after the notebook's parameters cell."""
     stored, own = chapter.parameters, chapter.own
     if own is None:
-        # A notebook from an earlier release does not declare the parameters that its phase has gained since.
+        # Inject the parameters that the notebook or its phase declares. Both are needed, because a notebook from an
+        # earlier release lacks the parameters that were added to its phase later.
         known = {*parameter_names(read_notebook(chapter.path), chapter.path), *phase_params(chapter.number)}
         return {key: to_injectable(value) for key, value in stored.items() if key in known}
     values = notebook_values(own, stored, cluster)
@@ -286,7 +288,8 @@ def _execute(
         )
         plain_notebook = chapter.own if chapter.own and chapter.own.is_plain else None
         execute_notebook(
-            str(chapter.path).replace("{", "{{").replace("}", "}}"),  # papermill formats paths
+            # Escape braces, because papermill treats the path as a format string.
+            str(chapter.path).replace("{", "{{").replace("}", "}}"),
             None,
             parameters=parameters,
             engine_name="swarmbook",
@@ -309,7 +312,8 @@ def _execute(
             error["evalue"] += (
                 f"\n  where:    {os.path.relpath(chapter.path)}, {steps.title or 'before the first step'}"
             )
-        if not steps.code and (shadowing := shadowing_files()):  # shadowed modules may explain an error without a code
+        # An error without a code may be caused by a local file that shadows a standard library module.
+        if not steps.code and (shadowing := shadowing_files()):
             error["evalue"] += f"; these files shadow standard library modules: {', '.join(shadowing)}"
         status, exit_code = states.FAILED, exit_code_for(error["ename"])
     except Interrupted as failure:
@@ -333,7 +337,8 @@ def _execute(
 def _complete_from_notebook(record: NotebookRecord, path: Path, since: float) -> NotebookRecord:
     """Complete a record from the saved notebook, so that the two cannot disagree."""
     try:
-        if path.stat().st_mtime < since - 2:  # left by an earlier run; this run never saved
+        # The file is left over from an earlier run, because this run never saved the notebook.
+        if path.stat().st_mtime < since - 2:
             return record
         nb = nbformat.reads(path.read_text("utf-8"), as_version=4)
     except (OSError, ValueError):  # nothing was saved

@@ -27,9 +27,10 @@ POLL_S = 0.25
 def poll_periodically(channel: Any) -> None:
     """Make a channel poll periodically while it waits for a message.
 
-    An output widget makes nbclient send to the kernel while it waits for the kernel's reply, through a shadow of the
-    same socket. ZeroMQ signals a message only once, and the send consumes that signal, so the reply arrives but no
-    thread wakes up (observed in one of seven runs of a cell with four such widgets).
+    An output widget makes nbclient send to the kernel while it waits for the kernel's reply, through a ZeroMQ shadow
+    socket, which is a second handle to the same socket. ZeroMQ signals a message only once, and the send consumes that
+    signal, so the reply arrives but no thread wakes up (observed in one of seven runs of a cell with four such
+    widgets).
     """
     get = channel.get_msg
 
@@ -64,12 +65,14 @@ class Watchdog:
             with contextlib.suppress(Empty):
                 await self._client.get_shell_msg(timeout=0)
                 self._idle_since = now
-        if now - self._last_request > PING_INTERVAL_S:  # repeat, because this request may be lost too
+        # Repeat the ping periodically, because a ping can be lost like the cell's request.
+        if now - self._last_request > PING_INTERVAL_S:
             self._last_request = now
             if self._client is None:
                 self._client = self._kernel.km.client()
                 main_session = self._kernel.km.session
-                # A kernel identifies clients by session ID. With the same ID, it would send the cell's reply here.
+                # Use a new session ID. A kernel identifies clients by that ID, so with the same ID it would send the
+                # cell's reply to the watchdog.
                 self._client.session = Session(key=main_session.key, signature_scheme=main_session.signature_scheme)
                 self._client.start_channels(iopub=False, stdin=False, hb=False, control=False)
             self._client.is_complete("1")

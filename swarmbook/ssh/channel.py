@@ -12,9 +12,11 @@ from typing import Any, Protocol
 
 from swarmbook.base.sanitize import plain
 
-#: A command's maximum output in bytes, on both streams together. A healthy node's longest is below a hundredth of it.
+#: The maximum output of a command in bytes, for both streams together. The longest output of a healthy node is less
+#: than a hundredth of this size.
 MAX_OUTPUT_BYTES = 16 << 20
-#: Read paramiko's whole window at once. After a smaller read, it would copy the rest of its buffer each time.
+#: The size of one read, which equals paramiko's whole channel window. After each smaller read, paramiko would copy the
+#: rest of its buffer.
 _CHUNK_BYTES = 2 << 20
 
 
@@ -67,11 +69,14 @@ class _OutputReader:
         self._failures: list[Exception] = []
 
     def drain(self, read: Callable[[int], bytes], into: bytearray | Sink) -> None:
-        """Read a stream to its end. An error is saved for later, and closes the other stream too."""
+        """Read a stream to its end.
+
+        On an error, save the error for later and close the channel, which ends the other stream too.
+        """
         try:
             while chunk := read(_CHUNK_BYTES):
-                # The channel's timeout applies only while it is idle, so it would never stop a command that keeps
-                # printing.
+                # Check the deadline here, because the channel's own timeout applies only while it is idle, and would
+                # never stop a command that keeps printing.
                 if time.monotonic() > self._deadline:
                     raise TimeoutError
                 if not isinstance(into, bytearray):
@@ -121,7 +126,7 @@ def execute(
         channel.exec_command(command)
         try:
             for chunk in sent:
-                # Given bytes instead of a memoryview, paramiko copies the remainder for each packet.
+                # Pass a memoryview, because with bytes paramiko copies the remaining data for each packet.
                 channel.sendall(memoryview(chunk))
                 if time.monotonic() > deadline:
                     raise TimeoutError

@@ -13,9 +13,9 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.ssh.channel import Sink
 from swarmbook.ssh.commands import sh
 
-#: The commands with which a node compresses and decompresses. Level 1 keeps up with the data.
+#: The commands with which a node compresses and decompresses. Level 1 is fast enough not to slow the transfer down.
 COMPRESS, DECOMPRESS = sh("zstd -1 --quiet --stdout"), sh("zstd --decompress --quiet --stdout")
-#: The maximum size of a decompressed chunk, however far a node's input expands.
+#: The maximum size of a decompressed chunk. It bounds memory use, whatever the compression ratio of a node's output.
 _CHUNK_BYTES = 1 << 20
 
 
@@ -41,7 +41,8 @@ class _SinkFile:
 def decompressing(sink: Sink, garbled: Callable[[str], SwarmbookError]) -> Sink:
     """Return a sink that decompresses a node's :data:`COMPRESS` output into ``sink``.
 
-    The caller must detect truncation from the data. ``garbled`` builds the error for corrupt input from a message.
+    The caller must detect truncation from the data. If the input is corrupt, ``garbled`` is called with a message and
+    returns the error to raise.
     """
     decompressor = zstandard.ZstdDecompressor().stream_writer(_SinkFile(sink), write_size=_CHUNK_BYTES)
 

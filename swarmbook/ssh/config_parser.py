@@ -37,7 +37,7 @@ _SUPPORTED_KEYWORDS = frozenset(
         "canonicalizehostname",
     ]
 )
-#: Whichever of these two comes first applies.
+#: These two settings exclude each other: whichever appears first in the configuration applies.
 _PROXY_KEYWORDS = ("proxyjump", "proxycommand")
 _MAX_INCLUDE_DEPTH = 16  # OpenSSH's own limit for nested includes
 #: Limits for a configuration together with the files that it includes.
@@ -66,7 +66,8 @@ class HostConfig:
         user: The login user, if the caller specified one.
         settings: The effective values, by keyword.
         matched_by: The first ``Host`` line that matches with a pattern other than ``*``; empty if none does.
-        host_lines: The line of each host name in the configuration, without patterns; 0 for a name in an included file.
+        host_lines: The line number of each literal host name in the configuration. It is 0 for a name in an included
+            file.
         ignored_keywords: The keywords that apply to the host, but that swarmbook does not use.
     """
 
@@ -90,7 +91,7 @@ def config_error(what: str, where: str, *, wanted: str = "", seen: str = "", nex
     )
 
 
-def look_up(file: Path, name: str, user: str = "") -> HostConfig:
+def read_host_config(file: Path, name: str, user: str = "") -> HostConfig:
     """Read a host's settings from the configuration at the absolute path ``file``.
 
     ``user`` is the login user if it is specified elsewhere; ``Match user`` compares against it.
@@ -193,7 +194,8 @@ def _matches_patterns(text: str, patterns: list[str]) -> bool:
     """Tell whether a text matches one of the patterns and none of the negated ones."""
 
     def matches(pattern: str) -> bool:
-        if "*" not in pattern and "?" not in pattern:  # compiling a pattern for each of many hosts is slow
+        # Compare a literal name directly, because compiling a pattern for each of many hosts is slow.
+        if "*" not in pattern and "?" not in pattern:
             return text == pattern
         return fnmatch.fnmatchcase(text, pattern.replace("[", "[[]"))
 

@@ -16,8 +16,8 @@ from swarmbook.state.cluster import Cluster
 T = TypeVar("T")
 #: The default limit on concurrent requests to one service, such as an engine's or a provider's API.
 _DEFAULT_CONCURRENCY = 16
-#: The limit for concurrent work on hosts. It is high because each host is a separate server and the threads only wait.
-#: :mod:`swarmbook.ssh.hosts` limits the logins to a jump host.
+#: The maximum number of hosts that are worked on concurrently. It is high because each host is a separate server and
+#: the threads only wait for the network. :mod:`swarmbook.ssh.hosts` separately limits the logins to a jump host.
 HOSTS_AT_ONCE = 100
 
 
@@ -99,7 +99,7 @@ def fan_out(work: Callable[[K], T], items: Mapping[str, K], at_once: int = _DEFA
         return {}
     with concurrent.futures.ThreadPoolExecutor(max_workers=min(at_once, len(items))) as pool:
         futures = {name: pool.submit(_call_translating_errors, work, name, item) for name, item in items.items()}
-    # Leaving the ``with`` block has waited for all futures.
+    # All futures are done, because leaving the ``with`` block waits for them.
     failed = {name: error for name, future in futures.items() if (error := future.exception())}
     if failed:
         first = next(iter(failed.values()))

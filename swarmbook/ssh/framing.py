@@ -1,10 +1,10 @@
 """Wrap commands in delimiters that separate their output from the login shell's.
 
 The login shell can be any shell (fish and csh quote differently). It may print text (``.bashrc``, ``sshrc``), refuse
-commands (``nologin``, a forced command, an expired password), or be unable to use sudo. It therefore gets one simple
-line that all shells parse alike. That line starts ``sh``, which prints one marker when it starts, a second as root, and
-a third at the end. The script is sent on standard input, so only ``sh`` parses it and command-line length limits do not
-apply.
+commands (``nologin``, a forced command, an expired password), or be unable to use sudo. The login shell therefore gets
+one simple line that all shells parse alike. That line starts ``sh``, which prints one marker when it starts, a second
+marker once it runs as root, and a third at the end. The script is sent on standard input, so only ``sh`` parses it and
+command-line length limits do not apply.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class LoginStage(Enum):
 
 @dataclass(frozen=True)
 class Frame:
-    """The markers around one command's output. ``mark`` is random, so no login can print it by accident."""
+    """The markers around one command's output. ``mark`` is random, so a login shell cannot print it by accident."""
 
     mark: str = field(default_factory=lambda: f"swarmbook-{secrets.token_hex(8)}")
 
@@ -84,9 +84,9 @@ class Frame:
         return f"{self.mark}-end\n".encode()
 
     def extract(self, output: Output) -> tuple[LoginStage, Output]:
-        """Return how far the login got, and the command's own output without the login's.
+        """Return how far the login got, and the command's output with the login shell's output removed.
 
-        If the command did not run, the output is the login's.
+        If the command did not run, the login shell's output is returned instead.
         """
         root, logged_in = f"{self.mark}-root\n", f"{self.mark}-in\n"
         if root in output.stdout:
@@ -104,9 +104,9 @@ class Frame:
 
 
 class FrameFilter:
-    """Passes a command's own output to a sink, and keeps the markers and the login's output around it."""
+    """Passes a command's output to a sink, and keeps the markers and the login shell's output for :meth:`finish`."""
 
-    #: The maximum number of bytes that the login may print before the command, and again after it.
+    #: The maximum number of bytes that the login shell may print before the command, and again after it.
     _MAX_LOGIN_BYTES = 64 << 10
 
     def __init__(self, frame: Frame, sink: Sink) -> None:
@@ -134,7 +134,10 @@ class FrameFilter:
             self._sink(self._tail.popleft())
 
     def finish(self, output: Output) -> Output:
-        """Flush the held-back data to the sink, and return the output with only the markers and the login's text."""
+        """Flush the buffered data to the sink.
+
+        Return the remaining output, which is the markers and the login shell's text.
+        """
         own, mark, after = b"".join(self._tail).rpartition(self._end_marker)
         if self._started:
             self._sink(own if mark else after)

@@ -45,14 +45,15 @@ from swarmbook.state.cluster import Cluster
 
 __all__ = ["DEFAULT_TIMEOUT_S", "ChangeRefused", "Host", "Output", "login_limit", "server_login_limit", "transport"]
 
-#: Concurrent logins to one server. This is below sshd's limit of ten, because sshd is slow to notice a completed login.
+#: The maximum number of concurrent logins to one server. It is well below sshd's MaxStartups of ten, because sshd is
+#: slow to notice that a login has completed.
 _LOGINS_PER_SERVER = 5
 _server_limits: defaultdict[Endpoint, threading.Semaphore] = defaultdict(
     lambda: threading.Semaphore(_LOGINS_PER_SERVER)
 )
 _server_limits_lock = threading.Lock()
-#: The maximum number of concurrent logins overall. Each takes about 10 ms of local CPU, and must not queue until it
-#: times out.
+#: The maximum number of concurrent logins overall. Each login takes about 10 ms of local CPU time, so without a limit,
+#: logins could time out while they wait for the CPU.
 login_limit = threading.BoundedSemaphore(32)
 
 T = TypeVar("T")
@@ -61,7 +62,7 @@ _CONNECT_TIMEOUT_S = 10
 KILL_GRACE_S = 5.0
 #: The default command timeout in seconds. A book uses its ``wait_timeout`` if that is longer.
 DEFAULT_TIMEOUT_S = 60.0
-#: The lowest upload rate, in bytes per second, that the timeout for a large file allows.
+#: The slowest upload rate that is tolerated, in bytes per second. The timeout for a large file is computed from it.
 _MIN_UPLOAD_RATE = 64 << 10
 _NO_EXIT_STATUS = -1  # paramiko's status for a command that was ended by a signal or a lost connection
 #: The exit codes with which a shell or timeout(1) reports SIGINT, SIGKILL and SIGTERM. A race decides whether a killed
@@ -91,7 +92,7 @@ class Host:
         timeout_s: float = DEFAULT_TIMEOUT_S,
         identities: Sequence[Identity] = (),
     ) -> None:
-        #: The login key. If there are several candidates, this becomes the accepted one after connecting.
+        #: The login key. If there are several candidates, this is set to the key that the server accepted.
         self.identity = node.identity
         self._identities = list(identities) or [node.identity]
         self.node = node
@@ -138,7 +139,8 @@ class Host:
 
     def _connect(self, name: str, endpoint: Endpoint, keys: KeySequence, gateway: Any = None) -> Any:
         user = keys.user
-        logging.getLogger("paramiko.transport").setLevel(logging.CRITICAL)  # it logs tracebacks of refused handshakes
+        # Silence paramiko, which logs a traceback for each refused handshake.
+        logging.getLogger("paramiko.transport").setLevel(logging.CRITICAL)
         where = f"{name} ({user}@{endpoint})"
         with (
             translate_errors(f"cannot connect to {name} over SSH", where=where),
@@ -158,7 +160,7 @@ class Host:
             port=endpoint.port,
             gateway=gateway,
             # lazy=True skips the operator's fabric configuration files. They could set a gateway, and reading them
-            # takes a sixth of a login.
+            # takes a sixth of the login time.
             config=fabric.Config(overrides={"load_ssh_configs": False}, lazy=True),
             connect_timeout=connect_s,
             connect_kwargs={
@@ -183,7 +185,7 @@ class Host:
             expected, actual = (f"{key.get_name()} {key.get_base64()}" for key in (error.expected_key, error.key))
             raise host_key_changed(name, user, endpoint, expected, actual, self._cluster.known_hosts) from None
         except paramiko.AuthenticationException as error:
-            # The banner is still available here if the server closed the connection after sending it.
+            # Read the server's banner, which is still available if the server closed the connection after sending it.
             banner = getattr(getattr(connection.client.get_transport(), "auth_handler", None), "banner", None) or b""
             raise key_refused(
                 name,
@@ -332,7 +334,8 @@ class Host:
         if output.exit in (
             _NO_EXIT_STATUS,
             *_SIGNAL_EXITS,
-        ):  # otherwise empty output would be mistaken for a valid result
+        ):
+            # Always raise for a killed command. Otherwise its empty output would be mistaken for a valid result.
             raise CommandFailed(
                 f"a command on {self.name} was killed before it finished",
                 where=f"{self.name}: {mask(command)[:500]}",
@@ -418,7 +421,8 @@ class Host:
         """
         self.connection()
 
-        def open_channel() -> Any:  # uses the new transport after a reconnect
+        # Look up the connection for each channel, so that forwarding uses the new transport after a reconnect.
+        def open_channel() -> Any:
             return self.connection().transport.open_channel(
                 "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_TIMEOUT_S, self.timeout_s)
             )

@@ -18,7 +18,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.text import many, shell_quoted
 from swarmbook.base.translate import describe_error, is_external
 from swarmbook.model.node import Identity
-from swarmbook.state.ssh_config import ENVIRONMENT
+from swarmbook.state.ssh_config import AGENT_FROM_ENVIRONMENT
 
 #: The agent timeout in seconds. It is long enough for an agent that asks its owner for confirmation.
 _AGENT_TIMEOUT_S = 60
@@ -44,13 +44,15 @@ def describe_identity(identity: Identity) -> str:
         return "the cluster's key"
     if identity.file:
         return identity.file
-    location = f"${ENVIRONMENT}" if identity.agent == ENVIRONMENT else identity.agent
+    location = f"${AGENT_FROM_ENVIRONMENT}" if identity.agent == AGENT_FROM_ENVIRONMENT else identity.agent
     return f"{identity.public.split()[0]} {sha256_fingerprint(identity.public)} of the agent at {location}"
 
 
 def agent_error(what: str, agent: str, *, wanted: str, seen: str, next: str) -> WorldError:
     """Build the error for an SSH agent that cannot supply the required key."""
-    named = f"{agent} ({os.environ.get(ENVIRONMENT) or 'empty'})" if agent == ENVIRONMENT else agent
+    named = (
+        f"{agent} ({os.environ.get(AGENT_FROM_ENVIRONMENT) or 'empty'})" if agent == AGENT_FROM_ENVIRONMENT else agent
+    )
     return WorldError(what, where=named, wanted=wanted, seen=seen, next=next, code=Code.SSH_AGENT_LACKS_KEY)
 
 
@@ -83,13 +85,13 @@ def _agent_keys(agent: str) -> Iterator[Sequence[Any]]:
             super().__init__()
             self._connect(connection)
 
-    path = os.environ.get(ENVIRONMENT, "") if agent == ENVIRONMENT else os.path.expanduser(agent)
+    path = os.environ.get(AGENT_FROM_ENVIRONMENT, "") if agent == AGENT_FROM_ENVIRONMENT else os.path.expanduser(agent)
     if not path:
         raise agent_error(
             "no SSH agent was found",
             agent,
             wanted="an environment with an SSH agent",
-            seen=f"{ENVIRONMENT} is not set; cron, sudo and new terminals do not inherit it",
+            seen=f"{AGENT_FROM_ENVIRONMENT} is not set; cron, sudo and new terminals do not inherit it",
             next='start an agent: eval "$(ssh-agent)" && ssh-add; or set ssh_agent to the path of an agent\'s socket',
         )
     with contextlib.closing(socket.socket(socket.AF_UNIX)) as connection:

@@ -72,7 +72,7 @@ def is_usable_key(path: Path) -> bool:
 
 
 def find_public_key(path: Path) -> str:
-    """Return the public key from a public key file, or for a passphrase-protected private key; empty if unknown.
+    """Return the public key of a public key file or of a passphrase-protected private key; empty if it is unknown.
 
     OpenSSH's private key format stores the public key unencrypted (PROTOCOL.key). For other formats, it is read from
     the ``.pub`` file next to the key.
@@ -86,9 +86,9 @@ def find_public_key(path: Path) -> str:
             inner = base64.b64decode(b"".join(block[1].split())) if block else b""
             if inner.startswith(_OPENSSH_KEY_MAGIC):
                 offset = len(_OPENSSH_KEY_MAGIC)
-                for _ in range(3):  # cipher, kdf and its options
+                for _ in range(3):  # skip the cipher name, the KDF name and the KDF options
                     offset += 4 + int.from_bytes(inner[offset : offset + 4], "big")
-                offset += 4  # the number of keys
+                offset += 4  # skip the number of keys
                 blob = inner[offset + 4 : offset + 4 + int.from_bytes(inner[offset : offset + 4], "big")]
                 kind = blob[4 : 4 + int.from_bytes(blob[:4], "big")].decode("ascii")
                 return f"{kind} {base64.b64encode(blob).decode()}" if kind else ""
@@ -159,7 +159,8 @@ def scan_host_key(endpoint: Endpoint, timeout_s: float = 10, *, by: Any = None) 
     """
     import paramiko
 
-    logging.getLogger("paramiko.transport").setLevel(logging.CRITICAL)  # it logs tracebacks of refused handshakes
+    # Silence paramiko, which logs a traceback for each refused handshake.
+    logging.getLogger("paramiko.transport").setLevel(logging.CRITICAL)
     try:
         if by is None:
             connection: Any = socket.create_connection((endpoint.host, endpoint.port), timeout_s)
@@ -216,7 +217,7 @@ def load_pinned_keys(client: Any, file: Path, endpoint: Endpoint) -> None:
 
 
 def is_forwarding_prohibited(error: Exception) -> bool:
-    """Tell whether a forwarding error means that the server forbids it, rather than that nothing was listening."""
+    """Tell whether a forwarding error means that the server forbids forwarding, as opposed to a closed target port."""
     import paramiko
 
     return isinstance(error, paramiko.ChannelException) and error.code == _FORWARDING_PROHIBITED

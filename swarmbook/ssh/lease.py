@@ -1,8 +1,8 @@
 """A lock on a node that lasts as long as an SSH session.
 
-The local lock excludes two runs from the same cluster folder, but not runs from copies of it on two computers. Those
-meet only on the nodes. A remote process holds an flock, and exits when the session closes or its heartbeats stop. A
-suspended laptop therefore does not hold the lock for long, and no clocks need to agree.
+The local lock excludes two runs from the same cluster folder, but not runs from copies of it on two computers. Only a
+lock on the nodes can exclude such runs. A remote process holds an flock, and exits when the session closes or its
+heartbeats stop. A suspended laptop therefore does not hold the lock for long, and no clocks need to agree.
 """
 
 from __future__ import annotations
@@ -19,14 +19,15 @@ from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line
 
-_FOLDER = "/run"  # cleared by a reboot, which also ends every holder
+_FOLDER = "/run"  # a reboot clears /run, and also ends every process that holds a lease
 _HEARTBEAT_S = 20.0
 #: The node releases the lease after this many seconds without a heartbeat.
 LEASE_TIMEOUT_S = 90
 _RESPONSE_TIMEOUT_S = 30.0
-#: The maximum number of bytes that the login may print before the response.
+#: The maximum number of bytes that the login shell may print, such as a banner, before the lease script responds.
 _MAX_BANNER_BYTES = 1 << 20
-#: The note is empty for a moment while a holder acquires or releases the lock, so an empty note is read again.
+#: The script that acquires and holds the lease. The holder's description is briefly empty while a run acquires or
+#: releases the lock, so the script reads an empty description again.
 _LEASE_SCRIPT = """exec 9>>@{file} || exit
 tries=0
 until flock -n 9; do
@@ -79,8 +80,8 @@ class Lease:
         holder_folder, _, description = answer.removeprefix("busy ").partition(" ")
         #: The run that holds the lease; None if this run acquired it.
         self.holder: str | None = None if answer == "held" else line(description) or "an unidentified run"
-        #: Whether the holder used the same cluster folder. If so, the holder has exited, because this run has locked
-        #: that folder.
+        #: Whether the lease is stale, because its holder used the same cluster folder. This run has locked that folder,
+        #: so the holder must have exited.
         self.lost = self.holder is not None and bool(folder) and holder_folder == folder
         if self.holder is None:
             threading.Thread(target=self._send_heartbeats, daemon=True).start()
@@ -93,7 +94,7 @@ class Lease:
                 self._channel.sendall(b"\n")
 
     def release(self) -> None:
-        """Release the lease, and wait for the node to confirm, because the next step acquires it immediately."""
+        """Release the lease, and wait for the node to confirm, because the next step may acquire it at once."""
         self._released.set()
         with contextlib.suppress(OSError, EOFError):
             self._channel.shutdown_write()

@@ -21,7 +21,7 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.keys import scan_host_key
 from swarmbook.ssh.routes import Route, RouteSettings, identities_of
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.ssh_config import ENVIRONMENT
+from swarmbook.state.ssh_config import AGENT_FROM_ENVIRONMENT
 
 _DEFAULT_KEY_FILES = ("id_ed25519", "id_ecdsa", "id_rsa")
 _SCAN_TIMEOUT_S = 10
@@ -36,7 +36,7 @@ def with_openssh_defaults(settings: RouteSettings) -> RouteSettings:
     return replace(
         settings,
         config=str(config) if config.is_file() else "",
-        agent=ENVIRONMENT if os.environ.get(ENVIRONMENT) else "",
+        agent=AGENT_FROM_ENVIRONMENT if os.environ.get(AGENT_FROM_ENVIRONMENT) else "",
     )
 
 
@@ -50,7 +50,8 @@ class ListedHost(Host):
         node = Node(name, "", "", end.host, end, "", route.login.user, tunnel=True)
         super().__init__(node, cluster, transcript, **options)
         defaults = [str(Path.home() / ".ssh" / key) for key in _DEFAULT_KEY_FILES]
-        # Unlike a cluster, a runbook uses ssh_key_file in place, and keeps no copy.
+        # A runbook reads ssh_key_file from its original location. A cluster, in contrast, copies the key into its
+        # folder.
         files = tuple(Setting(path, "key file") for path in [each.value for each in route.files] or defaults)
         self._route = replace(route, files=files)
 

@@ -16,12 +16,12 @@ from swarmbook.ssh.identities import KeySequence
 _MAX_EXCERPT_LENGTH = 300
 #: paramiko's message when a server closes the connection before sending its banner.
 NO_GREETING = "Error reading SSH protocol banner"
-#: Messages of PAM, sshd, the shadow suite and cloud images. They only select the advice; the error always quotes the
-#: original.
+#: These patterns match the messages of PAM, sshd, the shadow suite and cloud images. A match only selects the advice;
+#: the error always quotes the original message.
 _BOOTING_OR_STOPPING = re.compile(r"pam_nologin|system is booting up|system is going down", re.IGNORECASE)
 _EXPIRED_PASSWORD = re.compile(r"password .{0,20}expired|password change required|change your password", re.IGNORECASE)
 _EXPIRED_ACCOUNT = re.compile(r"account .{0,20}expired", re.IGNORECASE)
-_ANOTHER_USER = re.compile(r"log ?in as the user [\"'`]?(?P<user>[A-Za-z_][A-Za-z0-9_.-]{0,31})", re.IGNORECASE)
+_LOG_IN_AS_OTHER_USER = re.compile(r"log ?in as the user [\"'`]?(?P<user>[A-Za-z_][A-Za-z0-9_.-]{0,31})", re.IGNORECASE)
 _NO_SHELL = re.compile(r"account is currently not available|nologin", re.IGNORECASE)
 
 
@@ -124,7 +124,7 @@ def cannot_run_commands(name: str, user: str, endpoint: Endpoint, output: Output
     """Build the error for a successful login that did not run the command, given the login's output."""
     message = _excerpt(output.stdout, output.stderr)
     reproduce = f"to reproduce the problem: swarmbook ssh {name}"
-    if match := _ANOTHER_USER.search(message):
+    if match := _LOG_IN_AS_OTHER_USER.search(message):
         what, next = (
             f"{name} requires a login as a user other than {user}",
             f"set hosts: [{name}={match['user']}@{endpoint}] in the parameters",

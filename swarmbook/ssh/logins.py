@@ -24,7 +24,7 @@ def parse_login(text: str) -> Login:
     """Parse ``[USER@]ADDRESS[:PORT]``, with an IPv6 address in brackets. The defaults are root and port 22."""
     user, _, rest = text.rpartition("@")
     match = re.fullmatch(r"\[(?P<six>[^]]+)\](:(?P<port6>\d+))?|(?P<host>[^:]+)(:(?P<port>\d+))?", rest)
-    assert match is not None, text  # the parameter schema has validated it
+    assert match is not None, text  # the parameter schema has validated the text
     return Login(user or "root", Endpoint(match["six"] or match["host"], int(match["port6"] or match["port"] or 22)))
 
 

@@ -43,8 +43,9 @@ __all__ = [
 
 T = TypeVar("T")
 
-#: Defines ``as``, which indents each line of a fact. ``$a\\`` adds the final newline if it is missing.
-PROLOGUE = """as() { echo "$1"; sed -e 's/^/ /' -e '$a\\'; }\n"""
+#: Defines the shell function ``as``, which prints a fact's name and then its indented lines. The sed command ``$a\\``
+#: adds the final newline if it is missing.
+SHELL_PROLOGUE = """as() { echo "$1"; sed -e 's/^/ /' -e '$a\\'; }\n"""
 
 _NODE_ID = re.compile(r"[0-9a-z]{25}")
 _CONTAINER_ID = re.compile(r"[0-9a-f]{12,64}")
@@ -53,7 +54,7 @@ _WORD = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.+~:-]{0,79}")
 _DEVICE = re.compile(r"/dev/[A-Za-z0-9][A-Za-z0-9_.:/@+=#%-]{0,250}")
 
 #: The maximum size of a probe's output in bytes. The largest legitimate output, for 100 nodes with certificates and
-#: labels, is below half of it.
+#: labels, is less than half of this size.
 MOST_ANSWER = 1 << 20
 _MAX_LINE_LENGTH = 200
 
@@ -79,7 +80,7 @@ class Probe(Generic[T]):
         swarmbook.ssh.probe.Refused: sw1 returned an invalid response, which was discarded...
 
     Args:
-        script: The script, without :data:`PROLOGUE`, which :attr:`command` adds.
+        script: The script, without :data:`SHELL_PROLOGUE`, which :attr:`command` adds.
         read: A pure function from the facts to the result. It raises, for example, ``ValueError`` for invalid facts.
     """
 
@@ -89,7 +90,7 @@ class Probe(Generic[T]):
     @property
     def command(self) -> Script:
         """The complete script that runs on the host."""
-        return Script(PROLOGUE + self.script)
+        return Script(SHELL_PROLOGUE + self.script)
 
     def answer(self, output: str, host: str) -> T:
         """Parse a host's output.

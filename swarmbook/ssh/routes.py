@@ -16,18 +16,18 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.text import shell_quoted
 from swarmbook.model.node import Endpoint, Identity
-from swarmbook.ssh.config_parser import HostConfig, Setting, config_error, expand_tokens, look_up
+from swarmbook.ssh.config_parser import HostConfig, Setting, config_error, expand_tokens, read_host_config
 from swarmbook.ssh.identities import agent_error, list_agent_keys
 from swarmbook.ssh.keys import find_public_key, read_private_key
 from swarmbook.ssh.logins import Login
-from swarmbook.state.ssh_config import ENVIRONMENT
+from swarmbook.state.ssh_config import AGENT_FROM_ENVIRONMENT
 
 _LOGIN = re.compile(
     r"((?P<user>[^@]+)@)?(\[(?P<six>[^]]+)\]|(?P<host>[^:]+|[0-9A-Fa-f:]*:[0-9A-Fa-f:]*:[0-9A-Fa-f:]*))(:(?P<port>\d{1,5}))?"
 )
 _HOST = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9._:-]*)")
 _USER = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]*")
-#: Matches `ProxyCommand ssh -W ...`, the predecessor of ProxyJump.
+#: Matches `ProxyCommand ssh -W ...`, the older way to write ProxyJump.
 _SSH_PROXY_COMMAND = re.compile(
     r"(exec )?(/usr/bin/)?ssh( -[aqxT]+)* (-W \[?%h\]?:%p (?P<last>[\w@.:-]+)|(?P<first>[\w@.:-]+) -W \[?%h\]?:%p)"
 )
@@ -82,10 +82,10 @@ class RouteSettings:
         Args:
             login: ``[USER@]HOST[:PORT]``.
             jump: Overrides the configured jump host; empty for a direct connection, None for no override.
-            depth: The number of hosts behind this one, if it is a jump host.
+            depth: The position in a chain of jump hosts: 0 for the target, 1 for its jump host, and so on.
         """
         match = _LOGIN.fullmatch(login)
-        assert match is not None, login  # the schema or the caller has validated it
+        assert match is not None, login  # the schema or the caller has validated the login
         user, host, port = match["user"] or "", match["six"] or match["host"], match["port"]
         if depth == 0 and jump is None and self.jump:
             jump = self.jump
@@ -93,7 +93,7 @@ class RouteSettings:
             route = Route(Login(user or "root", Endpoint(host, int(port or 22))), agent=self._agent)
             return self._with_key_and_jump(route, jump, depth)
         file = self._path(self.config)
-        entry = look_up(file, host, user)
+        entry = read_host_config(file, host, user)
         number = int(port) if port else self._port(entry)
         user = user or _validated(entry.first("user"), _USER, "user name") or getpass.getuser()
         address = self._address(entry, file)
@@ -133,16 +133,20 @@ class RouteSettings:
 
     @property
     def _agent(self) -> str:
-        return self.agent if self.agent in ("", ENVIRONMENT) else str(self._path(self.agent))
+        return self.agent if self.agent in ("", AGENT_FROM_ENVIRONMENT) else str(self._path(self.agent))
 
     def _agent_of(self, entry: HostConfig) -> str:
-        """Return the agent from the parameters, unless the host's entry disables it or names another."""
+        """Return the SSH agent from the parameters, unless the host's configuration disables or overrides it."""
         setting = entry.first("identityagent")
         if setting is None or not self.agent:
             return self._agent
         if setting.value == "none":
             return ""
-        named = ENVIRONMENT if setting.value in (ENVIRONMENT, f"${ENVIRONMENT}") else os.path.expanduser(setting.value)
+        named = (
+            AGENT_FROM_ENVIRONMENT
+            if setting.value in (AGENT_FROM_ENVIRONMENT, f"${AGENT_FROM_ENVIRONMENT}")
+            else os.path.expanduser(setting.value)
+        )
         if named != self._agent:
             raise config_error(
                 f"the SSH configuration for {entry.name} specifies a different agent from ssh_agent",
@@ -233,7 +237,8 @@ def _refuse_unresolvable_alias(entry: HostConfig, file: Path) -> None:
         ipaddress.ip_address(entry.name)
         return
     except ValueError:
-        if "." in entry.name:  # probably a DNS name; the connection attempt will show
+        # A name with a dot is probably a DNS name. If it is not, the connection attempt fails and reports that.
+        if "." in entry.name:
             return
     try:
         socket.getaddrinfo(entry.name, None)

@@ -39,6 +39,9 @@ def receive_command(files: Mapping[str, tuple[int, int]]) -> Script:
 
 
 def put_all(host: Host, files: Mapping[str, tuple[bytes, int]]) -> None:
-    """Write small files on a node as root, with one command. ``files`` maps a path to its unlogged content and mode."""
+    """Write small files on a node as root, with one command.
+
+    ``files`` maps each path to its content and mode. The content is not logged.
+    """
     sizes = {path: (len(content), mode) for path, (content, mode) in files.items()}
     host.run(receive_command(sizes), flow=Flow([content for content, _ in files.values()]))

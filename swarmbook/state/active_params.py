@@ -9,7 +9,8 @@ from swarmbook.base.files import write_atomic
 
 #: The environment variable that selects the file for a notebook server.
 PARAMS_VARIABLE = "SWARMBOOK_PARAMS"
-#: Stores the path of the file that the form saved last. Relative to the project directory.
+#: The file that stores the path of the parameter file that the parameter form saved last. It is relative to the project
+#: directory.
 _LAST_SAVED_FILE = Path("clusters", ".notebooks-follow")
 
 
@@ -32,7 +33,7 @@ def active_params(root: Path, cluster: str, default: str) -> Path | None:
     """
     if cluster == default:
         if named := os.environ.get(PARAMS_VARIABLE, ""):
-            return root / named  # even if it is missing, so that the user gets an error
+            return root / named  # return the path even if the file is missing, so that the user gets an error
         if (root / _LAST_SAVED_FILE).is_file() and (
             saved := root / (root / _LAST_SAVED_FILE).read_text("utf-8").strip()
         ).is_file():

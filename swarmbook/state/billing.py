@@ -19,23 +19,27 @@ def _read_orders(cluster: Cluster) -> dict[str, tuple[float, float]]:
             name: (hourly, monthly)
             for name, (hourly, monthly) in json.loads((cluster.folder / _ORDERS_FILE).read_bytes()).items()
         }
-    except (OSError, ValueError, TypeError, AttributeError):  # the notice must not hide the run's own error
+    except (OSError, ValueError, TypeError, AttributeError):
+        # Ignore an unreadable file, because an error in the billing notice must not hide the run's own error.
         return {}
 
 
 def record_orders(cluster: Cluster, prices: Mapping[str, tuple[float, float]], existing: Collection[str]) -> None:
-    """Add hourly and monthly prices by node, and drop the nodes that are not in ``existing``. Zero means unknown."""
+    """Store each node's hourly and monthly price, and forget nodes that are not in ``existing``.
+
+    A price of zero means that it is unknown.
+    """
     orders = {name: price for name, price in {**_read_orders(cluster), **prices}.items() if name in existing}
     write_atomic(cluster.folder / _ORDERS_FILE, json.dumps(orders) + "\n")
 
 
 def forget_orders(cluster: Cluster) -> None:
-    """Forget the orders, because their machines are in use."""
+    """Delete the recorded orders. Call this once the machines are in use, so that no billing notice is shown."""
     (cluster.folder / _ORDERS_FILE).unlink(missing_ok=True)
 
 
 def billing_notice(cluster: Cluster) -> str:
-    """Describe the cost of the recorded orders and how to end it; empty if there are none."""
+    """Describe what the recorded orders cost and how to stop the charges; empty if there are no orders."""
     orders = _read_orders(cluster)
     if not orders:
         return ""
@@ -45,7 +49,7 @@ def billing_notice(cluster: Cluster) -> str:
     else:
         cost = f"{hourly:.3f} an hour" if hourly else "by the hour, at a price that swarmbook cannot look up"
     inventory = {node.name for node in cluster.nodes}
-    # `cancel` would also delete the nodes that were there before.
+    # Suggest `cancel` only if every node was newly ordered, because `cancel` would also delete older nodes.
     if inventory <= orders.keys():
         end = "swarmbook cancel PARAMS"
     elif orders.keys() <= inventory:

@@ -1,4 +1,4 @@
-"""Read the certificates of a private CA that an outside server uses."""
+"""Read the certificates of a private CA that an external server, such as a backup repository, uses."""
 
 from __future__ import annotations
 
@@ -11,12 +11,15 @@ from swarmbook.base.errors import UsageError
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 
-#: The backup schedulers receive the certificates in an environment variable, which Linux limits to 128 KiB.
+#: The number is limited, because the backup schedulers receive the certificates in an environment variable, which Linux
+#: limits to 128 KiB.
 _MAX_CERTIFICATES = 20
 
 
 def read_ca_file(params: Params, name: str) -> str:
-    """Return the certificates in the file that a parameter names, without any private key; empty if it is not set.
+    """Return the certificates in the file that a parameter names; empty if the parameter is not set.
+
+    Any private key in the file is omitted.
 
     Raises:
         UsageError: The file cannot be read, or has no certificates or too many.

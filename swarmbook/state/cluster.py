@@ -43,14 +43,14 @@ from swarmbook.base.text import join_with_verb
 from swarmbook.model.formats import Format
 from swarmbook.model.node import Identity, Jump, Node, known_name
 from swarmbook.model.rundir import home
-from swarmbook.state.ssh_config import ssh_config_of
+from swarmbook.state.ssh_config import render_ssh_config
 
 #: The generated files that applications or services depend on.
 _IRREPLACEABLE_FILES = ("pki/*/authority.json", "secrets/*-password", "secrets/consul-gossip-key")
-#: The file that lists which of these files the cluster has.
+#: The name of the file that lists which of the _IRREPLACEABLE_FILES have been generated for the cluster.
 _GENERATED_LIST = "generated"
 
-#: Format of a cluster's folder. A newer one is refused.
+#: The format version of a cluster's folder. A folder with a newer version is refused.
 FORMAT = 1
 _FORMAT = Format("the cluster directory", FORMAT)
 #: The file name suffix of a replaced secret that is still valid.
@@ -117,7 +117,7 @@ class Cluster:
                 dict.fromkeys(line for node in nodes for line in self.known_hosts_lines(node).splitlines(keepends=True))
             ),
         )
-        write_private(self.folder / "ssh_config", ssh_config_of(nodes, self.identity_file, self.known_hosts))
+        write_private(self.folder / "ssh_config", render_ssh_config(nodes, self.identity_file, self.known_hosts))
         write_private(self.file, json.dumps(data, indent=2) + "\n")
 
     def known_hosts_line(self, node: Node | Jump) -> str:
@@ -146,7 +146,7 @@ class Cluster:
         The file refers to paths in the cluster's folder, so it is rewritten if the folder has moved.
         """
         file = self.folder / "ssh_config"
-        content = ssh_config_of(self.nodes, self.identity_file, self.known_hosts)
+        content = render_ssh_config(self.nodes, self.identity_file, self.known_hosts)
         with contextlib.suppress(OSError):  # the folder may be read-only
             if content and (not file.exists() or file.read_text(encoding="utf-8") != content):
                 write_private(file, content)
@@ -181,7 +181,7 @@ class Cluster:
         return [node.name for node in self.nodes if node.name not in listed]
 
     def refuse_removal(self, listed: list[str]) -> None:
-        """Refuse to continue if a provisioned node was removed from the parameters, instead of ignoring it."""
+        """Raise an error if the inventory has a provisioned node that the parameters no longer list."""
         if removed := self.leaving(listed):
             names = ", ".join(removed)
             raise WorldError(
@@ -267,8 +267,8 @@ class Cluster:
         """Generate keys, certificates and secrets in a temporary copy, which is discarded unless it is committed.
 
         Yields:
-            A function that commits the files generated so far. In a nested context it does nothing, and the outermost
-                context decides.
+            A function that commits the files generated so far. In a nested context the function does nothing, because
+                only the outermost context commits.
         """
         if self._staging is not None:
             yield lambda: None
@@ -308,7 +308,8 @@ class Cluster:
         existing = sorted(
             str(file.relative_to(self.folder)) for each in _IRREPLACEABLE_FILES for file in self.folder.glob(each)
         )
-        # The backup password is checked separately, and the exporter's password is used only inside the swarm.
+        # Two passwords are not tracked. The backup password has its own check, and the exporter's password is used only
+        # inside the swarm, so it can be regenerated.
         tracked = [name for name in existing if not name.endswith(("/backup-password", "-watch-password"))]
         if self.exists():
             write_private(self.folder / _GENERATED_LIST, "".join(f"{name}\n" for name in tracked))
@@ -351,7 +352,7 @@ class Cluster:
             yield
             return
         self.folder.mkdir(parents=True, exist_ok=True)
-        self.folder.chmod(0o700)  # even if the folder already existed
+        self.folder.chmod(0o700)  # set the mode even if the folder already existed
         add_to_gitignore(self.folder.parent)
         lock = filelock.FileLock(self.folder / "lock", mode=0o600)
         try:
@@ -372,7 +373,7 @@ class Cluster:
             yield
         finally:
             self._lock = None
-            with contextlib.suppress(OSError):  # phase 91 has removed the folder
+            with contextlib.suppress(OSError):  # phase 91 may have removed the folder
                 (self.folder / "lock.json").unlink()
             lock.release()
             with contextlib.suppress(OSError):

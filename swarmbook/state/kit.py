@@ -31,9 +31,11 @@ _SECRET_REFERENCE = re.compile(r"(?:^|(?<=[=: ]))(env|file):(.+)$")
 _PATH_PARAMETERS = ("ssh_key_file", "mariadb_init_scripts", "alert_ca_file", "backup_ca_file")
 #: An age public key, or the encoded part of an SSH public key.
 _PUBLIC_KEY = re.compile(r"age1[0-9a-z]{58}|(?<=\s)AAAA[0-9A-Za-z+/]{40,}")
-#: A new cluster keeps the passwords and the CA that applications use. Everything else belongs to the lost machines.
+#: The kit's files that a replacement cluster reuses: the passwords and the CA that applications depend on. All other
+#: files are specific to the lost machines.
 _FILES_FOR_NEW_CLUSTER = re.compile(r"cluster/(secrets/.*password.*|pki/database/.*|kit/.*)|notebooks/.*")
-#: A new cluster must not touch the old machines, write to the old repository, or send the old cluster's alerts.
+#: The parameters that a replacement cluster must not inherit. It must not touch the old machines, write to the old
+#: repository, or send the old cluster's alerts.
 _PARAMETERS_TO_RESET = re.compile(
     r"hosts|private_addresses|with_backups|backup_node_.*|standby_of|alert_.*|sl_ssh_key_label"
 )
@@ -52,7 +54,7 @@ class Kit:
     files: Mapping[str, bytes] = field(repr=False)
 
     def for_new_cluster(self, name: str) -> Kit:
-        """Return the part of the kit from which a cluster with another name is built and restored."""
+        """Return the subset of this kit that is needed to build and restore a new cluster with another name."""
         kept = {key: value for key, value in self.parameters.items() if not _PARAMETERS_TO_RESET.fullmatch(key)}
         files = {path: content for path, content in self.files.items() if _FILES_FOR_NEW_CLUSTER.fullmatch(path)}
         return Kit({**kept, "cluster": name}, files)
@@ -64,7 +66,8 @@ class Kit:
 
     def unpack(self, cluster: Cluster) -> None:
         """Write the files. Existing notebooks are kept."""
-        # The inventory comes last, so an interrupted import can be repeated.
+        # Write the inventory last. Until it exists the cluster does not count as imported, so an interrupted import can
+        # be repeated.
         for path in sorted(self.files, key=lambda each: each == "cluster/cluster.json"):
             top, _, rest = path.partition("/")
             if top == "cluster":
@@ -177,7 +180,10 @@ def _digest(cluster: Cluster) -> str:
 
 
 def _encrypt(data: bytes, recipients: Sequence[str]) -> bytes:
-    """Encrypt for every key, or raise UsageError. age skips unsupported SSH keys, and a second key on one line."""
+    """Encrypt for every recipient, or raise UsageError.
+
+    The check is needed because age skips unsupported SSH keys, and ignores a second key on the same line.
+    """
     hint = "give only SSH Ed25519, SSH RSA or age public keys with --to, one per line"
     options, lines = list[str](), list[str]()
     for each in recipients:
@@ -208,7 +214,8 @@ def _run_age(options: Sequence[str], data: bytes, action: str, hint: str) -> byt
             "age is not installed on this computer", where="here", next="sudo apt-get install age"
         ) from None
     if process.returncode != 0:
-        # age repeats an invalid recipient, which may be a private key that was given by mistake.
+        # age quotes an invalid recipient in its error, and that recipient may be a private key that was given by
+        # mistake.
         message = re.sub("AGE-SECRET-KEY-[0-9A-Z]+", "a private key", process.stderr.decode(errors="replace"))
         raise UsageError(f"the kit cannot be {action}; nothing was written", seen=message.partition("\n")[0], next=hint)
     return process.stdout

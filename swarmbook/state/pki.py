@@ -30,7 +30,8 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic, write_private
 
-_CA_DAYS = 1825  # also the limit of certificate_days, because no leaf outlives its CA
+# This is also the maximum of certificate_days, because no certificate may outlive its CA.
+_CA_DAYS = 1825
 _STATE_FILE = "authority.json"
 _OPERATOR_NAME = "operator"
 _OPERATOR_VALIDITY = timedelta(hours=12)  # longer than any run or a working day
@@ -62,7 +63,7 @@ class KeyUsage(Enum):
 class RotationStage(str, Enum):
     """The stage of a CA rotation."""
 
-    #: One generation, which signs and is trusted.
+    #: No rotation is in progress. A single CA generation signs certificates and is trusted.
     STEADY = "steady"
     #: The next generation is trusted too, but does not sign yet.
     INTRODUCED = "introduced"
@@ -173,7 +174,7 @@ class CertificateAuthority:
 
         Args:
             overlap: Trust both generations, and continue with :meth:`advance`. Otherwise the new generation takes over
-                immediately, and the certificate holders must be reachable by other means.
+                immediately, so the caller must be able to deploy the new certificates without using the old ones.
         """
         if self.stage is not RotationStage.STEADY:
             return
@@ -254,8 +255,8 @@ class CertificateAuthority:
 def remove_legacy_ca(pki: Path) -> None:
     """Remove the single CA of an earlier version, and all certificates that it signed.
 
-    This happens only once each purpose has its own CA. The database CA keeps a copy of the old one in ``pki/database``,
-    and trusts it until the clients have the new one.
+    This happens only once each purpose has its own CA. A copy of the old CA stays in ``pki/database``, and remains
+    trusted until the database clients have the new CA.
     """
     for purpose in Purpose:
         folder = pki / purpose.value

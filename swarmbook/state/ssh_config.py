@@ -8,10 +8,10 @@ from pathlib import Path
 from swarmbook.model.node import Identity, Jump, Node
 
 #: This value of ``ssh_agent`` means that each login reads the agent's socket from the environment variable.
-ENVIRONMENT = "SSH_AUTH_SOCK"
+AGENT_FROM_ENVIRONMENT = "SSH_AUTH_SOCK"
 
 
-def ssh_config_of(nodes: Iterable[Node], key_of: Callable[[Identity], Path], known_hosts: Path) -> str:
+def render_ssh_config(nodes: Iterable[Node], key_of: Callable[[Identity], Path], known_hosts: Path) -> str:
     """Return the content of a file for ``ssh -F``, with an entry for each node and each jump host.
 
     ``key_of`` returns a key's file, which is a public key file for a key in an agent.
@@ -24,7 +24,7 @@ def _host_and_jump_blocks(name: str, target: Node | Jump, key_of: Callable[[Iden
     jump_blocks = _host_and_jump_blocks(jump_alias, target.jump, key_of, known_hosts) if target.jump is not None else ""
     extra = {"IdentityFile": _quoted(key_of(target.identity)), "UserKnownHostsFile": _quoted(known_hosts)}
     if agent := target.identity.agent:
-        extra["IdentityAgent"] = agent if agent == ENVIRONMENT else _quoted(Path(agent))
+        extra["IdentityAgent"] = agent if agent == AGENT_FROM_ENVIRONMENT else _quoted(Path(agent))
     if target.jump is not None:
         extra["ProxyJump"] = jump_alias
     return jump_blocks + _host_block(name, target, extra)

@@ -29,7 +29,10 @@ class Book:
         self.env = {"PYTHONPATH": os.pathsep.join([str(ROOT), os.environ.get("PYTHONPATH", "")])}
 
     def notebook(self, name: str, *cells: str, traced: bool = True) -> Path:
-        """Cells that start with ``#`` are markdown, ``@tag `` gives a code cell a tag."""
+        """Write a notebook.
+
+        A cell that starts with ``#`` is Markdown, and the prefix ``@tag `` adds a tag to a code cell.
+        """
         nb = nbformat.v4.new_notebook()
         nb.metadata.update(kernelspec={"name": "python3", "display_name": "Python 3", "language": "python"})
         nb.metadata.update(language_info={"name": "python"})
@@ -66,7 +69,8 @@ class Book:
                 "pending", "running", "completed", "failed", "timeout", "interrupted", "kernel-died", "not-run",
             }  # fmt: skip
             noted = re.search(rf"begin {name} (\d+)", cell.source)
-            if noted:  # injection moves cells, so read the original number from the source
+            # Injecting parameters shifts the cells, so read the cell's original number from its source.
+            if noted:
                 number = int(noted[1])
                 assert (status == "completed") == (number in ended), (number, status)
                 assert (status not in ("not-run", "pending")) == (number in begun), (number, status)

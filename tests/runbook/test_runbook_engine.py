@@ -46,7 +46,8 @@ def test_a_successful_notebook_is_saved_with_its_metadata(book: Any, tmp_path: P
     out = tmp_path / "out.ipynb"
     path = book.notebook("a", "# A", "@parameters x = 1", "print(x)", "# end", "")
     run(path, out, parameters={"x": 5})
-    assert book.statuses(out, "a")[1:] == ["completed"] * 5  # 6 cells: one was injected
+    # The notebook has 6 cells, including the injected parameters.
+    assert book.statuses(out, "a")[1:] == ["completed"] * 5
     nb = nbformat.read(out, as_version=4)
     record = nb.metadata.papermill
     assert (record.status, record.exception, record.parameters.x) == ("completed", None, 5)
@@ -169,7 +170,7 @@ threading.Thread(target=say, args=("thread ",)).start()
     assert log.read_text() == "thread atexit "
 
 
-def test_a_stop_before_the_start_runs_no_cell(book: Any, tmp_path: Path) -> None:
+def test_no_cell_runs_if_a_stop_was_requested_before_the_notebook_starts(book: Any, tmp_path: Path) -> None:
     stop = StopSignals()
     stop.request()
     with pytest.raises(Interrupted):
@@ -239,7 +240,7 @@ def test_a_full_disk_keeps_the_last_saved_notebook(book: Any, tmp_path: Path) ->
         assert [p.name for p in disk.iterdir()] == ["out.ipynb"]
 
 
-def test_saving_a_notebook_to_a_pipe_keeps_the_pipe(tmp_path: Path) -> None:
+def test_saving_a_notebook_to_a_named_pipe_writes_to_it_instead_of_replacing_it(tmp_path: Path) -> None:
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
     reader = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)
@@ -293,7 +294,9 @@ def test_papermill_accepts_a_relative_path_inside_a_running_event_loop(
     assert list((tmp_path / "else").iterdir()) == []
 
 
-def test_sockets_fit_below_a_long_temporary_folder(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_kernel_starts_even_if_tmpdir_is_too_long_for_a_socket_path(
+    book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     far = tmp_path / ("d" * 60) / ("e" * 60)
     far.mkdir(parents=True)
     monkeypatch.setattr(tempfile, "tempdir", str(far))
@@ -318,7 +321,7 @@ def test_warm_kernels_share_no_state(book: Any, tmp_path: Path, gone: Any) -> No
     assert home is not None and not home.exists()
 
 
-def test_a_warm_kernel_that_died_is_not_used(book: Any, tmp_path: Path, until: Any) -> None:
+def test_a_prestarted_kernel_that_died_is_not_used(book: Any, tmp_path: Path, until: Any) -> None:
     path = book.notebook("a", "import time; time.sleep(1)", "2", traced=False)
     with KernelPool(notebooks=2) as pool:
         pool.warm()

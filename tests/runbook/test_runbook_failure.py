@@ -60,7 +60,7 @@ def run(book: Any, folder: Path, cell: str, collector: Collector) -> tuple[RunRe
 def test_relevant_log_lines_reach_the_terminal_notebook_and_record(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cell: str, status: str, code: str | None
 ) -> None:
-    monkeypatch.setattr(secrets, "_known", {"hunter2hunter2"})
+    monkeypatch.setattr(secrets, "_registered_secrets", {"hunter2hunter2"})
     folder = tmp_path / "run"
     collector = Collector(folder)
     result, output = run(book, folder, cell, collector)

@@ -1,4 +1,7 @@
-"""The helpers of tests/live/test_fire.py: the kill list is complete, and the checker finds every false claim."""
+"""Test the helpers of tests/live/test_fire.py, which kills runs at many points.
+
+The list of kill points must be complete, and the checker must detect every inaccuracy in a record.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ LIVE = Path(fire.__file__).parent
 
 
 @pytest.mark.parametrize("seed", [0, 1, 905])
-def test_the_kill_list_covers_every_notebook_cell_and_kind(seed: int) -> None:
+def test_the_kill_points_cover_every_notebook_cell_and_kill_method(seed: int) -> None:
     found = fire.kills(seed)
     assert found == fire.kills(seed) and found != fire.kills(seed + 1)
     assert len(found) >= 100
@@ -111,8 +114,8 @@ def test_an_accurate_record_has_no_findings(ran: TracedRun) -> None:
     assert [output.data["text/plain"] for output in shown] == ["2"], "tracing does not change a cell's output"
 
 
-def test_a_completed_cell_without_a_trace_is_detected(ran: TracedRun, tmp_path: Path) -> None:
-    """Remove one cell's end from the trace. Every file that claims its completion must be reported."""
+def test_a_cell_recorded_as_completed_but_missing_from_the_trace_is_detected(ran: TracedRun, tmp_path: Path) -> None:
+    """Remove one cell's end marker from the trace. Every file that records the cell as completed must be reported."""
     less = tmp_path / "trace"
     less.write_text(
         "".join(

@@ -83,7 +83,7 @@ def test_the_first_kernel_pool_uses_a_prestarted_fork_server(book: Any) -> None:
         assert pool.run(kernel.alive()) and server_of(pool) == ahead and not forks.has_prestarted_server()
 
 
-def test_the_first_phase_is_already_imported_in_the_first_kernel(book: Any) -> None:
+def test_the_fork_server_preloads_the_first_phase_for_the_first_kernel(book: Any) -> None:
     with KernelPool(env=book.env, notebooks=2) as pool:
         kernel: Any = pool.run(pool.take(DEFAULT_KERNEL))
         assert_imported = "import sys; assert {'swarmbook.phases.provision', 'fabric'} <= set(sys.modules)"

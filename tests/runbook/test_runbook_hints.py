@@ -26,7 +26,7 @@ def test_the_params_placeholder_is_replaced_only_in_commands() -> None:
 
 
 @pytest.mark.parametrize(("options", "shown"), [([], "'my lab.yaml'"), (["-p", "cluster=other"], "PARAMS")])
-def test_an_error_names_the_file_unless_the_cluster_is_overridden(
+def test_an_error_names_the_parameter_file_unless_an_option_overrides_the_cluster(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, options: list[str], shown: str
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -41,7 +41,9 @@ def test_an_error_names_the_file_unless_the_cluster_is_overridden(
     assert hints.insert_params_file(HINT) == HINT, "the file applies to one command only"
 
 
-def test_terminal_and_notebook_name_the_file_but_json_does_not(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hints_name_the_parameter_file_in_terminal_and_notebook_but_not_in_json(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(hints, "_file", "a.yaml")
     real = "swarmbook run a.yaml --from 03"
 

@@ -16,7 +16,8 @@ from swarmbook.model.results import NotebookJob
 from swarmbook.runner.kernels import DEFAULT_KERNEL, KernelPool
 from swarmbook.runner.run import run_notebooks
 
-#: A subreaper, like systemd in a user session, so that orphans are not reparented to PID 1. It exits after they do.
+#: A script that adopts orphans, as systemd does in a user session, so that they are not reparented to PID 1. It exits
+#: after the orphans do.
 SUBREAPER = """
 import ctypes, os, subprocess, sys
 PR_SET_CHILD_SUBREAPER = 36
@@ -28,7 +29,7 @@ while True:
     except ChildProcessError:
         break
 """
-#: Starts a kernel, and exits before that kernel has started to watch its parent.
+#: A script that starts a kernel, and exits before that kernel has started to watch its parent.
 RUNNER = """
 import asyncio, os, sys
 from pathlib import Path
@@ -61,7 +62,7 @@ def test_a_kernel_exits_if_its_runner_dies_during_startup(book: Any, tmp_path: P
     assert_kernel_exits(subreaper, pid, folder, gone)
 
 
-#: Delays ipykernel's parent watcher until the runner is gone, as a busy computer can.
+#: Code that delays ipykernel's parent watcher until the runner is gone, as can happen on a busy computer.
 LATE = """
 import importlib.abc, importlib.util, os, sys, time
 class Late(importlib.abc.MetaPathFinder):
@@ -83,7 +84,7 @@ class Late(importlib.abc.MetaPathFinder):
         return spec
 sys.meta_path.insert(0, Late())
 """
-#: Starts a kernel, waits until it answers, and is killed.
+#: A script that starts a kernel, waits until the kernel responds, and is then killed.
 KILLED = """
 import asyncio, os, signal, sys
 from pathlib import Path

@@ -101,7 +101,7 @@ def sha256(path):
     return hashlib.sha256(Path(path).read_bytes()).hexdigest()
 
 
-def test_a_script_plans_runs_and_reads_the_checks(home):
+def test_the_python_api_plans_and_runs_a_notebook_and_returns_its_checks(home):
     plan = swarmbook.plan("params/shop.yaml", only=40)
     assert plan.frame.values.tolist() == [["40", "Marker", "here", "write 2", ""]]
     assert not (home / "marker").exists()
@@ -184,7 +184,7 @@ def test_batch_runs_a_user_notebook_after_approval(home):
     assert not (home / "marker").exists() and read_record(newest()).reason == "OPS-9"
 
 
-def test_plain_papermill_leaves_a_record(home):
+def test_running_a_runbook_with_plain_papermill_writes_a_run_record(home):
     command = [Path(sys.executable).with_name("papermill"), "notebooks/40_mark.ipynb", "out.ipynb"]
     subprocess.run([*command, "-f", "params/shop.yaml", "-p", "level", "3"], check=True, capture_output=True)
     record = read_record(newest())
@@ -267,7 +267,7 @@ def test_a_wrong_option_is_refused_before_anything_runs(home, options, message):
     assert not (home / "runs").exists()
 
 
-def test_new_takes_the_next_number_and_overwrites_nothing(home):
+def test_the_new_command_uses_the_next_free_number_and_overwrites_nothing(home):
     assert "--only 41" in cli_in_process("new check_load")
     cli_in_process("plan params/shop.yaml --only 41 -p max_load=3 --check")
     cli_in_process("new 41_other", 2)

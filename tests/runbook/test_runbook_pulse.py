@@ -1,4 +1,4 @@
-"""A reply is received even if a send on a shadow socket consumes its notification."""
+"""A kernel's reply is received even if a send on a ZeroMQ shadow socket has consumed the wake-up signal."""
 
 from __future__ import annotations
 

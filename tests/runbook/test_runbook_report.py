@@ -128,7 +128,7 @@ def recorded(
 
 
 class Strict(HTMLParser):
-    """Asserts that tags are balanced, nothing is loaded from elsewhere, and every anchor exists."""
+    """An HTML parser that asserts that tags are balanced, no resource is external, and every link target exists."""
 
     VOID = ("meta", "br", "hr", "wbr")
 
@@ -189,7 +189,7 @@ def test_the_report_shows_checks_commands_and_the_comparison(tmp_path: Path) -> 
         and "1 of 4 checks failed" in page
         and "signed by ops@example" in page
     )
-    assert page.index("✘ FAILED") < page.index("✔ ok</span></td>")  # failed checks first
+    assert page.index("✘ FAILED") < page.index("✔ ok</span></td>")  # failed checks are listed first
     assert "There is no earlier run" in page
 
 
@@ -304,7 +304,7 @@ def test_a_folder_without_a_valid_run_is_refused(tmp_path: Path, summary: str | 
     assert reported.exit_code == 2 and "UsageError" in reported.output and str(tmp_path) in reported.output
 
 
-def test_a_run_of_a_newer_swarmbook_is_refused(tmp_path: Path) -> None:
+def test_a_run_recorded_by_a_newer_swarmbook_version_is_refused(tmp_path: Path) -> None:
     folder = recorded(tmp_path / "lab", "2026-11-23T16-00-00Z")
     (folder / "ledger.jsonl").write_text('{"event": "run", "format": 99}\n')
     reported = CliRunner().invoke(main, ["report", str(folder)])

@@ -166,7 +166,7 @@ work(Book("02", Params(cluster="unit")))
 """
 
 
-def test_runner_and_kernels_write_one_ledger(book: Any, tmp_path: Path) -> None:
+def test_the_runner_and_its_kernels_append_to_the_same_ledger(book: Any, tmp_path: Path) -> None:
     runs = []
     for name, seen in (("a", "yes"), ("b", "no")):
         notebook = book.notebook("x", "# X", "## Look", LOOK.replace("SEEN", seen), "## Again", "1")
@@ -285,7 +285,7 @@ sys.exit(run_notebooks([NotebookJob(here / "a.ipynb", {}, "01", "a")], here / "r
 
 
 @pytest.mark.parametrize(("cell", "code", "status"), [("1", 0, "completed"), ("1/0", 3, "failed")])
-def test_a_full_disk_under_the_log_does_not_affect_the_run(
+def test_a_run_completes_when_its_stdout_is_on_a_full_disk(
     book: Any, tmp_path: Path, summary: Any, cell: str, code: int, status: str
 ) -> None:
     """A failed write to standard output must not change the exit code or leave the ledger unfinished."""

@@ -72,7 +72,7 @@ def test_no_leaked_secret_reaches_the_run_folder(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, masked: bool
 ) -> None:
     pytest.importorskip("ipywidgets")
-    for name, value in (("_known", set()), ("_watched", {}), ("_folder_mtimes", {})):
+    for name, value in (("_registered_secrets", set()), ("_watched", {}), ("_folder_mtimes", {})):
         monkeypatch.setattr(secrets, name, value)
     cluster, folder = tmp_path / "cluster", tmp_path / "run"
     (cluster / "secrets").mkdir(parents=True)
@@ -119,7 +119,7 @@ def test_no_leaked_secret_reaches_the_run_folder(
 def test_masking_preserves_the_order_and_content_of_output(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(secrets, "_known", {"hunter2hunter2"})
+    monkeypatch.setattr(secrets, "_registered_secrets", {"hunter2hunter2"})
     cell = "import sys\nprint('one hunt'); print('two', end=' hun', flush=True); display(3); print('four', flush=True); print('five hunter', end='', flush=True)"
     result = run_notebooks(
         [NotebookJob(book.notebook("a", "# A", cell, traced=False), {}, "01", "a")], tmp_path / "run", env=book.env
@@ -140,7 +140,12 @@ WORDS = (
 def test_a_record_stays_valid_if_an_old_secret_equals_a_built_in_name(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for name, value in (("_known", set()), ("_watched", {}), ("_folder_mtimes", {}), ("_structure", set())):
+    for name, value in (
+        ("_registered_secrets", set()),
+        ("_watched", {}),
+        ("_folder_mtimes", {}),
+        ("_exempt_names", set()),
+    ):
         monkeypatch.setattr(secrets, name, value)
     root = tmp_path / "home"
     cluster = Cluster("lab", root)

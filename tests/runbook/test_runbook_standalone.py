@@ -103,7 +103,7 @@ def test_a_plain_notebook_gets_the_same_values_as_under_papermill(ours, papermil
 
 
 @pytest.mark.long
-def test_parameters_named_like_built_in_ones_survive_a_plan_and_a_resume():
+def test_notebook_parameters_with_built_in_names_keep_their_values_through_plan_and_resume():
     write("x", f"{CLASHES}\n{ORDINARY}", DUMP)
     given = "x.ipynb -p provider=lab -p nodes=7 -p 'weights={z: 1, a: 2}'"
     cli(f"plan {given} --out plan.json")
@@ -114,7 +114,7 @@ def test_parameters_named_like_built_in_ones_survive_a_plan_and_a_resume():
     assert Path("values").read_text() == planned
 
 
-def test_a_verification_with_unknown_effects_is_recorded_as_such_and_needs_approval():
+def test_verifying_a_notebook_with_unknown_effects_records_them_and_needs_approval():
     cli("verify report.ipynb -p month=1999-01")
     record = last("report")
     assert Path("log").read_text() == "1999-01" and record.parameters == {"month": "1999-01"}
@@ -217,7 +217,7 @@ def test_a_plan_that_misrepresents_its_notebook_is_refused(shown):
 
 
 @pytest.mark.long
-def test_a_copy_of_the_history_shows_a_deleted_run(keys):
+def test_history_reports_a_deleted_run_even_without_the_local_journal(keys):
     folders = [swarmbook.run("report.ipynb", signing_key="olga", quiet=True).folder for _ in range(3)]
     shutil.rmtree(folders[1])
     shutil.rmtree("clusters")
@@ -235,7 +235,7 @@ def test_git_ignores_the_keys_of_an_existing_project():
     assert b"ed25519" not in subprocess.check_output(["git", "add", "-n", "."])
 
 
-def test_a_runbook_project_stays_small_and_reports_expiring_certificates(home):
+def test_a_runbook_project_gets_no_cluster_notebooks_and_can_report_expiring_certificates(home):
     cli("init . --runbooks")
     cli("init --upgrade")
     cli("init --diff")

@@ -57,14 +57,14 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     for name in ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM"):
         monkeypatch.setenv(name, "/dev/null")
     monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
-    # No Docker Engine can be reached or started.
+    # Point Docker at a missing socket, so that no test can reach or start an engine.
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/no-engine.sock")
     monkeypatch.setattr(host_engine, "own_environment", dict)
     for function_name in ("install_packages", "_start"):
         monkeypatch.setattr(host_engine, function_name, _no_engine)
-    # No unit test simulates a power cut, and fsync would take 5% of their time.
+    # Disable fsync, which would take 5% of the unit tests' time. No test depends on real durability.
     monkeypatch.setattr("os.fsync", lambda _: None)
-    # The real check depends on the user who runs the tests.
+    # Stub the engine check, because its result depends on the user who runs the tests.
     monkeypatch.setattr(builder, "check_engine_available", lambda: Check("here", "engine", "", "", True))
     return tmp_path
 
@@ -75,19 +75,19 @@ def _no_engine(*_: object) -> Engine:
 
 @pytest.fixture(autouse=True)
 def _known_secrets() -> Iterator[None]:
-    before, names = set(secrets._known), set(secrets._structure)
-    secrets._structure.clear()
+    before, names = set(secrets._registered_secrets), set(secrets._exempt_names)
+    secrets._exempt_names.clear()
     yield
-    secrets._structure.update(names)
+    secrets._exempt_names.update(names)
     secrets._watched.clear()
     secrets._folder_mtimes.clear()
-    secrets._known.clear()
-    secrets._known.update(before)
+    secrets._registered_secrets.clear()
+    secrets._registered_secrets.update(before)
 
 
 @pytest.fixture(scope="session")
 def root() -> Path:
-    """The repository."""
+    """The root folder of the repository."""
     return ROOT
 
 
@@ -244,7 +244,7 @@ def fleet(server: Server, node: Callable[..., Node]) -> Iterator[Callable[..., F
 
 @pytest.fixture
 def from_nothing(home: Path, root: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Plan]:
-    """A factory for plans, in a project that has only the notebooks and no Docker Engine."""
+    """A factory for plans that start from an empty project, which has only the notebooks and no Docker Engine."""
     (home / "notebooks").symlink_to(root / "notebooks")
     monkeypatch.setattr(provider, "local_engine", lambda: None)
     monkeypatch.setattr(provider, "ensure_engine", _forbidden)

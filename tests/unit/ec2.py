@@ -74,7 +74,8 @@ class Account:
     ) -> Ec2Provider:
         """Create a provider as a new process would. Its fake host keys are derived from the hosts' addresses."""
         timing = {name: overrides.pop(name) for name in ("settle_s", "console_s") if name in overrides}
-        timeout = {"wait_timeout": overrides.pop("wait_timeout", 60)}  # may be below the parameter's minimum
+        # Set the timeout separately from validation, because a test may use a value below the parameter's minimum.
+        timeout = {"wait_timeout": overrides.pop("wait_timeout", 60)}
         folder = Cluster(cluster, self.root)
         folder.folder.mkdir(parents=True, exist_ok=True)
         generate_key(folder.key_file, cluster)

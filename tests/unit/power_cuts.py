@@ -9,7 +9,11 @@ import shutil
 
 
 class Disk:
-    """Call `observe` after each write. A state is a sorted tuple of names with a file's bytes or a directory's state."""
+    """A model of a disk's unsynced writes.
+
+    Call `observe` after each write. A state is a sorted tuple of (name, content) pairs, where the content is a file's
+    bytes or a subdirectory's state.
+    """
 
     def __init__(self, root):
         self.root, self.states = root, {}
@@ -20,7 +24,8 @@ class Disk:
     def _scan(self, path):
         inode, folder = path.stat().st_ino, path.is_dir()
         if inode not in self._versions:
-            self._descriptors.append(os.open(path, os.O_RDONLY))  # prevents the reuse of its inode number
+            # Keep the file open, so that its inode number is not reused.
+            self._descriptors.append(os.open(path, os.O_RDONLY))
             self._versions[inode] = [() if folder else b""]
         now = tuple((each.name, self._scan(each)) for each in sorted(path.iterdir())) if folder else path.read_bytes()
         if now != self._versions[inode][-1]:

@@ -40,9 +40,9 @@ def imports(path: Path) -> str:
 
 @pytest.mark.parametrize("style", STYLES)
 def test_an_old_path_imports_the_current_module(style: str) -> None:
-    """Each style gets a new process, so that the hook is used instead of the module cache."""
+    """Each import style runs in a new process, so that the import hook is used instead of the module cache."""
     lines = ["import importlib, sys"]
-    for old, current in sorted(MOVED.items(), reverse=True):  # modules before their packages
+    for old, current in sorted(MOVED.items(), reverse=True):  # import each module before its parent package
         parent, _, name = old.rpartition(".")
         lines.append(style.format(old=old, parent=parent, name=name))
         lines.append(f"assert found is importlib.import_module('{current or old}'), '{old}'")
@@ -51,7 +51,7 @@ def test_an_old_path_imports_the_current_module(style: str) -> None:
     assert done.returncode == 0, done.stderr
 
 
-def test_no_old_path_hides_a_current_module() -> None:
+def test_no_moved_module_name_shadows_a_current_module() -> None:
     for old in [*MOVED, *REMOVED]:
         *parents, name = old.split(".")[1:]
         folder = Path(swarmbook.__file__).parent.joinpath(*parents)
@@ -74,7 +74,7 @@ def test_the_released_notebooks_import_and_call_existing_steps(old_project: Call
             inspect.signature(step).bind(*call.args, **{str(each.arg): each.value for each in call.keywords})
 
 
-def test_every_older_notebook_suggests_the_upgrade_and_imports_once_upgraded(
+def test_every_older_notebook_suggests_an_upgrade_and_its_imports_work_afterwards(
     old_project: Callable[[str], Path],
 ) -> None:
     project = old_project("b696059")

@@ -35,7 +35,7 @@ def test_an_unwritable_log_is_ignored(log_file: Path) -> None:
     log_call(CallKind.SSH, "sw1", 0.1)
 
 
-def test_a_wait_logs_its_last_pause(log_file: Path) -> None:
+def test_a_wait_logs_the_pause_before_its_final_poll(log_file: Path) -> None:
     answers = iter([True, False, False, True])
     for _ in range(2):
         wait_for("x", lambda: (next(answers), ""), timeout_s=9, clock=lambda: 0.0, sleep=lambda _: None)

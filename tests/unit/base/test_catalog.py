@@ -74,7 +74,9 @@ def test_no_code_belongs_to_two_entries() -> None:
         (WorldError("our own sentence: no space left on device"), ""),
     ],
 )
-def test_an_entry_is_found_by_code_and_not_by_swarmbooks_own_message(error: SwarmbookError, name: str) -> None:
+def test_catalogue_lookup_uses_the_error_code_and_ignores_swarmbooks_message_text(
+    error: SwarmbookError, name: str
+) -> None:
     found = find_entry(error.code, error.seen)
     assert (found.name if found else "") == name
 

@@ -15,7 +15,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError
 from swarmbook.model.checks import Check, CheckTable
 
-#: Variable names for caught errors.
+#: The variable names that the code uses for caught exceptions.
 CAUGHT = {"error", "failure", "caught", "trouble"}
 
 
@@ -38,7 +38,10 @@ def test_every_code_is_used(root: Path, code: Code) -> None:
 
 
 def _reads_error_message(node: ast.AST) -> bool:
-    """Tell whether an expression reads swarmbook's own message. ``seen`` is a host's message, so it does not count."""
+    """Tell whether an expression reads the text of a swarmbook error.
+
+    ``seen`` does not count, because it holds a host's message.
+    """
     for part in ast.walk(node):
         if isinstance(part, ast.Attribute) and part.attr == "what" and getattr(part.value, "id", "") in CAUGHT:
             return True
@@ -47,7 +50,7 @@ def _reads_error_message(node: ast.AST) -> bool:
     return False
 
 
-def test_no_code_branches_on_an_error_message(root: Path) -> None:
+def test_the_source_never_branches_on_the_text_of_an_error_message(root: Path) -> None:
     found = []
     for path, tree in modules(root):
         for node in ast.walk(tree):

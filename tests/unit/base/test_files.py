@@ -102,7 +102,7 @@ def test_a_notebook_that_is_being_saved_is_read_completely(tmp_path: Path) -> No
         editor.join()
 
 
-def test_a_file_that_stays_invalid_is_returned_unchanged(tmp_path: Path) -> None:
+def test_read_when_saved_returns_the_text_of_a_file_that_never_becomes_valid_json(tmp_path: Path) -> None:
     file = tmp_path / "n.ipynb"
     file.write_text("{")
     assert read_when_saved(file) == "{"

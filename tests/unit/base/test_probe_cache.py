@@ -49,7 +49,7 @@ def ask(phase: str, node: Node) -> tuple[int, list[str]]:
     return ask_cached(opened, cast(Host, node), COUNT), commands
 
 
-def test_the_next_notebook_reuses_a_result_and_records_that(shared: Path) -> None:
+def test_the_next_notebook_reuses_a_cached_result_and_notes_the_reuse_in_its_transcript(shared: Path) -> None:
     node = Node()
     assert ask("03", node) == (1, [])
     answer, commands = ask("05", node)
@@ -73,7 +73,7 @@ def test_a_probe_that_started_before_a_change_is_not_reused(shared: Path) -> Non
     assert ask("05", node)[0] == 1
 
 
-def test_a_result_expires(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_cached_result_expires(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     node = Node()
     ask("03", node)
     monkeypatch.setattr(probe_cache, "_TTL_S", 0.0)

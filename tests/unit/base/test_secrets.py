@@ -52,7 +52,7 @@ from swarmbook.state.pki import CertificateAuthority, KeyUsage
 from swarmbook.testing.errors import raises
 
 
-def test_a_secret_hides_its_value() -> None:
+def test_a_secret_object_does_not_show_its_value_when_formatted() -> None:
     secret = Secret("pw", "hunter2hunter2")
     shown = f"{secret} {secret!r} {[secret]} {secret!s}"
     assert "hunter2" not in shown
@@ -132,7 +132,7 @@ def test_masked_text_holds_no_secret(values: list[str], before: str, after: str)
     assert mask(masked) == masked
 
 
-def test_the_longest_matching_secret_is_masked() -> None:
+def test_a_secret_that_contains_a_shorter_secret_is_masked_completely() -> None:
     register("abcdef")
     register("abcdef-and-more")
     assert mask("x abcdef-and-more y") == f"x {MASK} y"
@@ -148,7 +148,7 @@ def test_a_cluster_registers_its_stored_secrets(home: Path) -> None:
 
 
 def test_a_secret_written_within_the_same_mtime_tick_is_masked(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """With a coarse clock, a folder's mtime may not reveal a second change."""
+    """With a coarse clock, two changes to a folder can leave the same mtime."""
     folder = home / "clusters" / "lab" / "secrets"
     folder.mkdir(parents=True)
     (folder / "first").write_text("first-of-two-secrets")
@@ -190,13 +190,13 @@ def test_secrets_and_keys_created_later_are_masked(home: Path) -> None:
     cluster = Cluster("lab")
     cluster.register_secrets()
     resolve("late", "generate", cluster.folder / "secrets", lambda: "made-by-a-kernel")
-    secrets._known.clear()  # as if another process had created it
+    secrets._registered_secrets.clear()  # forget the secret, as if another process had created its file
     authority = CertificateAuthority(cluster.folder / "pki" / "consul", "test CA")
     leaf = authority.leaf("sw1", ["sw1"], KeyUsage.PEER, life=timedelta(days=3), renew=timedelta(days=1))
     private = "".join(line for line in leaf.key.decode().splitlines() if "---" not in line)[:92]
     assert mask("x made-by-a-kernel y") == f"x {MASK} y"
     assert mask(leaf.certificate.decode()) == leaf.certificate.decode()
-    # The preceding bytes in a certificate change the public key's base64 alignment.
+    # The public key must stay unmasked at every base64 alignment, because its offset varies between certificates.
     point = (
         load_pem_x509_certificate(leaf.certificate)
         .public_key()
@@ -220,7 +220,9 @@ def test_referenced_secrets_are_registered(tmp_path: Path, monkeypatch: pytest.M
     assert mask("from-the-environment from-a-file rest") == f"{MASK} {MASK} rest"
 
 
-def test_a_reference_is_read_from_the_working_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_file_reference_is_resolved_relative_to_the_working_directory(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "pw").write_text("from-a-file-here\n")
     register_references("file:pw")
@@ -229,7 +231,8 @@ def test_a_reference_is_read_from_the_working_directory(tmp_path: Path, monkeypa
 
 def test_a_subfolder_does_not_stop_the_scan_for_secrets(tmp_path: Path) -> None:
     secrets_folder = tmp_path / "secrets"
-    names = [f"{number}" for number in range(8)]  # several, because the listing order is arbitrary
+    # Create several files, because the order of a directory listing is arbitrary.
+    names = [f"{number}" for number in range(8)]
     for name in names:
         (secrets_folder / f"folder-{name}").mkdir(parents=True)
         (secrets_folder / name).write_text(f"secret-number-{name}")
@@ -300,7 +303,7 @@ ENCODINGS: dict[str, Callable[[str], str]] = {
 def test_a_secret_is_masked_in_every_encoding(
     encode: Callable[[str], str], value: str, before: str, after: str
 ) -> None:
-    secrets._known.clear()
+    secrets._registered_secrets.clear()
     register(value)
     encoded = encode(value)
     masked = mask(f"{before}\n{encoded}\n{after}")
@@ -310,19 +313,19 @@ def test_a_secret_is_masked_in_every_encoding(
 
 @given(value=_printable, before=st.binary(max_size=9), after=st.binary(max_size=9))
 def test_a_secret_within_a_longer_base64_text_is_found(value: str, before: bytes, after: bytes) -> None:
-    secrets._known.clear()
+    secrets._registered_secrets.clear()
     register(value)
     data = before + value.encode() + after
     for encode in (base64.b64encode, base64.urlsafe_b64encode):
         left = mask(encode(data).decode()).split(MASK)
         assert len(left) >= 2
-        # Only characters that also encode neighbouring bytes may remain.
+        # The only characters that may stay unmasked are those that encode the bytes before and after the secret.
         assert sum(map(len, left)) <= len(encode(before)) + len(encode(after)) + 4
 
 
 @given(values=st.lists(_printable, min_size=1, max_size=3), data=st.data())
 def test_a_secret_split_across_stream_chunks_is_masked(values: list[str], data: st.DataObject) -> None:
-    secrets._known.clear()
+    secrets._registered_secrets.clear()
     for value in values:
         register(value)
     encode = data.draw(st.sampled_from([ENCODINGS[name] for name in ("plain", "base64", "hex", "json")]))
@@ -445,7 +448,7 @@ def test_built_in_names_are_not_masked_even_if_an_old_secret_equals_them(word: s
     assert MASK in mask(f"my-{word}-and-more")
 
 
-def test_a_secret_beside_a_name_is_masked() -> None:
+def test_a_secret_next_to_an_exempt_name_is_still_masked() -> None:
     register("Vo4ieghu8eeNgei")
     exempt_names_from_masking(["Vo4ieghu8eeNgei-2"])
     assert mask("07_bootstrap_galera.ipynb Vo4ieghu8eeNgei 08") == f"07_bootstrap_galera.ipynb {MASK} 08"

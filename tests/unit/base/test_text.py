@@ -16,7 +16,7 @@ def test_the_verb_agrees_with_the_number_of_names() -> None:
     assert join_with_verb(iter(["sw2", "sw3"]), "is", "are") == "sw2, sw3 are"
 
 
-def test_many_pluralizes_the_noun() -> None:
+def test_many_uses_the_singular_or_plural_noun_for_the_count() -> None:
     assert [many(n, "host") for n in (0, 1, 2, 1200)] == ["0 hosts", "1 host", "2 hosts", "1,200 hosts"]
     assert many(2, "entry", "entries") == "2 entries"
 
@@ -26,7 +26,7 @@ def test_long_text_is_truncated_with_an_ellipsis() -> None:
     assert truncate("abc def", 6, "...") == "abc..." and truncate("ab cdef", 4) == "ab…"
 
 
-# Verbs that are only singular or only plural. "cannot" and "had" can be both.
+# Verbs whose singular and plural forms differ. "cannot" and "had" are omitted, because they fit both.
 VERB = re.compile(r"(is|are|was|were|has|have|does|do|carry|carries|hold|holds|run|runs|differ|differs)\b")
 
 
@@ -41,18 +41,19 @@ def verbs_after_lists(source: str) -> list[str]:
         and isinstance(call := value.value, ast.Call)
         and isinstance(call.func, ast.Attribute)
         and call.func.attr == "join"
-        and ast.unparse(call.func.value) == "', '"  # "a and b are": always two
+        # Check only comma-separated lists, because names joined with "and" are always plural.
+        and ast.unparse(call.func.value) == "', '"
         and isinstance(after, ast.Constant)
         and VERB.match(str(after.value).lstrip())
     ]
 
 
 @pytest.mark.parametrize("verb", ["is away", "carries it", "have gone"])
-def test_a_fixed_verb_after_a_list_is_detected(verb: str) -> None:
+def test_the_source_scan_detects_a_hard_coded_verb_after_a_list_of_names(verb: str) -> None:
     assert verbs_after_lists(f"""x = f"the engine of {{', '.join(names)}} {verb}" """)
 
 
-def test_no_message_has_a_fixed_verb_after_a_list_of_names(root: Path) -> None:
+def test_no_message_hard_codes_a_singular_or_plural_verb_after_a_list_of_names(root: Path) -> None:
     found = {
         str(file.relative_to(root)): lines
         for file in sorted((root / "swarmbook").rglob("*.py"))

@@ -1,4 +1,4 @@
-"""Every exception of every library becomes a ``SwarmbookError`` at every adapter.
+"""Every adapter converts every exception of every library to a ``SwarmbookError``.
 
 An adapter is a module that imports a library. The first test fails for a new adapter that is not listed here.
 """
@@ -273,17 +273,17 @@ def _importers() -> set[str]:
                 "swarmbook.testing"
             ):
                 found.add(module)
-    # These import no library, but use a client from another adapter.
+    # These modules import no library, but are adapters because they use another adapter's client.
     return found | {"swarmbook.ssh.lease", "swarmbook.docker.images"}
 
 
-def test_every_module_that_imports_a_library_is_listed() -> None:
+def test_every_module_that_imports_a_library_is_covered_by_these_tests() -> None:
     known = ADAPTERS | WITHIN.keys()
     assert _importers() - known == set(), "add it to ADAPTERS with a test case below, or to WITHIN with its caller"
     assert known - _importers() == set(), "it uses no library any more"
 
 
-def test_translation_covers_every_library_in_use() -> None:
+def test_exception_translation_covers_every_library_in_use() -> None:
     named = set().union(*(kind.packages for kind in LIBRARY_GROUPS))
     assert named >= _LIBRARY_PACKAGES and LIBRARIES.keys() - {"system"} <= named
 
@@ -344,7 +344,7 @@ def _methods(cls: type, *without: str) -> list[str]:
 
 
 Trial = Callable[[Exception, pytest.MonkeyPatch, Any], Any]
-#: Methods that test availability, each with the value that it may return instead of raising.
+#: Methods that test whether something is available. Each may return the listed value instead of raising an error.
 TOLERANT = {"pull_image": False, "reachable": False, "leader": "", "has_image": False, "image_content": ""}
 
 
@@ -566,7 +566,7 @@ def test_steps_and_parallel_calls_convert_every_library_exception(
         assert caught.value.code is not Code.OWN_FAULT and caught.value.exit_code == 3
 
 
-def test_a_command_ends_with_one_message_whatever_was_raised() -> None:
+def test_a_command_prints_one_error_message_for_any_exception() -> None:
     for error in [*FOREIGN, KeyError("x"), RecursionError("deep"), MemoryError()]:
         if isinstance(error, (BrokenPipeError, click.ClickException)):
             continue  # a closed pipe and click's errors are handled separately
@@ -711,7 +711,9 @@ def test_a_file_that_shadows_the_standard_library_is_named(module: str, content:
     assert f"{tmp_path}/{module}.py" in done.stderr and "PYTHONPATH" in done.stderr
 
 
-def test_an_internal_error_names_a_shadowing_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_internal_error_names_a_local_file_that_shadows_a_standard_module(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     assert internal_error(AttributeError("module 'secrets' has no attribute 'token_hex'")).code is Code.OWN_FAULT
     (tmp_path / "secrets.py").write_text("PASSWORD = 7\n")
     (tmp_path / "mine.py").write_text("")

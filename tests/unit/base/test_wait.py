@@ -97,7 +97,7 @@ def test_an_error_of_the_probe_ends_the_wait() -> None:
 
 
 @pytest.mark.parametrize(("timeout_s", "advances_until", "ends_at"), [(30, 0, 30), (30, 95, 120), (4, 9, 12)])
-def test_the_timeout_counts_from_the_last_progress(timeout_s, advances_until, ends_at):
+def test_progress_restarts_the_timeout(timeout_s, advances_until, ends_at):
     clock = Clock()
     timing = {"clock": lambda: clock.now, "sleep": clock.sleep, "first_s": 1, "timeout_s": timeout_s}
     with pytest.raises(WaitTimeout):

@@ -125,8 +125,8 @@ def test_a_read_only_step_returns_its_table_or_fails_its_checks(book: Book) -> N
         ("03", "review the step's commands and output in 03_build_swarm; then: swarmbook run PARAMS --from 03"),
     ],
 )
-def test_a_failed_verification_does_not_suggest_repeating_itself(number: str, next: str) -> None:
-    """Notebook 05 would find the same paused node at every attempt."""
+def test_a_failed_read_only_notebook_does_not_suggest_running_it_again(number: str, next: str) -> None:
+    """Repeating notebook 05 would only find the same paused node again."""
     book = Book(number, Params())
     with contextlib.closing(book), pytest.raises(CheckFailed) as caught:
         look()(lambda book: [equal("sw3", "state", "ready, active", "ready, pause")])(book)

@@ -43,7 +43,7 @@ def cell(root: Path, id: str) -> str:
     )
 
 
-def test_the_next_notebook_links_form_one_chain(root: Path) -> None:
+def test_the_links_to_the_next_notebook_form_a_single_sequence(root: Path) -> None:
     path = ["00"]
     while path[-1] != "09" and len(path) < len(PHASES):
         path.append(re.findall(r"\*\*Next:\*\*.*?\]\((\d\d)_", cell(root, f"{path[-1]}-end"))[0])
@@ -68,7 +68,9 @@ def test_exploration_cells_are_not_steps_and_survive_an_unreachable_node(
     assert explore._HEADLESS_NOTICE in tried
 
 
-def test_other_settings_of_the_engine_are_not_shown(root: Path, tmp_path: Path, shown: list[str]) -> None:
+def test_the_daemon_json_cell_omits_settings_that_may_hold_secrets(
+    root: Path, tmp_path: Path, shown: list[str]
+) -> None:
     settings = {"dns": ["10.0.0.1"], "labels": ["dc=a"], "log-opts": {"max-size": "10m", "splunk-token": "hidden"}}
     file = tmp_path / "daemon.json"
     file.write_text(json.dumps({**settings, "proxies": {"http-proxy": "hidden"}, "tlsverify": True}, indent=2))
@@ -118,7 +120,7 @@ def test_inspection_cells_are_valid_and_run_only_interactively(
             assert bool(commands) == book.interactive, source
 
 
-def test_a_terminal_command_gets_the_clusters_names_and_its_output_is_masked(shown: list[str]) -> None:
+def test_a_terminal_command_is_adapted_to_the_cluster_and_its_output_is_masked(shown: list[str]) -> None:
     register("correct-horse-battery")
     book = book_with(None, "00", cluster="shop", nodes=["db1", "db2", "db3"])
     book.interactive, book.file = True, Path("my shop.yaml")

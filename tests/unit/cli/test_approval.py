@@ -44,7 +44,9 @@ def terminal(monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
     return types
 
 
-def test_typed_words_approve_a_plan(terminal: Callable[..., None], capsys: pytest.CaptureFixture[str]) -> None:
+def test_typing_the_confirmation_words_approves_a_plan(
+    terminal: Callable[..., None], capsys: pytest.CaptureFixture[str]
+) -> None:
     terminal("ORDER", " DESTROY ")
     order, wipe = approve(PLAN, yes=False, digest=None)
     assert (order.word, order.how, order.what) == ("ORDER", "typed", ("sw1: machine created",)) and "@" in order.by
@@ -61,7 +63,7 @@ def test_typed_words_approve_a_plan(terminal: Callable[..., None], capsys: pytes
 
 
 @pytest.mark.parametrize("word", ["", "order", "ORDER it", "CANCEL", "yes"])
-def test_any_other_word_is_not_an_approval(terminal: Callable[..., None], word: str) -> None:
+def test_a_wrong_confirmation_word_does_not_approve_a_plan(terminal: Callable[..., None], word: str) -> None:
     terminal(word)
     with raises(Code.NOT_CONFIRMED):
         approve(PLAN, yes=False, digest=None)

@@ -65,7 +65,7 @@ def test_one_digest_approves_all_plans(started: list[dict[str, Any]]) -> None:
     code, output = cli("shop.yaml", "blog.yaml", "free.yaml")
     assert code == 2 and "1.000" in output and "shop sw1:" in output and "blog sw1:" in output and started == []
     digest = output.partition("digest ")[2].split()[0]
-    # The digest covers shop and blog.
+    # This digest covers the plans of the clusters shop and blog.
     assert cli("shop.yaml", "free.yaml", "--approve", digest)[0] == 2 and started == []
     code, output = cli("shop.yaml", "blog.yaml", "free.yaml", "--approve", digest)
     assert code == 0 and [job["cluster"] for job in started] == ["shop", "blog", "free"]

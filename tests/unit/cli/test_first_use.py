@@ -39,7 +39,7 @@ def test_help_lists_each_command_once_under_a_task():
     assert "Other:" not in text
 
 
-def test_params_fits_the_terminal_and_takes_a_search_word():
+def test_the_params_command_fits_the_terminal_and_accepts_a_search_word():
     assert max(map(len, cli("params").splitlines())) <= 60
     names = {row["name"] for row in json.loads(cli("params BACKUP --json"))}
     assert {"backup_keep", "archive_days"} <= names and "nodes" not in names
@@ -74,7 +74,7 @@ def test_a_notebook_number_outside_a_project_gives_a_hint_about_the_project():
         ("restore_to: 2026-11-28 14:03:07", Params(restore_to="2026-11-28 14:03:07")),
     ],
 )
-def test_empty_values_words_and_dates_need_no_quotes(text, expected):
+def test_yaml_nulls_booleans_and_dates_need_no_quotes_in_string_parameters(text, expected):
     assert load_params(file("p.yaml", text)).model_dump() == expected.model_dump()
 
 
@@ -94,7 +94,7 @@ def test_a_comment_in_a_group_variable_is_reported_on_its_own_line():
 
 
 @pytest.mark.parametrize("form", ["NFC", "NFD"])
-def test_float_ports_and_accents_are_imported(form):
+def test_a_host_table_with_float_ports_and_accented_names_is_imported(form):
     table, notes = unicodedata.normalize(form, "name,address,port\ncafé,192.0.2.1,22.0\ndb,192.0.2.2,2222.0\n"), []
     assert read_hosts(file("hosts.csv", table), note=notes.append)["hosts"] == ["cafe=192.0.2.1", "db=192.0.2.2:2222"]
     assert len(notes) == 1

@@ -65,7 +65,7 @@ def kit(tmp_path, monkeypatch, move_to):
 
 
 @pytest.mark.parametrize("who", ["alice", "bob"])
-def test_each_recipient_gets_a_working_project(kit, move_to, who):
+def test_each_recipient_can_import_the_kit_into_a_working_project(kit, move_to, who):
     password = Cluster("prod").secret("galera-password")
     move_to("colleague")
     assert swarmbook("import-kit", kit, "-i", kit.parent / who).exit_code == 0
@@ -106,7 +106,7 @@ def test_an_existing_cluster_is_not_overwritten(kit):
     assert Cluster("prod").secret("galera-password").reveal() == "a-newer-password"
 
 
-def test_a_new_cluster_gets_the_passwords_but_not_the_machines_or_the_heartbeat(kit):
+def test_a_cluster_restored_from_a_kit_keeps_the_passwords_but_not_the_machines_or_heartbeat(kit):
     new = read_kit(kit, kit.parent / "alice").for_new_cluster("prod2")
     assert not {"hosts", "alert_heartbeat"} & set(new.parameters)
     assert [path for path in new.files if path.startswith("cluster/") and "/kit/" not in path] == [
@@ -114,7 +114,7 @@ def test_a_new_cluster_gets_the_passwords_but_not_the_machines_or_the_heartbeat(
     ]
 
 
-def test_a_recovery_needs_a_new_name_and_new_hosts(kit, move_to):
+def test_restore_kit_requires_a_new_cluster_name_and_new_hosts(kit, move_to):
     move_to("colleague")
     for name, part in (("prod", "--as prod2"), ("prod2", "hosts")):
         result = swarmbook("restore-kit", kit, "-i", kit.parent / "alice", "--as", name)
@@ -131,7 +131,7 @@ def test_a_kit_that_would_omit_a_recipient_is_refused(kit, monkeypatch, kind, se
     assert result.exit_code == 2 and "1 of 2" in result.output and not Path("new.kit").exists()
 
 
-def test_every_key_in_one_argument_opens_the_kit(kit, monkeypatch):
+def test_several_recipient_keys_in_one_argument_can_each_decrypt_the_kit(kit, monkeypatch):
     monkeypatch.setenv("KIT_PASSWORD", PASSWORD)
     keys = "".join((kit.parent / f"{name}.pub").read_text() for name in ("alice", "stranger"))
     assert swarmbook("export-kit", "prod.yaml", "--to", keys, "--out", kit).exit_code == 0

@@ -24,7 +24,9 @@ BUILD = "01 02 03 04 05 06 07 08"
         ("rotate consul engine", "rotate=[consul, engine]", "29 03 04 24"),
     ],
 )
-def test_a_plan_matches_its_command(line, override, notebooks, tmp_path, monkeypatch):
+def test_plan_for_a_command_uses_the_same_notebooks_and_parameters_as_the_command(
+    line, override, notebooks, tmp_path, monkeypatch
+):
     selections = []
 
     def stop(params, numbers):

@@ -65,7 +65,7 @@ def test_the_cron_command_is_quoted_correctly(tmp_path: Path) -> None:
     ]
 
 
-def test_the_units_escape_special_characters() -> None:
+def test_systemd_units_escape_special_characters() -> None:
     files = units(make_schedule("15m"))
     assert list(files) == ["swarmbook-verify-lab.service", "swarmbook-verify-lab.timer"]
     service, timer = files.values()
@@ -111,7 +111,7 @@ def test_a_secret_from_the_environment_is_refused(home: Path, cluster: Cluster) 
     assert done.exit_code == 2 and "mariadb_password" in done.output and "file:PATH" in done.output
 
 
-def test_repository_credentials_need_a_file(home: Path, cluster: Cluster) -> None:
+def test_scheduling_requires_repository_credentials_in_an_environment_file(home: Path, cluster: Cluster) -> None:
     command = ["schedule", str(params(home, "backup_repository: 'rest:https://localhost:1/galera/'\n"))]
     runner = CliRunner(env={"RESTIC_REST_PASSWORD": "made-up-for-this"})
     done = runner.invoke(main, [*command, "--what", "backup"])
@@ -175,10 +175,10 @@ def test_a_failure_and_its_recovery_are_each_reported_once(cluster: Cluster, rec
     def run(*checks: Check, status: str = "completed") -> bool:
         return outcome_changed(recorded(cluster, f"2026-01-{next(day):02}T00-00-00Z", checks=checks, status=status))
 
-    assert not run(GOOD)  # the first run, which passes
+    assert not run(GOOD)  # a first run that passes is not reported
     assert not run(GOOD)
     assert run(GOOD, BAD)
-    # The same check fails with a different value.
+    # If the same check fails again with a different value, the failure is not reported again.
     assert not run(GOOD, Check("sw2", "mounted", "yes", "read-only", False))
     assert run(Check("sw1", "mounted", "yes", "no", False), BAD)
     assert run(GOOD, GOOD)

@@ -27,7 +27,7 @@ from swarmbook.testing.errors import raises
 
 @pytest.fixture
 def newer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Return a folder whose files replace the shipped book, to simulate a newer version."""
+    """Return a folder whose files override the shipped files, to simulate a newer version of swarmbook."""
     folder = tmp_path / "newer"
     for path, source in shipped.shipped_files().items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
@@ -46,7 +46,7 @@ def change(path: Path, old: str, new: str) -> None:
     path.write_text(text.replace(old, new, 1))
 
 
-def test_a_new_copy_equals_the_shipped_files(tmp_path: Path) -> None:
+def test_a_new_project_equals_the_shipped_files(tmp_path: Path) -> None:
     written = copy_to(tmp_path / "mine")
     assert "params/lab.yaml" in written and "notebooks/08_verify_galera.ipynb" in written
     assert all(
@@ -56,7 +56,7 @@ def test_a_new_copy_equals_the_shipped_files(tmp_path: Path) -> None:
     assert differences(tmp_path / "mine") == [] and copy_to(tmp_path / "mine") == []
 
 
-def test_every_link_in_a_copy_resolves(tmp_path: Path) -> None:
+def test_every_link_in_a_new_project_resolves(tmp_path: Path) -> None:
     copy_to(tmp_path)
     links = []
     for page in [*tmp_path.glob("docs/**/*.md"), *tmp_path.glob("notebooks/*.ipynb")]:
@@ -84,7 +84,7 @@ def test_an_interrupted_copy_is_completed_and_nothing_is_overwritten(tmp_path: P
     assert copy_to(mine) == [] and "cluster: shop" in (mine / "params" / "lab.yaml").read_text()
 
 
-def test_a_difference_names_who_made_the_change(tmp_path: Path, newer: Path) -> None:
+def test_a_difference_states_whether_the_user_or_swarmbook_changed_the_file(tmp_path: Path, newer: Path) -> None:
     mine = tmp_path / "mine"
     copy_to(mine)
     change(mine / "params" / "lab.yaml", "cluster: lab", "cluster: shop")
@@ -118,7 +118,7 @@ def test_an_executed_notebook_does_not_count_as_changed(tmp_path: Path) -> None:
     assert differences(tmp_path) == []
 
 
-def test_a_missing_or_damaged_copy_is_reported(tmp_path: Path) -> None:
+def test_a_missing_or_damaged_project_is_reported(tmp_path: Path) -> None:
     with raises(Code.NO_COPY_OF_THE_BOOK):
         differences(tmp_path)
     (tmp_path / VERSION_FILE).write_text("{")
@@ -126,7 +126,7 @@ def test_a_missing_or_damaged_copy_is_reported(tmp_path: Path) -> None:
         differences(tmp_path)
 
 
-def test_init_creates_a_copy_and_shows_differences(tmp_path: Path) -> None:
+def test_init_creates_a_project_and_shows_its_differences_from_the_shipped_files(tmp_path: Path) -> None:
     run = CliRunner().invoke
     assert run(main, ["init"]).exit_code == 2
     assert f"cd {tmp_path / 'b'} &&" in run(main, ["init", str(tmp_path / "b")]).output
@@ -150,7 +150,8 @@ def test_upgrading_an_unedited_project_gives_the_same_files_as_init(
     old_project: Callable[[str], Path], commit: str
 ) -> None:
     project = old_project(commit)
-    for path in project.glob("notebooks/*.ipynb"):  # run to the end and saved, as in JupyterLab
+    # Simulate running each notebook to its end and saving it in JupyterLab.
+    for path in project.glob("notebooks/*.ipynb"):
         notebook = nbformat.read(path, 4)
         notebook.metadata["language_info"] = {"name": "python", "version": "3.13.1"}
         cell = next(cell for cell in notebook.cells if cell.cell_type == "code")
@@ -176,7 +177,8 @@ def test_an_upgrade_keeps_the_users_changes_and_shows_them(old_project: Callable
     (project / deleted).unlink()
     (project / "params/generic.yaml").rename(project / "shared.yaml")
     (project / "params/generic.yaml").symlink_to(project / "shared.yaml")
-    own = ["params/ec2.yaml", "params/shop.yaml", obsolete]  # this version also ships params/ec2.yaml
+    # The user's params/ec2.yaml has the same name as a file that the new version ships.
+    own = ["params/ec2.yaml", "params/shop.yaml", obsolete]
     for path in own:
         (project / path).write_text("cluster: mine\n")
     mine = {path: (project / path).read_bytes() for path in [edited, "params/lab.yaml", "params/generic.yaml", *own]}
@@ -193,7 +195,7 @@ def test_an_upgrade_keeps_the_users_changes_and_shows_them(old_project: Callable
     assert copy_to(project) == [edited, deleted], "the command that the upgrade suggests"
 
 
-def test_an_interrupted_upgrade_is_completed(old_project: Callable[[str], Path]) -> None:
+def test_repeating_an_interrupted_upgrade_completes_it(old_project: Callable[[str], Path]) -> None:
     project = old_project("2463755")
     mark = (project / VERSION_FILE).read_bytes()
     upgrade(project)

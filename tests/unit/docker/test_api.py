@@ -132,14 +132,14 @@ def test_swarm_responses_are_parsed_into_typed_objects(make: Make) -> None:
 @pytest.mark.parametrize(
     "invalid", [{"ID": "$(reboot)"}, {"Spec": {"Role": "king"}}, {"Description": {"Hostname": "-v /:/x"}}]
 )
-def test_an_invalid_node_is_refused(make: Make, invalid: dict[str, Any]) -> None:
+def test_a_malformed_swarm_node_in_a_response_is_refused(make: Make, invalid: dict[str, Any]) -> None:
     engine, _ = make({"GET /nodes": (200, [{**NODES[0], **invalid}])})
     with pytest.raises(Refused) as caught:
         engine.swarm_nodes()
     assert caught.value.code is Code.ANSWER_REFUSED and caught.value.where == "n1"
 
 
-def test_image_inspection_and_a_missing_image(make: Make) -> None:
+def test_an_image_is_inspected_and_a_missing_image_is_reported(make: Make) -> None:
     engine, _ = make({"GET /images/a:1/json": (200, {"Id": "sha256:1", "Size": 7, "Config": {"Labels": None}})})
     assert engine.has_image("a:1") and not engine.has_image("b:1")
     assert engine.image_labels("a:1") == {} and (engine.image_size("a:1"), engine.image_id("a:1")) == (7, "sha256:1")
@@ -235,7 +235,7 @@ def test_exec_waits_for_the_exit_code(make: Make) -> None:
 
 
 def test_running_and_pending_tasks_are_parsed(make: Make) -> None:
-    """A task that is not scheduled yet has no container and no address."""
+    """The response includes a task that is not scheduled yet, and therefore has no container and no address."""
     at = {"Network": {"Spec": {"Name": "backend"}}, "Addresses": ["10.200.0.7/24"]}
     runs = {"State": "running", "ContainerStatus": {"ContainerID": "b" * 64, "PID": 42}}
     engine, _ = make(

@@ -39,7 +39,7 @@ def test_installation_waits_for_the_apt_lock(apt: Path) -> None:
     ]
 
 
-def test_a_lock_timeout_names_the_holder(apt: Path) -> None:
+def test_an_apt_lock_timeout_names_the_process_that_holds_the_lock(apt: Path) -> None:
     (apt / "says").write_text(_LOCKED)
     (apt / "stays").touch()
     with pytest.raises(WaitTimeout) as caught:

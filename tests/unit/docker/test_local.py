@@ -84,7 +84,7 @@ def test_machines_are_not_assumed_gone_when_the_engine_is_unreachable(
             what()
 
 
-def test_a_lab_is_refused_on_a_different_engine(
+def test_a_lab_is_refused_on_an_engine_other_than_the_one_that_created_it(
     provider: LabProvider, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (home / "clusters" / "lab").mkdir(parents=True)

@@ -1,4 +1,4 @@
-"""Inventories give the hosts that their own tools give, and whatever is not imported is named."""
+"""Each inventory format yields the same hosts as its native tool, and settings that are not imported are reported."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from swarmbook.inventory import read_hosts
 from swarmbook.testing.errors import raises
 
 LOGINS = ["a1=ops@192.0.2.1:2200", "a2=ops@192.0.2.2:2200"]
-#: The file name, its text, the value of --only, and the expected hosts.
+#: Each case has a file name, the file's text, the value of --only, and the expected hosts.
 ANSIBLE = {
     "addresses": ("i.ini", "[db]\n192.0.2.1\n192.0.2.2\n", "", ["n192-0-2-1=192.0.2.1", "n192-0-2-2=192.0.2.2"]),
     "short names": ("hosts", "[db]\na1\na2\n", "all", ["a1=a1", "a2=a2"]),

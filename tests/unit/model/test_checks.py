@@ -16,7 +16,7 @@ GOOD = equal("sw1", "role", "manager", "manager")
 BAD = equal("sw2", "nodes", 3, 2)
 
 
-def test_equal_compares_as_text() -> None:
+def test_the_equal_check_compares_values_as_strings() -> None:
     assert equal("a", "n", 3, "3").ok
     assert not equal("a", "n", True, "true").ok
     assert Check("sw2", "nodes", "3", "2", False) == BAD
@@ -69,7 +69,7 @@ def test_passed_checks_raise_no_error() -> None:
     table.raise_for_failures("next")
 
 
-def test_failures_are_named_with_the_next_command() -> None:
+def test_the_error_lists_the_failed_checks_and_the_next_command() -> None:
     with raises(Code.CHECK_FAILED, "2 of 3") as caught:
         CheckTable([GOOD, BAD, equal("sw2", "leaders", 1, 0)]).raise_for_failures("swarmbook run PARAMS --from 03")
     error = caught.value
@@ -90,7 +90,7 @@ def test_a_wide_table_is_rendered_as_blocks() -> None:
 
 
 def test_distinct_values_of_many_hosts_are_merged_into_one_row() -> None:
-    """Otherwise fifteen hosts would need fifteen rows for their addresses."""
+    """Without merging, the addresses of fifteen hosts would need fifteen rows."""
     found = [equal(f"sw{n}", "address", f"10.0.0.{n}", f"10.0.0.{n}") for n in range(1, 16)]
     ((hosts, check),) = alike([*found[8:], *found[:8]])
     assert hosts == "sw1 to sw15" and not re.search(r"\d", check.wanted)
@@ -98,7 +98,7 @@ def test_distinct_values_of_many_hosts_are_merged_into_one_row() -> None:
     assert len(alike(found[:3])) == 3, "a few hosts keep one row each"
 
 
-def test_a_host_that_fails_keeps_its_row() -> None:
+def test_a_host_that_fails_a_check_is_not_merged_with_passing_hosts() -> None:
     found = [Check(f"sw{n}", "free disk", "2 GiB or more", f"{n} GiB", n > 1) for n in range(1, 7)]
     (first, bad), (rest, fine) = alike(found)
     assert (first, bad.seen) == ("sw1", "1 GiB")

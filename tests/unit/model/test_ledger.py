@@ -168,7 +168,7 @@ def test_a_torn_line_is_kept_and_reported(tmp_path_factory: pytest.TempPathFacto
 
 
 @given(st.data())
-def test_the_report_of_a_torn_line_may_itself_be_torn(
+def test_the_chain_survives_if_the_event_that_reports_a_torn_line_is_also_torn(
     tmp_path_factory: pytest.TempPathFactory, data: st.DataObject
 ) -> None:
     folder = tmp_path_factory.mktemp("run")
@@ -184,7 +184,7 @@ def test_the_report_of_a_torn_line_may_itself_be_torn(
     assert chain.events[-1]["event"] == "end" and TORN in {e.get("what") for e in chain.events}
 
 
-def test_an_unreported_torn_line_breaks_the_chain(tmp_path: Path) -> None:
+def test_an_incomplete_line_that_no_later_event_reports_breaks_the_chain(tmp_path: Path) -> None:
     path = write(tmp_path)
     lines = path.read_bytes().split(b"\n")
     lines[2] = lines[2][:-7]
@@ -197,7 +197,8 @@ def test_an_unreported_torn_line_breaks_the_chain(tmp_path: Path) -> None:
 def test_a_flipped_bit_is_detected(tmp_path_factory: pytest.TempPathFactory, data: st.DataObject) -> None:
     path = write(tmp_path_factory.mktemp("run"))
     raw = bytearray(path.read_bytes())
-    last = raw.rindex(b"\n", 0, -1)  # the last line's hash is stored in the manifest
+    # Exclude the last line, because only the manifest stores its hash.
+    last = raw.rindex(b"\n", 0, -1)
     at = data.draw(st.integers(0, last))
     raw[at] ^= 1 << data.draw(st.integers(0, 7))
     with pytest.raises(BrokenChain, match=r"line [1-5] "):
@@ -212,7 +213,8 @@ def test_reordered_or_removed_lines_are_detected(
     lines = path.read_bytes().splitlines(keepends=True)
     chosen = [n for n in order if n not in removed]
     data = b"".join(lines[n] for n in chosen)
-    if chosen == list(range(len(chosen))):  # a truncated ledger is still valid; only the manifest reveals that
+    # A truncated ledger has a valid hash chain. Only the manifest reveals the truncation.
+    if chosen == list(range(len(chosen))):
         assert read_chain(data).lines == len(chosen)
     else:
         index, event = next((index, event) for index, event in enumerate(chosen) if index != event)

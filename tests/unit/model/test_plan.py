@@ -101,7 +101,7 @@ def test_a_partial_plan_covers_only_the_steps_that_need_approval() -> None:
 
 
 def test_an_approval_covers_fewer_changes_but_never_more() -> None:
-    """Observed in kill tests: containers that a killed destroy had started to stop were gone when it was resumed."""
+    """Observed in kill tests: containers that were stopping when a destroy was killed had gone when it was resumed."""
     gone = (
         Change("sw1", Action.REMOVE_CONTAINERS, ("a", "b"), Word.DESTROY),
         Change("sw1", Action.REMOVE_VOLUMES, ("data",), Word.DESTROY),
@@ -193,17 +193,18 @@ def test_a_change_rejects_an_invalid_action_or_invalid_fields() -> None:
             Change("sw1", Action.WIPE_DISK, things)  # type: ignore[arg-type]
 
 
-def test_every_action_has_a_sentence() -> None:
+def test_every_action_has_a_description_for_display() -> None:
     assert set(_SENTENCES) == set(Action)
 
 
-def test_an_unapplied_change_is_an_error() -> None:
+def test_todo_raises_if_a_planned_change_is_left_unapplied() -> None:
     changes = [Change("sw1", Action.MOUNT, ("/dev/b", "/data")), Change("sw2", Action.GUARD, ("/dev/b",))]
     with pytest.raises(AssertionError, match=r"guard$"), Todo(changes) as todo:
         assert todo.take(Action.MOUNT) == changes[:1] and todo.take(Action.MOUNT) == []
     with pytest.raises(AssertionError, match=r"guard$"):
         refuse_unknown(changes, {Action.MOUNT: None})
-    with pytest.raises(ZeroDivisionError), Todo(changes):  # the original error is not masked
+    # Todo must not replace the original error with its own error about untaken changes.
+    with pytest.raises(ZeroDivisionError), Todo(changes):
         _ = 1 / 0
     assert by_host([*changes, changes[0]]) == {"sw1": [changes[0]] * 2, "sw2": changes[1:]}
 

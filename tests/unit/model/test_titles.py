@@ -69,7 +69,7 @@ def test_title_lookup_handles_placeholders_and_unknown_ids() -> None:
     assert title_of("value", "its own data, 5.7 s") == "its existing data, 5.7 s"
 
 
-def test_old_and_new_headings_give_the_same_id() -> None:
+def test_a_reworded_step_heading_keeps_its_released_id() -> None:
     assert step_id("Configure the firewall") == step_id("Put up the walls") == "Put up the walls"
     assert step_id("My own step") == "My own step"
 

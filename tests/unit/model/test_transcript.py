@@ -37,7 +37,7 @@ def test_the_script_runs_in_a_shell() -> None:
 
 @settings(max_examples=25)
 @given(st.text(alphabet=st.characters(codec="utf-8", exclude_characters="\0"), max_size=40))
-def test_no_output_breaks_out_of_its_comment(output: str) -> None:
+def test_command_output_stays_inside_comments_in_the_generated_script(output: str) -> None:
     transcript = Transcript()
     transcript.record("sw1", "false", 1, 0.1, output)
     text = as_script(transcript.since(0))

@@ -83,7 +83,7 @@ def test_an_oversized_response_is_refused(serve: Serve, session: requests.Sessio
         session.get(serve(endless), timeout=30)
 
 
-def test_a_trickling_response_times_out(serve: Serve, session: requests.Session) -> None:
+def test_a_response_that_arrives_too_slowly_times_out(serve: Serve, session: requests.Session) -> None:
     with pytest.raises(requests.ConnectionError, match=r"0\.5 s"):
         session.get(serve(trickle), timeout=30)
 

@@ -94,7 +94,8 @@ def test_the_certificate_must_name_the_node(
         assert get(port, "sw1", consul) == "ok"
         with pytest.raises(requests.exceptions.SSLError, match=r"sw2"):
             get(port, "sw2", consul)
-        with pytest.raises(requests.exceptions.SSLError):  # verifying the address instead fails
+        # A plain request verifies the address instead of the node's name, and fails.
+        with pytest.raises(requests.exceptions.SSLError):
             requests.get(f"https://127.0.0.1:{port}/", verify=str(consul.file), timeout=30)
         for name, fits in (("sw1", True), ("sw2", False)):
             context = NamedContext.of(name, consul.bundle)
@@ -116,7 +117,7 @@ def test_public_cas_are_not_trusted(authorities: dict[Purpose, CertificateAuthor
 def test_no_node_certificate_authenticates_to_an_engine(
     shown: Purpose, serve: Serve, authorities: dict[Purpose, CertificateAuthority], leaves: dict[Purpose, Leaf]
 ) -> None:
-    """Even the engines' own certificates fail, because they are valid only for servers."""
+    """Even an engine's own certificate is rejected as a client certificate, because it is valid only for servers."""
     engines = authorities[Purpose.ENGINE]
     with serve(leaves[Purpose.ENGINE], clients=engines.bundle) as port:
         assert get(port, "sw1", engines, issue_operator_certificate(engines)) == "ok"

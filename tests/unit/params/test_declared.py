@@ -22,13 +22,14 @@ FILES = {
     for folder in ("phases", "components")
     for path in (ROOT / "swarmbook" / folder).rglob("*.py")
 }
-#: The first two functions read another cluster's parameters. The last reads the port only if its caller requests it.
+#: The parameter reads that need no declaration, by function or class. The first two entries read another cluster's
+#: parameters. The last entry reads the port only if its caller requests it.
 EXEMPT = {
     "Source": {"mariadb_port"},
     "source_of": {"mariadb_binlog_days", "mariadb_port", "with_endpoint"},
     "member_probe": {"mariadb_port"},
 }
-#: This function creates a book with parameters of its own.
+#: This function is skipped, because it creates a separate book with its own parameters.
 OWN_PARAMETERS = "swarmbook.components.consul.self_test.ensure_tested"
 
 #: Maps each name in a module to its definition, or to the full name that it imports.
@@ -82,7 +83,7 @@ def parameters_read_by(notebook: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("notebook", sorted((ROOT / "notebooks").glob("*.ipynb")), ids=lambda path: path.stem)
-def test_a_notebook_declares_what_its_steps_read(notebook: Path) -> None:
+def test_a_notebook_declares_every_parameter_that_its_steps_read(notebook: Path) -> None:
     view = Params().view(notebook.name[:2])
     assert {name for name in parameters_read_by(notebook) if not hasattr(view, name)} == set()
 

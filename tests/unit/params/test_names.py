@@ -34,7 +34,7 @@ SHOP = {"cluster": "shop", "nodes": ["db-a", "db-b"], "mariadb_cluster_name": "o
         ),
     ],
 )
-def test_names_are_replaced_only_in_commands(written: str, expected: str) -> None:
+def test_lab_names_are_replaced_only_in_example_commands(written: str, expected: str) -> None:
     assert adapt_examples(written, SHOP, "params/prod.yaml") == expected
 
 

@@ -40,7 +40,8 @@ def test_an_override_is_parsed_as_its_parameters_type(file: Path) -> None:
         "lab_hourly_cost=0.5": ("lab_hourly_cost", 0.5),
         "with_watch=true": ("with_watch", True),
         "galera_nodes=[sw1]": ("galera_nodes", ["sw1"]),
-        "mariadb_version=10.11": ("mariadb_version", "10.11"),  # a string; a file would need quotes
+        # The value stays a string, although a YAML file would need quotes for that.
+        "mariadb_version=10.11": ("mariadb_version", "10.11"),
         "restore_snapshot=12345678": ("restore_snapshot", "12345678"),
         "storage_driver=btrfs": ("storage_driver", "btrfs"),
         "mariadb_settings=[max_connections=300]": ("mariadb_settings", ["max_connections=300"]),
@@ -69,7 +70,7 @@ def test_errors_name_the_option_or_the_line_in_the_file(file: Path) -> None:
         "6 mistakes",
     ):
         assert words in output, output
-    assert "line 3" not in output  # the option overrides that line
+    assert "line 3" not in output  # the option overrides the value on line 3 of the file
 
 
 def test_a_possible_secret_is_not_echoed(file: Path) -> None:
@@ -86,7 +87,7 @@ def test_a_plan_requires_the_overrides_that_it_was_made_with(file: Path, home: P
     for options, words in (
         ((), "wait_timeout: was 90, now 60"),
         (("-p", "wait_timeout=91"), "wait_timeout: was 90, now 91"),
-        # A per-run parameter may differ in the file, but not in an option.
+        # A per-run parameter is compared with the plan only if an option sets it. Its value in the file is ignored.
         (("-p", "wait_timeout=90", "-p", "recover_member=sw1"), "recover_member: was '', now 'sw1'"),
     ):
         code, output = cli("run", str(file), *options, "--plan", str(plan_file))

@@ -152,7 +152,7 @@ def test_a_mistake_is_reported_with_line_and_fix(
 def test_an_invalid_node_name_is_refused_with_a_valid_suggestion(
     tmp_path: Path, key: str, given: str, near: str
 ) -> None:
-    """The node name is internal to swarmbook, so the host can keep its hostname."""
+    """The node name is used only inside swarmbook, so the suggested name does not require renaming the host."""
     file = tmp_path / "x.yaml"
     file.write_text(f"cluster: lab\n{key}: ['{given}']\n")
     with pytest.raises(ParameterError) as caught:
@@ -188,7 +188,7 @@ def test_a_system_folder_is_refused_as_data_path(tmp_path: Path, path: str) -> N
 @pytest.mark.parametrize(
     "path", ["/srv", "/srv/db", "/home/db", "/mnt/disk", "/opt/db", "/var/lib/mariadb", "/data", "/etcetera"]
 )
-def test_other_folders_are_accepted_as_data_path(tmp_path: Path, path: str) -> None:
+def test_a_non_system_folder_is_accepted_as_data_path(tmp_path: Path, path: str) -> None:
     (tmp_path / "own.yaml").write_text(f"mariadb_data_path: {path}\n")
     assert load_params(tmp_path / "own.yaml").mariadb_data_path == path
 
@@ -241,7 +241,7 @@ def test_a_binary_file_is_refused(tmp_path: Path) -> None:
     st.text(alphabet=st.characters(codec="utf-8"), max_size=60)
     | st.text(alphabet="nodes:[]{}!&*-#'\"\n 0123456789_.,|>?%@`~", max_size=60)
 )
-def test_any_text_gives_parameters_or_a_parameter_error(tmp_path: Path, text: str) -> None:
+def test_any_file_content_either_loads_or_raises_a_parameter_error(tmp_path: Path, text: str) -> None:
     file = tmp_path / "p.yaml"
     file.write_text(text, encoding="utf-8")
     try:
@@ -261,7 +261,7 @@ json_values = (
 
 
 @given(st.dictionaries(st.sampled_from([*Params.model_fields, "nonsense"]), json_values, max_size=6))
-def test_any_values_give_parameters_or_a_parameter_error(tmp_path: Path, values: dict[str, Any]) -> None:
+def test_any_values_either_validate_or_raise_a_parameter_error(tmp_path: Path, values: dict[str, Any]) -> None:
     file = tmp_path / "p.yaml"
     file.write_text(yaml.safe_dump(values))
     try:
@@ -326,11 +326,13 @@ def test_a_notebook_namespace_supplies_only_declared_parameters() -> None:
         ("08", {"nodes": ["a1", "b1", "c1"], "galera_nodes": ["b1"]}),
     ],
 )
-def test_undeclared_defaults_cause_no_errors_in_a_notebook(phase: str, namespace: dict[str, Any]) -> None:
+def test_defaults_of_parameters_that_a_notebook_does_not_declare_cause_no_errors(
+    phase: str, namespace: dict[str, Any]
+) -> None:
     assert all(getattr(params_from_namespace(phase, namespace), name) == value for name, value in namespace.items())
 
 
-def test_a_namespace_error_names_the_notebook() -> None:
+def test_an_invalid_value_in_a_parameters_cell_is_reported_with_the_notebook() -> None:
     with raises(Code.PARAMETERS_WRONG, "06_create_overlay") as caught:
         params_from_namespace("06", {"overlay_subnet": "all"})
     assert "overlay_subnet" in str(caught.value)
@@ -351,7 +353,7 @@ def test_no_default_is_a_secret() -> None:
 READERS = {
     "start": "00", "provision/step": "01 91", "provision/preflight_checks": "01", "post_provision/disks": "02", "post_provision/software": "02",
     "engine": "03", "swarm": "03 05", "firewalls": "03", "consul": "04", "dns": "05", "certificates": "05 08", "overlay": "06", "galera": "07 08", "history": "08",
-    # Other phases also look up the writer, but pass their own login.
+    # Other phases also call `endpoint` to look up the writer. They are not listed, because they pass their own login.
     "workload": "09", "endpoint": "20 09", "scale": "21", "rolling": "22", "replacement": "23", "monitoring": "24", "recovery": "25", "backup": "26", "restore": "27 12 13", "scheduled_backups": "11",
     "migrate": "14", "alter": "15", "standby": "28", "rotation": "29", "renewal": "03", "drill": "30", "destroy": "90", "explore": "01",
 }  # fmt: skip
@@ -363,7 +365,7 @@ COMPONENTS = {"engine": "03", "consul": "04", "galera": "07 08 20", "endpoint": 
 @pytest.mark.parametrize(
     ("place", "phases"), [*READERS.items(), *((f"../components/{k}", v) for k, v in COMPONENTS.items())]
 )
-def test_a_phase_declares_what_its_module_reads(root: Path, place: str, phases: str) -> None:
+def test_a_phase_declares_every_parameter_that_its_module_reads(root: Path, place: str, phases: str) -> None:
     folder = root / "swarmbook" / "phases" / place
     declared = {name for phase in phases.split() for name in phase_params(phase)}
     for file in sorted(folder.glob("*.py")) if folder.is_dir() else [folder.with_suffix(".py")]:

@@ -30,7 +30,7 @@ quick
 
 
 @pytest.mark.parametrize("text", ["[max_connections=500, 'sql-mode=A,B']", "{max_connections: 500, sql-mode: 'A,B'}"])
-def test_a_list_and_a_mapping_are_equivalent(tmp_path: Path, text: str) -> None:
+def test_settings_can_be_given_as_a_list_or_as_a_mapping(tmp_path: Path, text: str) -> None:
     file = tmp_path / "lab.yaml"
     file.write_text(f"cluster: lab\nmariadb_settings: {text}\n")
     params = load_params(file)

@@ -44,7 +44,7 @@ export sl_cpu sl_memory \\
 """
 
 
-def test_every_setting_is_converted_or_noted() -> None:
+def test_every_setting_is_converted_or_reported_as_skipped() -> None:
     converted = convert_settings(CONF, "mine")
     assert converted.values == {
         "cluster": "mine", "provider": "softlayer", "nodes": ["db1", "db2", "db3"], "swarm_managers": 3, "datacenter": "ams03",
@@ -93,7 +93,7 @@ def test_shell_commands_in_a_settings_file_are_not_executed(
 
 
 @pytest.mark.parametrize("text", ["sl_domain=$UNSET.example", "sl_domain=${d:-example.com}", "sl_domain = example.com"])
-def test_a_value_that_cannot_be_evaluated_is_noted(text: str) -> None:
+def test_a_value_that_cannot_be_evaluated_is_reported_as_skipped(text: str) -> None:
     converted = convert_settings(f"\n{text}", "mine")
     assert "sl_domain" not in converted.values and [note[:7] for note in converted.notes] == ["line 2:"]
 

@@ -32,6 +32,9 @@ def test_the_dev_container_installs_the_environment_that_is_on_its_path(root: Pa
 
 
 def test_the_dev_container_has_its_own_privileged_engine(definition: Any) -> None:
-    """A lab publishes its ports on the engine's loopback address, so the host's engine would be out of reach."""
+    """A lab publishes its ports on the loopback address of its engine's host.
+
+    With the outer host's engine, the dev container could not reach those ports.
+    """
     assert any("/docker-in-docker:" in feature for feature in definition["features"])
     assert definition["privileged"] is True

@@ -1,4 +1,4 @@
-"""The commands and options that errors and the error catalogue suggest exist."""
+"""Every command and option that an error or the error catalogue suggests must exist."""
 
 from __future__ import annotations
 

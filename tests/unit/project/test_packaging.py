@@ -177,7 +177,7 @@ def test_make_help_lists_the_documented_targets(root: Path) -> None:
 
 
 def test_an_old_python_or_a_missing_venv_module_is_reported_in_one_line(root: Path, tmp_path: Path) -> None:
-    """A script simulates the interpreter. Its `-c` exits as it would with Python 3.9."""
+    """A script simulates the interpreter. When called with `-c`, the script exits as Python 3.9 would."""
     (tmp_path / "requirements").mkdir()
     for name in ("pyproject.toml", "requirements/run.txt", "Makefile"):
         (tmp_path / name).write_text((root / name).read_text())

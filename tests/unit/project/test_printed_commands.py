@@ -63,7 +63,7 @@ def parse(words: list[str]) -> None:
         main.commands[name].make_context(name, rest, parent=main.make_context("swarmbook", [name]))
 
 
-def test_commands_are_found_in_every_source() -> None:
+def test_the_scan_finds_commands_in_every_kind_of_document() -> None:
     sources = {source for source, _ in PRINTED}
     assert {
         "README.md",
@@ -123,7 +123,7 @@ def test_a_wrong_command_does_not_parse(line: str) -> None:
 
 
 @pytest.mark.parametrize("name", sorted(main.commands))
-def test_a_summary_is_not_cut_off_in_an_80_column_terminal(name: str) -> None:
+def test_no_command_summary_is_truncated_in_an_80_column_terminal(name: str) -> None:
     listed = main.get_help(click.Context(main, terminal_width=78))
     assert f" {(main.commands[name].help or '').splitlines()[0]}\n" in f"{listed}\n"
 

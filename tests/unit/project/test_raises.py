@@ -9,13 +9,13 @@ from swarmbook.base.errors import WorldError
 from swarmbook.testing.errors import raises
 
 
-def test_a_matching_code_and_name_pass() -> None:
+def test_raises_passes_if_the_code_and_the_name_match() -> None:
     with raises(Code.KEY_GONE, "n1") as caught:
         raise WorldError("the key is gone", where="n1", code=Code.KEY_GONE)
     assert caught.value.where == "n1"
 
 
-def test_a_wrong_code_a_missing_name_or_no_error_fails() -> None:
+def test_raises_fails_on_a_wrong_code_a_missing_name_or_no_error() -> None:
     with pytest.raises(AssertionError, match=r"but .*unexpected was raised"), raises(Code.KEY_GONE):
         raise WorldError("the key is gone")
     with pytest.raises(AssertionError, match="does not mention n2"), raises(Code.KEY_GONE, "n2"):

@@ -68,7 +68,7 @@ def _resolved_config(config: Path, name: str) -> dict[str, str]:
 def test_openssh_reads_the_files_of_a_folder_with_any_name(odd: Cluster) -> None:
     for name in ("sw1", "sw2", "sw2.jump"):
         result = _resolved_config(odd.ssh_config, name)
-        # -G prints a path before its tokens are replaced.
+        # `ssh -G` prints the path without expanding its % tokens.
         assert result["identityfile"].replace("%%", "%") == str(odd.key_file)
         assert result["userknownhostsfile"].replace("%%", "%") == str(odd.known_hosts)
 
@@ -107,7 +107,7 @@ def test_a_quoted_path_is_one_shell_word(path: str) -> None:
 
 
 @pytest.mark.parametrize(("limit", "code"), [(64, 3), (255, 3), (256, 0), (1024, 0)])
-def test_a_low_file_limit_is_raised_or_reported(limit: int, code: int) -> None:
+def test_a_low_open_file_limit_is_increased_or_reported(limit: int, code: int) -> None:
     script = (
         "import resource, sys; from swarmbook.base.process import allow_open_files; from swarmbook.base.errors import WorldError\n"
         "try:\n    allow_open_files()\nexcept WorldError as error:\n    print(error); sys.exit(3)\nprint(resource.getrlimit(resource.RLIMIT_NOFILE)[0])"

@@ -91,7 +91,8 @@ def test_a_flipped_bit_is_detected(run: Path, unsigned: Path, name: str, data: s
         path.write_bytes(original[:at] + bytes([original[at] ^ 1 << bit]) + original[at + 1 :])
         report = audit(path.parent, path.parents[3])
         assert report.exit_code in (1, 2) and report.finding, report
-        if signed or name != "manifest.json":  # with a changed unsigned manifest, the finding may name another file
+        # If an unsigned manifest is changed, the finding may blame the file whose hash no longer matches.
+        if signed or name != "manifest.json":
             assert name in report.finding, report
     finally:
         path.write_bytes(original)
@@ -219,7 +220,8 @@ def test_missing_foreign_and_truncated_signatures_are_detected(run: Path, home: 
     manifest = json.loads((run / "manifest.json").read_bytes())
     forged = Signing(Cluster("lab", home), str(home / "foreign"))
     (run / "signer.pub").write_text(forged.public() + "\n")
-    (run / "manifest.json").write_bytes(build_manifest(run, "lab", forged.fingerprint()))  # a consistent forgery
+    # Forge a manifest that matches the changed files.
+    (run / "manifest.json").write_bytes(build_manifest(run, "lab", forged.fingerprint()))
     sign()
     assert_finding(run, forged.fingerprint(), "allowed_signers", error=Code.RECORD_FOREIGN_KEY)
     for name in SIGNER_FILES:

@@ -129,7 +129,7 @@ def by_name(checks: list[Check]) -> dict[tuple[str, str], list[Check]]:
         (PASSED, None, ChangeKind.GONE),
     ],
 )
-def test_each_difference_has_one_state(
+def test_a_check_is_counted_under_exactly_one_kind_of_change(
     cluster: Cluster, recorded: Recorded, old: Check | None, new: Check | None, state: ChangeKind
 ) -> None:
     a = recorded(cluster, "a", checks=[old] if old else [])

@@ -218,7 +218,7 @@ def test_a_deleted_previous_run_is_detected(runs: Path) -> None:
 
 
 def test_a_replaced_previous_run_is_detected(runs: Path, attacker: Path, home: Path) -> None:
-    """The replacement is detected even if a trusted key signed it."""
+    """Replacing the previous run is detected even if a trusted key signed the replacement."""
     rewrite(runs / SECOND, hide_activity)
     sign(runs / SECOND, home / "clusters/.records/lab/signing_ed25519")
     assert_refused(Code.RUN_BEFORE_DIFFERS, SECOND, of=runs / THIRD)
@@ -226,7 +226,7 @@ def test_a_replaced_previous_run_is_detected(runs: Path, attacker: Path, home: P
 
 
 def test_a_deleted_newest_run_is_detected(runs: Path) -> None:
-    """No later run records its last hash, but the local journal does."""
+    """No later run records the deleted run's last hash, but the local journal does."""
     shutil.rmtree(runs / THIRD)
     status, output = cli("audit", runs)
     assert status == 1 and f"{THIRD} is missing" in output, output
@@ -325,7 +325,7 @@ def test_after_remembering_a_key_other_keys_are_refused(
     assert code == 2 and "--cluster NAME" in output
 
 
-def test_the_allowed_signers_outlive_the_cluster(runs: Path, cluster: Cluster) -> None:
+def test_the_allowed_signers_are_kept_after_the_cluster_is_deleted(runs: Path, cluster: Cluster) -> None:
     cluster.remove()
     assert cli("audit", runs / THIRD)[0] == 0
     rewrite(runs / THIRD, hide_activity)
@@ -347,7 +347,7 @@ def kill(cluster: Cluster, name: str) -> Path:
     return folder
 
 
-def test_a_killed_run_is_trusted_through_the_next_run(
+def test_a_killed_run_is_trusted_once_a_later_run_records_its_last_hash(
     runs: Path, cluster: Cluster, recorded: Recorded, started: list[dict[str, Any]]
 ) -> None:
     killed = kill(cluster, "2026-11-23T15-03-00Z")
@@ -406,7 +406,7 @@ def test_a_forged_run_is_not_resumed(runs: Path, attacker: Path, started: list[d
     assert_not_run(Code.RECORD_CHANGED, FILE, arguments=("--resume", runs / THIRD), started=started)
     strip(runs / THIRD)
     assert_not_run(Code.RECORD_CHANGED, arguments=("--resume", runs / THIRD), started=started)
-    for name in ("manifest.json", *SIGNED):  # as if it had been killed
+    for name in ("manifest.json", *SIGNED):  # remove the seal, as if the run had been killed
         (runs / THIRD / name).unlink(missing_ok=True)
     assert_not_run(Code.RECORD_CHANGED, arguments=("--resume", runs / THIRD), started=started)
     replayed = shutil.copytree(originals / FIRST, runs / "2026-11-23T15-05-00Z")
@@ -480,7 +480,7 @@ def test_a_plan_in_a_run_folder_is_audited_with_the_run(runs: Path, plan: Path, 
     assert_not_run(Code.RECORD_UNSIGNED, arguments=("--plan", runs / THIRD / "plan.json"), started=started)
 
 
-def test_a_digest_or_a_parameter_file_replaces_the_signature_of_a_plan(
+def test_an_unsigned_plan_is_accepted_with_its_digest_or_a_matching_parameter_file(
     plan: Path, home: Path, started: list[dict[str, Any]]
 ) -> None:
     digest = Plan("lab", PARAMETERS, {}, (), (), __version__).digest
@@ -492,7 +492,7 @@ def test_a_digest_or_a_parameter_file_replaces_the_signature_of_a_plan(
 # -- verifying without swarmbook -----------------------------------------------------------------------------------------
 
 
-def test_the_envelope_is_verified_from_the_specification_alone(runs: Path) -> None:
+def test_the_envelope_can_be_verified_without_swarmbook_code(runs: Path) -> None:
     """Verify DSSE v1 and in-toto Statement v1 without swarmbook's code."""
     text = (runs / THIRD / "manifest.intoto.jsonl").read_text()
     assert text.endswith("\n") and text.count("\n") == 1
@@ -525,14 +525,14 @@ def test_the_envelope_is_verified_from_the_specification_alone(runs: Path) -> No
     assert definition["internalParameters"]["before"]["run"] == SECOND
 
 
-def test_pae_matches_the_example_in_the_dsse_specification() -> None:
-    assert envelope.pae("http://example.com/HelloWorld", b"hello world") == (
+def test_pre_auth_encoding_matches_the_example_in_the_dsse_specification() -> None:
+    assert envelope.pre_auth_encoding("http://example.com/HelloWorld", b"hello world") == (
         b"DSSEv1 29 http://example.com/HelloWorld 11 hello world"
     )
 
 
 @pytest.mark.parametrize(("kind", "passphrase"), [("ecdsa", ""), ("ed25519", "a passphrase")])
-def test_an_unsuitable_key_writes_no_envelope_and_gives_the_reason(
+def test_a_key_that_cannot_sign_envelopes_is_reported_and_no_envelope_is_written(
     cluster: Cluster, home: Path, recorded: Recorded, kind: str, passphrase: str
 ) -> None:
     from swarmbook.record.signing import CannotSign

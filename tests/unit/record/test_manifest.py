@@ -18,7 +18,7 @@ from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.results import NotebookRecord
 from swarmbook.record import signing as signing_module
 from swarmbook.record.evidence import Evidence, run_context
-from swarmbook.record.manifest import SIGNER, files_of, hash_and_size, seal
+from swarmbook.record.manifest import SIGNER_FILE, covered_files, hash_and_size, seal
 from swarmbook.record.reader import read_record
 from swarmbook.record.signing import BadSignature, CannotSign, Signing, fingerprint, verify
 from swarmbook.state.cluster import Cluster
@@ -59,7 +59,7 @@ def test_the_manifest_lists_every_file(cluster: Cluster, recorded: Recorded) -> 
     chain = read_chain((folder / FILE).read_bytes())
     assert manifest["ledger"] == {"head": chain.head, "lines": chain.lines}
     assert (manifest["format"], manifest["cluster"], manifest["run"]) == (2, "lab", "one")
-    assert manifest["signer"] == fingerprint((folder / SIGNER).read_text())
+    assert manifest["signer"] == fingerprint((folder / SIGNER_FILE).read_text())
 
 
 def test_a_file_larger_than_a_block_is_hashed_whole(tmp_path: Path) -> None:
@@ -75,7 +75,7 @@ def test_the_manifest_lists_symlinks_but_not_directories(tmp_path: Path) -> None
     (tmp_path / "nothing").symlink_to("/nowhere")
     for name in ("manifest.json", "manifest.json.sig", "manifest.intoto.jsonl"):
         (tmp_path / name).touch()
-    assert [name for name, _ in files_of(tmp_path)] == ["deep/file", "folder", "nothing"]
+    assert [name for name, _ in covered_files(tmp_path)] == ["deep/file", "folder", "nothing"]
 
 
 def test_the_first_event_records_the_user_and_the_environment(
@@ -160,7 +160,7 @@ def test_a_run_that_fails_before_there_is_a_cluster_is_signed(home: Path, record
     folder = recorded(fresh, status="failed", signing=Signing(fresh))
     assert (folder / "manifest.json.sig").exists() and not fresh.folder.exists()
     first = Signing(fresh)
-    assert first.fingerprint() == fingerprint((folder / SIGNER).read_text())
+    assert first.fingerprint() == fingerprint((folder / SIGNER_FILE).read_text())
     assert first.own_key == home / "clusters/.records/fresh/signing_ed25519"
     assert all(
         path.stat().st_mode & 0o077 == 0 for path in (first.own_key, first.own_key.parent, first.own_key.parents[1])
@@ -227,7 +227,7 @@ def test_a_key_in_an_ssh_agent_is_used(cluster: Cluster, home: Path, monkeypatch
             capture_output=True,
         )
         subprocess.run(["ssh-add", "-q", str(home / "a")], check=True)
-        (home / "a").unlink()  # only the agent has it now
+        (home / "a").unlink()  # only the agent holds the private key now
         (home / "s").write_bytes(Signing(cluster, str(home / "a.pub")).sign(b"m"))
         assert verify(b"m", home / "s", []).key == fingerprint(public)
     finally:
@@ -258,7 +258,7 @@ def test_a_key_is_trusted_only_within_its_validity_period(cluster: Cluster, home
 # -- unsigned --------------------------------------------------------------------------------------------------------
 
 
-def test_an_unsigned_run_gives_the_reason(
+def test_a_run_that_cannot_be_signed_reports_the_reason(
     cluster: Cluster, recorded: Recorded, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     folder = recorded(cluster)

@@ -23,7 +23,7 @@ def test_each_notebook_of_a_run_gets_a_page(root: Path, tmp_path: Path) -> None:
     assert "<script" not in page and "default-src 'none'; img-src data:" in page
 
 
-def test_only_existing_targets_are_linked_and_text_is_escaped() -> None:
+def test_links_to_missing_files_become_plain_text_and_html_is_escaped() -> None:
     text = "[next](04_deploy_consul.ipynb) [limits](../docs/limits.md) [Jepsen](https://jepsen.io) <script>x</script>"
     page = notebook_html(
         v4.new_notebook(cells=[v4.new_markdown_cell(text)]), "t", lambda name: name == "04_deploy_consul.ipynb"
@@ -48,8 +48,8 @@ def test_cell_outputs_are_escaped_and_empty_ones_are_omitted() -> None:
     assert "<pre></pre>" not in page, "a cleared progress line must leave no empty block"
 
 
-def test_a_table_fits_a_phone() -> None:
-    """On a narrow screen each cell is on its own line, so it needs a label."""
+def test_table_cells_are_labelled_for_narrow_screens() -> None:
+    """On a narrow screen each table cell is on its own line, so each cell needs its column's name as a label."""
     table = CheckTable([Check("sw1", "state", "ready", "down", False)])
     shown = v4.new_output("display_data", data={"text/html": table.to_html()})
     page = notebook_html(v4.new_notebook(cells=[v4.new_code_cell("x", outputs=[shown])]), "t")

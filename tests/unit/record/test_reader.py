@@ -99,7 +99,7 @@ def test_steps_with_the_same_title_stay_separate(tmp_path: Path) -> None:
     assert [(len(s.checked), len(s.commands), s.checks) for s in found.steps] == [(1, 0, 1), (0, 1, 0)]
 
 
-def test_a_killed_step_keeps_its_checks(tmp_path: Path) -> None:
+def test_the_checks_of_a_killed_step_are_still_read(tmp_path: Path) -> None:
     found = record(
         tmp_path, step("Killed"), ("check", {**PASSED, "ok": False}), step("Next", number="03"), ("check", PASSED)
     )
@@ -145,7 +145,7 @@ def test_error_codes_the_resumed_run_and_the_note_are_read(tmp_path: Path) -> No
     assert [c.code for _, c in found.checks] == [Code.DISK_FULL, Code.CHECK_FAILED]
 
 
-def test_a_partial_line_is_not_a_failure_of_the_run(tmp_path: Path) -> None:
+def test_an_incomplete_ledger_line_is_not_reported_as_a_run_failure(tmp_path: Path) -> None:
     Ledger(tmp_path).extend([RUN, step("One")])
     with (tmp_path / "ledger.jsonl").open("ab") as file:
         file.write(b'{"event":"chec')

@@ -26,7 +26,7 @@ from swarmbook.record.audit import audit
 from swarmbook.record.diff import ChangeKind, compare, compare_folders
 from swarmbook.record.reader import read_record, read_unbroken
 from swarmbook.record.report import report_html
-from swarmbook.record.resume import read_parent
+from swarmbook.record.resume import read_run_to_resume
 from swarmbook.testing.errors import raises
 
 KEPT = Path(__file__).parents[1] / "kept"
@@ -113,7 +113,7 @@ def test_a_saved_run_is_read(run: Path) -> None:
 
 
 def test_a_saved_run_is_read_without_its_ledger(run: Path) -> None:
-    """Its notebooks use step format 1, which has only counts."""
+    """The saved run's notebooks use step output format 1, which has only counts."""
     (run / "ledger.jsonl").unlink()
     record = read_record(run)
     assert (record.status, record.exit_code, record.changes, record.failed) == ("failed", 1, 3, 1)
@@ -150,7 +150,7 @@ def test_a_saved_run_can_be_compared(run: Path) -> None:
 
 
 def test_a_saved_run_can_be_resumed(run: Path) -> None:
-    parent = read_parent(run)
+    parent = read_run_to_resume(run)
     assert (parent.run, parent.cluster, parent.status) == (run.name, "lab", "failed")
     assert (parent.chapters, parent.completed, parent.left()) == (("02", "03", "05"), {"02"}, ["02", "03", "05"])
     assert parent.head == json.loads((run / "manifest.json").read_text())["ledger"]["head"]
@@ -185,7 +185,7 @@ def _bump_format(run: Path, name: str) -> None:
 
 @pytest.mark.parametrize(
     "read",
-    [read_record, read_unbroken, read_parent, lambda run: compare_folders(run, run)],
+    [read_record, read_unbroken, read_run_to_resume, lambda run: compare_folders(run, run)],
     ids=["report", "ledger", "resume", "diff"],
 )
 def test_a_newer_format_is_refused_by_every_reader(run: Path, read: Callable[[Path], Any]) -> None:

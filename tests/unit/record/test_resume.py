@@ -19,7 +19,7 @@ from swarmbook.model.record import Link
 from swarmbook.model.results import NotebookJob, NotebookRecord
 from swarmbook.params import Params
 from swarmbook.record.evidence import Evidence
-from swarmbook.record.resume import Parent, read_parent
+from swarmbook.record.resume import Parent, read_run_to_resume
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
@@ -49,7 +49,7 @@ def killed(cluster: Cluster, home: Path) -> Callable[..., Path]:
 
 def test_a_killed_run_is_read(killed: Callable[..., Path]) -> None:
     folder = killed(["01", "02", "03", "04"], ["01", "02"])
-    parent = read_parent(folder)
+    parent = read_run_to_resume(folder)
     assert (parent.run, parent.cluster, parent.status, parent.chapters) == (
         "killed",
         "lab",
@@ -63,19 +63,19 @@ def test_a_killed_run_is_read(killed: Callable[..., Path]) -> None:
 
 
 def test_a_finished_run_is_read(cluster: Cluster, recorded: Recorded) -> None:
-    failed = read_parent(recorded(cluster, "two", status="failed"))
+    failed = read_run_to_resume(recorded(cluster, "two", status="failed"))
     assert (failed.status, failed.chapters, failed.completed) == ("failed", ("02", "05"), frozenset())
-    done = read_parent(recorded(cluster))
+    done = read_run_to_resume(recorded(cluster))
     assert (done.status, done.completed, done.left()) == ("completed", {"02", "05"}, ["02", "05"])
 
 
 def test_a_completed_teardown_is_not_repeated(killed: Callable[..., Path]) -> None:
-    """Repeating it would destroy what was built afterwards."""
-    assert read_parent(killed(["90", "03", "04"], ["90", "03"], "a")).left() == ["03", "04"]
-    assert read_parent(killed(["90", "03", "04"], [], "b")).left() == ["90", "03", "04"]
+    """Repeating a completed teardown would destroy what the run built afterwards."""
+    assert read_run_to_resume(killed(["90", "03", "04"], ["90", "03"], "a")).left() == ["03", "04"]
+    assert read_run_to_resume(killed(["90", "03", "04"], [], "b")).left() == ["90", "03", "04"]
     for number in ("90", "91"):
         with raises(Code.USAGE, "runs/lab/c9", "swarmbook run"):
-            read_parent(killed([number], [number], f"c{number}")).left()
+            read_run_to_resume(killed([number], [number], f"c{number}")).left()
 
 
 def test_an_invalid_run_cannot_be_resumed(killed: Callable[..., Path], home: Path) -> None:
@@ -85,7 +85,7 @@ def test_an_invalid_run_cannot_be_resumed(killed: Callable[..., Path], home: Pat
 
     def refused(*words: str, at: Path = folder) -> None:
         with pytest.raises(UsageError) as caught:
-            read_parent(at)
+            read_run_to_resume(at)
         assert all(word in str(caught.value) for word in words), str(caught.value)
         assert caught.value.exit_code == 2
 
@@ -104,7 +104,7 @@ def test_an_invalid_run_cannot_be_resumed(killed: Callable[..., Path], home: Pat
     refused("format 3")
     # A partial last line from a killed run is tolerated.
     path.write_bytes(raw + b'{"event":"comm')
-    assert read_parent(folder).completed == {"01"}
+    assert read_run_to_resume(folder).completed == {"01"}
 
 
 def test_a_ledger_modified_after_sealing_is_refused(cluster: Cluster, recorded: Recorded) -> None:
@@ -154,7 +154,7 @@ def test_resume_refuses_conflicting_parameters_and_options(killed: Callable[...,
 
 
 def test_the_new_run_links_to_the_resumed_one(killed: Callable[..., Path], cluster: Cluster, home: Path) -> None:
-    parent = read_parent(killed(["01", "02"], ["01"]))
+    parent = read_run_to_resume(killed(["01", "02"], ["01"]))
     folder = home / "runs" / "lab" / "again"
     folder.mkdir()
     evidence = Evidence(folder, cluster, None, parent)

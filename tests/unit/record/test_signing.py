@@ -73,7 +73,7 @@ def test_validity_is_checked_at_signing_time(utc: None, home: Path) -> None:
 
 @pytest.mark.parametrize("name", ["../../outside", "/outside", "", ".", "a/b", "-x", "lab\n"])
 def test_the_cluster_name_of_an_untrusted_run_is_not_used_as_a_path(home: Path, name: str) -> None:
-    """Otherwise it could select any allowed signers file, including one supplied with the run."""
+    """Otherwise a forged name could select any allowed signers file, including a file supplied with the run."""
     for folder in (home / "outside", home / "clusters", home / "clusters" / "a" / "b", home / "clusters" / "-x"):
         folder.mkdir(parents=True, exist_ok=True)
         (folder / "allowed_signers").touch()

@@ -44,7 +44,7 @@ def inside(svg: str) -> bool:
 
 
 @given(CARDS)
-def test_any_topology_fits_and_is_summarized(cards: list[Card]) -> None:
+def test_any_topology_picture_stays_in_bounds_and_has_a_text_summary(cards: list[Card]) -> None:
     svg = topology(cards)
     assert inside(svg) and svg == topology(cards) and "id=" not in svg
     reported = ET.fromstring(svg).attrib["aria-label"]
@@ -70,7 +70,7 @@ def test_a_broken_component_has_a_symbol_and_a_label() -> None:
         max_size=40,
     )
 )
-def test_any_state_chart_fits_and_names_its_members(samples: list[tuple[float, str, str]]) -> None:
+def test_any_state_chart_stays_in_bounds_and_names_its_members(samples: list[tuple[float, str, str]]) -> None:
     samples.sort()
     svg = draw_member_states(samples)
     assert inside(svg) and all(any(member in text for text in texts(svg)) for _, member, _ in samples)
@@ -98,7 +98,7 @@ def test_the_state_chart_summarizes_when_each_state_began() -> None:
 
 
 @given(st.lists(st.tuples(st.sampled_from(["here", "sw1", "sw<2>"]), st.floats(0, 100), st.floats(0, 50)), max_size=60))
-def test_any_timeline_fits_and_stays_small(work: list[tuple[str, float, float]]) -> None:
+def test_any_timeline_stays_in_bounds_and_produces_a_small_svg(work: list[tuple[str, float, float]]) -> None:
     svg = timeline([(host, begin, begin + took) for host, begin, took in work])
     assert inside(svg) and len(svg) < 100_000
 
@@ -113,7 +113,7 @@ def test_overlapping_spans_count_once() -> None:
     assert "sw1 4.0 s, of 6.0 s" in timeline([("sw1", 0, 2), ("sw1", 1, 3), ("sw1", 5, 6)])
 
 
-def test_local_work_has_its_own_lane() -> None:
+def test_the_timeline_has_a_separate_row_for_work_on_the_control_host() -> None:
     """Building images takes half of a first run, and no host runs a command during that time."""
     work = with_control_host([(0, 5), (7, 9)], [("sw10", 2, 3), ("sw9", 2.5, 4)])
     assert work[:3] == [("this computer", 0, 2), ("this computer", 4, 5), ("this computer", 7, 9)]
@@ -138,7 +138,7 @@ COLUMN = st.tuples(st.floats(0, 5000), st.one_of(st.none(), st.tuples(st.floats(
     st.lists(st.tuples(st.floats(0, 4000), st.floats(0, 60)), max_size=5),
     st.lists(st.tuples(st.floats(0, 4000), st.sampled_from(["a", "b<", "c" * 60])), max_size=5),
 )
-def test_any_load_chart_fits_and_is_summarized(
+def test_any_load_chart_stays_in_bounds_and_has_a_text_summary(
     begin: float,
     wide: float,
     rows: list[tuple[float, tuple[float, float] | None]],

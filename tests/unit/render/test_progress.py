@@ -50,7 +50,7 @@ def test_progress_is_masked_and_cleared_at_the_end(cell: Cell) -> None:
     assert cell.lines == ["one", f"two {secrets.MASK}", ""]
 
 
-def test_progress_stays_after_an_error(cell: Cell) -> None:
+def test_the_last_progress_line_stays_visible_after_an_error(cell: Cell) -> None:
     with pytest.raises(ZeroDivisionError), Progress() as progress:
         progress.show("here it stood")
         _ = 1 / 0

@@ -22,7 +22,7 @@ from swarmbook.base.secrets import MASK, Secret
 from swarmbook.model.checks import Check
 from swarmbook.model.results import NotebookRecord, RunResult, StepRecord
 from swarmbook.params import Params, load_params
-from swarmbook.runner.hooks import call_hooks, hook_summary, hooks_of
+from swarmbook.runner.hooks import call_hooks, hook_summary, resolve_hooks
 from swarmbook.runner.repeated import report_if_changed
 
 
@@ -83,9 +83,9 @@ def program(home: Path, body: str) -> str:
     return "tell me"
 
 
-def test_a_program_reads_the_summary(home: Path) -> None:
+def test_a_hook_program_receives_the_summary_on_stdin(home: Path) -> None:
     name = program(home, 'cat > heard; echo "$SWARMBOOK_CLUSTER $SWARMBOOK_EXIT_CODE $SWARMBOOK_RUN_FOLDER" > with')
-    hooks = hooks_of(Params(on_finish=name), home)
+    hooks = resolve_hooks(Params(on_finish=name), home)
     ended = result(home)
     os.chdir(home)
     assert call_hooks(hooks, ended, "lab", "verify", 30) == []
@@ -105,14 +105,14 @@ def test_a_program_reads_the_summary(home: Path) -> None:
 
 def test_a_webhook_receives_the_masked_summary(home: Path, listener: Listener) -> None:
     Secret("x", "Xq8-secret-of-ours")
-    hooks = hooks_of(Params(on_finish=listener.url), home)
+    hooks = resolve_hooks(Params(on_finish=listener.url), home)
     assert call_hooks(hooks, result(home, seen="pw Xq8-secret-of-ours"), "lab", "run", 30) == []
     assert listener.bodies[0]["failed_checks"][0]["seen"] == f"pw {MASK}" and len(listener.bodies) == 1
 
 
 def test_on_failure_is_called_only_for_a_failed_run(home: Path, listener: Listener) -> None:
     name = program(home, "echo x >> failures")
-    hooks = hooks_of(Params(on_finish=listener.url, on_failure=name), home)
+    hooks = resolve_hooks(Params(on_finish=listener.url, on_failure=name), home)
     os.chdir(home)
     assert call_hooks(hooks, result(home, 0), "lab", "run", 30) == [] and not (home / "failures").exists()
     assert call_hooks(hooks, result(home, 130), "lab", "run", 30) == [] and (home / "failures").exists()
@@ -121,37 +121,39 @@ def test_on_failure_is_called_only_for_a_failed_run(home: Path, listener: Listen
 
 def test_transient_http_errors_are_retried(home: Path, listener: Listener) -> None:
     listener.answers = [503, 429, 500, 204]
-    assert call_hooks(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 30) == []
+    assert call_hooks(resolve_hooks(Params(on_finish=listener.url), home), result(home), "lab", "run", 30) == []
     assert len(listener.bodies) == 4
 
 
 def test_an_endless_response_counts_as_a_failure(home: Path, listener: Listener) -> None:
     listener.endless, listener.answers = True, [200]
-    lines = call_hooks(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 0.2)
+    lines = call_hooks(resolve_hooks(Params(on_finish=listener.url), home), result(home), "lab", "run", 0.2)
     assert lines == ["on_finish: ConnectionError"]
 
 
 @pytest.mark.parametrize(("answer", "tries"), [(404, 1), (302, 1), (403, 1)])
 def test_permanent_http_errors_are_not_retried(home: Path, listener: Listener, answer: int, tries: int) -> None:
     listener.answers = [answer]
-    lines = call_hooks(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 30)
+    lines = call_hooks(resolve_hooks(Params(on_finish=listener.url), home), result(home), "lab", "run", 30)
     assert len(lines) == 1 and re.fullmatch(f"on_finish: .*HTTP {answer}", lines[0]) and len(listener.bodies) == tries
 
 
 def test_an_unreachable_webhook_is_reported_without_its_url(home: Path, listener: Listener) -> None:
     listener.server.server_close()
     (home / "url").write_text(listener.url + "/T0KEN-of-the-webhook\n")
-    lines = call_hooks(hooks_of(Params(on_failure="file:url"), home), result(home), "lab", "run", 0.3)
+    lines = call_hooks(resolve_hooks(Params(on_failure="file:url"), home), result(home), "lab", "run", 0.3)
     assert lines == ["on_failure: ConnectionError"]
-    assert MASK in str(Secret("y", listener.url)) and "T0KEN" not in repr(hooks_of(Params(on_failure="file:url"), home))
+    assert MASK in str(Secret("y", listener.url)) and "T0KEN" not in repr(
+        resolve_hooks(Params(on_failure="file:url"), home)
+    )
 
 
 def test_a_failing_or_hanging_program_is_reported_and_killed(home: Path) -> None:
     ended, failing = result(home), program(home, "echo first >&2; echo why >&2; exit 3")
-    lines = call_hooks(hooks_of(Params(on_finish=failing), home), ended, "lab", "run", 30)
+    lines = call_hooks(resolve_hooks(Params(on_finish=failing), home), ended, "lab", "run", 30)
     assert len(lines) == 1 and lines[0].startswith(f"on_finish: {home / 'tell me'} ") and lines[0].endswith(" 3: why")
     hanging = program(home, f"echo $$ > {home}/pid; sleep 600 & sleep 600")
-    lines = call_hooks(hooks_of(Params(on_finish=hanging), home), ended, "lab", "run", 0.5)
+    lines = call_hooks(resolve_hooks(Params(on_finish=hanging), home), ended, "lab", "run", 0.5)
     assert len(lines) == 1 and all(text in lines[0] for text in (str(home / "tell me"), "0.5 s", "wait_timeout"))
     group = int((home / "pid").read_text())
     deadline = time.monotonic() + 30
@@ -176,7 +178,7 @@ def test_a_hooks_exception_is_reported_in_one_line(
 
     monkeypatch.setattr(requests.Session, "post", fails)
     monkeypatch.setattr("swarmbook.runner.hooks.subprocess.Popen", fails)
-    hooks = hooks_of(Params(on_finish=program(home, "exit 0"), on_failure="https://hooks.example/x"), home)
+    hooks = resolve_hooks(Params(on_finish=program(home, "exit 0"), on_failure="https://hooks.example/x"), home)
     if type(error) is ValueError:
         with pytest.raises(ValueError):  # a bug in swarmbook is not hidden
             call_hooks(hooks, result(home), "lab", "run", 0.2)
@@ -185,8 +187,10 @@ def test_a_hooks_exception_is_reported_in_one_line(
     assert first.startswith("on_finish: ") and second.startswith("on_failure: ")
 
 
-def test_a_program_may_ignore_its_input(home: Path) -> None:
-    assert call_hooks(hooks_of(Params(on_finish=program(home, "exit 0")), home), result(home), "lab", "run", 30) == []
+def test_a_hook_program_may_exit_without_reading_stdin(home: Path) -> None:
+    assert (
+        call_hooks(resolve_hooks(Params(on_finish=program(home, "exit 0")), home), result(home), "lab", "run", 30) == []
+    )
 
 
 @pytest.mark.parametrize(
@@ -202,7 +206,7 @@ def test_a_hook_that_cannot_be_called_is_refused_before_anything_runs(home: Path
     (home / "plain").write_text("x")
     (home / "secret").write_text("no-url-at-all-but-secret\n")
     with pytest.raises(UsageError) as caught:
-        hooks_of(Params(on_failure=given), home)
+        resolve_hooks(Params(on_failure=given), home)
     assert words in str(caught.value) and caught.value.exit_code == 2 and "no-url-at-all" not in str(caught.value)
 
 
@@ -215,7 +219,7 @@ def test_the_schema_rejects_an_invalid_hook(tmp_path: Path, given: str) -> None:
 
 
 def test_a_recurring_problem_is_reported_once_and_again_when_it_ends(tmp_path: Path, listener: Listener) -> None:
-    hooks = hooks_of(Params(on_finish=listener.url, on_failure=listener.url), tmp_path)
+    hooks = resolve_hooks(Params(on_finish=listener.url, on_failure=listener.url), tmp_path)
 
     def calls(problem: str, database: str = "galera") -> list[int]:
         before = len(listener.bodies)

@@ -87,7 +87,8 @@ def test_every_template_is_a_string_literal() -> None:
 
 def test_only_known_modules_construct_scripts() -> None:
     places = {str(file.relative_to(ROOT)) for file, _, _ in _calls("Script")}
-    # probe.py adds its prologue to a script, and logs.py loads the packaged logs.sh.
+    # Two modules may construct a Script besides commands.py: probe.py adds its prologue to a script, and logs.py loads
+    # the packaged logs.sh.
     assert places == {"ssh/commands.py", "ssh/probe.py", "diagnosis/logs.py"}
 
 

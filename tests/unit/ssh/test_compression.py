@@ -41,7 +41,7 @@ def test_highly_compressed_input_is_delivered_in_bounded_chunks() -> None:
     assert sum(sizes) == 300 << 20 and max(sizes) <= 1 << 20
 
 
-def test_uncompressed_input_raises_the_callers_error() -> None:
+def test_invalid_zstd_input_raises_the_error_that_the_caller_supplies() -> None:
     with pytest.raises(WorldError, match="it broke off") as error:
         decompressing(lambda _: None, broken)(b"bash: zstd: command not found\n")
     assert "decompression failed" in error.value.seen

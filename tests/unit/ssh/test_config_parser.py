@@ -154,7 +154,8 @@ def test_without_a_configuration_the_parameters_alone_define_the_route(config: P
     assert [each.value for each in routes["n1"].files] == [str(config.parent / "key")]
 
 
-#: The lines to prepend, the host, the expected line number, and a part of the expected message.
+#: Each case has the configuration lines to prepend, the host, the expected line number, and a part of the expected
+#: message.
 UNCLEAR = {
     "Match exec": ('Match exec "test -e /"\n User x', "db1", 2, "Match exec"),
     "Match final": ("Match final\n IdentityFile y", "db1", 2, "`Host db1` block above"),

@@ -1,4 +1,4 @@
-"""A forwarded port that a script leaves open."""
+"""A script can exit even if it leaves a forwarded port open."""
 
 from __future__ import annotations
 
@@ -14,5 +14,5 @@ with socket.create_connection(("127.0.0.1", left.__enter__())):
 """
 
 
-def test_an_open_forward_does_not_block_interpreter_exit() -> None:
+def test_an_open_port_forward_does_not_block_interpreter_exit() -> None:
     subprocess.run([sys.executable, "-c", LEFT], check=True, timeout=60)

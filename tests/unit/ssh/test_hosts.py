@@ -173,7 +173,7 @@ def test_a_killed_command_is_an_error_even_without_check(fleet: Callable[..., Fl
 
 @pytest.mark.parametrize("code", [130, 137, 143])
 def test_a_signal_exit_code_counts_as_a_killed_command(fleet: Callable[..., Fleet], code: int) -> None:
-    """On a busy machine, timeout(1) exits with this code instead of the signal in a third of the cases."""
+    """On a busy machine, timeout(1) reports the signal as an exit code in a third of the cases."""
     with raises(Code.COMMAND_KILLED, "sw1"):
         fleet()["sw1"].run(f"echo half an answer; exit {code}", check=False)
 
@@ -300,7 +300,7 @@ def test_a_host_without_a_pinned_key_is_refused(fleet: Callable[..., Fleet]) -> 
         opened["sw1"].run("true")
 
 
-def test_only_the_pins_for_the_hosts_address_are_read(fleet: Callable[..., Fleet], server: Server) -> None:
+def test_only_known_hosts_lines_for_the_hosts_address_are_loaded(fleet: Callable[..., Fleet], server: Server) -> None:
     """Each login needs one line of a large file, and that line may be hashed by ssh-keygen -H."""
     host, known = fleet()["sw1"], Cluster("lab").known_hosts
     own, another = f"[127.0.0.1]:{server.port}", "[127.0.0.1]:1"
@@ -361,7 +361,8 @@ def test_the_operators_keys_are_not_offered(fleet: Callable[..., Fleet], server:
 def test_the_operators_agent_is_not_used(
     fleet: Callable[..., Fleet], server: Server, operator: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with tempfile.TemporaryDirectory() as short:  # the path of a socket may have 107 characters
+    # Pytest's folder is too long, because a socket path is limited to 107 characters.
+    with tempfile.TemporaryDirectory() as short:
         socket_file = f"{short}/agent"
         agent = subprocess.Popen(["ssh-agent", "-D", "-a", socket_file], stdout=subprocess.DEVNULL)
         try:
@@ -513,7 +514,7 @@ def test_fan_out_propagates_the_first_of_several_other_exceptions() -> None:
         fan_out(lambda n: 1 // n, {"a": 0, "b": 0})
 
 
-def test_leave_out_closes_only_the_removed_hosts(node: MakeNode) -> None:
+def test_removing_hosts_from_a_fleet_closes_only_their_connections(node: MakeNode) -> None:
     fleet = Fleet(Cluster("lab"), [node(name=name) for name in ("sw1", "sw2")], Transcript())
     closed: list[str] = []
     for host in fleet:

@@ -141,7 +141,10 @@ def test_scan_host_key_reports_a_non_ssh_server_and_a_closed_port(listener: sock
     ],
 )
 def test_a_server_that_closes_before_its_banner_counts_as_not_ready(greeting: bytes, temporary: bool) -> None:
-    """sshd does this while starting, or after too many failures from this address. Other servers send text first."""
+    """sshd closes early while it is starting, or after too many failed logins from the same address.
+
+    Servers of other protocols send some text first.
+    """
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def close() -> None:

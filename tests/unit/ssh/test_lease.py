@@ -92,7 +92,7 @@ def test_a_lease_expires_without_heartbeats(take: Callable[..., Lease], monkeypa
     assert acquire_when_free(take).holder is None
 
 
-def test_heartbeats_keep_a_lease(take: Callable[..., Lease], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_heartbeats_keep_a_lease_from_expiring(take: Callable[..., Lease], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(lease, "_HEARTBEAT_S", 0.2)
     first = take("at work", silence_s=1)
     with pytest.raises(WaitTimeout, match="the lease is free"):
@@ -101,7 +101,7 @@ def test_heartbeats_keep_a_lease(take: Callable[..., Lease], monkeypatch: pytest
 
 
 def test_a_released_lease_is_free_immediately(take: Callable[..., Lease]) -> None:
-    """The next step of the same run acquires it immediately."""
+    """The next step of the same run must be able to acquire the lease immediately."""
     for _ in range(10):
         held = take("a step")
         assert held.holder is None
@@ -168,7 +168,7 @@ def test_waiting_for_a_stale_lease_times_out(
 
 
 def test_a_holder_that_is_just_exiting_does_not_block_a_run(take: Callable[..., Lease], tmp_path: Path) -> None:
-    """The note is a pipe, so that the holder exits exactly when the new run reads the note."""
+    """The file with the holder's description is a pipe, so that the holder exits exactly when the new run reads it."""
     note = tmp_path / "swarmbook-lab.lease.holder"
     os.mkfifo(note)
     with (tmp_path / "swarmbook-lab.lease").open("w") as lock, ThreadPoolExecutor() as pool:

@@ -210,7 +210,7 @@ def test_a_user_without_passwordless_sudo_is_explained() -> None:
         ("Your account has expired; please contact your administrator", Code.LOGIN_RUNS_NOTHING, "chage -E -1 deploy"),
     ],
 )
-def test_the_server_banner_selects_the_login_error(banner: str, code: Code, words: str) -> None:
+def test_the_server_banner_determines_which_login_error_is_reported(banner: str, code: Code, words: str) -> None:
     error = key_refused("sw1", "deploy", END, KeySequence("deploy", [Identity()], Path("/keys/id")), banner, "password")
     assert error.code is code and words in str(error) and banner.strip() in (error.seen or "")
     assert isinstance(error, LoginRefused) is (code is not Code.LOGIN_NOT_YET) and isinstance(error, HostUnreachable)

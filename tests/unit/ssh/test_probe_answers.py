@@ -1,7 +1,7 @@
 """Recorded host output, and the result that each probe must parse from it.
 
-Each file in ``answers/PHASE/`` is one answer: ``probe`` (dotted path to a :class:`Probe`, or to what gives one for
-``arguments``), ``answer`` (the text), and ``gives`` (the fields that must come out) or ``refused: true``.
+Each file in ``answers/PHASE/`` is one answer: ``probe`` (dotted path to a :class:`Probe`, or to a function that builds
+one from ``arguments``), ``answer`` (the text), and ``gives`` (the expected fields of the result) or ``refused: true``.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ ANSWERS = Path(__file__).parents[1] / "answers"
 
 
 def plain(value: Any) -> Any:
-    """A value as plain YAML data."""
+    """Convert a value to plain YAML data."""
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return {field.name: plain(getattr(value, field.name)) for field in dataclasses.fields(value)}
     if isinstance(value, Enum):

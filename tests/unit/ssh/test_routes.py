@@ -117,7 +117,7 @@ def provider(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., G
 
 
 def entries(*servers: Server, key: object = "", more: str = "") -> str:
-    """Host blocks named `one`, `two` and so on."""
+    """Return SSH configuration text with Host blocks named `one`, `two` and so on."""
     of = zip(("one", "two", "three"), servers)
     blocks = [f"Host {name}\n HostName 127.0.0.1\n Port {each.port}\n User {ME}\n" for name, each in of]
     return "".join(f"{block} {f'IdentityFile {key}' if key else ''}\n{more}" for block in blocks)
@@ -198,7 +198,7 @@ def test_agent_keys_are_tried_and_agent_errors_are_explained(
     os.environ["SSH_AUTH_SOCK"] = "/nonexistent"
     named = provider(ssh_agent=str(agent.socket), hosts=[f"n1={ME}@127.0.0.1:{one.port}"], nodes=["n1"])
     assert echo_on_each(named.wait(["n1"]), named._book.cluster) == ["hello\n"] * 2
-    # Remove the key, then all keys, then the agent.
+    # Remove this key from the agent, then all keys, and then stop the agent.
     agent.call("-d", keys[2])
     host = Host(named._book.cluster.nodes[0], named._book.cluster, Transcript())
     with raises(Code.SSH_AGENT_LACKS_KEY, sha256_fingerprint(find_public_key(keys[2]))):

@@ -121,7 +121,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
 
 
 def _probe_locations() -> Iterator[tuple[str, str, int]]:
-    """Where the library builds a probe: the module, the enclosing constant or function, and the line."""
+    """List the places where the package builds a probe, as module, enclosing constant or function, and line."""
     for file in sorted((ROOT / "swarmbook").rglob("*.py")):
         module = ".".join(file.relative_to(ROOT).with_suffix("").parts)
         for top in ast.parse(file.read_text(encoding="utf-8")).body:
@@ -152,7 +152,7 @@ PROBES = dict(_probes())
 NO_FACTS = "swarmbook.phases.provision.links:_stop_listeners"
 
 
-def test_every_probe_is_covered() -> None:
+def test_these_tests_cover_every_probe() -> None:
     missed = [
         f"{module}:{name}, line {line}: give it arguments in ARGUMENTS, or build it in a function of its module"
         for module, name, line in _probe_locations()
@@ -163,7 +163,7 @@ def test_every_probe_is_covered() -> None:
     assert not stale, f"no probe is built there: {stale}"
 
 
-#: ``MARKER`` becomes the path of a file that must not appear.
+#: The malicious values. ``MARKER`` is replaced by the path of a file that exists only if a payload was executed.
 PAYLOADS = [
     "; touch MARKER", "$(touch MARKER)", "`touch MARKER`", "| touch MARKER", "&& touch MARKER", "'; touch MARKER; '", '"; touch MARKER; "', "x\ntouch MARKER", "x\r\ntouch MARKER",
     "-oProxyCommand=touch MARKER", "--format={{.}}", "x z;touch${IFS}MARKER", "aaaaaaaaaaaaaaaaaaaaaaaaa\n; touch MARKER", "sw1; touch MARKER", "10.0.0.1; touch MARKER", "fe80::1%; touch MARKER",
@@ -249,7 +249,7 @@ GOOD = {id: (probe, good) for id, probe, good in _valid_answer()}
 
 
 def inject_payload(line: str, payload: str) -> Iterator[str]:
-    """The line with a payload in place of each of its words, or of each string in its JSON."""
+    """Return variants of a line, in which a payload replaces each word or each JSON string in turn."""
     try:
         data = json.loads(line)
     except ValueError:
@@ -384,7 +384,10 @@ def test_endless_slow_output_times_out(host: Host, malicious_server: Server, mon
 
 
 def test_log_sections_and_lines_are_limited() -> None:
-    """A host knows the script's marker, so it can send endless sections, or lines that stall a regular expression."""
+    """A host can read the section marker from the script.
+
+    A malicious host can therefore send endless sections, or lines that stall a regular expression.
+    """
     mark = "@@0123456789abcdef"
     many = _split_sections("".join(f"{mark} engine: {n}\tx\ny\n" for n in range(5000)), mark)
     assert len(many) == 300

@@ -26,7 +26,7 @@ def root(home: Path) -> Path:
 
 @pytest.fixture
 def cell(root: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
-    """The variables of 08's parameters cell, in a kernel that a notebook server has started."""
+    """Return the variables of notebook 08's parameters cell, as in a kernel that a notebook server has started."""
     monkeypatch.chdir(root / "notebooks")
     monkeypatch.setenv("JPY_SESSION_NAME", "notebooks/08_verify_galera.ipynb")
     monkeypatch.setattr("swarmbook.diagnosis.board.show_board", lambda *_: None)
@@ -76,7 +76,7 @@ def test_an_interactive_notebook_uses_the_active_file(
 def test_a_confirmation_applies_only_to_the_cluster_in_its_cell(
     root: Path, cell: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Otherwise DESTROY, typed for the lab, would destroy whichever cluster is active."""
+    """Otherwise a DESTROY that was typed for the lab would destroy whichever cluster is active."""
     monkeypatch.setattr(notebook, "display", lambda *_, **__: None)
     set_active_params(root, root / "params" / "two.yaml")
     shipped = Params()

@@ -23,7 +23,7 @@ NODES = ["sw1", "sw2"]
         ({"sw1": (0.09, 0)}, [], ["0.090", "swarmbook cancel"]),
     ],
 )
-def test_the_notice_has_the_cost_and_the_command(tmp_path, node, prices, inventory, parts):
+def test_the_billing_notice_states_the_cost_and_the_command_that_stops_it(tmp_path, node, prices, inventory, parts):
     cluster = Cluster("lab", tmp_path)
     cluster.save_nodes([node(name) for name in inventory], "ec2")
     record_orders(cluster, prices, NODES)
@@ -34,7 +34,7 @@ def test_the_notice_has_the_cost_and_the_command(tmp_path, node, prices, invento
     assert billing_notice(cluster) == ""
 
 
-def test_refused_orders_are_not_reported(tmp_path):
+def test_the_billing_notice_omits_machines_that_were_never_created(tmp_path):
     cluster = Cluster("lab", tmp_path)
     record_orders(cluster, {"sw1": (0.09, 0), "sw2": (0.09, 0)}, NODES)
     record_orders(cluster, {}, [])

@@ -100,7 +100,7 @@ def test_unprovisioned_nodes_are_reported(node: MakeNode) -> None:
     assert "swarmbook run PARAMS --only 01" in str(caught.value)
 
 
-def test_omitting_an_existing_node_is_refused(node: MakeNode) -> None:
+def test_parameters_that_omit_a_provisioned_node_are_refused(node: MakeNode) -> None:
     cluster = Cluster("lab")
     cluster.save_nodes([node("sw1"), node("sw2"), node("sw3")], "lab")
     with raises(Code.NODE_TAKEN_OUT, "sw2") as caught:
@@ -144,7 +144,7 @@ def test_clusters_do_not_lock_each_other(holder: subprocess.Popen[str]) -> None:
         pass
 
 
-def test_a_kernel_works_under_the_lock_of_its_run(root: Path) -> None:
+def test_a_kernel_shares_the_cluster_lock_of_its_run(root: Path) -> None:
     cluster = Cluster("lab")
     script = "from swarmbook.state.cluster import Cluster\nwith Cluster('lab').lock('kernel'): print('in')\nwith Cluster('lab').lock('kernel'): print('in')"
     with cluster.lock("run"):
@@ -175,7 +175,7 @@ def test_a_stale_owner_variable_does_not_bypass_the_lock(
         pytest.fail("two at once")
 
 
-def test_the_lock_leaves_nothing_behind(home: Path) -> None:
+def test_locking_a_cluster_without_nodes_leaves_no_folder_behind(home: Path) -> None:
     cluster = Cluster("lab")
     with cluster.lock("try"):
         assert cluster.folder.stat().st_mode & 0o777 == 0o700

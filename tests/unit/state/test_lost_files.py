@@ -52,7 +52,7 @@ def test_no_new_ssh_key_is_generated_for_existing_nodes(cluster: Cluster) -> Non
     assert not cluster.key_file.exists()
 
 
-def test_cancel_names_the_parameter_files_that_use_its_secrets(
+def test_cancel_lists_other_parameter_files_that_use_the_clusters_secrets(
     cluster: Cluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     folder = cluster.root / "params"

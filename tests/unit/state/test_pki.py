@@ -92,7 +92,8 @@ def test_a_leaf_has_the_requested_names_usage_and_validity(authority: Certificat
     assert serialization.load_pem_private_key(leaf.key, None).public_key() == certificate.public_key()
 
 
-#: All key usages except the two that depend on key agreement, which no certificate has.
+#: All X.509 key usages except encipher_only and decipher_only. Those two require key agreement, which no certificate
+#: here allows.
 USES = ("digital_signature", "key_cert_sign", "crl_sign", "content_commitment", "key_encipherment", "data_encipherment", "key_agreement")  # fmt: skip
 
 
@@ -145,13 +146,13 @@ def test_reason_to_renew_names_each_cause(authority: CertificateAuthority, tmp_p
         assert "certificate" in reason(garbage, authority.certificate, NAMES, 5)
 
 
-def test_an_expired_certificate_has_no_negative_days(authority: CertificateAuthority) -> None:
+def test_an_expired_certificate_is_reported_with_zero_days_left(authority: CertificateAuthority) -> None:
     leaf = leaf_of(authority, "a", NAMES, days=0, renew_days=0).certificate
     assert " 0 days" in reason(leaf, authority.certificate, NAMES, 0)
 
 
 def test_a_certificate_without_names_needs_renewal(authority: CertificateAuthority) -> None:
-    """For example, the CA's own certificate in place of a leaf."""
+    """This happens, for example, if the CA's own certificate is installed in place of a leaf certificate."""
     assert reason(authority.certificate, authority.certificate, NAMES, 5)
 
 
@@ -281,7 +282,7 @@ def test_the_operators_certificate_is_short_lived_and_not_stored(authority: Cert
 
 
 def test_a_leaf_does_not_outlive_its_ca(authority: CertificateAuthority) -> None:
-    """A leaf that expires with its CA is not renewed on every run."""
+    """A certificate that expires together with its CA must also not be renewed on every run."""
     leaf = leaf_of(authority, "a", ["a"], days=9999, renew_days=0)
     assert parsed(leaf.certificate).not_valid_after_utc == parsed(authority.certificate).not_valid_after_utc
     assert leaf_of(authority, "a", ["a"], days=9999, renew_days=9998) == leaf
@@ -372,7 +373,7 @@ def test_an_interrupted_ca_creation_is_repaired(authority: CertificateAuthority,
 
 
 def test_a_ca_with_a_mismatched_key_is_recreated(authority: CertificateAuthority, tmp_path: Path) -> None:
-    """Two concurrent runs that both create the CA could leave this state."""
+    """Two concurrent runs that both create the CA could leave a key that does not match the certificate."""
     other = CertificateAuthority(tmp_path / "other", "swarmbook lab CA")
     (authority.folder / "ca-1.key").write_bytes((other.folder / "ca-1.key").read_bytes())
     again = CertificateAuthority(authority.folder, "x")
