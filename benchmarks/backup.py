@@ -19,7 +19,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timezone
 from pathlib import Path
 
-from benchmarks.outage import in_member, open_lab
+from benchmarks.outage import member_script, open_lab
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
@@ -31,8 +31,10 @@ from swarmbook.providers.lab.machines import Machines
 from swarmbook.ssh.commands import Script, sh
 from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
 
-#: Rows per INSERT, and bytes per row. The values are hashes, so they compress poorly.
-_ROWS, _BYTES = 100_000, 1024
+#: Rows per INSERT.
+_ROWS_PER_INSERT = 100_000
+#: Bytes per row. The values are hashes, so they compress poorly.
+_ROW_BYTES = 1024
 #: Table labels for the keys of copies.json.
 _LABELS = {
     "backup: the step": "backup step",
@@ -51,18 +53,18 @@ def _run(machines: Machines, node: str, script: Script) -> ExecResult:
     return result
 
 
-def fill(book: Book, machines: Machines, gb: float) -> None:
+def insert_rows(book: Book, machines: Machines, gb: float) -> None:
     """Insert about ``gb`` gigabytes of rows."""
     node = book.params.members()[0]
-    value = ", ".join(f"SHA2(CONCAT(RAND(), seq, {part}), 512)" for part in range(_BYTES // 128))
+    value = ", ".join(f"SHA2(CONCAT(RAND(), seq, {part}), 512)" for part in range(_ROW_BYTES // 128))
     table = "CREATE TABLE IF NOT EXISTS app.filled (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000))"
-    insert = f"INSERT INTO app.filled (v) SELECT CONCAT({value}) FROM seq_1_to_{_ROWS}"  # noqa: S608 - constants only
-    for sql in [table, *[insert] * round(gb * 1e9 / _ROWS / _BYTES)]:
-        _run(machines, node, in_member(book, node, f'mariadb -u root app -e "{sql}"'))
+    insert = f"INSERT INTO app.filled (v) SELECT CONCAT({value}) FROM seq_1_to_{_ROWS_PER_INSERT}"  # noqa: S608 - constants only
+    for sql in [table, *[insert] * round(gb * 1e9 / _ROWS_PER_INSERT / _ROW_BYTES)]:
+        _run(machines, node, member_script(book, node, f'mariadb -u root app -e "{sql}"'))
 
 
-def baselines(book: Book, machines: Machines) -> tuple[float, float]:
-    """Return the seconds for mariadb-backup alone and for a file copy, on the last node."""
+def time_baselines(book: Book, machines: Machines) -> tuple[float, float]:
+    """Time mariadb-backup alone and a plain file copy on the last node, and return both durations in seconds."""
     node = book.params.members()[-1]
     container = _run(
         machines, node, sh("@!{running} -q", running=docker_ps_command(service_name(book.params, node)))
@@ -80,15 +82,15 @@ def baselines(book: Book, machines: Machines) -> tuple[float, float]:
 
 
 def step_seconds(lab: Lab) -> Mapping[str, float]:
-    """Return the seconds of the last run's steps, by title."""
+    """Return the duration in seconds of each step of the last run, by step title."""
     summary = json.loads((lab.newest / "summary.json").read_text("utf-8"))
     return {step["title"]: step["seconds"] for chapter in summary["chapters"] for step in chapter["steps"]}
 
 
-def one_round(lab: Lab) -> dict[str, float]:
+def measure_round(lab: Lab) -> dict[str, float]:
     """Run a backup, a test restore and a restore, and return all timings in seconds."""
     with open_lab(lab) as (book, machines):
-        alone, copied = baselines(book, machines)
+        alone, copied = time_baselines(book, machines)
     backup_s = lab.command("backup", "--verify")
     backup_steps = step_seconds(lab)
     restored = lab.command("restore", "--yes")
@@ -117,9 +119,9 @@ def main(arguments: Sequence[str]) -> int:
         with new_lab(3) as lab:
             lab.command("run")
             with open_lab(lab) as (book, machines):
-                fill(book, machines, options.gb)
+                insert_rows(book, machines, options.gb)
             for turn in range(options.repeat):
-                rounds.append(one_round(lab))
+                rounds.append(measure_round(lab))
                 print(f"{turn + 1}: {json.dumps({what: round(value, 1) for what, value in rounds[-1].items()})}", flush=True)  # fmt: skip
                 report = {"date": datetime.now(timezone.utc).strftime("%Y-%m-%d"), "machine": machine(), "gb": options.gb, "rounds": rounds}  # fmt: skip
                 write_atomic(options.out / "copies.json", json.dumps(report, indent=1) + "\n")

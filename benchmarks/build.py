@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.build_picture import svg
-from benchmarks.costs import Measurements, Profile, profile, text
+from benchmarks.costs import Measurements, Profile, profile, render_text
 from benchmarks.costs import svg as svg_of_costs
 from benchmarks.raw_docker import measure as raw_commands
 from benchmarks.sampler import Sampler
@@ -45,7 +45,7 @@ FORMAT = 1
 
 
 @dataclass(frozen=True)
-class Measured:
+class RunTimings:
     """One run, or the median of several.
 
     Args:
@@ -79,7 +79,7 @@ class Measured:
 
     @property
     def kernel_share(self) -> float:
-        """Share of the wall time that went into kernels and imports."""
+        """The fraction of the wall time that was spent on starting kernels and on imports."""
         return (self.kernel_seconds + self.import_seconds) / self.wall_seconds if self.wall_seconds else 0.0
 
     def to_json(self) -> dict[str, Any]:
@@ -92,17 +92,17 @@ class Measured:
 
 
 @dataclass(frozen=True)
-class Size:
+class SizeResult:
     """The results for one lab size: a fresh build, and a second run that changes nothing.
 
-    The ``*_walls`` fields have the individual wall times. ``floor_walls`` are for raw docker commands, and
-    ``empty_walls`` for the same notebooks without their steps.
+    Each ``*_walls`` field lists the wall time of every repetition. ``floor_walls`` is for the baseline build with raw
+    docker commands, and ``empty_walls`` is for the same notebooks without their steps.
     """
 
     nodes: int
     managers: int
-    fresh: Measured
-    again: Measured
+    fresh: RunTimings
+    again: RunTimings
     fresh_walls: tuple[float, ...] = ()
     again_walls: tuple[float, ...] = ()
     floor_walls: tuple[float, ...] = ()
@@ -120,11 +120,11 @@ class Size:
         }
 
 
-def measure(summary: Mapping[str, Any], wall_seconds: float, bound_seconds: float = 0.0) -> Measured:
+def measure(summary: Mapping[str, Any], wall_seconds: float, bound_seconds: float = 0.0) -> RunTimings:
     """Combine one run's summary.json with its externally measured wall time and CPU lower bound."""
     chapters = {f"{c['number']} {c['name']}": c for c in summary["chapters"] if c["status"] != "not-run"}
     steps = {name: sum(step["seconds"] for step in c["steps"]) for name, c in chapters.items()}
-    return Measured(
+    return RunTimings(
         wall_seconds=round(wall_seconds, 3),
         changes=summary["changes"],
         kernel_seconds=round(sum(c["kernel_seconds"] for c in chapters.values()), 3),
@@ -136,14 +136,14 @@ def measure(summary: Mapping[str, Any], wall_seconds: float, bound_seconds: floa
     )
 
 
-def median(runs: Sequence[Measured]) -> Measured:
+def median(runs: Sequence[RunTimings]) -> RunTimings:
     """Return the median of each figure. For changes, return the maximum, because even one unexpected change matters."""
 
     def median_of(values: Iterator[float]) -> float:
         return round(statistics.median(values), 3)
 
     names = list(runs[0].phases)
-    return Measured(
+    return RunTimings(
         wall_seconds=median_of(r.wall_seconds for r in runs),
         changes=max(r.changes for r in runs),
         kernel_seconds=median_of(r.kernel_seconds for r in runs),
@@ -157,7 +157,7 @@ def median(runs: Sequence[Measured]) -> Measured:
     )
 
 
-def table(sizes: Sequence[Size]) -> str:
+def table(sizes: Sequence[SizeResult]) -> str:
     """Render the results as a table: seconds per phase, the notebook overhead, and the CPU lower bound."""
     names = list(dict.fromkeys(name for size in sizes for name in size.fresh.phases))
     head = [
@@ -195,13 +195,13 @@ def table(sizes: Sequence[Size]) -> str:
 
 @dataclass(frozen=True)
 class _Run:
-    measured: Measured
+    measured: RunTimings
     profile: Profile
     picture: str
 
 
 def run(lab: Lab, what: str, which: str = "") -> _Run:
-    """Run the whole book once and profile it. ``what`` and ``which`` label the run in the output."""
+    """Run all notebooks once and profile the run. ``what`` and ``which`` are labels for the printed output."""
     with Sampler(lab.name, lab.nodes) as sampler:
         wall = lab.run()
     record = read_record(lab.newest)
@@ -222,17 +222,18 @@ def _save_median_profile(runs: Sequence[_Run], file: Path, *, verbose: bool) -> 
     write_atomic(file.with_suffix(".svg"), middle.picture)
     write_atomic(file.with_suffix(".json"), json.dumps(middle.profile.to_json(), indent=1) + "\n")
     if verbose:
-        print(f"\n{file.name}\n{text(middle.profile)}\n", flush=True)
+        print(f"\n{file.name}\n{render_text(middle.profile)}\n", flush=True)
 
 
-def warm_up(out: Path, *, verbose: bool) -> Measured | None:
+def warm_up(out: Path, *, verbose: bool) -> RunTimings | None:
     """Prepare the images. If none existed yet, return the figures of the cold first run."""
     engine, fresh = local_engine(), None
     if engine is None or not labelled_images(engine, LABEL):
         began = time.time()
         with new_lab(3) as lab:
             cold = run(lab, "3 nodes, cold start")
-        # An engine that was merely stopped may have had the images already.
+        # Count the run as cold only if it built every image. An engine that was merely stopped may have had them
+        # already.
         if all(image.created >= int(began) for image in labelled_images(ensure_engine(), LABEL)):
             _save_median_profile([cold], out / "profile-cold", verbose=verbose)
             fresh = cold.measured
@@ -240,7 +241,7 @@ def warm_up(out: Path, *, verbose: bool) -> Measured | None:
     return fresh
 
 
-def bench(nodes: int, repeat: int, out: Path, *, verbose: bool, floor: bool) -> Size:
+def measure_size(nodes: int, repeat: int, out: Path, *, verbose: bool, floor: bool) -> SizeResult:
     """Measure one lab size ``repeat`` times: build it, run it again, and remove it."""
     fresh, again, floors, empties = [], [], [], []
     for turn in range(repeat):
@@ -258,17 +259,17 @@ def bench(nodes: int, repeat: int, out: Path, *, verbose: bool, floor: bool) -> 
             try:
                 floors.append(sum(raw_commands(nodes).values()))
                 print(f"{nodes} nodes with raw docker commands{which}: {floors[-1]:.1f} s", flush=True)
-            except Failed as error:  # keep the book's own results
+            except Failed as error:  # a failed baseline must not discard swarmbook's own results
                 print(f"{nodes} nodes with raw docker commands{which}: {error}", flush=True)
     _save_median_profile(fresh, out / f"profile-{nodes}", verbose=verbose)
     _save_median_profile(again, out / f"profile-{nodes}-again", verbose=verbose)
     first, second = ([each.measured for each in runs] for runs in (fresh, again))
     walls = tuple(r.wall_seconds for r in first), tuple(r.wall_seconds for r in second), tuple(floors), tuple(empties)
-    return Size(nodes, managers_for(nodes), median(first), median(second), *walls)
+    return SizeResult(nodes, managers_for(nodes), median(first), median(second), *walls)
 
 
-def write(
-    out: Path, sizes: Sequence[Size], cold: Measured | None, about: Mapping[str, Any], repeat: int, date: str
+def write_results(
+    out: Path, sizes: Sequence[SizeResult], cold: RunTimings | None, about: Mapping[str, Any], repeat: int, date: str
 ) -> None:
     """Write bench.json and bench.svg."""
     results = [{**asdict(target), "verdict": target.verdict} for target in targets(sizes, cold)]
@@ -332,13 +333,13 @@ def main(arguments: Sequence[str]) -> int:
     options = _arguments(arguments)
     signal.signal(signal.SIGTERM, interrupt)
     date = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M UTC")
-    sizes: list[Size] = []
+    sizes: list[SizeResult] = []
     try:
         cold = warm_up(options.out, verbose=options.profile)
         for nodes in dict.fromkeys(options.nodes):
-            sizes.append(bench(nodes, options.repeat, options.out, verbose=options.profile, floor=options.floor))
+            sizes.append(measure_size(nodes, options.repeat, options.out, verbose=options.profile, floor=options.floor))
             # Write after each size, to keep the results if a later size fails.
-            write(options.out, sizes, cold, machine(), options.repeat, date)
+            write_results(options.out, sizes, cold, machine(), options.repeat, date)
     except Failed as error:
         print(error, file=sys.stderr)
         return error.code

@@ -7,7 +7,7 @@ from html import escape
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from benchmarks.build import Size
+    from benchmarks.build import SizeResult
 
 
 _COLOURS = ("#3b7dd8", "#45b5c4", "#2a9d5c", "#b98500", "#7f8a2a", "#c76fa8", "#d9622b", "#7d62c4")
@@ -26,7 +26,7 @@ def _ticks(longest: float) -> list[float]:
     return [step * i for i in range(int(longest / step) + 1)]
 
 
-def svg(sizes: Sequence[Size], caption: str) -> str:
+def svg(sizes: Sequence[SizeResult], caption: str) -> str:
     """Draw a stacked bar for each size's first and second run, with a segment for each phase.
 
     The chart has its own light or dark background, so that it is readable on any page. ``caption`` goes below the
@@ -51,7 +51,8 @@ def svg(sizes: Sequence[Size], caption: str) -> str:
         f'<text class="faint" x="20" y="49">{escape(caption)}</text>',
     ]
     x, y = 20.0, 66
-    for name in [*names, "other"]:  # the legend, wrapped over several lines
+    # Draw the legend, and wrap it over several lines if necessary.
+    for name in [*names, "other"]:
         label = name.replace("_", " ") if name != "other" else "runner overhead"
         label_width = 17 + 6.5 * len(label) + 16
         if x + label_width > width - 10:
@@ -87,6 +88,6 @@ def svg(sizes: Sequence[Size], caption: str) -> str:
                 f'<text class="ink" x="{x + 8:.1f}" y="{y + 16}" font-weight="600">{run.wall_seconds:.1f} s</text>'
             )
             y += bar + gap
-        y += 20 - gap  # between sizes
+        y += 20 - gap  # leave extra space before the next lab size
     out.append("</svg>")
     return "\n".join(out) + "\n"

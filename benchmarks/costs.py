@@ -26,9 +26,9 @@ from tools.lab import columns
 #: The label for the time outside steps: kernel startup, imports and saving notebooks.
 OVERHEAD_LABEL = "notebook overhead"
 #: Steps shorter than this many seconds are combined into one row.
-_SHORT_S = 0.3
+_MIN_LISTED_STEP_S = 0.3
 #: The number of steps to show from the critical path.
-_PATH_LENGTH = 5
+_CRITICAL_PATH_STEPS = 5
 
 
 @dataclass(frozen=True)
@@ -120,13 +120,13 @@ class Profile:
     late_s: tuple[float, ...]
 
     @property
-    def around(self) -> Cost:
-        """The cost outside the steps."""
+    def overhead(self) -> Cost:
+        """The cost of everything outside the steps, which is the notebook overhead."""
         return Cost(OVERHEAD_LABEL, self.whole.work - sum((step.work for step in self.steps), Work()))
 
     @property
     def bound_s(self) -> float:
-        """The lower bound in seconds for the same work, with all cores always busy."""
+        """The shortest possible duration of the run in seconds: its CPU time, spread over all cores."""
         return self.whole.work.cpu_s / self.cores
 
     def to_json(self) -> Mapping[str, Any]:
@@ -177,7 +177,9 @@ def _cost(what: str, begin: float, end: float, counted: Measurements) -> Cost:
 def critical_path(run_profile: Profile) -> list[str]:
     """Describe the longest steps, longest first. Steps are sequential, so all of them are on the critical path."""
     lines = []
-    for cost in sorted((*run_profile.steps, run_profile.around), key=lambda cost: -cost.work.seconds)[:_PATH_LENGTH]:
+    for cost in sorted((*run_profile.steps, run_profile.overhead), key=lambda cost: -cost.work.seconds)[
+        :_CRITICAL_PATH_STEPS
+    ]:
         waiting = max(cost.work.seconds - cost.work.cpu_s / run_profile.cores, 0.0)
         host = f"; slowest host: {cost.slowest}" if cost.slowest else ""
         lines.append(f"{cost.what}: {cost.work.seconds:.1f} s, including {waiting:.1f} s idle{host}")
@@ -187,13 +189,13 @@ def critical_path(run_profile: Profile) -> list[str]:
 # -- text output -------------------------------------------------------------------------------------------------------
 
 
-def text(run_profile: Profile) -> str:
+def render_text(run_profile: Profile) -> str:
     """Render for a terminal: a table by step, one by host, and the critical path."""
-    long = [step for step in run_profile.steps if step.work.seconds >= _SHORT_S]
-    short = [step.work for step in run_profile.steps if step.work.seconds < _SHORT_S]
-    together = [Cost(f"{len(short)} steps under {_SHORT_S:g} s", sum(short, Work()))] if short else []
+    long = [step for step in run_profile.steps if step.work.seconds >= _MIN_LISTED_STEP_S]
+    short = [step.work for step in run_profile.steps if step.work.seconds < _MIN_LISTED_STEP_S]
+    together = [Cost(f"{len(short)} steps under {_MIN_LISTED_STEP_S:g} s", sum(short, Work()))] if short else []
     steps = [["step", "seconds", "CPU time", "MB sent", "logins", "SSH", "docker", "idle", "slowest host"]]
-    for cost in (*long, *together, run_profile.around, run_profile.whole):
+    for cost in (*long, *together, run_profile.overhead, run_profile.whole):
         capacity = cost.work.seconds * run_profile.cores
         idle = max(1 - cost.work.cpu_s / capacity, 0.0) if capacity else 0.0
         steps.append([truncate(cost.what, 52), *_cells(cost.work), f"{idle:.0%}", cost.slowest])
@@ -212,7 +214,7 @@ def _cells(work: Work) -> list[str]:
 # -- the picture -------------------------------------------------------------------------------------------------------
 
 _LEFT, _WIDTH, _HEIGHT = 160, 1100, 90
-_LANE = _WIDTH - _LEFT - 340
+_LANE_WIDTH = _WIDTH - _LEFT - 340
 
 
 def _bars(spans: Iterable[tuple[float, float]], y: float, high: int, scale: float, title: str = "") -> Iterable[Markup]:
@@ -224,15 +226,15 @@ def _bars(spans: Iterable[tuple[float, float]], y: float, high: int, scale: floa
         )
 
 
-def _figures(work: Work, y: float) -> Iterable[Markup]:
+def _work_labels(work: Work, y: float) -> Iterable[Markup]:
     for column, cell in enumerate(_cells(work), 1):
-        yield text_at("faint", _LEFT + _LANE + 54 * column, y, cell, "end")
+        yield text_at("faint", _LEFT + _LANE_WIDTH + 54 * column, y, cell, "end")
 
 
 def svg(record: Record, counted: Measurements, run_profile: Profile, title: str) -> str:
     """Plot the CPU use above the notebooks' steps and the calls to each host."""
     began, seconds = counted.samples[0].at, max(run_profile.whole.work.seconds, 0.001)
-    scale, intervals = _LANE / seconds, 240
+    scale, intervals = _LANE_WIDTH / seconds, 240
     top = 62
     drawn = [text_at("ink name", 16, 26, title)]
     gap = seconds - run_profile.bound_s
@@ -247,11 +249,11 @@ def svg(record: Record, counted: Measurements, run_profile: Profile, title: str)
     ]
     for interval, (one, two) in enumerate(pairwise(cpu_s)):
         share = min((two - one) / (seconds / intervals) / run_profile.cores, 1.0)
-        x = _LEFT + _LANE * interval / intervals
-        points.append(f"L{x:.1f} {top + _HEIGHT * (1 - share):.1f} H{x + _LANE / intervals:.1f}")
+        x = _LEFT + _LANE_WIDTH * interval / intervals
+        points.append(f"L{x:.1f} {top + _HEIGHT * (1 - share):.1f} H{x + _LANE_WIDTH / intervals:.1f}")
     drawn.append(tag("path", class_="work", d=" ".join([*points, f"V{top + _HEIGHT} Z"])))
     for column, head in enumerate(("seconds", "CPU", "MB", "logins", "SSH", "docker"), 1):
-        drawn.append(text_at("ink", _LEFT + _LANE + 54 * column, top + _HEIGHT, head, "end"))
+        drawn.append(text_at("ink", _LEFT + _LANE_WIDTH + 54 * column, top + _HEIGHT, head, "end"))
     y = top + _HEIGHT + 14
     for chapter in record.chapters:
         timed_steps = [step for step in chapter.steps if step.began]
@@ -266,7 +268,7 @@ def svg(record: Record, counted: Measurements, run_profile: Profile, title: str)
                     scale,
                     f"{step_title(step.title)}: {step.seconds:.1f} s",
                 )
-            drawn += _figures(
+            drawn += _work_labels(
                 sum((s.work for s in run_profile.steps if s.what.startswith(chapter.number)), Work()), y + 13
             )
             y += 22
@@ -275,11 +277,11 @@ def svg(record: Record, counted: Measurements, run_profile: Profile, title: str)
     for host, work in run_profile.whole.hosts.items():
         spans = [(call.began - began, call.began + call.seconds - began) for call in calls[host]]
         drawn.append(text_at("ink", 16, y + 11, truncate(host, 18)))
-        drawn += _bars(merge_spans(spans, seconds / _LANE), y, 12, scale)
-        drawn += _figures(work, y + 11)
+        drawn += _bars(merge_spans(spans, seconds / _LANE_WIDTH), y, 12, scale)
+        drawn += _work_labels(work, y + 11)
         y += 17
     for tick in range(5):
-        x = _LEFT + _LANE * tick / 4
+        x = _LEFT + _LANE_WIDTH * tick / 4
         drawn.append(tag("path", class_="grid", d=f"M{x:.0f} {top} V{y + 4}", fill="none"))
         drawn.append(text_at("faint", f"{x:.0f}", y + 20, f"{seconds * tick / 4:.0f} s", "middle"))
     y += 50

@@ -21,14 +21,16 @@ from pathlib import Path
 from tools.lab import machine
 
 ROOT = Path(__file__).resolve().parents[1]
-FILE = ROOT / "bench-results" / "first-hour.md"
+RESULTS_FILE = ROOT / "bench-results" / "first-hour.md"
 #: The reading speed for technical text, in words per minute, including time to look at the subject.
 WORDS_PER_MINUTE = 150
 PARAMS = "params/lab.yaml"
 KILL_INSTRUCTION = "kill the writer's container"
-ACTIVATE = ". .venv/bin/activate"
-#: How long the application runs, and when its writer is killed, in seconds.
-WORKLOAD_S, KILL_AT_S = 30, 8
+ACTIVATE_VENV = ". .venv/bin/activate"
+#: Seconds for which the sample application runs.
+WORKLOAD_S = 30
+#: Seconds after the application's start at which the writer is killed.
+KILL_AT_S = 8
 
 
 def count_words(path: str) -> int:
@@ -77,7 +79,7 @@ class Newcomer:
         return output
 
     def perform(self, what: str, command: str = "", reads: tuple[str, ...] = ()) -> None:
-        """Add a row for reading some pages and then running a command."""
+        """Time a command, estimate the reading time of the pages in ``reads``, and add both as a row of the results."""
         began = time.monotonic()
         if command:
             self.end(self.start(command))
@@ -86,13 +88,13 @@ class Newcomer:
         )
 
 
-def _minutes(spent: float, digits: int) -> str:
+def _format_minutes(spent: float, digits: int) -> str:
     """Format a number of minutes; empty if it rounds to zero."""
     return f"{spent:.{digits}f} min" if round(spent, digits) else ""
 
 
-def page(rows: list[tuple[str, str, float, float]], gap: str) -> str:
-    """Render the page."""
+def render_page(rows: list[tuple[str, str, float, float]], gap: str) -> str:
+    """Render the timings as a Markdown page."""
     hardware, total = machine(), 0.0
     lines = [
         "<!-- Written by benchmarks/first_hour.py. Do not edit. -->",
@@ -107,7 +109,9 @@ def page(rows: list[tuple[str, str, float, float]], gap: str) -> str:
     for what, command, reading, waiting in rows:
         total += reading + waiting
         typed = f"`{command}`" if command else ""
-        lines.append(f"| {what} | {typed} | {_minutes(reading, 0)} | {_minutes(waiting, 1)} | {total:.0f} min |")
+        lines.append(
+            f"| {what} | {typed} | {_format_minutes(reading, 0)} | {_format_minutes(waiting, 1)} | {total:.0f} min |"
+        )
     return "\n".join([*lines, "", f"The sample application reported: {gap}.", ""])
 
 
@@ -121,14 +125,14 @@ def main() -> int:
         user.rows[-1] = (user.rows[-1][0], "git clone ... swarmbook", *user.rows[-1][2:])
         try:
             user.perform("Build the lab cluster", "make run")
-            user.perform("Activate the virtual environment", ACTIVATE)
-            user.shell = f"{ACTIVATE}\n"
+            user.perform("Activate the virtual environment", ACTIVATE_VENV)
+            user.shell = f"{ACTIVATE_VENV}\n"
             notebooks = sorted(path.name for path in (ROOT / "notebooks").glob("0[0-8]*.ipynb"))
             user.perform("Read notebooks 00 to 08", reads=tuple(f"notebooks/{each}" for each in notebooks))
             user.perform("Deploy the endpoint", f"swarmbook run {PARAMS} --only 20", ("notebooks/20_endpoint.ipynb",))
             began = time.monotonic()
             use = user.start(f"swarmbook use {PARAMS} --seconds {WORKLOAD_S}")
-            time.sleep(KILL_AT_S)  # the learner watches
+            time.sleep(KILL_AT_S)  # the simulated user watches the application before killing the writer
             user.end(user.start(shell_block("09_use_it.ipynb", KILL_INSTRUCTION)))
             output = user.end(use)
             took = (time.monotonic() - began) / 60
@@ -146,9 +150,9 @@ def main() -> int:
             if user.book.exists():
                 user.perform("Destroy the cluster", "make destroy")
         gap = next(" ".join(line.split()) for line in output.splitlines() if "longest time without a commit" in line)
-        FILE.parent.mkdir(exist_ok=True)
-        FILE.write_text(page(user.rows, gap), "utf-8")
-    print(f"written: {FILE.relative_to(ROOT)}")
+        RESULTS_FILE.parent.mkdir(exist_ok=True)
+        RESULTS_FILE.write_text(render_page(user.rows, gap), "utf-8")
+    print(f"written: {RESULTS_FILE.relative_to(ROOT)}")
     return 0
 
 

@@ -42,7 +42,8 @@ from swarmbook.state.cluster import Cluster
 from tests.unit.ssh.test_probe_answers import ANSWERS, probe_of
 from tools.lab import Lab, columns, interrupt, machine, new_lab
 
-#: The answer folders of the probes that phases 02, 03, 04 and 06 run on each node when nothing has to change.
+#: The folders in tests/unit/answers for the probes that phases 02, 03, 04 and 06 run on every node of an unchanged
+#: cluster.
 PROBE_FOLDERS = ("disk", "engine", "swarm", "consul", "overlay")
 
 
@@ -67,7 +68,7 @@ def _simulated_lab(like: Lab, endpoints: Sequence[tuple[int, str]]) -> Lab:
     return lab
 
 
-def run_all(like: Lab, hosts: int, delay_s: float) -> dict[str, float]:
+def time_notebooks(like: Lab, hosts: int, delay_s: float) -> dict[str, float]:
     """Plan the book for simulated hosts, and run its first notebooks twice.
 
     Args:
@@ -99,7 +100,7 @@ def run_all(like: Lab, hosts: int, delay_s: float) -> dict[str, float]:
 
 
 def paramiko_baseline(hosts: int, logins: int, commands: int, delay_s: float) -> float:
-    """Return the seconds that paramiko alone takes for a run's logins and round trips, without payloads or records.
+    """Time the SSH logins and round trips of a run with paramiko alone, without payloads or records.
 
     ``logins`` and ``commands`` are per host. As in a run, all hosts finish one command before the next is sent.
     """
@@ -134,7 +135,7 @@ def paramiko_baseline(hosts: int, logins: int, commands: int, delay_s: float) ->
 
 
 def recorded_answers() -> dict[str, tuple[Probe[Any], str]]:
-    """Return each probe with a healthy node's answer, by the probe's script."""
+    """Return each probe and the recorded answer of a healthy node, keyed by the probe's script."""
     probes: dict[str, tuple[Probe[Any], str]] = {}
     for folder in PROBE_FOLDERS:
         for file in sorted((ANSWERS / folder).glob("*.yaml")):
@@ -145,7 +146,7 @@ def recorded_answers() -> dict[str, tuple[Probe[Any], str]]:
     return probes
 
 
-def ask_all(hosts: int, delay_s: float) -> dict[str, float]:
+def time_probes(hosts: int, delay_s: float) -> dict[str, float]:
     """Log in to simulated hosts, and run every probe on them.
 
     ``work_s`` is the runner's own CPU time. The rest of the time is the hosts' delay and the CPU used to simulate them.
@@ -177,8 +178,8 @@ def ask_all(hosts: int, delay_s: float) -> dict[str, float]:
 
 
 def measure(like: Lab, hosts: int, repeat: int, delay_s: float) -> dict[str, float]:
-    """Return the median of each figure of :func:`run_all` and :func:`ask_all`."""
-    rounds = [{**run_all(like, hosts, delay_s), **ask_all(hosts, delay_s)} for _ in range(repeat)]
+    """Return the median of each figure of :func:`time_notebooks` and :func:`time_probes`."""
+    rounds = [{**time_notebooks(like, hosts, delay_s), **time_probes(hosts, delay_s)} for _ in range(repeat)]
     return {name: round(statistics.median(each[name] for each in rounds), 2) for name in rounds[0]}
 
 

@@ -52,14 +52,24 @@ from tools.loaded import cpu_load
 SCENARIOS = ("roll", "scale", "proxy", "calm")
 _NODES = [f"sw{number}" for number in range(1, 8)]
 _PORTS = {"with_endpoint": True, "endpoint_writer_port": 3307, "endpoint_reader_port": 3308, "mariadb_port": 3306}
-#: How long the application runs before and after a change, and at most in total, in seconds.
-_BEFORE_S, _AFTER_S, _MAX_S = 4.0, 4.0, 1800.0
-#: The duration of each sysbench run in seconds, and its connections, tables and rows.
-_SYSBENCH_S, _THREADS, _TABLES, _ROWS = 20, 4, 2, 10_000
+#: Seconds for which the application runs before a change.
+_BEFORE_S = 4.0
+#: Seconds for which the application runs after a change.
+_AFTER_S = 4.0
+#: The application's maximum run time, in seconds.
+_MAX_S = 1800.0
+#: The duration of each sysbench run, in seconds.
+_SYSBENCH_S = 20
+#: The number of sysbench connections.
+_THREADS = 4
+#: The number of sysbench tables.
+_TABLES = 2
+#: The number of rows in each sysbench table.
+_ROWS = 10_000
 
 
 @dataclass(frozen=True)
-class Change:
+class ChangeResult:
     """The effect of one change under load.
 
     Args:
@@ -85,7 +95,7 @@ class Change:
     groups: int = 0
 
 
-def under_load(lab: Lab, what: str, act: Callable[[], float], max_s: float = _MAX_S) -> Change:
+def measure_under_load(lab: Lab, what: str, act: Callable[[], float], max_s: float = _MAX_S) -> ChangeResult:
     """Make a change while the application runs.
 
     Args:
@@ -117,7 +127,7 @@ def under_load(lab: Lab, what: str, act: Callable[[], float], max_s: float = _MA
     with contextlib.closing(Book("", load_params(lab.params))) as book, workload_lock(book.cluster.name):
         try:
             ran = run_workload(book, max_s, on_progress, stoppable=True)
-            interrupted = ended[0] == float("inf")  # a real Ctrl-C, before the change finished
+            interrupted = ended[0] == float("inf")  # the user pressed Ctrl-C before the change finished
         finally:
             if thread.ident is not None:
                 thread.join()
@@ -125,7 +135,8 @@ def under_load(lab: Lab, what: str, act: Callable[[], float], max_s: float = _MA
         raise KeyboardInterrupt
     if failed:
         raise failed[0]
-    with contextlib.closing(Book("", load_params(lab.params))) as book:  # reopen, because the nodes may have changed
+    # Open the book again, because the change may have added or removed nodes.
+    with contextlib.closing(Book("", load_params(lab.params))) as book:
         checks = verify_journals(book, ran.folder)
         if not checks.failed:
             drop_tables(book)
@@ -133,7 +144,7 @@ def under_load(lab: Lab, what: str, act: Callable[[], float], max_s: float = _MA
     wrong = tuple(f"{one.host}, {one.name}: expected {one.wanted}, actual {one.seen}" for one in checks.failed)
     if figures.undone:
         wrong += (f"{what}: {figures.undone} transfers failed after a retry",)
-    return Change(
+    return ChangeResult(
         what,
         took[0],
         figures.gap_s,
@@ -161,16 +172,16 @@ def membership_id(lab: Lab) -> int:
     return int(output.stdout.split()[-1])
 
 
-def measure_cpu_stress(lab: Lab, seconds: float, cores: int) -> Change:
+def measure_cpu_stress(lab: Lab, seconds: float, cores: int) -> ChangeResult:
     """Run ``cores`` stress-ng processes for ``seconds``, change nothing, and count the membership changes."""
 
     def wait() -> float:
         with cpu_load(cores):
-            threading.Event().wait(seconds)  # just observe
+            threading.Event().wait(seconds)
         return seconds
 
     before = membership_id(lab)
-    change = under_load(lab, f"no change, {cores} stress-ng processes", wait, seconds + 300)
+    change = measure_under_load(lab, f"no change, {cores} stress-ng processes", wait, seconds + 300)
     groups = membership_id(lab) - before
     left = (f"cluster membership changed unexpectedly {groups} times",) if groups else ()
     return replace(change, groups=groups, wrong=change.wrong + left)
@@ -229,7 +240,8 @@ def measure_proxy(lab: Lab, repeat: int) -> dict[str, list[float]]:
 def _sysbench(file: Path, verb: str) -> str:
     # sysbench does not read a script's own options from the file.
     command = ["sysbench", f"--config-file={file}", f"--tables={_TABLES}", f"--table-size={_ROWS}", "oltp_read_write", verb]  # fmt: skip
-    for _ in range(5):  # its threads load a plugin concurrently, and one may fail with "already loaded"
+    # Retry, because sysbench's threads load a plugin concurrently, and a thread may fail with "already loaded".
+    for _ in range(5):
         result = subprocess.run(command, cwd=file.parent, capture_output=True, text=True, check=False)
         if "it is already loaded" not in result.stdout + result.stderr:
             break
@@ -238,7 +250,7 @@ def _sysbench(file: Path, verb: str) -> str:
     return result.stdout
 
 
-def summary(changes: Sequence[Change], routes: dict[str, list[float]]) -> str:
+def summary(changes: Sequence[ChangeResult], routes: dict[str, list[float]]) -> str:
     """Render a table of the median and the worst results."""
     rows = [
         [
@@ -269,7 +281,7 @@ def summary(changes: Sequence[Change], routes: dict[str, list[float]]) -> str:
     return text
 
 
-def _write(out: Path, changes: Sequence[Change], routes: Mapping[str, Sequence[float]]) -> None:
+def _write(out: Path, changes: Sequence[ChangeResult], routes: Mapping[str, Sequence[float]]) -> None:
     date = datetime.now(timezone.utc).strftime("%Y-%m-%d")
     report = {"date": date, "machine": machine(), "changes": [asdict(one) for one in changes], "transactions": routes}
     write_atomic(out / "operate.json", json.dumps(report, indent=1) + "\n")
@@ -291,7 +303,7 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--out", type=Path, default=Path("bench-results"), metavar="FOLDER")
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
-    changes: list[Change] = []
+    changes: list[ChangeResult] = []
     routes: dict[str, list[float]] = {}
     try:
         with new_lab(3) as lab:
@@ -310,13 +322,15 @@ def main(arguments: Sequence[str]) -> int:
             for turn in range(options.repeat):
                 if "roll" in options.only:
                     changes.append(
-                        under_load(lab, "rolling restart of 3 members", lambda: lab.command("roll", "members"))
+                        measure_under_load(lab, "rolling restart of 3 members", lambda: lab.command("roll", "members"))
                     )
                     print(f"{turn + 1}: {changes[-1]}", flush=True)
                     _write(options.out, changes, routes)
                 if "scale" in options.only:
                     for before, after in ((3, 5), (5, 7), (7, 3)):
-                        changes.append(under_load(lab, f"{before} to {after} nodes", partial(resize, lab, after)))
+                        changes.append(
+                            measure_under_load(lab, f"{before} to {after} nodes", partial(resize, lab, after))
+                        )
                         print(f"{turn + 1}: {changes[-1]}", flush=True)
                         _write(options.out, changes, routes)
     except (SwarmbookError, Failed) as error:

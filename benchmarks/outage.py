@@ -37,7 +37,7 @@ from swarmbook.providers.lab.machines import Machines
 from swarmbook.ssh.commands import Script, sh
 from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
 
-#: The timeout for the machines to serve again, in seconds.
+#: Seconds to wait for the members to serve again after a power cycle.
 _TIMEOUT_S = 600.0
 #: Table labels for the keys of outage.json.
 _LABELS = {
@@ -55,7 +55,7 @@ def open_lab(lab: Lab) -> Iterator[tuple[Book, Machines]]:
         yield book, machines_of(book)
 
 
-def in_member(book: Book, node: str, command: str) -> Script:
+def member_script(book: Book, node: str, command: str) -> Script:
     """Return the script that runs a command in a node's member container."""
     return sh(
         "docker exec $(@!{running} -q | head -n 1) sh -c @{command}",
@@ -65,7 +65,7 @@ def in_member(book: Book, node: str, command: str) -> Script:
 
 
 def wait_for_output(machines: Machines, node: str, script: Script, accept: Callable[[str], bool], what: str) -> float:
-    """Poll a machine until a script's output is accepted, and return that time."""
+    """Run a script on a machine until ``accept`` returns true for its output, and return the time of that success."""
 
     def poll() -> tuple[bool, str]:
         result = machines.run(node, ["sh", "-c", script])
@@ -97,7 +97,7 @@ def on_each_node(names: Sequence[str], ask: Callable[[str], float]) -> dict[str,
 
 
 def wait_until_serving(book: Book, machines: Machines) -> float:
-    """Wait until all members are Synced in one primary component, and return that time."""
+    """Wait until all members are Synced in one primary component, and return the time at which they were."""
     nodes = book.params.members()
 
     def accept(output: str) -> bool:
@@ -110,14 +110,17 @@ def wait_until_serving(book: Book, machines: Machines) -> float:
     times = on_each_node(
         nodes,
         lambda node: wait_for_output(
-            machines, node, in_member(book, node, "galera-status"), accept, f"{node} is Synced"
+            machines, node, member_script(book, node, "galera-status"), accept, f"{node} is Synced"
         ),
     )
     return max(times.values())
 
 
 def power_cycle(lab: Lab, rng: random.Random) -> tuple[float, float]:
-    """Power-cycle all machines. Return the seconds until all serve, from the last engine and from power-on."""
+    """Power-cycle all machines, and time the recovery.
+
+    Return the seconds until all members serve, counted both from the last engine's start and from power-on.
+    """
     with open_lab(lab) as (book, machines):
         order = rng.sample(book.params.nodes, len(book.params.nodes))
         for node in order:
@@ -163,7 +166,9 @@ def insert_and_count(lab: Lab) -> int:
     with open_lab(lab) as (book, machines):
         node = book.params.members()[0]
         database = "CREATE DATABASE IF NOT EXISTS test;"
-        result = machines.run(node, ["sh", "-c", in_member(book, node, f"mariadb -u root -N -e '{database} {sql}'")])
+        result = machines.run(
+            node, ["sh", "-c", member_script(book, node, f"mariadb -u root -N -e '{database} {sql}'")]
+        )
     return int(result.output.split()[-1])
 
 

@@ -27,12 +27,12 @@ NODES = 3
 MIN_REPORTED_CHANGE = 0.15
 #: The number of recent results that a new one is compared with.
 COMPARED_RESULTS = 5
-_SAVED = ROOT / "docs" / "speed.json"
-_PICTURE = ROOT / "bench-results" / "speed.svg"
+_SAVED_RESULTS_FILE = ROOT / "docs" / "speed.json"
+_CHART_FILE = ROOT / "bench-results" / "speed.svg"
 
 
 @dataclass(frozen=True)
-class Measured:
+class Comparison:
     """One comparison.
 
     Args:
@@ -53,8 +53,8 @@ class Measured:
         return self.book_s / self.raw_s
 
 
-def verdict(now: Measured, saved: Sequence[Measured]) -> str:
-    """Compare a new result with the latest saved ones, given oldest first, for the same number of cores."""
+def verdict(now: Comparison, saved: Sequence[Comparison]) -> str:
+    """Compare a new result with the latest saved results for the same number of cores. ``saved`` is oldest first."""
     summary = f"{NODES} nodes take {now.ratio:.2f} times as long as with raw docker commands ({now.book_s:.1f} s and {now.raw_s:.1f} s)"
     comparable = [each.ratio for each in saved if each.cores == now.cores][-COMPARED_RESULTS:]
     if not comparable:
@@ -65,7 +65,7 @@ def verdict(now: Measured, saved: Sequence[Measured]) -> str:
     return f"{summary}; {word}: {before:.2f} is the median of the last {len(comparable)} saved results, {change:+.0%}"
 
 
-def plot(saved: Sequence[Measured]) -> str:
+def plot(saved: Sequence[Comparison]) -> str:
     """Plot the ratios over time."""
     last = datetime.fromisoformat(saved[-1].date)
     points = [((datetime.fromisoformat(each.date) - last).total_seconds(), each.ratio) for each in saved]
@@ -73,7 +73,7 @@ def plot(saved: Sequence[Measured]) -> str:
     return curves([Curve("swarmbook", points), Curve("raw", [(at, 1.0) for at, _ in points])], title, now=last)
 
 
-def measure(repeat: int) -> Measured:
+def measure(repeat: int) -> Comparison:
     """Time both builds, alternating between them."""
     book, raw = [], []
     warm_images()
@@ -82,7 +82,7 @@ def measure(repeat: int) -> Measured:
             book.append(lab.run())
         raw.append(sum(raw_commands(NODES).values()))
     date = datetime.now(timezone.utc).isoformat(timespec="minutes")
-    return Measured(date, machine()["cores"], round(statistics.median(book), 1), round(statistics.median(raw), 1))
+    return Comparison(date, machine()["cores"], round(statistics.median(book), 1), round(statistics.median(raw), 1))
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -96,7 +96,11 @@ def main(arguments: Sequence[str]) -> int:
     )
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
-    saved = [Measured(**each) for each in json.loads(_SAVED.read_text("utf-8"))] if _SAVED.exists() else []
+    saved = (
+        [Comparison(**each) for each in json.loads(_SAVED_RESULTS_FILE.read_text("utf-8"))]
+        if _SAVED_RESULTS_FILE.exists()
+        else []
+    )
     try:
         now = measure(options.repeat)
     except Failed as error:
@@ -107,10 +111,10 @@ def main(arguments: Sequence[str]) -> int:
     print(verdict(now, saved))
     if options.keep:
         saved.append(now)
-        write_atomic(_SAVED, json.dumps([asdict(each) for each in saved], indent=1) + "\n")
+        write_atomic(_SAVED_RESULTS_FILE, json.dumps([asdict(each) for each in saved], indent=1) + "\n")
         if len(saved) > 1:
-            _PICTURE.parent.mkdir(exist_ok=True)
-            write_atomic(_PICTURE, plot(saved))
+            _CHART_FILE.parent.mkdir(exist_ok=True)
+            write_atomic(_CHART_FILE, plot(saved))
     return 0
 
 

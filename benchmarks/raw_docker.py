@@ -28,9 +28,9 @@ from swarmbook.providers.lab.privileges import machine_privileges
 from tools.lab import Failed, columns, interrupt, managers_for
 
 _LABEL = "swarmbook.floor"
-_WAIT_S = 300.0
-#: Starts a member with the minimum settings.
-_GALERA = """set -e
+_TIMEOUT_S = 300.0
+#: The script that starts a Galera member with the minimum settings.
+_START_MEMBER_SCRIPT = """set -e
 mkdir -p /var/lib/galera/data /run/mysqld && chown -R mysql:mysql /var/lib/galera /run/mysqld
 cat > /tmp/my.cnf <<END
 [mariadbd]
@@ -94,7 +94,7 @@ class BaselineCluster:
 
     def until(self, node: str, script: str, expected: str) -> None:
         """Run a script repeatedly until its output contains ``expected``."""
-        deadline, output = time.monotonic() + _WAIT_S, ""
+        deadline, output = time.monotonic() + _TIMEOUT_S, ""
         while time.monotonic() < deadline:
             try:
                 output = self.on(node, script)
@@ -103,7 +103,7 @@ class BaselineCluster:
             except Failed as error:
                 output = str(error)
             time.sleep(0.2)
-        raise Failed(script, 1, f"timed out after {_WAIT_S:g} s waiting for {expected!r}; last output: {output}")
+        raise Failed(script, 1, f"timed out after {_TIMEOUT_S:g} s waiting for {expected!r}; last output: {output}")
 
     # -- the build stages ----------------------------------------------------------------------------------------------
 
@@ -163,13 +163,13 @@ class BaselineCluster:
     def database(self) -> None:
         """Bootstrap the database, and join the other members one at a time."""
         for number, node in enumerate(self.nodes):
-            # Use the address, because with seven nodes one of them often failed to resolve the first member's name.
+            # Join by IP address. With seven nodes, one node often failed to resolve the first member's name.
             peers = self.on(self.nodes[0], "docker exec g1 hostname -i") if number else ""
             # A joiner may fail and succeed on its second start. Without a restart policy, the whole measurement would
             # be lost.
             run = f"docker run -d --restart=on-failure --network=db --name=g{number + 1} --hostname=g{number + 1} --entrypoint=bash {self.galera} -s"
             # Pass the script as an argument, because a detached container gets no stdin.
-            self.on(node, f"{run.removesuffix(' -s')} -c \"$(cat)\" galera '{peers}'", given=_GALERA)
+            self.on(node, f"{run.removesuffix(' -s')} -c \"$(cat)\" galera '{peers}'", given=_START_MEMBER_SCRIPT)
             state = f"docker exec g{number + 1} mariadb -Ne \"SHOW STATUS LIKE 'wsrep_local_state_comment'\""
             try:
                 self.until(node, state, "Synced")

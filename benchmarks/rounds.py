@@ -1,4 +1,4 @@
-"""Measure a backup scheduler's round in a young and in an old repository that was never pruned. Needs no lab.
+"""Measure a round of the backup scheduler in a new repository and in an old, never pruned one. Needs no lab.
 
 Usage: python -m benchmarks.rounds [--rounds 1000 20000] [--repeat 5]
 
@@ -36,12 +36,12 @@ from swarmbook.components.backup.logs import BinlogPosition
 from swarmbook.model import archive, snapshots
 
 PASSWORD = "Vo4ieghu8eeNgei"  # noqa: S105
-_HISTORY = "5e1d9c0a-0000-4000-8000-000000000001"
-BACKUP = snapshots.Snapshot("", datetime.min, "lab", "galera", "galera-a", f"{_HISTORY}:1", "7-7-1", complete=True)
+_CLUSTER_UUID = "5e1d9c0a-0000-4000-8000-000000000001"
+BACKUP = snapshots.Snapshot("", datetime.min, "lab", "galera", "galera-a", f"{_CLUSTER_UUID}:1", "7-7-1", complete=True)
 
 
 class IdleScheduler(scheduler.Scheduler):
-    """A scheduler whose member commits nothing."""
+    """A backup scheduler whose database member is simulated and commits nothing."""
 
     def __init__(self, address: str, **changes: Any) -> None:
         schedule = scheduler.Schedule(
@@ -50,19 +50,19 @@ class IdleScheduler(scheduler.Scheduler):
         super().__init__(replace(schedule, **changes), Secret("login", "nodes:unused"), Secret("password", PASSWORD))
 
     def ask(self, node: str, probe: Any) -> Any:
-        return [["0", _HISTORY], ["0", "Synced"]]
+        return [["0", _CLUSTER_UUID], ["0", "Synced"]]
 
     def stream_output(self, node: str, script: Any, sink: Callable[[bytes], None]) -> None:
         sink(f"0 {time.time():.0f} 1\n".encode())
 
     def _position(self) -> BinlogPosition:
-        return BinlogPosition(True, _HISTORY, "7-7", 1, now=int(time.time()))
+        return BinlogPosition(True, _CLUSTER_UUID, "7-7", 1, now=int(time.time()))
 
     def _any_scheduler_busy(self) -> bool:
         return False
 
 
-class _Writer:
+class _RepositoryWriter:
     """Creates a repository, and adds the files that ``restic backup --stdin`` would: packs, an index and a snapshot."""
 
     def __init__(self, folder: Path) -> None:
@@ -104,18 +104,20 @@ class _Writer:
 
 
 def fill(folder: Path, rounds: int, shard_size: int, step: timedelta = timedelta(minutes=1)) -> None:
-    """Write the repository that some rounds up to now would have left, with a daily backup."""
-    main = shard = _Writer(folder)
+    """Fill a repository with the snapshots of ``rounds`` past scheduler rounds, including a daily backup."""
+    main = shard = _RepositoryWriter(folder)
     now, per_day = datetime.now(timezone.utc), timedelta(days=1) // step
     for number in range(rounds):
         when = now - (rounds - number) * step
         if number and number % shard_size == 0:
-            shard = _Writer(folder / f"archive-{when:%Y%m%d}-{number:08x}")
+            shard = _RepositoryWriter(folder / f"archive-{when:%Y%m%d}-{number:08x}")
             main.add(when, [shards.POINTER_TAG, f"name={shard.folder.name}"])
         if number == 0 or (rounds - number) % per_day == 1:
             for complete in (False, True):
                 main.add(when, snapshots.tags_of(replace(BACKUP, token=str(number), complete=complete)))
-        segment = archive.Segment("", when, "lab", "galera", "galera-a", _HISTORY, "7-7", None, when, 0, 1, when - step)
+        segment = archive.Segment(
+            "", when, "lab", "galera", "galera-a", _CLUSTER_UUID, "7-7", None, when, 0, 1, when - step
+        )
         shard.add(when, archive.tags_of(replace(segment, scheduled=True, merged=(rounds - number) % 60 == 1)))
     shard.restic("check")
 
@@ -135,7 +137,7 @@ def _measure(address: str, folder: str, repeat: int) -> str:
 
 
 def main() -> None:
-    """Print the median CPU time and the peak memory for each age."""
+    """Print the median CPU time and the peak memory of a round for each repository size."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--rounds", type=int, nargs="+", default=[1000, 20000])
     parser.add_argument("--repeat", type=int, default=5)

@@ -16,8 +16,8 @@ from swarmbook.docker.api import local_engine
 from swarmbook.providers.lab.machines import CLUSTER_LABEL
 
 _INTERVAL_S = 0.05
-#: Machines are sampled only at every Nth sample, so that fifteen of them barely affect the run.
-_MACHINES_EVERY = 5
+#: Read the machines' counters only at every Nth sample, so that sampling fifteen machines barely affects the run.
+_SAMPLES_PER_MACHINE_SAMPLE = 5
 
 
 @dataclass(frozen=True)
@@ -44,7 +44,7 @@ def read_cpu(stat: str, ticks: int) -> float:
     return (user + system + irq + softirq) / ticks
 
 
-def read_sent(dev: str) -> int:
+def read_bytes_sent(dev: str) -> int:
     """Return the bytes sent to the engine's bridges, from /proc/net/dev. Traffic between machines is excluded."""
     return _sum_column(dev, ("br-", "docker0"), column=8)
 
@@ -63,18 +63,19 @@ def cpu_file(cgroups: str, container: str) -> Path:
     """
     lines = (line.split(":", 2) for line in cgroups.splitlines())
     groups = {name: path for _, names, path in lines for name in names.split(",")}
-    controller, file = ("cpuacct", "cpuacct.usage") if "cpuacct" in groups else ("", "cpu.stat")  # v1, v2
+    # Cgroup v1 has the cpuacct controller, and cgroup v2 has cpu.stat.
+    controller, file = ("cpuacct", "cpuacct.usage") if "cpuacct" in groups else ("", "cpu.stat")
     above, _, below = groups[controller].partition(container)  # systemd moves itself into a child cgroup
     return Path(f"/sys/fs/cgroup/{controller}/{above}{container}{below.partition('/')[0]}/{file}")
 
 
-def read_usage(text: str) -> float:
+def read_cpu_usage(text: str) -> float:
     """Parse the CPU seconds from the file that :func:`cpu_file` returns."""
     words = text.split()
     return int(words[1]) / 1e6 if words[0] == "usage_usec" else int(words[0]) / 1e9
 
 
-def _available() -> int:
+def _available_memory() -> int:
     return int(Path("/proc/meminfo").read_text().partition("MemAvailable:")[2].split()[0]) << 10
 
 
@@ -92,7 +93,7 @@ class Sampler:
         self.machines: dict[str, list[Sample]] = defaultdict(list)
         #: The largest drop in this computer's available memory, in bytes.
         self.memory = 0
-        self._cluster, self._nodes, self._available = cluster, nodes, _available()
+        self._cluster, self._nodes, self._available = cluster, nodes, _available_memory()
         self._files: dict[str, tuple[Path, Path]] = {}
         self._end = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
@@ -110,23 +111,23 @@ class Sampler:
     def _run(self) -> None:
         for index in itertools.count():
             self._sample()
-            if index % _MACHINES_EVERY == 0:
+            if index % _SAMPLES_PER_MACHINE_SAMPLE == 0:
                 self._sample_machines()
             if self._end.wait(_INTERVAL_S):
                 return
 
     def _sample(self) -> None:
         cpu_s = read_cpu(Path("/proc/stat").read_text(), os.sysconf("SC_CLK_TCK"))
-        self.samples.append(Sample(time.time(), cpu_s, read_sent(Path("/proc/net/dev").read_text())))
+        self.samples.append(Sample(time.time(), cpu_s, read_bytes_sent(Path("/proc/net/dev").read_text())))
 
     def _sample_machines(self) -> None:
-        self.memory = max(self.memory, self._available - _available())
+        self.memory = max(self.memory, self._available - _available_memory())
         if len(self._files) < self._nodes:
             self._find_machines()
         for name, (cpu, net) in self._files.items():
             with contextlib.suppress(OSError):
                 sample = Sample(
-                    time.time(), read_usage(cpu.read_text()), _sum_column(net.read_text(), ("eth",), column=0)
+                    time.time(), read_cpu_usage(cpu.read_text()), _sum_column(net.read_text(), ("eth",), column=0)
                 )
                 self.machines[name].append(sample)
 

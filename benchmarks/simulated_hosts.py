@@ -33,7 +33,7 @@ class Responder(Protocol):
 
 @dataclass(frozen=True)
 class Recorded:
-    """Gives the same recorded answers, by script, on every host."""
+    """Replays the same recorded answer to each script on every host."""
 
     answers: Mapping[str, str]
 
@@ -52,10 +52,10 @@ class MirroringResponder:
     """
 
     #: Matches the other nodes' names in phase 01's ``for other in sw2 sw3; do resolve ...``.
-    _OTHERS = re.compile(r"(?<=for other in )[^;]*(?=;)")
-    _NOW = re.compile(r"(?m)^ [0-9]{10}\.[0-9]{9}$")
-    _FOUND = re.compile(r"(?m)^names\n(?: .*\n)*")
-    _LISTENS = re.compile(r"(?m)^(?:\{ )?up ([tu]) ([0-9]+)")
+    _OTHER_NODE_NAMES = re.compile(r"(?<=for other in )[^;]*(?=;)")
+    _TIMESTAMP_LINE = re.compile(r"(?m)^ [0-9]{10}\.[0-9]{9}$")
+    _RESOLVED_NAMES_SECTION = re.compile(r"(?m)^names\n(?: .*\n)*")
+    _LISTENER_COMMAND = re.compile(r"(?m)^(?:\{ )?up ([tu]) ([0-9]+)")
 
     def __init__(self, container: str, name: str) -> None:
         self._container, self._name = container, name
@@ -77,13 +77,13 @@ class MirroringResponder:
 
     def __call__(self, host: int, script: str) -> tuple[int, str]:
         if "as tries" in script or ("swarmbook-preflight-" in script and "as hostname" not in script):
-            return 0, self._link(host, script)
-        others = self._OTHERS.search(script)
-        code, output = self._run_cached(self._OTHERS.sub(self._name, script))
-        output = self._NOW.sub(f" {time.time():.9f}", output)
+            return 0, self._answer_link_probe(host, script)
+        others = self._OTHER_NODE_NAMES.search(script)
+        code, output = self._run_cached(self._OTHER_NODE_NAMES.sub(self._name, script))
+        output = self._TIMESTAMP_LINE.sub(f" {time.time():.9f}", output)
         if others is not None:
             found = "".join(f" {name} {self._address_of(int(name[1:]))}\n" for name in others[0].split())
-            output = self._FOUND.sub(f"names\n{found}", output)
+            output = self._RESOLVED_NAMES_SECTION.sub(f"names\n{found}", output)
         replacements = {
             self._machine: f"{host:032x}",
             self._boot: f"boot-{host}",
@@ -99,17 +99,19 @@ class MirroringResponder:
                 self._cache[script] = self._run(script)
             return self._cache[script]
 
-    def _link(self, host: int, script: str) -> str:
+    def _answer_link_probe(self, host: int, script: str) -> str:
         """Answer the connectivity probes of :mod:`swarmbook.phases.provision.links` as if all ports were open."""
         if "mktemp" in script:
             self._arrived.pop(self._address_of(host), None)
-            ends = (f" {'tcp' if kind == 't' else 'udp'}/{port}\n" for kind, port in self._LISTENS.findall(script))
+            ends = (
+                f" {'tcp' if kind == 't' else 'udp'}/{port}\n" for kind, port in self._LISTENER_COMMAND.findall(script)
+            )
             return f"folder\n /run/swarmbook-preflight-{host:06d}\nup\n{''.join(ends)}\n"
         if "as arrived" in script:
             return f"arrived\n{''.join(sorted(self._arrived[self._address_of(host)]))}\n"
         if "as tries" not in script:
             return ""
-        words = _words(_words(script)[-4])
+        words = _split_quoted_words(_split_quoted_words(script)[-4])
         tcp, udp, whole, own = words[words.index("tries") + 1 :][:4]
         for address, port in map(str.split, udp.splitlines()):
             self._arrived[address].add(f" {port} {own}\n")
@@ -121,7 +123,7 @@ class MirroringResponder:
 _QUOTED = r"""'([^']*)'|"([^"]*)\""""
 
 
-def _words(script: str) -> list[str]:
+def _split_quoted_words(script: str) -> list[str]:
     """Split the output of ``shlex.quote``. ``shlex.split`` is slow enough to distort the results."""
     words = re.finditer(rf"""(?:{_QUOTED}|[^\s'"])+""", script)
     return [re.sub(_QUOTED, r"\1\2", word[0]) for word in words]
@@ -153,7 +155,7 @@ class _Server(paramiko.ServerInterface):  # type: ignore[misc]
         return True
 
     def _answer(self, channel: paramiko.Channel, command: str) -> None:
-        """Respond like a login shell that reaches ``sh`` as root; see :mod:`swarmbook.ssh.framing`."""
+        """Respond to a command as a login shell that runs ``sh`` as root would; see :mod:`swarmbook.ssh.framing`."""
         mark = command.partition("swarmbook-")[2].partition("-in")[0]
         script = b"".join(iter(lambda: channel.recv(65536), b"")).decode()
         code, output = self._answering(self._host, script)
@@ -169,7 +171,7 @@ class _Server(paramiko.ServerInterface):  # type: ignore[misc]
 def _serve(listener: socket.socket, key: paramiko.PKey, host: int, answering: Responder, delay_s: float) -> None:
     while True:
         connection = listener.accept()[0]
-        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # as OpenSSH's server does
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # disable Nagle's algorithm, as sshd does
         transport = paramiko.Transport(connection)
         transport.add_server_key(key)
         transport.start_server(event=threading.Event(), server=_Server(host, answering, delay_s))

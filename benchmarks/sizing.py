@@ -35,7 +35,7 @@ from tools.lab import ROOT, Failed, Lab, columns, interrupt, machine, new_lab
 
 PROFILE, TUNED = "production profile", "tuned by hand"
 _PROFILE_KEYS = ("with_endpoint", "mariadb_binlog_days", "with_watch", "mariadb_sizing")
-_TARGET = 0.95
+_TARGET_RATIO = 0.95
 _PORT, _THREADS, _TABLES, _WARM_UP_S = 3307, 8, 4, 10
 #: The size of a sysbench row in InnoDB, with its secondary index.
 _ROW_BYTES = 240
@@ -43,7 +43,7 @@ _VARIABLES = "@@innodb_buffer_pool_size >> 20 buffer_pool_mb, @@innodb_log_file_
 
 
 def tuned_settings(gb: float) -> dict[str, Any]:
-    """Return the settings of an administrator who knows the data's size. Durability stays the same."""
+    """Return the settings that an administrator would choose for this amount of data. Durability stays the same."""
     size = math.ceil(gb)
     settings = [f"innodb_log_file_size={size}G", "innodb_io_capacity=2000", "wsrep_slave_threads=4"]
     return {
@@ -64,7 +64,7 @@ def measurement_order(repeat: int) -> list[str]:
     return [name for turn in range(repeat) for name in (PROFILE, TUNED)[:: -1 if turn % 2 else 1]]
 
 
-def _write_client(lab: Lab) -> None:
+def _write_client_files(lab: Lab) -> None:
     """Write sysbench's options and TLS files. sysbench requires a client certificate, under these file names."""
     with Book("", load_params(lab.params)) as book:
         login, authority = login_of(book), book.authority(Purpose.DATABASE)
@@ -97,7 +97,7 @@ def _configure(lab: Lab, params: Mapping[str, Any], *options: str) -> None:
     lab.command("run", *options)
 
 
-def _warm(lab: Lab, rows: int) -> dict[str, int]:
+def _warm_up(lab: Lab, rows: int) -> dict[str, int]:
     """Load the tables into the buffer pool, run the workload briefly, and return the writer's sizes."""
     with Book("", load_params(lab.params)) as book:
         for table in range(1, _TABLES + 1):
@@ -117,7 +117,7 @@ def measure(lab: Lab, gb: float, repeat: int, seconds: int) -> dict[str, dict[st
     profile["lab_disk_gb"] = 20 + math.ceil(5 * gb)
     configurations = {PROFILE: profile, TUNED: profile | tuned_settings(gb)}
     _configure(lab, profile)
-    _write_client(lab)
+    _write_client_files(lab)
     rows = round(gb * 1e9 / _ROW_BYTES / _TABLES)
     sysbench(lab.home, rows, "prepare", f"--threads={_TABLES}")
     results: dict[str, dict[str, Any]] = {name: {"transactions": []} for name in configurations}
@@ -126,8 +126,8 @@ def measure(lab: Lab, gb: float, repeat: int, seconds: int) -> dict[str, dict[st
         if name != current:
             if current is not None:
                 _configure(lab, configurations[name], "--only", "07")
-                lab.command("run", "--only", "20")  # waits until the endpoint reaches the writer again
-            results[name] |= _warm(lab, rows)
+                lab.command("run", "--only", "20")  # this run waits until the endpoint reaches the writer again
+            results[name] |= _warm_up(lab, rows)
         current = name
         rate = parse_transaction_rate(sysbench(lab.home, rows, "run", f"--threads={_THREADS}", f"--time={seconds}"))
         results[name]["transactions"].append(rate)
@@ -170,7 +170,7 @@ def main(arguments: Sequence[str]) -> int:
         for name, each in results.items()
     ]
     print(columns([["", "buffer pool (MiB)", "redo log (MiB)", "transactions per second"], *rows]))
-    print(f"ratio: {ratio:.2f} (target: at least {_TARGET}; {'met' if ratio >= _TARGET else 'missed'})")
+    print(f"ratio: {ratio:.2f} (target: at least {_TARGET_RATIO}; {'met' if ratio >= _TARGET_RATIO else 'missed'})")
     return 0
 
 

@@ -24,8 +24,8 @@ from pathlib import Path
 
 import yaml
 
-from benchmarks.backup import fill
-from benchmarks.outage import in_member, on_each_node, open_lab, wait_for_output, wait_until_serving
+from benchmarks.backup import insert_rows
+from benchmarks.outage import member_script, on_each_node, open_lab, wait_for_output, wait_until_serving
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
@@ -39,9 +39,9 @@ from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
 #: The number of connections that write while a member is down.
 _WRITERS = 16
 #: Transactions per batch. The Docker client times out on a command that prints nothing for minutes.
-_BATCH = 48_000
+_TRANSACTIONS_PER_BATCH = 48_000
 _PORT = 4555
-_TLS = "cert=$t/cert.pem,key=$t/key.pem,cafile=$t/ca.pem,verify=1"
+_SOCAT_TLS_OPTIONS = "cert=$t/cert.pem,key=$t/key.pem,cafile=$t/ca.pem,verify=1"
 
 
 def _run(machines: Machines, node: str, script: Script) -> str:
@@ -51,22 +51,22 @@ def _run(machines: Machines, node: str, script: Script) -> str:
     return result.output
 
 
-def manual_copy(book: Book, machines: Machines) -> float:
+def time_manual_copy(book: Book, machines: Machines) -> float:
     """Copy the second member's data to a spare directory on the third, prepare it, and return the seconds."""
     _, donor, joiner = book.params.members()[:3]
     folder = "t=$(galera-certificates); cd /var/lib/galera"
     receive = (
-        f"set -e; {folder}; rm -rf copy; mkdir copy; socat -u OPENSSL-LISTEN:{_PORT},reuseaddr,{_TLS} - | mbstream -x -C copy; "
+        f"set -e; {folder}; rm -rf copy; mkdir copy; socat -u OPENSSL-LISTEN:{_PORT},reuseaddr,{_SOCAT_TLS_OPTIONS} - | mbstream -x -C copy; "
         "mariadb-backup --prepare --target-dir=copy; rm -rf copy"
     )
     send = (
         f"set -e; {folder}; mariadb-backup --defaults-file=/run/galera/my.cnf --backup --stream=mbstream --user=root --target-dir=/tmp/copy "
-        f"| socat -u - OPENSSL:{member_name(book.params, joiner)}:{_PORT},retry=100,interval=0.1,{_TLS}"
+        f"| socat -u - OPENSSL:{member_name(book.params, joiner)}:{_PORT},retry=100,interval=0.1,{_SOCAT_TLS_OPTIONS}"
     )
     began = time.monotonic()
     ended = on_each_node(
         [donor, joiner],
-        lambda node: _finish_time(machines, node, in_member(book, node, receive if node == joiner else send)),
+        lambda node: _finish_time(machines, node, member_script(book, node, receive if node == joiner else send)),
     )
     return ended[joiner] - began
 
@@ -82,7 +82,8 @@ def transfer_seconds(lab: Lab, method: str) -> float:
     Raises:
         Failed: The member used another transfer method.
     """
-    with open_lab(lab) as (book, _):  # reopen, because its machine may have been off
+    # Open the lab again, because the member's machine may have been powered off.
+    with open_lab(lab) as (book, _):
         node = book.params.members()[-1]
         transfer = book.fleet[node].ask(member_probe(book.params, node)).transfer
     if not transfer.startswith(method):
@@ -106,20 +107,20 @@ def force_ist(book: Book, machines: Machines, transactions: int) -> None:
     writer, node = book.params.members()[0], book.params.members()[-1]
     machines.power_off(node)
     loop = "FOR i IN 1..{share} DO INSERT INTO app.missed (v) VALUES (REPEAT(MD5(i), 4)); END FOR"
-    turns = max(1, transactions // _BATCH)
+    turns = max(1, transactions // _TRANSACTIONS_PER_BATCH)
     block = f"BEGIN NOT ATOMIC {loop.format(share=transactions // turns // _WRITERS)}; END"
-    _run(machines, writer, in_member(book, writer, "mariadb -u root -e 'CREATE TABLE IF NOT EXISTS app.missed (id SERIAL, v TEXT)'"))  # fmt: skip
+    _run(machines, writer, member_script(book, writer, "mariadb -u root -e 'CREATE TABLE IF NOT EXISTS app.missed (id SERIAL, v TEXT)'"))  # fmt: skip
     for _ in range(turns):
-        on_each_node([str(one) for one in range(_WRITERS)], lambda _: _finish_time(machines, writer, in_member(book, writer, f'mariadb -u root --delimiter=// -e "{block}"')))  # fmt: skip
+        on_each_node([str(one) for one in range(_WRITERS)], lambda _: _finish_time(machines, writer, member_script(book, writer, f'mariadb -u root --delimiter=// -e "{block}"')))  # fmt: skip
     machines.power_on(node)
     wait_for_output(machines, node, sh("docker version"), lambda _: True, f"{node}'s engine responds")
     wait_until_serving(book, machines)
 
 
-def one_round(lab: Lab, transactions: int) -> dict[str, float]:
-    """Return the seconds for all three methods."""
+def measure_round(lab: Lab, transactions: int) -> dict[str, float]:
+    """Time a manual copy, an SST and an IST, and return the seconds of each."""
     with open_lab(lab) as (book, machines):
-        timings = {"by hand": manual_copy(book, machines)}
+        timings = {"by hand": time_manual_copy(book, machines)}
         force_sst(book, machines)
         timings["SST"] = transfer_seconds(lab, "SST")
         force_ist(book, machines, transactions)
@@ -139,16 +140,16 @@ def main(arguments: Sequence[str]) -> int:
     timings: list[dict[str, float]] = []
     try:
         with new_lab(3) as lab:
-            # Space for two copies of the data, and a gcache that holds the missed transactions.
+            # Provide disk space for two copies of the data, and a gcache that holds the missed transactions.
             overrides = {"lab_disk_gb": round(10 + 4 * options.gb), "galera_gcache_mb": 1024}
             lab.params.write_text(
                 yaml.safe_dump({**yaml.safe_load(lab.params.read_text("utf-8")), **overrides}), "utf-8"
             )
             lab.command("run")
             with open_lab(lab) as (book, machines):
-                fill(book, machines, options.gb)
+                insert_rows(book, machines, options.gb)
             for turn in range(options.repeat):
-                timings.append(one_round(lab, options.transactions))
+                timings.append(measure_round(lab, options.transactions))
                 print(f"{turn + 1}: {json.dumps({what: round(value, 1) for what, value in timings[-1].items()})}", flush=True)  # fmt: skip
                 report = {"date": datetime.now(timezone.utc).strftime("%Y-%m-%d"), "machine": machine(), "gb": options.gb, "transactions": options.transactions, "rounds": timings}  # fmt: skip
                 write_atomic(options.out / "transfers.json", json.dumps(report, indent=1) + "\n")

@@ -17,7 +17,7 @@ while sleep 1; do mariadb --ssl -h "$$DB_HOST" -u "$$DB_NAME" "$$DB_NAME" -e 'RE
 class State:
     """The observed state of the application."""
 
-    version: str  # the label on its service; empty if there is no service
+    version: str  # the version label of the application's service; empty if there is no service
     running: bool
     database: bool
     image: str

@@ -36,7 +36,7 @@ _COLOURS = {"view": "ok", "no quorum": "bad", "writer": "work", "alert": "wait",
 
 
 class Event(NamedTuple):
-    """A row of the timeline. An instant has the same start and end."""
+    """One row of the timeline. An event without a duration has the same start and end."""
 
     start: float
     end: float
@@ -46,7 +46,7 @@ class Event(NamedTuple):
 
 
 def period(hours: float, until: str = "") -> Span:
-    """Return the period that ends at ``until``, or now."""
+    """Return the period of ``hours`` that ends at ``until``, which defaults to the current time."""
     if hours <= 0:
         raise ValueError("hours must be greater than 0")
     end = min(_unix_time(until), time.time()) if until else time.time()
@@ -73,7 +73,7 @@ def collect(book: Book, span: Span) -> pandas.DataFrame:
 
 
 def as_frame(events: Iterable[Event], span: Span) -> pandas.DataFrame:
-    """Return the events that overlap a period, in order."""
+    """Return the events that overlap a period as a data frame, in time order."""
     frame = pandas.DataFrame(
         sorted(e for e in events if e.end >= span[0] and e.start <= span[1]), columns=Event._fields
     )

@@ -25,9 +25,9 @@ from swarmbook.record.notebooks import step_titles
 
 ROOT = Path(__file__).resolve().parents[1]
 _PACKAGES = ("swarmbook", "papermill", "nbclient", "ipykernel", "docker", "fabric")
-_TAIL = 25
+_OUTPUT_TAIL_LINES = 25
 #: Seconds that a run gets to clean up after Ctrl-C before it is killed.
-_FINISH_UP_S = 60
+_CLEANUP_TIMEOUT_S = 60
 
 
 def managers_for(nodes: int) -> int:
@@ -49,7 +49,7 @@ class Failed(Exception):
 
     def __init__(self, command: str, code: int, output: str) -> None:
         lines = output.rstrip().splitlines()
-        tail = lines[-_TAIL:]
+        tail = lines[-_OUTPUT_TAIL_LINES:]
         # The nodes' logs follow the error, and may push it out of the last lines.
         first = next((number for number, line in enumerate(lines) if line.lstrip().startswith("where: ")), 0)
         error = lines[max(first - 1, 0) : first + 4] if 0 < first < len(lines) - len(tail) else []
@@ -89,7 +89,7 @@ class Lab:
         self.calls = self.home / "calls.jsonl"
         base = yaml.safe_load((source / "params" / "lab.yaml").read_text("utf-8"))
         names = [f"sw{i}" for i in range(1, nodes + 1)]
-        # Use the same Consul on every computer. A swarm with workers must select Debian's version explicitly.
+        # Use the same Consul version on every computer. A swarm with workers must select Debian's version explicitly.
         own = {"cluster": self.name, "nodes": names, "swarm_managers": self.managers, "consul_source": "debian"}
         self.params.write_text(yaml.safe_dump({**base, **own}, sort_keys=False), "utf-8")
 
@@ -106,7 +106,8 @@ class Lab:
         self.calls.write_text("")
         began = time.monotonic()
         with log.open("wb") as stream:
-            # A new session keeps the terminal's Ctrl-C from the child, which then receives only the forwarded signal.
+            # Start the child in a new session, so that it receives only the forwarded signal and not the terminal's
+            # Ctrl-C.
             child = subprocess.Popen(
                 [str(program), verb, str(self.params), *options],
                 cwd=self.home,
@@ -122,7 +123,7 @@ class Lab:
                 with _ignore_interrupts("finishing up"):
                     child.send_signal(signal.SIGINT)
                     try:
-                        child.wait(_FINISH_UP_S)
+                        child.wait(_CLEANUP_TIMEOUT_S)
                     except subprocess.TimeoutExpired:
                         child.kill()
                         child.wait()
@@ -198,7 +199,7 @@ def _versions() -> dict[str, str]:
     return found
 
 
-def _engine() -> str:
+def _engine_version() -> str:
     from swarmbook.docker.api import local_engine
 
     engine = local_engine()
@@ -206,7 +207,7 @@ def _engine() -> str:
 
 
 def warm_images() -> float:
-    """Create two labs, so that the images are built and then cached for preloading. Return the seconds taken."""
+    """Build the images and cache them for preloading, which takes two temporary labs. Return the seconds taken."""
     seconds = 0.0
     for _ in range(2):
         with new_lab(1) as lab:
@@ -224,7 +225,7 @@ def machine() -> dict[str, Any]:
         "kernel": platform.release(),
         "architecture": platform.machine(),
         "python": platform.python_version(),
-        "docker_engine": _engine(),
+        "docker_engine": _engine_version(),
         "versions": _versions(),
         "commit": _git("rev-parse", "HEAD"),
         "uncommitted_changes": bool(_git("status", "--porcelain", "--untracked-files=no")),

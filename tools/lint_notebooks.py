@@ -1,4 +1,4 @@
-"""Check that the committed notebooks have the structure that the book promises.
+"""Check that the committed notebooks follow the project's notebook conventions.
 
 Usage: python tools/lint_notebooks.py [--parameters] [NOTEBOOK ...]     (default: notebooks/*.ipynb; exit 1 on findings)
 
@@ -243,7 +243,7 @@ def _check_shadowed_parameters(phase: str, cells: list[Cell]) -> Findings:
 
 
 def _check_steps(phase: str, cells: list[Cell]) -> Findings:
-    """Check that the cells call exactly the steps that the library lists, and that plans rely on."""
+    """Check that the cells call exactly the steps that the library lists for the phase. Plans rely on that list."""
     expected = [f"{step.function}(book)" for step in PHASES[phase].steps]
     actual = [
         cell.source.strip()
@@ -255,7 +255,7 @@ def _check_steps(phase: str, cells: list[Cell]) -> Findings:
 
 
 def _check_explore_cells(cells: list[Cell]) -> Findings:
-    """Check the cells for the reader. The tag ``bootstrap`` keeps a cell out of the record's steps."""
+    """Check the cells that the reader runs to explore. The tag ``bootstrap`` keeps a cell out of the record's steps."""
     for cell in cells:
         if cell.kind == "markdown" and re.search(r"To look at.*\s+```sh", cell.source):
             yield cell.number, "a “To look at” command belongs in a code cell tagged `bootstrap` and `inspect`"
@@ -300,7 +300,7 @@ _OFFICIAL_SPELLING = {name.lower(): name for name in _PRODUCT_NAMES}
 _PRODUCT_NAME_PATTERN = re.compile(rf"(?<![\w./@-])({'|'.join(_PRODUCT_NAMES)})(?![\w/@-]|[.:]\w)", re.IGNORECASE)
 
 
-def misspelt(line: str) -> list[str]:
+def misspelt_product_names(line: str) -> list[str]:
     """List the product names in a line of prose that are not in their official spelling.
 
     Code, links and file names are ignored.
@@ -309,20 +309,20 @@ def misspelt(line: str) -> list[str]:
     right = {
         *_PRODUCT_NAMES,
         *(name[0].upper() + name[1:] for name in _PRODUCT_NAMES),
-    }  # capitalized at the start of a sentence
+    }  # a lowercase name may be capitalized at the start of a sentence
     return [word for word in _PRODUCT_NAME_PATTERN.findall(prose) if word not in right]
 
 
 def _check_spelling(cells: Iterable[Cell]) -> Findings:
     for cell in cells:
         for line in _prose(cell) if cell.kind == "markdown" else ():
-            for word in misspelt(line):
+            for word in misspelt_product_names(line):
                 yield cell.number, f"{word} should be spelled {_OFFICIAL_SPELLING[word.lower()]}"
 
 
 def _check_page(path: Path) -> Findings:
     cell = Cell(1, "markdown", path.read_text(encoding="utf-8"), ())
-    # Pages also use these names in lowercase, for commands and providers.
+    # The documentation also uses these names in lowercase, as names of commands and providers.
     yield from ((number, what) for number, what in _check_spelling([cell]) if not what.split()[0].islower())
     yield from _check_links(path, [cell])
 

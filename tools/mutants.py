@@ -37,7 +37,7 @@ _MUTATED_COMPARISONS: dict[type[ast.cmpop], type[ast.cmpop]] = {
 #: Keyword arguments that hold only message text, which are not mutated.
 _MESSAGE_ARGUMENTS = {"where", "wanted", "seen", "next", "help", "because", "why"}
 #: A pytest plugin that tells coverage the ID of the running test.
-_PLUGIN = """
+_COVERAGE_PLUGIN = """
 import coverage, pytest
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item):
@@ -190,7 +190,7 @@ def measure_coverage(
     tree: RepositoryCopy, modules: list[str], tests: list[str]
 ) -> tuple[dict[str, dict[int, set[str]]], float]:
     """Return the tests that cover each line of the modules, and the duration of the whole test run."""
-    (tree.folder / "mutants_context.py").write_text(_PLUGIN)
+    (tree.folder / "mutants_context.py").write_text(_COVERAGE_PLUGIN)
     (tree.folder / "mutants.ini").write_text("[run]\ndata_file = mutants.data\n")
     measured = ["-m", "coverage", "run", "--rcfile=mutants.ini", f"--include={','.join(modules)}"]
     began = time.monotonic()

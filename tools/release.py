@@ -119,7 +119,7 @@ def build(tree: Path, dist: Path, version: str, root: Path) -> None:
     """
     epoch = run("git", "log", "-1", "--format=%ct", cwd=tree)
     python = partial(run, sys.executable, "-m", cwd=tree, SOURCE_DATE_EPOCH=epoch)
-    (tree / "man").mkdir()  # which pyproject.toml puts into the wheel
+    (tree / "man").mkdir()  # pyproject.toml includes this folder in the wheel
     run(sys.executable, "-c", _WRITE_MAN_PAGES, cwd=tree)
     python("build", "--no-isolation", "--outdir", str(dist))
     lock = str(shutil.copy(tree / "requirements" / "run.txt", dist / f"swarmbook-{version}.requirements.txt"))

@@ -1,4 +1,4 @@
-"""Run a production lab under load with a random fault every few minutes, and check its commits, pages and resources.
+"""Soak-test a production lab under load and random faults, and check its commits, pager alerts and resource use.
 
 Usage: python -m tools.soak [--minutes 120] [--seed 1]
 
@@ -41,10 +41,10 @@ _ALERT_DELAY_S = 30
 #: Seconds that Prometheus may need to notice a change: two scrapes and two evaluations.
 _DETECTION_S = 20
 #: Seconds of load between two faults.
-_QUIET_S = 90
+_FAULT_INTERVAL_S = 90
 _MAX_GROWTH = 0.1
 #: Prints the resident memory in KiB and the open files of each of swarmbook's own long-running processes.
-_USAGE = sh(
+_RESOURCE_USAGE_SCRIPT = sh(
     "for pid in $(pgrep -f '[g]alera-(entrypoint|agent|announcer)|[b]ackup[.]scheduler'); do "
     "echo $(ps -o rss= $pid) $(ls /proc/$pid/fd | wc -l); done"
 )
@@ -52,7 +52,7 @@ _USAGE = sh(
 
 @dataclass(frozen=True)
 class Outage:
-    """A drill, from its start to the cluster's recovery, and the seconds for which a member did not serve."""
+    """One drill: its start, the time of the cluster's recovery, and the seconds for which a member did not serve."""
 
     fault: str
     start: float
@@ -61,7 +61,7 @@ class Outage:
 
 
 def paging_problems(outages: Sequence[Outage], pages: Iterable[tuple[str, float]]) -> Iterator[str]:
-    """Compare the outages with the pages, which are given by name and start time."""
+    """Report outages without a pager alert, and alerts without an outage. ``pages`` are (name, start time) pairs."""
     paged = set()
     for name, started in sorted(set(pages)):
         causes = [each for each in outages if each.start <= started <= each.end + _DETECTION_S]
@@ -73,14 +73,17 @@ def paging_problems(outages: Sequence[Outage], pages: Iterable[tuple[str, float]
             yield f"{outage.fault}: a member was down for {outage.member_down_s:.0f} s without a page"
 
 
-def growth(samples: Sequence[int]) -> float:
-    """Return the relative growth in the second half, from the medians of the last three samples of each half."""
+def second_half_growth(samples: Sequence[int]) -> float:
+    """Return the relative growth during the second half of the samples.
+
+    It compares the median of the last three samples of each half.
+    """
     return statistics.median(samples[-3:]) / statistics.median(samples[: (len(samples) + 1) // 2][-3:]) - 1
 
 
-def _usage(book: Book) -> tuple[int, int]:
+def _resource_usage(book: Book) -> tuple[int, int]:
     lab = DrillLab(book, random.Random())
-    rows = [line.split() for node in lab.nodes for line in lab.run(node, _USAGE).splitlines()]
+    rows = [line.split() for node in lab.nodes for line in lab.run(node, _RESOURCE_USAGE_SCRIPT).splitlines()]
     return sum(int(row[0]) for row in rows), sum(int(row[1]) for row in rows)
 
 
@@ -98,12 +101,12 @@ def _soak(params: Path, requests: list[Any], minutes: float, seed: int) -> Itera
     usage: list[tuple[int, int]] = []
     while True:
         with Book("", load_params(params)) as book:
-            workload = run_workload(book, _QUIET_S, lambda _: None, stoppable=False)
+            workload = run_workload(book, _FAULT_INTERVAL_S, lambda _: None, stoppable=False)
             yield from (
                 f"{each.host}, {each.name}: {each.seen}" for each in verify_journals(book, workload.folder).failed
             )
             drop_tables(book)
-            usage.append(_usage(book))
+            usage.append(_resource_usage(book))
             if (start := time.time()) > started + 60 * minutes:
                 break
             result = run_drill(book, rng.choice(single_faults), rng.getrandbits(16), lambda _: None).result
@@ -115,9 +118,9 @@ def _soak(params: Path, requests: list[Any], minutes: float, seed: int) -> Itera
     print(f"{len(outages)} faults; pages: {', '.join(sorted({name for name, _ in pages})) or 'none'}")
     yield from paging_problems(outages, pages)
     for name, samples in zip(("memory in KiB", "open files"), zip(*usage)):
-        print(f"{name}: {growth(samples):+.1%} in the second half; {samples}")
-        if growth(samples) >= _MAX_GROWTH:
-            yield f"{name} grew by {growth(samples):.0%}"
+        print(f"{name}: {second_half_growth(samples):+.1%} in the second half; {samples}")
+        if second_half_growth(samples) >= _MAX_GROWTH:
+            yield f"{name} grew by {second_half_growth(samples):.0%}"
 
 
 def main(arguments: Sequence[str]) -> int:

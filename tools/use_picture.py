@@ -25,8 +25,12 @@ from swarmbook.ssh.commands import sh
 from swarmbook.workload.tally import Counters
 
 FILE = Path(__file__).resolve().parents[1] / "docs" / "use.svg"
-#: The times of the kill, the switchover and the end, in seconds.
-KILL_AT_S, SWITCH_AT_S, END_AT_S = 12.0, 28.0, 40.0
+#: Seconds from the start until the writer is killed.
+KILL_AT_S = 12.0
+#: Seconds from the start until the switchover.
+SWITCH_AT_S = 28.0
+#: Seconds from the start until the application stops.
+END_AT_S = 40.0
 
 
 def main(path: str) -> int:

@@ -25,7 +25,7 @@ import time
 from dataclasses import replace
 
 from swarmbook.agent import commit_index, datadir
-from swarmbook.agent.client import Client, NoServer, ServerError
+from swarmbook.agent.client import Client, ServerError, ServerNotListening
 from swarmbook.agent.clock import ClockCheck
 from swarmbook.agent.election import Action, Decision, MemberId, Memory, Row, decide
 from swarmbook.agent.election_sql import ElectionClient, Poll
@@ -82,7 +82,12 @@ class Agent:
                 self._log_change(f"the server does not respond: {error}")
                 publisher.status = Status(why=str(error))
                 self._election.require_causal_read()
-                holds_role, cluster_status, answered, listening = False, "", False, not isinstance(error, NoServer)
+                holds_role, cluster_status, answered, listening = (
+                    False,
+                    "",
+                    False,
+                    not isinstance(error, ServerNotListening),
+                )
             if (signal_to_send := eviction.next_signal(cluster_status, time.monotonic())) is not None:
                 log(f"the server has left the cluster and cannot rejoin; sending {signal_to_send.name} to restart it")
                 signal_server(signal_to_send)
@@ -138,10 +143,11 @@ class Agent:
         self._memory = decision.memory
         if decision.action not in (Action.NOTHING, Action.CAUSAL_READ):
             self._log_change(f"{decision.action.value}: {decision.why}")
-        if self._act(decision, poll):  # poll again to publish the result of the action
+        # If the agent acted, poll again, so that the published status shows the result.
+        if self._act(decision, poll):
             poll = self._poll(causal=False)
             if decision.action is Action.CLAIM and poll.is_writer:
-                return self._step()  # clients are waiting, so open without a pause
+                return self._step()  # make the server writable at once, because clients are waiting
         # A member that has just handed over must not start its replica again, because the new writer runs one.
         keeps_role = was_writer and poll.is_writer and not self._memory.stopping
         self._replication.reconcile(poll.following, poll.serves, keeps_role, time.monotonic())
@@ -156,16 +162,17 @@ class Agent:
         poll = self._election.poll(causal=causal)
         self.writer_tasks.scheduler_on = poll.scheduler_on
         if poll.synced and self.watchdog.flow_control.suspended:
-            # Like a donor, the member keeps its clients and gets no new ones.
+            # Report the member like a donor, so that it keeps its existing clients and gets no new ones.
             return replace(poll, synced=False, donor=True, local_state="Donor/Desynced")
         return poll
 
     def _act(self, decision: Decision, poll: Poll) -> bool:
         """Carry out a decision. Return False if there was nothing to do."""
         action, row = decision.action, poll.row
-        # The server cannot commit until it restarts, and fencing it would hang.
+        # A disconnected server cannot commit until it restarts, and fencing it would hang.
         if poll.cluster_status == "Disconnected":
-            with contextlib.suppress(OSError):  # the reason must survive a power cut
+            # Sync the server's last errors, so that the reason for the disconnect survives a power cut.
+            with contextlib.suppress(OSError):
                 datadir.sync(SERVER_STATUS, DATA)
             return False
         if action is Action.OPEN:
@@ -256,7 +263,7 @@ def _view_version() -> tuple[int, int] | None:
 
 
 def _exit_on_thread_error(failure: threading.ExceptHookArgs) -> None:
-    """Exit, so that the supervisor starts an agent with all its threads."""
+    """Exit the process when a thread fails, so that the supervisor starts a new agent with all its threads."""
     log(f"a thread failed: {failure.exc_value!r}")
     os._exit(1)
 

@@ -10,15 +10,15 @@ import time
 from pathlib import Path
 
 from swarmbook.agent import datadir, time_zones
-from swarmbook.agent.datadir import INITIAL_MEMBERS
-from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SCRIPT, SOCKET, VISIBLE_IN_DNS
+from swarmbook.agent.datadir import INITIAL_MEMBERS_FILE
+from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, RUNNING_SCRIPT_FILE, SOCKET, VISIBLE_IN_DNS
 from swarmbook.agent.processes import AS_MYSQL, Processes, StartFailed, log, show_errors
 from swarmbook.agent.settings import Settings
 
 _MARKER, _USED_MARKER, _DONE_MARKER = ROOT / "bootstrap", ROOT / "bootstrap.used", ROOT / "bootstrapped"
-_SCRIPTS = ROOT / "init.d"
-_DECOMPRESS = {".gz": "gzip", ".xz": "xz", ".zst": "zstd", ".bz2": "bzip2"}
-#: The state transfer port, which is still free on the bootstrapping member.
+_INIT_SCRIPTS_FOLDER = ROOT / "init.d"
+_DECOMPRESSORS = {".gz": "gzip", ".xz": "xz", ".zst": "zstd", ".bz2": "bzip2"}
+#: The port on which the new datadir is served. It is Galera's SST port, which is still free during the bootstrap.
 _PORT = 4444
 
 
@@ -51,11 +51,13 @@ def create(settings: Settings, processes: Processes) -> None:
     Raises:
         StartFailed: A program or an init script failed.
     """
-    _MARKER.replace(_USED_MARKER)  # first, so that no restart can bootstrap a second cluster
+    # Consume the marker first, so that a restart cannot bootstrap a second cluster.
+    _MARKER.replace(_USED_MARKER)
     datadir.sync(ROOT)
     log(f"bootstrapping the cluster {settings.cluster}")
-    share_copy = INITIAL_MEMBERS.exists()
-    # The agent must not report a server as primary that is going to stop again.
+    share_copy = INITIAL_MEMBERS_FILE.exists()
+    # If the server will be stopped again for the copy, use another socket, so that the agent does not report it as
+    # primary.
     path = SOCKET.with_name("founding.sock") if share_copy else SOCKET
     client = ["mariadb", "--user=root", f"--socket={path}", "--batch", "--skip-column-names"]
     environment = settings.configure(settings.peers, socket=path)
@@ -81,9 +83,10 @@ def create(settings: Settings, processes: Processes) -> None:
         client, input=_application_account_sql(settings.database, settings.user), text=True, check=False
     ).returncode:
         raise StartFailed("the accounts could not be created; see above")
-    for name in datadir.read(_SCRIPTS / ".run").splitlines():
+    for name in datadir.read(_INIT_SCRIPTS_FOLDER / ".run").splitlines():
         _run_script(processes, name, [*client, *([f"--database={settings.database}"] if settings.database else [])])
-    datadir.remove(_SCRIPTS)  # they can be as large and as confidential as the data
+    # Delete the init scripts, which can be as large and as confidential as the data.
+    datadir.remove(_INIT_SCRIPTS_FOLDER)
     if share_copy and processes.stop_server():
         raise StartFailed("the server did not stop cleanly; see above")
     datadir.record_series()
@@ -102,29 +105,31 @@ def _application_account_sql(database: str, user: str) -> str:
         login = "IDENTIFIED VIA mysql_native_password USING 'invalid' REQUIRE SSL ACCOUNT LOCK"
         statements.append(f"CREATE USER '{user}'@'%' {login}")
     if database and user:
-        pattern = database.replace("_", r"\_")  # a wildcard in a grant
+        pattern = database.replace("_", r"\_")  # escape `_`, which GRANT treats as a wildcard
         statements.append(f"GRANT ALL PRIVILEGES ON `{pattern}`.* TO '{user}'@'%'")
     return "".join(f"{statement};\n" for statement in statements)
 
 
 def _run_script(processes: Processes, name: str, client: list[str]) -> None:
     log(f"running {name}")
-    path, output = _SCRIPTS / name, RUN / "script.log"
+    path, output = _INIT_SCRIPTS_FOLDER / name, RUN / "script.log"
     suffix = path.suffix.lower()
     with path.open("rb") as script, output.open("wb") as file:
-        options = {"cwd": _SCRIPTS, "stdout": file, "stderr": file}
+        options = {"cwd": _INIT_SCRIPTS_FOLDER, "stdout": file, "stderr": file}
         if suffix == ".sh":
             reader = last = processes.start(["bash", "--", name], **options)
-        elif suffix in _DECOMPRESS:
-            reader = processes.start([_DECOMPRESS[suffix], "-qdc"], stdin=script, stdout=subprocess.PIPE, stderr=file)
+        elif suffix in _DECOMPRESSORS:
+            reader = processes.start(
+                [_DECOMPRESSORS[suffix], "-qdc"], stdin=script, stdout=subprocess.PIPE, stderr=file
+            )
             assert reader.stdout is not None
             with reader.stdout:
                 last = processes.start(client, stdin=reader.stdout, **options)
         else:
             reader = last = processes.start(client, stdin=script, **options)
-    SCRIPT.write_text(f"{reader.pid} {path.stat().st_size} {name}\n", "utf-8")
+    RUNNING_SCRIPT_FILE.write_text(f"{reader.pid} {path.stat().st_size} {name}\n", "utf-8")
     code = processes.wait(last) or processes.wait(reader)
-    SCRIPT.unlink()
+    RUNNING_SCRIPT_FILE.unlink()
     if code:
         show_errors(output, f"{name}: ")
         raise StartFailed(
@@ -133,7 +138,7 @@ def _run_script(processes: Processes, name: str, client: list[str]) -> None:
         )
 
 
-def _tls(settings: Settings) -> str:
+def _socat_tls_options(settings: Settings) -> str:
     return f"cafile={settings.tls}/ca.pem,cert={settings.tls}/cert.pem,key={settings.tls}/key.pem"
 
 
@@ -141,7 +146,7 @@ def serve_copy(settings: Settings, processes: Processes) -> subprocess.Popen[byt
     """Serve the new datadir to the other members, so that none needs a state transfer. Return the serving process."""
     archive, output = ROOT / "tmp" / "copy.tar", RUN / "copy.log"
     files = [each for each in sorted(os.listdir(DATA)) if not each.endswith(("galera.cache", "gvwstate.dat", "_upgrade_info"))]  # fmt: skip
-    # Nearly all of the 145 MB are zeros. cp turns them into holes, which tar skips.
+    # Nearly all of the datadir's 145 MB are zeros. cp makes the files sparse, and tar skips the holes.
     copy = ROOT / "tmp" / "copy"
     datadir.remove(copy)
     datadir.make_folder(copy)
@@ -151,20 +156,21 @@ def serve_copy(settings: Settings, processes: Processes) -> subprocess.Popen[byt
         show_errors(output)
         log("the data could not be copied; the other members will request a state transfer")
         return None
-    listen = f"OPENSSL-LISTEN:{_PORT},bind={settings.address},reuseaddr,fork,{_tls(settings)}"
+    listen = f"OPENSSL-LISTEN:{_PORT},bind={settings.address},reuseaddr,fork,{_socat_tls_options(settings)}"
     return processes.start([*AS_MYSQL, "socat", "-U", listen, f"OPEN:{archive},rdonly"], stderr=subprocess.DEVNULL)
 
 
 def fetch_copy(settings: Settings, processes: Processes, first_member: str) -> bool:
     """Fetch the new datadir, or return False if it is not served yet. Both sides must present a member certificate."""
     try:
-        socket.create_connection((first_member, _PORT), timeout=1).close()  # much cheaper than an attempt with socat
+        # Test the port first, which is much cheaper than a failed attempt with socat.
+        socket.create_connection((first_member, _PORT), timeout=1).close()
     except OSError:
         return False
     copy = ROOT / "copy"
     datadir.remove(copy)
     datadir.make_datadir(copy)
-    source = f"OPENSSL:{first_member}:{_PORT},{_tls(settings)},{settings.connect_limit}"
+    source = f"OPENSSL:{first_member}:{_PORT},{_socat_tls_options(settings)},{settings.connect_limit}"
     receive = [*AS_MYSQL, "socat", "-T", "10", "-u", source, "STDOUT"]
     socat = processes.start(receive, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     assert socat.stdout is not None
@@ -174,11 +180,12 @@ def fetch_copy(settings: Settings, processes: Processes, first_member: str) -> b
         )
     if processes.wait(socat) or failed:
         return False
-    # Fill the holes, so that a disk that is too small is noticed now.
+    # Allocate the holes in the sparse files, so that a disk that is too small is noticed now.
     for file in (*copy.glob("ib_logfile0"), *copy.glob("ibdata1"), *copy.glob("undo???")):
         _allocate(file)
     subprocess.run(["sync", "--file-system", copy], check=True)
-    with contextlib.suppress(OSError):  # refused if the datadir has a lost+found; a state transfer fills it instead
+    # The rename fails if the datadir contains lost+found. The member then gets its data by SST instead.
+    with contextlib.suppress(OSError):
         copy.replace(DATA)
         log(f"copied the data of {first_member}, which has just created the cluster")
     return True

@@ -18,8 +18,8 @@ EXPIRING_S = 3600
 _SECRETS = Path("/run/secrets")
 #: Phase 03 puts new certificates here if the service's secrets have expired, so that the member can restart.
 _RENEWED_FOLDER = ROOT / "renewed"
-#: The CA, the certificate and the key for each purpose.
-_FILES = {
+#: The file names of the CA, the certificate and the key, by the certificate's purpose.
+_FILES_BY_PURPOSE = {
     "replication": ("ca.pem", "cert.pem", "key.pem"),
     "database": ("client_ca.pem", "server_cert.pem", "server_key.pem"),
 }
@@ -44,7 +44,7 @@ def install() -> Path:
     folder.mkdir(0o750, exist_ok=True)
     os.chown(folder, 0, grp.getgrnam("mysql").gr_gid)
     metrics = ""
-    for purpose, (ca, certificate, key) in _FILES.items():
+    for purpose, (ca, certificate, key) in _FILES_BY_PURPOSE.items():
         if missing := [name for name in (ca, certificate, key) if not (_SECRETS / name).exists()]:
             raise StartFailed(f"the secret {missing[0]} is missing")
         if not _openssl("x509", "-in", _SECRETS / certificate, "-noout", "-checkend", str(EXPIRING_S)).returncode:
@@ -57,17 +57,17 @@ def install() -> Path:
         )
         for path in (_SECRETS / ca, source / certificate, source / key):
             write_private(folder / path.name, path.read_text("utf-8"))
-        expiry = _check(folder / ca, folder / certificate, folder / key)
+        expiry = _check_certificate(folder / ca, folder / certificate, folder / key)
         metrics += f'swarmbook_certificate_end_seconds{{purpose="{purpose}"}} {expiry}\n'
     for name in _STANDBY_FILES:
         if (_SECRETS / name).exists():
             write_private(folder / name, (_SECRETS / name).read_text("utf-8"))
-    for path in (RUN, ROOT):  # for the agent, and for phase 03
+    for path in (RUN, ROOT):  # the agent reads the copy in RUN, and phase 03 reads the copy in ROOT
         write_private(path / "certificates", metrics)
     return folder
 
 
-def _check(ca: Path, certificate: Path, key: Path) -> int:
+def _check_certificate(ca: Path, certificate: Path, key: Path) -> int:
     """Check a certificate and its key, and return when the certificate expires."""
     verified = _openssl("verify", "-CAfile", ca, "-untrusted", certificate, certificate)
     if "has expired" in verified.stdout:

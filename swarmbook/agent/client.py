@@ -13,8 +13,8 @@ from pathlib import Path
 QUERY_TIMEOUT_S = 5.0
 _SOCKET = "/run/mysqld/mysqld.sock"
 #: Lists this container's Unix sockets. The fourth column holds the flags, and the last column the path.
-_SOCKETS = Path("/proc/net/unix")
-_SO_ACCEPTCON = 0x10000  # kernel flag of a listening socket
+_UNIX_SOCKET_TABLE = Path("/proc/net/unix")
+_SO_ACCEPTCON = 0x10000  # the kernel's flag for a listening socket
 #: The session's lock_wait_timeout. It limits how long fencing waits for running statements and commits.
 LOCK_TIMEOUT_S = 2
 
@@ -23,7 +23,7 @@ class ServerError(Exception):
     """The server is unresponsive or returned an unexpected error."""
 
 
-class NoServer(ServerError):
+class ServerNotListening(ServerError):
     """The server is not listening yet. This is detected cheaply, without starting a client."""
 
 
@@ -38,8 +38,8 @@ class Client:
         """Run one-line statements and return all their rows. An SQL error is a row that starts with ERROR."""
         client = self._client
         if client is None or client.poll() is not None:
-            if not _is_listening():  # much cheaper than starting a client that fails
-                raise NoServer("the server is not listening yet")
+            if not _is_listening():  # this check is much cheaper than starting a client that fails
+                raise ServerNotListening("the server is not listening yet")
             client = self._client = subprocess.Popen(
                 [
                     "mariadb",
@@ -97,6 +97,6 @@ class Client:
 
 
 def _is_listening() -> bool:
-    """Tell whether the server is listening. The socket file appears shortly before that."""
-    entries = (line.split() for line in _SOCKETS.read_text().splitlines() if line.endswith(f" {_SOCKET}"))
+    """Tell whether the server is listening. The socket file is no proof, because it appears slightly earlier."""
+    entries = (line.split() for line in _UNIX_SOCKET_TABLE.read_text().splitlines() if line.endswith(f" {_SOCKET}"))
     return any(int(each[3], 16) & _SO_ACCEPTCON for each in entries)

@@ -9,12 +9,16 @@ from collections.abc import Callable, Iterable, Sequence
 
 from swarmbook.agent import peers
 
-#: Seconds by which two clocks may differ, and seconds between two comparisons.
-_MAX_SKEW_S, _INTERVAL_S = 2.0, 30.0
+#: The maximum difference between two clocks that count as equal, in seconds.
+_MAX_SKEW_S = 2.0
+#: Seconds between two comparisons of the clocks.
+_INTERVAL_S = 30.0
 
 
 def agrees_with_majority(began: float, ended: float, others: Sequence[float]) -> bool:
-    """Tell whether most clocks, including this one, agree with it. The others were read between two local times.
+    """Tell whether this member's clock agrees with the majority of all clocks, counting itself.
+
+    ``others`` are the other members' times, which were read between the local times ``began`` and ``ended``.
 
     Example:
         >>> [agrees_with_majority(100, 101, others) for others in ([], [102, 220], [220], [220, 220])]
@@ -25,7 +29,7 @@ def agrees_with_majority(began: float, ended: float, others: Sequence[float]) ->
 
 
 class ClockCheck:
-    """Compares the clocks periodically, and at once when the membership changes or this clock is set."""
+    """Compares the members' clocks periodically, and also when the membership changes or the local clock is set."""
 
     def __init__(self, addresses: Callable[[], Iterable[str]]) -> None:
         self._addresses, self._compared_with = addresses, set[str]()

@@ -12,7 +12,14 @@ import subprocess
 import sys
 import time
 
-from swarmbook.agent.paths import READY, REPORT, SCRIPT, SOCKET, STARTING, VISIBLE_IN_DNS
+from swarmbook.agent.paths import (
+    READY_MARKER,
+    REPORT_FILE,
+    RUNNING_SCRIPT_FILE,
+    SOCKET,
+    STARTING_MARKER,
+    VISIBLE_IN_DNS,
+)
 
 #: Maps the keys in the output of galera-status to the server's variable names.
 _TEXT_FIELDS = {
@@ -35,29 +42,29 @@ _QUERY = (
     "SET SESSION wsrep_sync_wait = 0; SHOW GLOBAL STATUS LIKE 'wsrep%'; "
     "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('wsrep_node_name', 'version')"
 )
-#: The value of wsrep_local_index outside a group.
-_NO_INDEX = str(2**64 - 1)
+#: The value that wsrep_local_index has while the server is not in a group.
+_INDEX_OUTSIDE_GROUP = str(2**64 - 1)
 
 
-class _NoAnswer(Exception):
+class _QueryFailed(Exception):
     """The server did not answer a query."""
 
 
-def _sql(query: str, timeout_s: float) -> str:
+def _run_sql(query: str, timeout_s: float) -> str:
     command = ["mariadb", "--user=root", "--batch", "--skip-column-names", "-e", query]
     try:
         result = subprocess.run(
             command, capture_output=True, text=True, errors="replace", timeout=timeout_s, check=False
         )
     except subprocess.TimeoutExpired:
-        raise _NoAnswer(f"no answer within {timeout_s} s") from None
+        raise _QueryFailed(f"no answer within {timeout_s} s") from None
     if result.returncode:
-        raise _NoAnswer(" ".join(result.stderr.split()) or f"the client exited with code {result.returncode}")
+        raise _QueryFailed(" ".join(result.stderr.split()) or f"the client exited with code {result.returncode}")
     return result.stdout
 
 
 def _variables(timeout_s: float) -> dict[str, str]:
-    return dict(line.partition("\t")[::2] for line in _sql(_QUERY, timeout_s).split("\n"))
+    return dict(line.partition("\t")[::2] for line in _run_sql(_QUERY, timeout_s).split("\n"))
 
 
 def _is_writer() -> bool:
@@ -76,16 +83,17 @@ def status() -> None:
     the next half second for which flow control blocked writes.
     """
     facts: dict[str, object] = {}
-    timeout_s = max(5, int(os.environ.get("GALERA_JOIN_TIMEOUT") or 0) // 30)  # longer where wait_timeout is long
+    # Scale the timeout with the parameter wait_timeout, which is long on slow machines.
+    timeout_s = max(5, int(os.environ.get("GALERA_JOIN_TIMEOUT") or 0) // 30)
     with contextlib.suppress(OSError):
-        if (report := json.loads(REPORT.read_text("utf-8")))["waits_for"]:
+        if (report := json.loads(REPORT_FILE.read_text("utf-8")))["waits_for"]:
             facts["waiting"] = report["why"]
     try:
         variables = _variables(timeout_s)
         facts |= {key: variables.get(name, "") for key, name in _TEXT_FIELDS.items()}
         for key, name in _NUMBER_FIELDS.items():
             value = variables.get(name, "")
-            facts[key] = int(value) if value.removeprefix("-").isdecimal() and value != _NO_INDEX else None
+            facts[key] = int(value) if value.removeprefix("-").isdecimal() and value != _INDEX_OUTSIDE_GROUP else None
         facts |= {key: variables.get(f"wsrep_{key}") == "ON" for key in ("ready", "connected")}
         started, paused = time.monotonic_ns(), None
         if "--flow" in sys.argv and facts["ready"]:
@@ -93,7 +101,7 @@ def status() -> None:
             paused_ns = int(_variables(timeout_s).get(_PAUSED_VARIABLE, 0)) - int(variables.get(_PAUSED_VARIABLE, 0))
             paused = round(paused_ns / (time.monotonic_ns() - started), 3)
         facts |= {"writer": _is_writer(), "paused": paused}
-    except _NoAnswer as error:
+    except _QueryFailed as error:
         facts["error"] = str(error)
     sys.stdout.write(f"{json.dumps(facts)}\n")
     sys.exit("error" in facts)
@@ -106,10 +114,10 @@ def health() -> None:
     healthy when it is Synced, or when the other members must find it after an outage. After that, it is unhealthy only
     if a restart would help. In particular, a member without a quorum stays healthy.
     """
-    # Starting a check costs 0.1 s of CPU time, so each check polls for a while.
+    # Starting a health check costs 0.1 s of CPU time, so each check keeps polling for up to two seconds.
     deadline = time.monotonic() + 2
     while True:
-        ready = READY.exists()
+        ready = READY_MARKER.exists()
         healthy, message = _running_health() if ready else _startup_health()
         if healthy or ready or time.monotonic() > deadline:
             sys.stdout.write(f"{message}\n")
@@ -126,25 +134,27 @@ def _state(timeout_s: float) -> tuple[str, ...]:
 
 def _startup_health() -> tuple[bool, str]:
     with contextlib.suppress(FileNotFoundError):
-        return VISIBLE_IN_DNS.exists(), f"starting: {STARTING.read_text('utf-8').strip()}"
+        return VISIBLE_IN_DNS.exists(), f"starting: {STARTING_MARKER.read_text('utf-8').strip()}"
     if not SOCKET.exists():
         return VISIBLE_IN_DNS.exists(), "starting: the server is not listening yet"
     try:
         state = _state(10)
         if state[:3] == ("Synced", "Primary", "ON"):
-            # The agent relaxes durability while the member catches up, and may be late to restore it on a busy machine.
-            _sql("SET GLOBAL innodb_flush_log_at_trx_commit = 1; FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS", 10)
-            READY.touch()
-    except _NoAnswer as error:
+            # Restore durability before reporting the member as ready. The agent relaxes it while the member catches up,
+            # and may restore it late on a busy machine.
+            _run_sql("SET GLOBAL innodb_flush_log_at_trx_commit = 1; FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS", 10)
+            READY_MARKER.touch()
+    except _QueryFailed as error:
         return VISIBLE_IN_DNS.exists(), f"no answer: {error}"
-    return READY.exists() or VISIBLE_IN_DNS.exists(), ", ".join(state[:2])
+    return READY_MARKER.exists() or VISIBLE_IN_DNS.exists(), ", ".join(state[:2])
 
 
 def _running_health() -> tuple[bool, str]:
     try:
         state, component, _, connected = _state(40)
-    except _NoAnswer as error:
-        return "ERROR 1040" in str(error), f"no answer: {error}"  # too many connections: a restart would not help
+    except _QueryFailed as error:
+        # Error 1040 (too many connections) counts as healthy, because a restart would not help.
+        return "ERROR 1040" in str(error), f"no answer: {error}"
     # Only a restart brings back a member that Galera has disconnected.
     return state != "Inconsistent" and connected == "ON", f"{state}, {component}, connected {connected}"
 
@@ -155,15 +165,15 @@ def script() -> None:
     Only the first words of the statement are printed, because its values may be secret.
     """
     try:
-        reader, size, name = SCRIPT.read_text("utf-8").rstrip("\n").split(" ", 2)
-        seconds = int(time.time() - os.stat(SCRIPT).st_mtime)
+        reader, size, name = RUNNING_SCRIPT_FILE.read_text("utf-8").rstrip("\n").split(" ", 2)
+        seconds = int(time.time() - os.stat(RUNNING_SCRIPT_FILE).st_mtime)
         with open(f"/proc/{reader}/fdinfo/0", encoding="ascii") as file:
             position = file.readline().split()[1]
     except (OSError, ValueError):
         return
     statement = ""
-    with contextlib.suppress(_NoAnswer):
-        statement = _sql(
+    with contextlib.suppress(_QueryFailed):
+        statement = _run_sql(
             "SELECT REGEXP_SUBSTR(LEFT(INFO, 200), '^[A-Za-z]+( +[A-Za-z_.0-9]+){0,2}') FROM information_schema.PROCESSLIST "
             "WHERE COMMAND = 'Query' AND ID <> CONNECTION_ID() AND USER = 'root' ORDER BY TIME_MS DESC LIMIT 1",
             4,

@@ -28,22 +28,24 @@ from pathlib import Path
 from swarmbook.agent.client import Client, ServerError
 
 FOLDER = Path("/var/lib/galera/commit-index")
-#: Touched when the server runs without a binary log. Its logs then lack transactions, although they look continuous.
+#: A marker file that is touched while the server runs with binary logging off. The binary logs then lack transactions,
+#: although they look continuous.
 UNLOGGED_FILE = "unlogged"
 #: How far into each second a sample begins. The rest of the second is the time that the server has to answer.
 _SAMPLE_OFFSET_S = 0.8
-#: Longer than Galera's own timeout for a causal read, so that waiting reads do not pile up.
+#: The query timeout, in seconds. It exceeds Galera's own timeout for a causal read, so that waiting reads do not pile
+#: up.
 _TIMEOUT_S = 35.0
 #: Lines have a fixed width that divides a disk sector, so the last line can be rewritten in place.
 _LINE_WIDTH = 64
 _HOUR_S = 3600
 #: Seconds between samples while the server writes no binary log.
 _UNLOGGED_INTERVAL_S = 60
-#: Files are kept as long as the binary logs, and this long if the logs never expire.
+#: How long index files are kept if the binary logs never expire. Otherwise they expire with the binary logs.
 _DEFAULT_RETENTION_S = 100 * 24 * _HOUR_S
 _UUID = re.compile(r"(?!0{8}-0{4})[0-9a-f-]{36}")
-#: Dirty reads, which the client enables, turn wsrep_sync_wait off.
-_SAMPLE = (
+#: The query turns dirty reads off. The client enables them, and the server would then ignore wsrep_sync_wait.
+_SAMPLE_QUERY = (
     "SET SESSION wsrep_dirty_reads = OFF, wsrep_sync_wait = 1;",
     "SELECT 'at', @@log_bin, @@wsrep_gtid_domain_id, @@gtid_binlog_pos, @@binlog_expire_logs_seconds;",
     "SET SESSION wsrep_dirty_reads = ON, wsrep_sync_wait = 0;",
@@ -80,10 +82,10 @@ class Index:
 def sample(server: Client, index: Index, clock_is_trusted: Callable[[], bool] = lambda: True) -> bool:
     """Take one sample, and return False if the server writes no binary log."""
     began = time.time()
-    rows = server.query(*_SAMPLE, timeout_s=_TIMEOUT_S)
+    rows = server.query(*_SAMPLE_QUERY, timeout_s=_TIMEOUT_S)
     ended = time.time()
     match rows:
-        # A temporary server without Galera has no UUID. Its state is ignored.
+        # Ignore the sample if it has no cluster UUID, as on a temporary server that runs without Galera.
         case [["at", logged, domain, gtids, keep_s], [_, history]] if _UUID.fullmatch(history):
             if logged in ("0", "OFF"):
                 (index.folder / UNLOGGED_FILE).touch()
@@ -94,7 +96,7 @@ def sample(server: Client, index: Index, clock_is_trusted: Callable[[], bool] = 
     return True
 
 
-def _record(clock_is_trusted: Callable[[], bool]) -> None:
+def _record_forever(clock_is_trusted: Callable[[], bool]) -> None:
     server, index = Client(), Index(FOLDER)
     while True:
         time.sleep((_SAMPLE_OFFSET_S - time.time()) % 1)
@@ -107,4 +109,4 @@ def _record(clock_is_trusted: Callable[[], bool]) -> None:
 
 def start(clock_is_trusted: Callable[[], bool]) -> None:
     """Start recording in a background thread."""
-    threading.Thread(target=_record, args=(clock_is_trusted,), name="commit-index", daemon=True).start()
+    threading.Thread(target=_record_forever, args=(clock_is_trusted,), name="commit-index", daemon=True).start()

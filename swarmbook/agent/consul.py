@@ -31,13 +31,15 @@ from pathlib import Path
 from typing import Any
 
 #: Read for each connection, so that Consul's CA can be replaced without restarting the member.
-_CA_FILE, _TOKEN = Path("/etc/swarmbook/consul-ca/consul-ca.pem"), Path("/run/secrets/consul_token")
+_CA_FILE, _TOKEN_FILE = Path("/etc/swarmbook/consul-ca/consul-ca.pem"), Path("/run/secrets/consul_token")
 #: Describes the startup step that must finish before the member serves.
-_STARTING = Path("/run/galera/starting")
-_AGENT = ("127.0.0.1", 9200)
-#: The polling interval and the timeout for Consul requests, in seconds.
-_POLL_INTERVAL_S, _TIMEOUT_S = 0.25, 3.0
-#: Consul's responses are never larger than this.
+_STARTING_FILE = Path("/run/galera/starting")
+_AGENT_ADDRESS = ("127.0.0.1", 9200)
+#: Seconds between two polls of the member's status.
+_POLL_INTERVAL_S = 0.25
+#: The timeout for a Consul request, in seconds.
+_TIMEOUT_S = 3.0
+#: The size limit for a response. Genuine Consul responses are always smaller.
 _MAX_RESPONSE_BYTES = 64 << 10
 #: Seconds for which the last fresh status stays valid, because polls can be late under load.
 _STALE_GRACE_S = 5.0
@@ -114,7 +116,7 @@ class Consul:
             tcp = socket.create_connection(self._address, timeout=_TIMEOUT_S)
             context = ssl.create_default_context(cafile=str(_CA_FILE))
             self._connection = context.wrap_socket(tcp, server_hostname=self._address[0])
-        token = _TOKEN.read_text("ascii").strip() if _TOKEN.exists() else ""
+        token = _TOKEN_FILE.read_text("ascii").strip() if _TOKEN_FILE.exists() else ""
         head = f"PUT {path} HTTP/1.1\r\nHost: {self._address[0]}\r\nX-Consul-Token: {token}\r\nContent-Length: {len(data)}\r\n\r\n"
         self._connection.sendall(head.encode() + data)
         with self._connection.makefile("rb") as response:
@@ -180,7 +182,9 @@ class Registration:
         return "-".join(filter(None, (self._environment["GALERA_MEMBER"], role)))
 
     def _service(self, check: Check) -> dict[str, Any]:
-        """Return the service definition.
+        """Return the Consul service definition, including the check's current status.
+
+        Without the status, the service would briefly be critical after each Consul restart.
 
         It includes the current status. Otherwise the service would briefly be critical after each Consul restart.
         """
@@ -226,7 +230,7 @@ def log(text: str) -> None:
 
 def _fetch_status(cluster: str) -> dict[str, Any]:
     """Return the status of the member's agent, or an empty dictionary if the response is missing or incomplete."""
-    with contextlib.suppress(OSError, ValueError), socket.create_connection(_AGENT, timeout=1) as connection:
+    with contextlib.suppress(OSError, ValueError), socket.create_connection(_AGENT_ADDRESS, timeout=1) as connection:
         # With this header, the agent delays an unchanged answer.
         connection.sendall(f"GET / HTTP/1.0\r\nX-Galera-Cluster: {cluster}\r\n\r\n".encode())
         with connection.makefile("rb") as response:
@@ -236,7 +240,7 @@ def _fetch_status(cluster: str) -> dict[str, Any]:
 
 
 def main() -> None:
-    """Announce the member of this container until asked to stop."""
+    """Keep this container's member registered with Consul until the process is asked to stop."""
     stop = threading.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stop.set())
@@ -247,7 +251,7 @@ def main() -> None:
         report, now = _fetch_status(os.environ["GALERA_CLUSTER"]), time.monotonic()
         starting = ""
         with contextlib.suppress(OSError):
-            starting = _STARTING.read_text("utf-8").strip()
+            starting = _STARTING_FILE.read_text("utf-8").strip()
         if report.get("fresh"):
             last_fresh, last_fresh_at = report, now
         registration.update(checks(report, last_fresh if now - last_fresh_at < _STALE_GRACE_S else {}, starting), now)

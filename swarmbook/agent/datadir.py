@@ -17,7 +17,7 @@ from swarmbook.agent.history import (
     Data,
     Fork,
     Position,
-    outvoted_with_data,
+    lost_vote_with_unique_data,
     read_forks,
     read_position,
 )
@@ -29,10 +29,10 @@ from swarmbook.agent.startup import Orders, View
 POSITION_BEFORE_TRANSFER = ROOT / "reached"
 #: Lists the members of a new database, starting with the member that creates it. Removed before the first server that
 #: clients can use starts.
-INITIAL_MEMBERS = ROOT / "together"
+INITIAL_MEMBERS_FILE = ROOT / "together"
 _GRASTATE = DATA / "grastate.dat"
-_FORKS = ROOT / "forks"
-_SERIES = ROOT / "series"
+_FORKS_FILE = ROOT / "forks"
+_SERIES_FILE = ROOT / "series"
 _MAX_FORKS = 100
 
 
@@ -45,7 +45,7 @@ def read(path: Path) -> str:
 
 
 def sync(*paths: Path) -> None:
-    """Write files, or the entries of folders, to disk."""
+    """Call fsync on each of these files or directories."""
     for path in paths:
         descriptor = os.open(path, os.O_RDONLY)
         try:
@@ -82,7 +82,7 @@ def make_datadir(path: Path = DATA) -> None:
 
 
 def prepare() -> None:
-    """Create the member's folders, and remove what an earlier start of this container left in /run."""
+    """Create the member's folders, and remove the files that an earlier start of this container left in /run."""
     ROOT.chmod(0o755)
     make_datadir()
     make_folder(ROOT / "tmp", "0700")
@@ -107,7 +107,7 @@ def saved_state() -> Position:
 def recover_position(processes: Processes) -> str:
     """Return InnoDB's ``UUID:SEQNO[,GTID]``, or an empty string. Requires the server's configuration file."""
     output = RUN / "recover.log"
-    # The empty option keeps the stopped server's SERVER_STATUS.
+    # The empty --wsrep-status-file keeps this run from overwriting the SERVER_STATUS file of the stopped server.
     processes.run(
         [*AS_MYSQL, "mariadbd", f"--defaults-file={CONFIG}", "--wsrep-status-file=", "--wsrep-recover"], output
     )
@@ -120,14 +120,15 @@ def recover_position(processes: Processes) -> str:
 
 def examine(processes: Processes) -> tuple[Data, str]:
     """Inspect the datadir. Return its state, and the position that InnoDB recovered if recovery was needed."""
-    forks = read_forks(read(_FORKS).split())[-_MAX_FORKS:]
+    forks = read_forks(read(_FORKS_FILE).split())[-_MAX_FORKS:]
     if (DATA / ".sst").exists():
         log("discarding an incomplete state transfer")
         # Remove .sst last, so that an interruption cannot leave a partial datadir that looks complete.
         remove(*(path for path in DATA.iterdir() if path.name not in (".sst", "lost+found")), DATA / ".sst")
     (DATA / "sst_in_progress").unlink(missing_ok=True)
     if not (DATA / "ibdata1").exists():
-        # Unreadable data that was set aside may hold the last commits, until a state transfer has succeeded.
+        # If the position was unknown, the datadir that was set aside may hold the last commits. It counts as
+        # irreplaceable until a state transfer has succeeded.
         reached = read(POSITION_BEFORE_TRANSFER)
         return Data(Condition.NONE, read_position(reached), forks, irreplaceable=reached == "unknown\n"), ""
     saved = saved_state()
@@ -142,18 +143,21 @@ def examine(processes: Processes) -> tuple[Data, str]:
         return Data(Condition.SOUND, position, forks), recovered
     with as_mysql():
         errors = read(SERVER_STATUS)
-    if "Inconsistency detected" in errors and not outvoted_with_data(errors):
+    if "Inconsistency detected" in errors and not lost_vote_with_unique_data(errors):
         write(EVICTED, time.strftime("%FT%TZ\n", time.gmtime()))
-    return Data(Condition.UNSAFE, position, forks, outvoted_with_data(errors)), recovered
+    return Data(Condition.UNSAFE, position, forks, lost_vote_with_unique_data(errors)), recovered
 
 
-def members(own: str) -> tuple[str, ...]:
-    """Return the configured members. Release 0.1.0 wrote no list, but gave a single member the file ``alone``."""
+def read_members(own: str) -> tuple[str, ...]:
+    """Return the names of the configured members.
+
+    Release 0.1.0 wrote no list of members. It marked the only member of a cluster with the file ``alone``.
+    """
     return tuple(read(ROOT / "members").split()) or ((own,) if (ROOT / "alone").exists() else ())
 
 
-def orders(own: str) -> Orders:
-    """Read the member's orders.
+def read_orders(own: str) -> Orders:
+    """Read the instructions that ``swarmbook recover`` has left for this member.
 
     The file ``hold`` contains a deadline. ``recover`` contains a position, a deadline and possibly ``new-history``.
     """
@@ -166,31 +170,31 @@ def orders(own: str) -> Orders:
         hold=valid(read(ROOT / "hold").split()),
         chosen=read_position(marker[0]) if valid(marker[1:]) else None,
         new_history="new-history" in marker,
-        created_database=read(INITIAL_MEMBERS).split()[:1] == [own],
+        created_database=read(INITIAL_MEMBERS_FILE).split()[:1] == [own],
     )
 
 
 def consume_orders() -> None:
-    """Remove the orders, so that none applies to more than one server start."""
+    """Remove the order files, so that an order applies to at most one server start."""
     with contextlib.suppress(FileNotFoundError):
         (ROOT / "recover").replace(ROOT / "recover.used")
-    if INITIAL_MEMBERS.exists():
-        remove(INITIAL_MEMBERS, ROOT / "copy", *(ROOT / "tmp").glob("copy*"))
+    if INITIAL_MEMBERS_FILE.exists():
+        remove(INITIAL_MEMBERS_FILE, ROOT / "copy", *(ROOT / "tmp").glob("copy*"))
     sync(ROOT)
 
 
 def write_forks(forks: Sequence[Fork]) -> None:
-    """Replace the member's list of forks."""
-    write(_FORKS, "".join(f"{position}:{tag}\n" for position, tag in forks))
+    """Replace the member's list of forks, which are the points at which the cluster's history diverged."""
+    write(_FORKS_FILE, "".join(f"{position}:{tag}\n" for position, tag in forks))
 
 
-def set_aside() -> None:
+def move_aside() -> None:
     """Move the datadir to ``forked-TIME``, and create an empty one.
 
     Raises:
         StartFailed: The disk has no room for a second datadir.
     """
-    if not (DATA / "ibdata1").exists():  # an earlier attempt to join has moved it
+    if not (DATA / "ibdata1").exists():  # an earlier attempt to join has already moved the datadir
         return
     used = sum(os.lstat(f"{folder}/{name}").st_blocks * 512 for folder, _, names in os.walk(DATA) for name in names)
     disk = os.statvfs(DATA)
@@ -206,7 +210,7 @@ def set_aside() -> None:
     log(f"{problem}. The data is kept in {aside.name}, next to the folder 'data'")
 
 
-def forget_state() -> None:
+def force_full_state_transfer() -> None:
     """Make Galera request a full state transfer."""
     with as_mysql():
         _GRASTATE.unlink(missing_ok=True)
@@ -214,7 +218,7 @@ def forget_state() -> None:
 
 
 def allow_bootstrap(position: Position) -> None:
-    """Let Galera start a primary component at a position."""
+    """Write a grastate.dat that lets Galera bootstrap a primary component at this position."""
     state = f"# GALERA saved state\nversion: 2.1\nuuid:    {position.uuid}\nseqno:   {position.seqno}\nsafe_to_bootstrap: 1\n"
     with as_mysql():
         write(_GRASTATE, state)
@@ -244,14 +248,18 @@ def image_series() -> str:
 
 def record_series() -> None:
     """Record that the system tables belong to this image's series."""
-    write(_SERIES, f"{image_series()}\n")
+    write(_SERIES_FILE, f"{image_series()}\n")
 
 
 def needs_upgrade() -> bool:
-    """Tell whether the system tables belong to an earlier MariaDB series, or raise StartFailed if it is a later one."""
+    """Tell whether the system tables belong to an earlier MariaDB series.
+
+    Raise StartFailed if their series is newer.
+    """
     if not has_data():
         record_series()
-    previous, current = read(_SERIES).strip() or "11.8", image_series()  # images that did not record it had 11.8
+    # Earlier images did not record the series, and all of them had MariaDB 11.8.
+    previous, current = read(_SERIES_FILE).strip() or "11.8", image_series()
     if [int(part) for part in previous.split(".")] > [int(part) for part in current.split(".")]:
         raise StartFailed(
             f"MariaDB {current} cannot open the data of MariaDB {previous}. Set mariadb_version to {previous} again"

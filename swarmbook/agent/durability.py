@@ -6,14 +6,16 @@ flushes is safe: the joiner serves no clients, and after a crash it fetches the 
 
 from __future__ import annotations
 
-VARIABLE = "innodb_flush_log_at_trx_commit"
-#: Values of that variable.
-EACH_COMMIT, EACH_SECOND = "1", "0"
+FLUSH_VARIABLE = "innodb_flush_log_at_trx_commit"
+#: The value of FLUSH_VARIABLE that flushes the redo log at every commit.
+FLUSH_EACH_COMMIT = "1"
+#: The value of FLUSH_VARIABLE that flushes the redo log once a second.
+FLUSH_EACH_SECOND = "0"
 
 
 def desired_value(state: str, current: str) -> str:
-    """Return the value that the variable should have, given ``wsrep_local_state_comment`` and its current value."""
+    """Return the correct ``innodb_flush_log_at_trx_commit`` for a ``wsrep_local_state_comment`` and current value."""
     if state.startswith("Joining"):
-        return EACH_SECOND
+        return FLUSH_EACH_SECOND
     # Keep the value in state Joined: a joiner is still catching up, and a former donor must stay durable.
-    return current if state == "Joined" else EACH_COMMIT
+    return current if state == "Joined" else FLUSH_EACH_COMMIT

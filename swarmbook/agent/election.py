@@ -16,7 +16,7 @@ from enum import Enum
 from swarmbook.agent.replica import ReplicationSource
 
 #: Seconds to wait before claiming the role, so that a writer that has left the view can notice and fence itself.
-GRACE_S = 0.3
+CLAIM_GRACE_S = 0.3
 #: Additional delay for each later member in the claim order, in seconds.
 CLAIM_STAGGER_S = 1.0
 #: Seconds for which the writer may be a donor or lag before it hands over to a Synced member.
@@ -141,14 +141,14 @@ def decide(observation: Observation, memory: Memory, now: float) -> Decision:
             memory,
         )
     if observation.row.writer.uuid == observation.me.uuid:
-        return _as_writer(observation, observation.row, replace(memory, writer_absent=None), now)
+        return _decide_as_writer(observation, observation.row, replace(memory, writer_absent=None), now)
     memory = replace(memory, unsynced_since=None)
     if not observation.read_only:
         return Decision(Action.FENCE, None, f"the writer is {observation.row.writer.name or 'not elected yet'}", memory)
-    return _as_reader(observation, observation.row, memory, now)
+    return _decide_as_reader(observation, observation.row, memory, now)
 
 
-def _as_writer(observation: Observation, row: Row, memory: Memory, now: float) -> Decision:
+def _decide_as_writer(observation: Observation, row: Row, memory: Memory, now: float) -> Decision:
     unsynced_since = None if observation.synced else memory.unsynced_since if memory.unsynced_since is not None else now
     memory = replace(
         memory, unsynced_since=unsynced_since, fence_blocked=memory.fence_blocked and not observation.synced
@@ -162,7 +162,7 @@ def _as_writer(observation: Observation, row: Row, memory: Memory, now: float) -
     }
     first = candidates[min(candidates)] if candidates else None
     if unsynced_since is not None and memory.read_lock_holders:
-        # Under this lock, the writer can neither commit nor hand over.
+        # While a session holds the global read lock, the writer can neither commit nor hand over.
         overdue = memory.stopping or (first is not None and now - unsynced_since >= MAX_READ_LOCK_S)
         why = f"session {memory.read_lock_holders[0]} holds the global read lock"
         return Decision(Action.END_READ_LOCK if overdue else Action.NOTHING, None, why, memory)
@@ -190,7 +190,8 @@ def _as_writer(observation: Observation, row: Row, memory: Memory, now: float) -
             )
     else:
         memory = replace(memory, pending_switchover=None)
-    # A donor can still commit, so another blocked attempt would only interrupt the application.
+    # Do not retry a blocked handover. A donor can still commit, so another attempt would only interrupt the
+    # application.
     lagging = unsynced_since is not None and now - unsynced_since >= MAX_UNSYNCED_S
     if first is not None and lagging and not memory.fence_blocked:
         return Decision(Action.HAND_OVER, first, "the writer is not Synced", memory)
@@ -206,12 +207,11 @@ def _as_writer(observation: Observation, row: Row, memory: Memory, now: float) -
     )
 
 
-def _as_reader(observation: Observation, row: Row, memory: Memory, now: float) -> Decision:
+def _decide_as_reader(observation: Observation, row: Row, memory: Memory, now: float) -> Decision:
     """Claim the role if the writer has left the view. Members take turns in name order, with staggered delays."""
     ids = {member.uuid for member in observation.view}
-    if (
-        row.writer.uuid in ids or observation.me.uuid not in ids or memory.stopping
-    ):  # a view without this member is incomplete
+    # The view is incomplete if it does not include this member.
+    if row.writer.uuid in ids or observation.me.uuid not in ids or memory.stopping:
         return Decision(Action.NOTHING, memory=replace(memory, writer_absent=None))
     since = memory.writer_absent[1] if memory.writer_absent is not None and memory.writer_absent[0] == row.term else now
     memory = replace(memory, writer_absent=(row.term, since))
@@ -219,7 +219,7 @@ def _as_reader(observation: Observation, row: Row, memory: Memory, now: float) -
     rank = next((index for index, member in enumerate(order) if member.uuid == observation.me.uuid), len(order))
     # A donor claims only after all other members have had their turn.
     turn = rank if observation.synced else rank + len(order) + 1
-    if now - since < (GRACE_S if row.writer.uuid else 0.0) + turn * CLAIM_STAGGER_S:
+    if now - since < (CLAIM_GRACE_S if row.writer.uuid else 0.0) + turn * CLAIM_STAGGER_S:
         return Decision(Action.NOTHING, memory=memory)
     why = f"{row.writer.name} has left the view" if row.writer.uuid else "there is no writer"
     return Decision(Action.CLAIM, observation.me, why, memory)

@@ -10,8 +10,8 @@ from swarmbook.agent import durability
 from swarmbook.agent.client import Client, ServerError
 from swarmbook.agent.election import MemberId, Observation, Row
 from swarmbook.agent.log import log
-from swarmbook.agent.replica import QUERY as _REPLICATION_QUERY
-from swarmbook.agent.replica import read_following
+from swarmbook.agent.replica import SOURCE_QUERY as _REPLICATION_QUERY
+from swarmbook.agent.replica import parse_source_row
 
 _STATUS_VARIABLES = (
     "wsrep_cluster_status",
@@ -23,7 +23,7 @@ _STATUS_VARIABLES = (
     "wsrep_evs_state",
     "Threads_connected",
 )
-_VARIABLES = ("read_only", "event_scheduler", "max_connections", durability.VARIABLE)
+_VARIABLES = ("read_only", "event_scheduler", "max_connections", durability.FLUSH_VARIABLE)
 _ELECTION_QUERY = "SELECT 'row', term, uuid, name, asked FROM swarmbook.writer WHERE id = 1;"
 
 
@@ -32,7 +32,7 @@ class Poll(Observation):
     """The result of one poll: the observation that the election needs, and the rest of the server's state."""
 
     view_id: str = ""  # changes with every view and every restart
-    addresses: Mapping[str, str] = field(default_factory=dict)  # by member name
+    addresses: Mapping[str, str] = field(default_factory=dict)  # each member's address, by member name
     local_state: str = ""
     cluster_status: str = ""
     cluster_uuid: str = ""
@@ -85,7 +85,7 @@ class ElectionClient:
         # both are unknown.
         tables_readable = all(error.startswith(("ERROR 1049", "ERROR 1146")) for error in errors)
         state = status["wsrep_local_state_comment"]
-        self._update_durability(state, values.get(durability.VARIABLE, ""))
+        self._update_durability(state, values.get(durability.FLUSH_VARIABLE, ""))
         view = f"{status['wsrep_gcomm_uuid']} {status['wsrep_cluster_conf_id']}"
         if causal and tables_readable:
             self._causal_view = view
@@ -101,7 +101,7 @@ class ElectionClient:
             if election_rows
             else None,
             row_is_current=self._causal_view == view,
-            following=read_following(source_rows[0]) if source_rows else None,
+            following=parse_source_row(source_rows[0]) if source_rows else None,
             view_id=view,
             addresses={each[2]: each[3].partition(":")[0] for each in members},
             local_state=state,
@@ -115,13 +115,17 @@ class ElectionClient:
     def _update_durability(self, state: str, current: str) -> None:
         """Set the redo log flush mode, so that commits are durable before the agent reports that the member serves."""
         desired = durability.desired_value(state, current)
-        # The query returns a row only on error. That is not logged: the next poll retries in 0.1 s, and notebook 08
-        # reports a value that stays wrong.
-        if not current or desired == current or self._server.query(f"SET GLOBAL {durability.VARIABLE} = {desired};"):
+        # SET GLOBAL returns a row only on error. The error is not logged: the next poll retries in 0.1 s, and notebook
+        # 08 reports a value that stays wrong.
+        if (
+            not current
+            or desired == current
+            or self._server.query(f"SET GLOBAL {durability.FLUSH_VARIABLE} = {desired};")
+        ):
             return
-        if desired == durability.EACH_COMMIT:
+        if desired == durability.FLUSH_EACH_COMMIT:
             self._server.query("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS;")
-        log(f"set {durability.VARIABLE} to {desired}")
+        log(f"set {durability.FLUSH_VARIABLE} to {desired}")
 
     def is_still_writer(self, term: int) -> bool:
         """Tell whether this member is still the writer of this term, and no switchover is requested.

@@ -12,20 +12,21 @@ from dataclasses import dataclass
 
 from swarmbook.agent.client import Client, ServerError
 
-#: In the schema mysql, because a standby does not receive the schema swarmbook.
+#: The table of recorded statuses. It is in the schema `mysql`, because the schema `swarmbook` is not replicated to a
+#: standby.
 _TABLE = "mysql.swarmbook_events"
-_CREATE = (
+_CREATE_TABLE = (
     f"CREATE TABLE IF NOT EXISTS {_TABLE} (db VARBINARY(192), name VARBINARY(192), modified BIGINT NOT NULL, "
     "status VARCHAR(8) NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB CHARACTER SET ascii;"
 )
 _LOCAL_QUERY = "SELECT HEX(db), HEX(name), UNIX_TIMESTAMP(modified), status FROM mysql.event;"
 _RECORDED_QUERY = f"SELECT HEX(db), HEX(name), modified, status FROM {_TABLE};"  # noqa: S608 - a constant
-_UNKNOWN = "SLAVESIDE_DISABLED"
-_QUOTED = "CONCAT('`', REPLACE({}, '`', '``'), '`')".format
-_HOST = "SUBSTRING_INDEX(definer, '@', -1)"
-_USER = f"LEFT(definer, CHAR_LENGTH(definer) - CHAR_LENGTH({_HOST}) - 1)"
+_UNKNOWN_STATUS = "SLAVESIDE_DISABLED"
+_quote_identifier = "CONCAT('`', REPLACE({}, '`', '``'), '`')".format
+_DEFINER_HOST = "SUBSTRING_INDEX(definer, '@', -1)"
+_DEFINER_USER = f"LEFT(definer, CHAR_LENGTH(definer) - CHAR_LENGTH({_DEFINER_HOST}) - 1)"
 #: ALTER EVENT overwrites the definer, the modification time and the character set with those of the session.
-_RESTORE = (
+_RESTORE_SQL = (
     "SELECT CONCAT('ALTER DEFINER = ', {user}, IF({host} = '', '', CONCAT('@', {quoted_host})), ' EVENT ', {db}, '.', {name}, ' {verb}'), "
     "character_set_client, collation_connection INTO @statement, @charset, @collation FROM mysql.event WHERE {where}; "
     "SET timestamp = {modified}, character_set_client = @charset, collation_connection = @collation; "
@@ -58,12 +59,12 @@ def statuses_to_restore(local: Statuses, recorded: Statuses) -> Statuses:
 
 
 def record_statements(local: Statuses, recorded: Statuses) -> list[str]:
-    """Return the statements that bring the record up to date with the writer's statuses."""
+    """Return the SQL statements that update the table of recorded statuses to match the writer's statuses."""
     stale = [f"DELETE FROM {_TABLE} WHERE {_key(event)};" for event in recorded if event not in local]  # noqa: S608 - hexadecimal
     return stale + [
         f"REPLACE INTO {_TABLE} VALUES (x'{event.db}', x'{event.name}', {event.modified}, '{status}');"  # noqa: S608
         for event, status in local.items()
-        if status not in (_UNKNOWN, recorded.get(event))
+        if status not in (_UNKNOWN_STATUS, recorded.get(event))
     ]
 
 
@@ -72,19 +73,19 @@ def _key(event: Event) -> str:
 
 
 def _restore_statement(event: Event, status: str) -> str:
-    return _RESTORE.format(
-        user=_QUOTED(_USER),
-        host=_HOST,
-        quoted_host=_QUOTED(_HOST),
-        db=_QUOTED("db"),
-        name=_QUOTED("name"),
+    return _RESTORE_SQL.format(
+        user=_quote_identifier(_DEFINER_USER),
+        host=_DEFINER_HOST,
+        quoted_host=_quote_identifier(_DEFINER_HOST),
+        db=_quote_identifier("db"),
+        name=_quote_identifier("name"),
         verb=status.removesuffix("D"),
         where=f"{_key(event)} AND UNIX_TIMESTAMP(modified) = {event.modified}",
         modified=event.modified,
     )
 
 
-def _statuses(rows: Iterable[list[str]]) -> Statuses:
+def _parse_statuses(rows: Iterable[list[str]]) -> Statuses:
     return {Event(db, name, int(modified)): status for db, name, modified, status in rows}
 
 
@@ -103,11 +104,11 @@ class Events:
 
     def _recorded(self) -> Statuses:
         try:
-            return _statuses(self._query(_RECORDED_QUERY))
+            return _parse_statuses(self._query(_RECORDED_QUERY))
         except ServerError as error:
             if not str(error).startswith("ERROR 1146"):
                 raise
-        self._query(_CREATE)
+        self._query(_CREATE_TABLE)
         return {}
 
     def sync_statuses(self) -> None:
@@ -116,7 +117,7 @@ class Events:
         Raises:
             ServerError: The server is unresponsive, or a statement failed.
         """
-        if local := _statuses(self._query(_LOCAL_QUERY)):
+        if local := _parse_statuses(self._query(_LOCAL_QUERY)):
             recorded = self._recorded()
             if self._restored:
                 if statements := record_statements(local, recorded):
@@ -140,6 +141,6 @@ class Events:
         self._query("SET GLOBAL event_scheduler = ON;")
 
     def resign(self) -> None:
-        """Disconnect, and restore the statuses again when this member is next the writer."""
+        """Disconnect when this member loses the writer role. The statuses are restored again in its next term."""
         self._server.close()
         self._restored = False

@@ -11,7 +11,7 @@ import contextlib
 import os
 from signal import Signals
 
-from swarmbook.agent.links import PID
+from swarmbook.agent.links import PID_FILE
 
 #: Seconds for which the server must be continuously disconnected before it gets SIGTERM.
 DISCONNECTED_TIMEOUT_S = 5.0
@@ -47,4 +47,4 @@ class Eviction:
 def signal_server(signal: Signals) -> None:
     """Send a signal to the server, unless it has already exited."""
     with contextlib.suppress(OSError, ValueError):
-        os.kill(int(PID.read_text()), signal)
+        os.kill(int(PID_FILE.read_text()), signal)

@@ -6,7 +6,13 @@ import time
 
 from swarmbook.agent.client import Client
 from swarmbook.agent.election_sql import Poll
-from swarmbook.agent.evs_timeouts import LARGE_GROUP, PATIENT, TimeoutPolicy, as_options, statements
+from swarmbook.agent.evs_timeouts import (
+    LARGE_GROUP_TIMEOUTS,
+    PATIENT,
+    TimeoutPolicy,
+    provider_option_statements,
+    statements,
+)
 from swarmbook.agent.links import Links
 from swarmbook.agent.log import log
 from swarmbook.agent.peers import is_synced
@@ -34,14 +40,14 @@ class TimeoutControl:
         # Stop at the first member that is not Synced, because this agent's status ages during the requests.
         if (
             not self._policy.is_short
-            and timeouts not in (PATIENT, LARGE_GROUP)
+            and timeouts not in (PATIENT, LARGE_GROUP_TIMEOUTS)
             and not all(map(is_synced, self._peers))
         ):
             self._policy.postpone(now)
             return
         rows = self._server.query(*statements(timeouts))
-        if any(each[0].startswith("ERROR 1193") for each in rows):  # unknown variable on MariaDB 10.11
-            rows = self._server.query(*as_options(timeouts))
+        if any(each[0].startswith("ERROR 1193") for each in rows):  # MariaDB 10.11 lacks these variables (error 1193)
+            rows = self._server.query(*provider_option_statements(timeouts))
         errors = [each[0] for each in rows if each[0].startswith("ERROR")]
         self._policy.record_applied(timeouts)
         log(

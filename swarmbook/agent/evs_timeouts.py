@@ -36,34 +36,36 @@ class Timeouts:
     join_retrans_s: float = 0.3
 
 
-#: Used while the membership changes. These are Galera's defaults, except for join_retrans_s: with the default of 1 s, a
-#: join took two seconds longer.
+#: The long timeouts, which are used while the membership changes. They are Galera's defaults, except for
+#: join_retrans_s: with the default of 1 s, a join took two seconds longer.
 PATIENT = Timeouts(5.0, 15.0, 1.0)
-#: Used once the group is stable, by ``galera_network``. On other networks, the timeouts are never changed.
-SHORT = {"lan": Timeouts(2.0, 15.0, 0.3), "fast": Timeouts(1.0, 15.0, 0.3)}
+#: The short timeouts for a stable group, by the parameter ``galera_network``. On other networks, the timeouts are never
+#: changed.
+SHORT_TIMEOUTS = {"lan": Timeouts(2.0, 15.0, 0.3), "fast": Timeouts(1.0, 15.0, 0.3)}
 #: Replaces the short timeouts when a connection to a member closes, because its server has probably exited.
-AFTER_DISCONNECT = SHORT["fast"]
+TIMEOUTS_AFTER_DISCONNECT = SHORT_TIMEOUTS["fast"]
 #: The largest group that uses short timeouts.
-MAX_SMALL_GROUP = 7
-#: Always used for larger groups.
-LARGE_GROUP = Timeouts(10.0, 30.0, 3.0, 1.0)
+MAX_SMALL_GROUP_SIZE = 7
+#: The timeouts that are always used for a group with more than MAX_SMALL_GROUP_SIZE members.
+LARGE_GROUP_TIMEOUTS = Timeouts(10.0, 30.0, 3.0, 1.0)
 #: Seconds without a change after which the group counts as stable.
-SETTLED_S = 10.0
+GROUP_STABLE_AFTER_S = 10.0
 
 
 class TimeoutPolicy:
     """Chooses one member's timeouts on each poll. ``network`` is the parameter ``galera_network``."""
 
     def __init__(self, network: str) -> None:
-        self._short = SHORT.get(network)
-        self._applied: Timeouts | None = PATIENT if self._short else None  # the server's initial timeouts
+        self._short = SHORT_TIMEOUTS.get(network)
+        # Start with the timeouts that the server was started with.
+        self._applied: Timeouts | None = PATIENT if self._short else None
         self._view = ""
         self._stable_since = float("-inf")
 
     @property
     def is_short(self) -> bool:
         """Whether the short timeouts are in effect."""
-        return self._applied not in (None, PATIENT, LARGE_GROUP)
+        return self._applied not in (None, PATIENT, LARGE_GROUP_TIMEOUTS)
 
     def next_timeouts(self, view: str, synced: bool, now: float, members: int, broken: bool = False) -> Timeouts | None:
         """Return the timeouts to apply now, or None if they need no change.
@@ -79,11 +81,11 @@ class TimeoutPolicy:
             return None
         if view != self._view or not synced:
             self._view, self._stable_since = view, now
-        settled = now - self._stable_since >= SETTLED_S
+        settled = now - self._stable_since >= GROUP_STABLE_AFTER_S
         # A partitioned large group keeps its timeouts, so that the partitions can merge again.
-        large = members > MAX_SMALL_GROUP or (self._applied == LARGE_GROUP and not synced)
-        short = AFTER_DISCONNECT if broken and self.is_short else self._short
-        desired = LARGE_GROUP if large else short if settled else PATIENT
+        large = members > MAX_SMALL_GROUP_SIZE or (self._applied == LARGE_GROUP_TIMEOUTS and not synced)
+        short = TIMEOUTS_AFTER_DISCONNECT if broken and self.is_short else self._short
+        desired = LARGE_GROUP_TIMEOUTS if large else short if settled else PATIENT
         return desired if desired != self._applied else None
 
     def record_applied(self, timeouts: Timeouts) -> None:
@@ -100,7 +102,7 @@ def statements(timeouts: Timeouts) -> list[str]:
     return [f"SET GLOBAL wsrep_provider_evs_{name} = {seconds:g};" for name, seconds in _ordered_options(timeouts)]
 
 
-def as_options(timeouts: Timeouts) -> list[str]:
+def provider_option_statements(timeouts: Timeouts) -> list[str]:
     """Return the equivalent statements for MariaDB 10.11, which only has ``wsrep_provider_options``."""
     return [
         f"SET GLOBAL wsrep_provider_options = 'evs.{name}=PT{seconds:g}S';"
@@ -111,7 +113,7 @@ def as_options(timeouts: Timeouts) -> list[str]:
 def _ordered_options(timeouts: Timeouts) -> list[tuple[str, float]]:
     # Galera rejects a suspect or install timeout above the inactive timeout, so raise the inactive timeout first.
     return [
-        ("inactive_timeout", LARGE_GROUP.inactive_s),
+        ("inactive_timeout", LARGE_GROUP_TIMEOUTS.inactive_s),
         ("suspect_timeout", timeouts.suspect_s),
         ("install_timeout", timeouts.inactive_s),
         ("inactive_timeout", timeouts.inactive_s),

@@ -6,10 +6,11 @@ import json
 
 from swarmbook.agent.paths import ROOT
 
-#: Begins the name of such a source in ``swarmbook.following``. No cluster's name contains a dot.
+#: The prefix of an external server's name in ``swarmbook.following``. It cannot match a cluster, because cluster names
+#: contain no dot.
 PREFIX = "external.server/"
 LOGIN_FILE, CA_FILE = ROOT / "source.json", ROOT / "source-ca.pem"
-#: While a session holds this user lock, it controls the replica instead of the agent.
+#: The name of a GET_LOCK() lock. While a session holds the lock, the agent leaves the replica to that session.
 HOLD_LOCK = "swarmbook.replica"
 
 

@@ -24,7 +24,7 @@ _BLOCKED_SESSIONS = f"{_CLIENT_SESSIONS} AND STATE = 'Waiting for backup lock' A
 #: Seconds between attempts to kill those sessions while the fence waits for its lock.
 KILL_INTERVAL_S = 0.1
 
-#: The sessions of other accounts that hold one of the locks that the fence conflicts with, oldest statement first.
+#: Selects the other accounts' sessions that hold a lock which conflicts with the fence, oldest statement first.
 _LOCK_HOLDERS = (
     "SELECT DISTINCT 'holder', p.ID, p.USER, p.TIME FROM information_schema.METADATA_LOCK_INFO m "
     "JOIN information_schema.PROCESSLIST p ON p.ID = m.THREAD_ID "
@@ -43,7 +43,7 @@ def read_lock_holders(server: Client) -> tuple[int, ...]:
 
 
 def _describe_blocker(server: Client) -> str:
-    # The statement is left out, because its values may be secret.
+    # Leave the session's statement out of the description, because its values may be secret.
     rows = (each for each in server.query(_LOCK_HOLDERS.format(mode="MDL_BACKUP_")) if each[0] == "holder")
     return next((f"session {id} of {user}, for {seconds} s" for _, id, user, seconds in rows), "an unknown session")
 
@@ -56,9 +56,9 @@ def fence(server: Client, *, kill: bool) -> None:
     """
     for attempt in range(3):
         with _kill_blockers() if kill else contextlib.nullcontext():
-            errors = _errors(server, "FLUSH TABLES WITH READ LOCK;") if kill else []
+            errors = _statement_errors(server, "FLUSH TABLES WITH READ LOCK;") if kill else []
             if not _timed_out(errors):
-                errors += _errors(server, "SET GLOBAL read_only = 1;")
+                errors += _statement_errors(server, "SET GLOBAL read_only = 1;")
         if kill:
             _kill_sessions(server, _CLIENT_SESSIONS)
             server.query("UNLOCK TABLES;")
@@ -68,7 +68,7 @@ def fence(server: Client, *, kill: bool) -> None:
     raise FenceBlocked(_describe_blocker(server)) if _timed_out(errors) else ServerError(errors[0])
 
 
-def _errors(server: Client, statement: str) -> list[str]:
+def _statement_errors(server: Client, statement: str) -> list[str]:
     rows = server.query(statement, timeout_s=LOCK_TIMEOUT_S + QUERY_TIMEOUT_S)
     return [each[0] for each in rows if each[0].startswith("ERROR")]
 

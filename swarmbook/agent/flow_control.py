@@ -12,10 +12,10 @@ from swarmbook.agent.client import Client
 from swarmbook.agent.log import log
 from swarmbook.agent.paths import SOCKET
 
-#: A queue length, in write sets, that no dump outlasts.
-_UNLIMITED = 1_000_000_000
+#: The flow control limit while it is suspended, in write sets. No dump runs long enough to queue this many.
+_SUSPENDED_QUEUE_LIMIT = 1_000_000_000
 _SAVED_SETTINGS_FILE = SOCKET.with_name("flow-control")
-_SETTINGS = "SELECT REGEXP_SUBSTR(@@wsrep_provider_options, '(?<=gcs.fc_limit = )[0-9]+'), @@wsrep_slave_threads;"
+_SETTINGS_QUERY = "SELECT REGEXP_SUBSTR(@@wsrep_provider_options, '(?<=gcs.fc_limit = )[0-9]+'), @@wsrep_slave_threads;"
 
 
 class FlowControl:
@@ -34,7 +34,7 @@ class FlowControl:
 
     def suspend(self) -> None:
         """Stop requesting flow control."""
-        for limit, appliers in (row for row in self._server.query(_SETTINGS) if len(row) == 2):
+        for limit, appliers in (row for row in self._server.query(_SETTINGS_QUERY) if len(row) == 2):
             if not self.suspended:
                 new = self._saved.with_suffix(".new")
                 new.write_text(f"{limit} {appliers}")
@@ -42,10 +42,10 @@ class FlowControl:
                 log("this member holds up all commits; its flow control is suspended until it has caught up")
             # wsrep_desync cannot be used, because it waits for flow control too. Galera applies a new limit only when
             # an applier takes a write set from the queue, and all existing appliers are blocked.
-            self._set(_UNLIMITED, self._original()[1] + 1)
+            self._set(_SUSPENDED_QUEUE_LIMIT, self._original()[1] + 1)
 
     def restore(self, queue: int) -> None:
-        """Restore a suspended flow control if the receive queue, in write sets, is short again."""
+        """Resume flow control if it is suspended and the receive queue (``queue``, in write sets) is short again."""
         if self.suspended and queue < self._original()[0]:
             self._set(*self._original())
             self._saved.unlink()
@@ -55,6 +55,7 @@ class FlowControl:
         return tuple(map(int, self._saved.read_text().split()))
 
     def _set(self, limit: int, appliers: int) -> None:
-        if self._server.query(f"SET GLOBAL wsrep_provider_gcs_fc_limit = {limit};"):  # unknown on MariaDB 10.11
+        # The query returns an error row on MariaDB 10.11, which lacks this variable.
+        if self._server.query(f"SET GLOBAL wsrep_provider_gcs_fc_limit = {limit};"):
             self._server.query(f"SET GLOBAL wsrep_provider_options = 'gcs.fc_limit={limit}';")
         self._server.query(f"SET GLOBAL wsrep_slave_threads = {appliers};")

@@ -1,4 +1,4 @@
-"""Compare the members' data to find which holds every acknowledged commit and which has diverged. Pure.
+"""Compare the members' data to find a member with every acknowledged commit, and any diverged members. Pure.
 
 The members' supervisors and ``swarmbook recover`` both decide with :func:`choose`.
 """
@@ -12,8 +12,9 @@ from enum import Enum
 from itertools import combinations
 
 UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
-#: Members pass on only their latest forks, so a fork older than these may be missing on a member that joined later.
-_FORKS_COMPARED = 20
+#: The number of recent forks that are compared. Members pass on only their latest forks, so a member that joined later
+#: may lack older ones.
+_MAX_FORKS_COMPARED = 20
 
 
 @dataclass(frozen=True)
@@ -38,13 +39,13 @@ Fork = tuple[Position, str]
 
 
 class Condition(str, Enum):
-    """What a member's datadir can be used for."""
+    """The condition of a member's datadir, which determines whether the cluster can continue from it."""
 
     SOUND = "sound"
-    #: InnoDB opens it, but Galera has marked it unsafe: the server ended during a schema change or a request for a
-    #: state transfer, or was evicted as inconsistent.
+    #: InnoDB can open the datadir, but Galera has marked it unsafe: the server stopped during a schema change or a
+    #: request for a state transfer, or was evicted as inconsistent.
     UNSAFE = "unsafe"
-    #: It is empty, incomplete or unreadable.
+    #: The datadir is empty, incomplete or unreadable.
     NONE = "none"
 
 
@@ -105,7 +106,8 @@ def choose(members: Mapping[str, Data | None]) -> Choice:
         name: data.position for name, data in reported.items() if data.position and data.position != NO_POSITION
     }
     sound = [name for name in positions if reported[name].condition is Condition.SOUND]
-    # An operator has already accepted the loss of these histories' commits after the fork.
+    # Find the histories that a forced recovery has replaced. An operator has already accepted the loss of their commits
+    # after the fork.
     replaced = {
         position.uuid for name in sound for position, _ in reported[name].forks if position.uuid != positions[name].uuid
     }
@@ -157,18 +159,18 @@ def diverged(data: Data, uuid: str, forks: Sequence[Fork]) -> bool:
     )
 
 
-def outvoted_with_data(server_errors: str) -> bool:
-    """Tell from a server's last errors whether it lost a vote, and has changes or rows that the cluster lacks.
+def lost_vote_with_unique_data(server_errors: str) -> bool:
+    """Tell from a server's last errors whether it lost an inconsistency vote while holding data that the cluster lacks.
 
-    That is so if the others failed to apply a change that succeeded here, or if a row change failed only here. A schema
-    change that failed only here leaves nothing to keep.
+    It holds such data if the other members failed to apply a change that succeeded here, or if a row change failed only
+    here. A schema change that failed only here leaves no data worth keeping.
     """
     return "is inconsistent with group" in server_errors or "Failed to apply write set" in server_errors
 
 
 def _unshared_fork_seqnos(uuid: str, first: Sequence[Fork], other: Sequence[Fork]) -> list[int]:
-    """Return the seqnos of the forks of a history that only one side knows."""
-    forks = (set(first[-_FORKS_COMPARED:]) - set(other)) | (set(other[-_FORKS_COMPARED:]) - set(first))
+    """Return the seqnos of the forks in history ``uuid`` that appear in only one of the two lists."""
+    forks = (set(first[-_MAX_FORKS_COMPARED:]) - set(other)) | (set(other[-_MAX_FORKS_COMPARED:]) - set(first))
     return [position.seqno for position, _ in forks if position.uuid == uuid]
 
 

@@ -11,12 +11,13 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
-#: Seconds after which a poller that has sent no request is ignored. Active pollers are faster, even under load.
+#: Seconds without a request after which a poller counts as gone. Active pollers send requests more often, even under
+#: load.
 POLLER_EXPIRY_S = 5.0
 #: Seconds for which an unchanged response is delayed. HAProxy's check timeout is 0.7 s.
-HOLD_S = 0.4
-#: Each delayed response keeps a socket open, and select() handles fewer than 1024.
-_MAX_HELD = 512
+LONG_POLL_S = 0.4
+#: The maximum number of delayed responses. Each keeps a socket open, and select() handles fewer than 1024 sockets.
+_MAX_DELAYED_RESPONSES = 512
 
 
 @dataclass(frozen=True)
@@ -46,7 +47,7 @@ class Pollers:
         }
 
     def all_polled_twice_since(self, time_s: float) -> bool:
-        """Tell whether every active poller has polled twice since a time, and so has acted on a newer response."""
+        """Tell whether every active poller has polled twice since ``time_s``, and so has acted on a newer response."""
         return all(previous >= time_s for previous, last in self._polls.values() if last > time_s - POLLER_EXPIRY_S)
 
     def wait(self, timeout_s: float) -> None:
@@ -56,11 +57,11 @@ class Pollers:
             time.sleep(0.01)
 
 
-def cluster_of(request: bytes) -> str:
+def parse_cluster_header(request: bytes) -> str:
     """Return the value of a request's X-Galera-Cluster header, or an empty string if it is missing.
 
     Example:
-        >>> cluster_of(b"GET /writer HTTP/1.0\\r\\nx-galera-cluster: shop\\r\\n\\r\\n")
+        >>> parse_cluster_header(b"GET /writer HTTP/1.0\\r\\nx-galera-cluster: shop\\r\\n\\r\\n")
         'shop'
     """
     headers = (each.partition(b":") for each in request.split(b"\r\n")[1:])
@@ -72,18 +73,18 @@ class Server:
     """A single-threaded HTTP server with long polling.
 
     The response to a poller (a client that names the cluster) is delayed until the status changes, or for at most
-    :data:`HOLD_S`. Pollers therefore send far fewer requests, and still learn of a change at once.
+    :data:`LONG_POLL_S`. Pollers therefore send far fewer requests, and still learn of a change at once.
 
     Args:
         answer: Returns the status code and body for a path and a cluster name.
         pollers: Records the ``/writer`` requests.
-        may_hold: Tells whether the response for a path may be delayed now.
+        may_delay: Tells whether the response for a path may be delayed now.
     """
 
     def __init__(
-        self, answer: Callable[[str, str], tuple[int, str]], pollers: Pollers, may_hold: Callable[[str], bool]
+        self, answer: Callable[[str, str], tuple[int, str]], pollers: Pollers, may_delay: Callable[[str], bool]
     ) -> None:
-        self._answer, self._pollers, self._may_hold = answer, pollers, may_hold
+        self._answer, self._pollers, self._may_delay = answer, pollers, may_delay
         self._held: deque[_Request] = deque()
         self._changed = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
 
@@ -113,8 +114,8 @@ class Server:
             return
         parts = head.split(b"\r\n", 1)[0].split()
         path = parts[1].decode("ascii", "replace") if len(parts) > 1 else ""
-        request = _Request(connection, address, path, cluster_of(head), time.monotonic() + HOLD_S)
-        if request.cluster and len(self._held) < _MAX_HELD and self._may_hold(path):
+        request = _Request(connection, address, path, parse_cluster_header(head), time.monotonic() + LONG_POLL_S)
+        if request.cluster and len(self._held) < _MAX_DELAYED_RESPONSES and self._may_delay(path):
             self._held.append(request)
         else:
             self._reply(request)

@@ -18,15 +18,17 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 
 #: The server's PID file.
-PID = Path("/run/mysqld/mysqld.pid")
-#: Galera's replication port and the TCP state ESTABLISHED, as written in /proc/net/tcp.
-_PORT, _ESTABLISHED = f":{4567:04X}", "01"
+PID_FILE = Path("/run/mysqld/mysqld.pid")
+#: Galera's replication port, as written in /proc/net/tcp.
+_PORT = f":{4567:04X}"
+#: The TCP state ESTABLISHED, as written in /proc/net/tcp.
+_ESTABLISHED = "01"
 
 
 class Links:
     """Tracks the server's connections to the other members. ``pid`` is the server's PID file."""
 
-    def __init__(self, pid: Path = PID, proc: Path = Path("/proc")) -> None:
+    def __init__(self, pid: Path = PID_FILE, proc: Path = Path("/proc")) -> None:
         self._pid, self._proc = pid, proc
         self._others: Collection[str] = ()
         self._ever_connected: frozenset[str] = frozenset()
@@ -53,7 +55,7 @@ class Links:
         return self._broken
 
     def _descriptors(self, sockets: Collection[str]) -> Iterable[tuple[str, str]]:
-        """Yield the server's file descriptors that refer to these sockets, each with its socket."""
+        """Yield a (file descriptor, socket) pair for each of these sockets that the server has open."""
         folder = self._proc / self._pid.read_text("ascii").strip() / "fd"
         for number in os.listdir(folder):
             file = f"{folder}/{number}"

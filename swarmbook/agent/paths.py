@@ -13,19 +13,21 @@ SAVED_VIEW = DATA / "gvwstate.dat"
 SERVER_STATUS = DATA / "wsrep_status.json"
 #: Holds the time of the member's last eviction over a schema change, until an operator deletes the file.
 EVICTED = ROOT / "evicted"
-#: Only root may write here, because root would follow a link that the server placed in it.
+#: The folder for runtime files. Only root may write to it, because root would follow a symlink that the server placed
+#: there.
 RUN = Path("/run/galera")
 CONFIG = RUN / "my.cnf"
-#: The supervisor's report, which the agent passes on.
-REPORT = RUN / "startup.json"
-#: Exists until the member may serve, and holds the reason.
-STARTING = RUN / "starting"
-#: Makes the health check pass before the member is Synced, because Docker's DNS returns only healthy tasks.
+#: The supervisor's report, which the agent serves to the other members.
+REPORT_FILE = RUN / "startup.json"
+#: This file exists until the member may serve, and names the pending startup step.
+STARTING_MARKER = RUN / "starting"
+#: While this file exists, the health check passes although the member is not Synced. Docker's DNS returns only healthy
+#: tasks.
 VISIBLE_IN_DNS = RUN / "recovering"
 #: Created by the health check when it first finds the member Synced.
-READY = RUN / "ready"
+READY_MARKER = RUN / "ready"
 #: Describes the running init script: the PID of the process that reads it, its size and its name.
-SCRIPT = RUN / "script"
+RUNNING_SCRIPT_FILE = RUN / "script"
 SOCKET = Path("/run/mysqld/mysqld.sock")
 #: The operator's server settings.
 SETTINGS = Path("/etc/swarmbook/galera.cnf")

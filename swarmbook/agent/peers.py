@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from swarmbook.agent.history import UUID, Condition, Data, read_forks, read_position
-from swarmbook.agent.paths import REPORT
+from swarmbook.agent.paths import REPORT_FILE
 from swarmbook.agent.startup import Decision, Report, State
 
 PORT = 9200
@@ -43,7 +43,7 @@ def to_json(report: Report, decision: Decision) -> str:
 def own_report() -> dict[str, Any]:
     """Return the report that this member's supervisor has published, or an empty dictionary if there is none yet."""
     with contextlib.suppress(FileNotFoundError):
-        return dict(json.loads(REPORT.read_text("utf-8")))
+        return dict(json.loads(REPORT_FILE.read_text("utf-8")))
     return {}
 
 
@@ -51,7 +51,7 @@ def read_report(address: str, answer: bytes) -> Report | None:
     """Parse an agent's response to ``GET /``, or return None if it is invalid."""
     try:
         body = json.loads(answer.partition(b"\r\n\r\n")[2])
-        # An agent of release 0.1.0 passes on no report.
+        # Agents of release 0.1.0 do not include the supervisor's report in their response, so derive the state.
         startup: Mapping[str, Any] = body.get("startup", {"state": "unknown" if body.get("gathering") else "waiting"})
         state = State(startup.get("state", "unknown"))
         if body["fresh"] is True and body["primary"] is True:
@@ -59,17 +59,17 @@ def read_report(address: str, answer: bytes) -> Report | None:
         elif body["fresh"] is True and body.get("component") == "non-Primary":
             state = State.NON_PRIMARY
         return Report(
-            _name(body["member"]),
+            _validated_name(body["member"]),
             state,
-            _uuid(startup.get("ticket", "")),
-            tuple(map(_name, startup.get("members", ()))),
+            _validated_uuid(startup.get("ticket", "")),
+            tuple(map(_validated_name, startup.get("members", ()))),
             Data(
                 Condition(startup.get("condition", "none")),
                 read_position(startup.get("position", "")),
                 read_forks(body.get("forks", ())),
             ),
-            _uuid((state is State.PRIMARY and body.get("history")) or startup.get("history", "")),
-            tuple((_name(name), _uuid(ticket)) for name, ticket in startup.get("view", ())),
+            _validated_uuid((state is State.PRIMARY and body.get("history")) or startup.get("history", "")),
+            tuple((_validated_name(name), _validated_uuid(ticket)) for name, ticket in startup.get("view", ())),
             changing=body.get("changing") is True,
             synced=body.get("reader") is True,
             writer=bool(body.get("writer") or body.get("leaving")),
@@ -79,16 +79,16 @@ def read_report(address: str, answer: bytes) -> Report | None:
         return None
 
 
-def _name(text: str) -> str:
+def _validated_name(text: str) -> str:
     return _require_match(r"[A-Za-z0-9._-]+", text)
 
 
-def _uuid(text: str) -> str:
+def _validated_uuid(text: str) -> str:
     return _require_match(f"({UUID})?", text)
 
 
 def _require_match(pattern: str, text: str) -> str:
-    """Check a value that goes into the server's files unquoted."""
+    """Return ``text`` if it matches the pattern, or raise ValueError. It is written to the server's files unquoted."""
     if not re.fullmatch(pattern, text):
         raise ValueError(text)
     return text
@@ -133,7 +133,7 @@ def fetch(addresses: Iterable[str]) -> dict[str, bytes]:
 
 
 def reports(addresses: Iterable[str]) -> list[Report]:
-    """Return the reports of the members at these addresses that answer."""
+    """Query the members at these addresses, and return the reports of those that respond."""
     return [report for address, answer in fetch(addresses).items() if (report := read_report(address, answer))]
 
 

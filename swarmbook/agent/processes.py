@@ -17,17 +17,18 @@ from swarmbook.agent.paths import CONFIG
 
 #: Runs the rest of a command line as the server's user.
 AS_MYSQL = ("setpriv", "--no-new-privs", "--reuid=mysql", "--regid=mysql", "--init-groups")
-#: Seconds that the agent gets to hand over the writer role, and that the announcer gets to deregister from Consul.
+#: Seconds to wait for each helper process to exit. The agent first hands over the writer role, and the announcer first
+#: deregisters the member from Consul.
 _STOP_TIMEOUTS_S = {"agent": 15.0, "announcer": 3.0}
 #: Minimum seconds between two starts of the agent or the announcer.
-_RESPAWN_S = 0.5
+_MIN_RESPAWN_INTERVAL_S = 0.5
 
 
 class StartFailed(Exception):
     """The member cannot start."""
 
 
-class Stopped(Exception):
+class StopRequested(Exception):
     """The container was asked to stop."""
 
 
@@ -49,7 +50,7 @@ def show_errors(file: Path, prefix: str = "") -> None:
 
 @contextlib.contextmanager
 def as_mysql() -> Iterator[None]:
-    """Access files as the server's user. A link in the datadir could otherwise lead root to any file."""
+    """Access files as the server's user, so that a symlink in the datadir cannot lead root to other files."""
     user = pwd.getpwnam("mysql")
     os.setegid(user.pw_gid)
     os.seteuid(user.pw_uid)
@@ -116,19 +117,19 @@ class Processes:
         return process.returncode
 
     def sleep(self, seconds: float) -> None:
-        """Sleep until the time is over, a signal arrives or a process exits.
+        """Sleep until ``seconds`` have passed, a signal arrives or a process exits.
 
         Raises:
-            Stopped: The container was asked to stop.
+            StopRequested: The container was asked to stop.
             ServerExited: The server has exited.
         """
         self._pause(0 if self._stopping else seconds)
         if self._stopping:
-            raise Stopped
+            raise StopRequested
         if self.server is not None and self.server.poll() is not None:
             raise ServerExited
         for name, (process, started, command, environment) in self._services.items():
-            if process.poll() is not None and time.monotonic() - started >= _RESPAWN_S:
+            if process.poll() is not None and time.monotonic() - started >= _MIN_RESPAWN_INTERVAL_S:
                 log(f"the {name} exited; restarting it")
                 self.keep_running(name, command, environment)
 
@@ -153,7 +154,7 @@ class Processes:
     def _pause(self, seconds: float) -> None:
         if select.select([self._wake], [], [], seconds)[0]:
             os.read(self._wake, 4096)
-        # Orphans are reaped here. Our own children are left to Popen, which keeps their exit codes.
+        # Reap orphaned processes. Leave this process's own children to Popen, which keeps their exit codes.
         with contextlib.suppress(ChildProcessError):
             while ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT):
                 child = self._children.pop(ended.si_pid, None)

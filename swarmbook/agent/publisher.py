@@ -31,7 +31,7 @@ class Publisher:
     """Holds the published status, and answers HTTP requests from it.
 
     Only the control loop writes ``status`` and ``handing_over``; any thread may read them. A status is immutable, so
-    readers need no lock. The HTTP thread runs :meth:`answer` and :meth:`may_hold`. Any thread may call :meth:`wake`.
+    readers need no lock. The HTTP thread runs :meth:`answer` and :meth:`may_delay`. Any thread may call :meth:`wake`.
     """
 
     def __init__(
@@ -39,10 +39,11 @@ class Publisher:
     ) -> None:
         self._cluster, self._name, self._network, self._stop = cluster, name, network, stop
         self._status, self._progress = Status(), progress
-        self.handing_over = False  # the status does not expire meanwhile, although the control loop does not poll
+        # During a handover, the control loop does not poll. This flag keeps the status from expiring meanwhile.
+        self.handing_over = False
         self.last_change = time.monotonic()
         self.pollers = Pollers()
-        self.http = Server(self.answer, self.pollers, self.may_hold)
+        self.http = Server(self.answer, self.pollers, self.may_delay)
 
     @property
     def status(self) -> Status:
@@ -64,7 +65,7 @@ class Publisher:
         """Tell whether nothing has changed for a while, and the agent has not been asked to stop."""
         return time.monotonic() - self.last_change > STABLE_AFTER_S and not self._stop.is_set()
 
-    def may_hold(self, path: str) -> bool:
+    def may_delay(self, path: str) -> bool:
         """Tell whether a response may be delayed.
 
         A delay postpones detecting an unresponsive writer, which matters only on a fast network.
@@ -87,7 +88,8 @@ class Publisher:
                 "reads": reads == 200, "full": status.full, "changing": status.changing, "standby": status.standby() if status.follows else None,
                 "blocked_by": status.blocked_by, "component": status.component, "history": status.history, "forks": report.pop("forks", []), "startup": report,
                 "progress": vars(self._progress()), "clock": time.time(),
-                "view": None,  # members of release 0.1.0 ignore the forks in an answer without this key
+                # Members of release 0.1.0 ignore the forks in a response that lacks this key.
+                "view": None,
             }  # fmt: skip
             return 200, json.dumps(body)
         if path == "/wake":

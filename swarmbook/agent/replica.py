@@ -24,7 +24,7 @@ CREATE_TABLE = (
     "wanted TINYINT NOT NULL, since DATETIME(3) NOT NULL) ENGINE=InnoDB"
 )
 #: Runs on every poll. A server without this table is not a standby.
-QUERY = "SELECT 'following', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1;"
+SOURCE_QUERY = "SELECT 'following', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1;"
 #: The column for the source's cluster UUID, which tables from version 0.1.0 lack.
 ADD_HISTORY = "ALTER TABLE swarmbook.following ADD COLUMN IF NOT EXISTS history VARCHAR(36) NOT NULL DEFAULT '';"
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
@@ -34,7 +34,7 @@ POLL_INTERVAL_S = 1.0
 RETRY_S = 8.0
 #: Seconds of silence after which the connection counts as lost. The source sends a heartbeat every 2 s.
 _NET_TIMEOUT_S = 6
-_TLS = ("/run/galera/tls", "/dev/shm/galera-tls")  # noqa: S108  # the entrypoint keeps keys in memory, never on disk
+_TLS_FOLDERS = ("/run/galera/tls", "/dev/shm/galera-tls")  # noqa: S108  # the entrypoint keeps keys in memory, never on disk
 _ADDRESS = re.compile(r"([0-9A-Za-z.:_-]{2,253}|\[[0-9A-Fa-f:]{2,45}\]):([0-9]{1,5})")
 _GTID = re.compile(r"([0-9]{1,10})-([0-9]{1,10})-([0-9]{1,19})")
 
@@ -93,8 +93,8 @@ class Replica:
         return "connects" if self.applies and not self.error else "stopped" if not self.applies else "no source"
 
 
-def read_following(row: list[str]) -> ReplicationSource | None:
-    """Parse the result of :data:`QUERY`, or return None if this cluster is not a standby."""
+def parse_source_row(row: list[str]) -> ReplicationSource | None:
+    """Parse the result of :data:`SOURCE_QUERY`, or return None if this cluster is not a standby."""
     if len(row) != 6 or row[5] != "1":
         return None
     matches = (_ADDRESS.fullmatch(each) for each in row[2].split())
@@ -103,7 +103,7 @@ def read_following(row: list[str]) -> ReplicationSource | None:
     return ReplicationSource(re.sub(r"[^A-Za-z0-9._/-]", "", row[1]), hosts, re.sub(r"[^a-z0-9_]", "", row[3]), start)
 
 
-def read_replica(output: str) -> Replica | None:
+def parse_replica_status(output: str) -> Replica | None:
     """Parse ``SHOW SLAVE STATUS\\G``, or return None if no replica is configured."""
     fields = {
         key.strip(): value.strip() for key, sep, value in (line.partition(":") for line in output.splitlines()) if sep
@@ -185,13 +185,13 @@ class ReplicaControl:
                 self._start(following, address)
         if now - self._last_poll < POLL_INTERVAL_S:
             return
-        # After a long pause, the server may have reconnected unobserved.
+        # After a long pause between polls, the replica may have reconnected without the agent noticing.
         observed_recently, self._last_poll = now - self._last_poll < RETRY_S, now
-        replica = read_replica(self._status())
+        replica = parse_replica_status(self._status())
         self.replica = (
             replace(replica or Replica(), error=self._error, diverged=self._diverged) if self._error else replica
         )
-        if self._pending is not None or (following.is_external and self._is_held()):
+        if self._pending is not None or (following.is_external and self._is_controlled_by_session()):
             return
         if (
             observed_recently
@@ -202,17 +202,19 @@ class ReplicaControl:
         ):
             self._last_attempt, self._connected, self._running = now, True, True
         elif now - self._last_attempt >= RETRY_S or (self._connected and replica is not None):
-            # The server would reconnect without checking the source's history. It still applies what it has received.
+            # Stop the I/O thread, which would otherwise reconnect without a check of the source's history. The SQL
+            # thread still applies the events that were received.
             self._query("STOP SLAVE IO_THREAD;", timeout_s=20.0)
             address = following.hosts[self._attempts % len(following.hosts)]
             self._running, self._connected, self._last_attempt = True, False, now
             self._attempts += 1
-            if following.is_external:  # it need not have a cluster UUID
+            # An external source may have no cluster UUID, so skip that check.
+            if following.is_external:
                 self._start(following, address)
             else:
                 self._pending = address, self._query_source(*address, following.login)
 
-    def _is_held(self) -> bool:
+    def _is_controlled_by_session(self) -> bool:
         return ["0"] in self._query(f"SELECT IS_FREE_LOCK('{external_source.HOLD_LOCK}');")
 
     def _check_source(self, following: ReplicationSource, address: tuple[str, int], output: str) -> bool:
@@ -247,11 +249,14 @@ class ReplicaControl:
     def _start(self, following: ReplicationSource, address: tuple[str, int]) -> None:
         host, port = address
         try:
-            prepare, login = external_source.login_options() if following.is_external else ("", _login(following))
+            prepare, login = (
+                external_source.login_options() if following.is_external else ("", _login_options(following))
+            )
         except OSError:
             self._log("cannot replicate: this member has no login for the source; repeat swarmbook migrate")
             return
-        self._query("STOP SLAVE;", timeout_s=20.0)  # otherwise it could apply a transaction after the position is read
+        # Stop the replica first, or it could apply a transaction after the position is read.
+        self._query("STOP SLAVE;", timeout_s=20.0)
         rows = self._query(
             "SELECT 'pos', @@gtid_binlog_pos, @@gtid_slave_pos;",
             "SELECT 'kept', GROUP_CONCAT(CONCAT(domain_id, '-', server_id, '-', seq_no)) FROM "
@@ -296,21 +301,21 @@ class ReplicaControl:
         self._last_poll = self._last_attempt = float("-inf")
 
 
-def _login(following: ReplicationSource) -> str:
-    tls = _tls()
+def _login_options(following: ReplicationSource) -> str:
+    tls = _tls_folder()
     return (
         f"MASTER_USER = '{following.login}', MASTER_SSL = 1, MASTER_SSL_CA = '{tls}/source_ca.pem', "
         f"MASTER_SSL_CERT = '{tls}/source_cert.pem', MASTER_SSL_KEY = '{tls}/source_key.pem', MASTER_SSL_VERIFY_SERVER_CERT = 1"
     )
 
 
-def _tls() -> str:
-    return next((folder for folder in _TLS if os.path.exists(f"{folder}/source_ca.pem")), _TLS[0])
+def _tls_folder() -> str:
+    return next((folder for folder in _TLS_FOLDERS if os.path.exists(f"{folder}/source_ca.pem")), _TLS_FOLDERS[0])
 
 
 def _query_source(host: str, port: int, login: str) -> Callable[[], str | None]:
     """Query a source member in the background. Return a function that gives the output, or None until it is done."""
-    tls = _tls()
+    tls = _tls_folder()
     command = [
         "timeout", str(_NET_TIMEOUT_S), "mariadb", "--no-defaults", "--protocol=tcp", f"--host={host}", f"--port={port}", f"--user={login}",
         f"--ssl-ca={tls}/source_ca.pem", f"--ssl-cert={tls}/source_cert.pem", f"--ssl-key={tls}/source_key.pem", "--ssl-verify-server-cert",

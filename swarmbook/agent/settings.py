@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from swarmbook.agent.evs_timeouts import LARGE_GROUP, MAX_SMALL_GROUP, PATIENT, Timeouts
+from swarmbook.agent.evs_timeouts import LARGE_GROUP_TIMEOUTS, MAX_SMALL_GROUP_SIZE, PATIENT, Timeouts
 from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SETTINGS, SOCKET
 from swarmbook.agent.processes import StartFailed
 
@@ -28,11 +28,11 @@ _VARIABLES = {
     "GALERA_JOIN_TIMEOUT": ("[0-9]+", "300"),
     "GALERA_FOUNDING": (".*", ""),
 }
-_WAN = Timeouts(30.0, 60.0, 3.0, 1.0)
+_WAN_TIMEOUTS = Timeouts(30.0, 60.0, 3.0, 1.0)
 #: A copy of the operator's settings, which the state transfer scripts can read as the user mysql.
 _CUSTOM_CONFIG = RUN / "galera.cnf"
 
-_SERVER = """\
+_CONFIG_TEMPLATE = """\
 [client]
 socket = {socket}
 loose_skip_ssl
@@ -154,13 +154,15 @@ class Settings:
 
     def timeouts(self, size: int) -> Timeouts:
         """Return the group timeouts with which a server starts. The agent shortens them once the group is settled."""
-        return _WAN if self.network == "wan" else LARGE_GROUP if size > MAX_SMALL_GROUP else PATIENT
+        return (
+            _WAN_TIMEOUTS if self.network == "wan" else LARGE_GROUP_TIMEOUTS if size > MAX_SMALL_GROUP_SIZE else PATIENT
+        )
 
     def configuration(self, peers: str, size: int, extra_lines: Sequence[str] = (), socket: Path = SOCKET) -> str:
         """Return the server's configuration.
 
-        Nothing goes on the command line: the state transfer script passes that to mariadb-backup, which refuses unknown
-        options.
+        No option goes on the command line, because the SST script passes the server's command line to mariadb-backup,
+        which refuses unknown options.
 
         Args:
             peers: The addresses to connect to, separated by commas.
@@ -173,19 +175,21 @@ class Settings:
             f"socket.ssl=yes;socket.ssl_key={self.tls}/key.pem;socket.ssl_cert={self.tls}/cert.pem;socket.ssl_ca={self.tls}/ca.pem",
             f"gmcast.listen_addr=ssl://{self.address}:4567;ist.recv_addr={self.address}",
             f"gcache.size={self.gcache_mb}M;gcache.recover=yes",
-            f"evs.inactive_check_period=PT{10 if timeouts is _WAN else 0.2}S",
+            f"evs.inactive_check_period=PT{10 if timeouts is _WAN_TIMEOUTS else 0.2}S",
             f"evs.keepalive_period=PT{timeouts.keepalive_s:g}S;evs.join_retrans_period=PT{timeouts.join_retrans_s:g}S",
             f"evs.suspect_timeout=PT{timeouts.suspect_s:g}S;evs.inactive_timeout=PT{timeouts.inactive_s:g}S",
             f"evs.install_timeout=PT{timeouts.inactive_s:g}S",
-            # Fewer keepalives on the many connections of a large group, which also takes longer to admit a member.
-            "gmcast.peer_timeout=PT9S;pc.wait_prim_timeout=PT2M" if timeouts is LARGE_GROUP else "",
-            self.custom_value("wsrep_provider_options"),  # last, so that it takes precedence
+            # A large group has many connections and takes longer to admit a member, so send fewer keepalives and wait
+            # longer.
+            "gmcast.peer_timeout=PT9S;pc.wait_prim_timeout=PT2M" if timeouts is LARGE_GROUP_TIMEOUTS else "",
+            # The operator's options come last, so that they take precedence.
+            self.custom_value("wsrep_provider_options"),
         ]
         if self.custom_value("log_bin") is not None:
             # Writes that bypass Galera get a separate GTID domain on each member.
             checksum = int(_output("cksum", stdin=f"{self.member}\n").split()[0])
             extra_lines = [*extra_lines, f"gtid_domain_id = {100_000 + checksum % 900_000}"]
-        return _SERVER.format(
+        return _CONFIG_TEMPLATE.format(
             **vars(self) | {"own": _CUSTOM_CONFIG, "peers": peers},
             socket=socket,
             data=DATA,

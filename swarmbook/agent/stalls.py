@@ -17,8 +17,10 @@ HUNG_COMMIT = "its server does not finish a commit that the other members have a
 LEAVE_AFTER_S = {FULL_DISK: 4.0, HUNG_DISK: 5.0, HUNG_SERVER: 6.0, HUNG_COMMIT: 7.0, HUNG_SUPERVISOR: 60.0}
 #: Seconds without progress after which a member reports that it holds up commits.
 REPORT_AFTER_S = 3.0
-#: Seconds after which a reader that cannot apply changes suspends its flow control: if a lock blocks it, and otherwise.
-SUSPEND_LOCKED_S, SUSPEND_BUSY_S = 4.0, 10.0
+#: Seconds after which a reader suspends its flow control if a lock blocks its appliers.
+SUSPEND_IF_LOCKED_AFTER_S = 4.0
+#: Seconds after which a reader suspends its flow control if its appliers are stalled for another reason.
+SUSPEND_IF_BUSY_AFTER_S = 10.0
 #: Seconds for which writes may queue behind a request for the global read lock.
 MAX_LOCK_REQUEST_S = 7.0
 
@@ -48,7 +50,8 @@ class Session:
 
     @property
     def waits_for_lock(self) -> bool:
-        if self.is_applier and self.state == "Waiting to execute in isolation":  # also reported under LOCK TABLES
+        # The server also reports this state for a wait on LOCK TABLES.
+        if self.is_applier and self.state == "Waiting to execute in isolation":
             return True
         return self.state.startswith("Waiting for") and self.state.endswith((" lock", " flush"))
 
@@ -77,7 +80,7 @@ class Progress:
         size: The size of its primary component; 0 if it is in none, or while the membership changes.
         position: The last committed seqno.
         backlog_s: Seconds for which it has had work to commit, and has committed nothing.
-        fault: A key of ``LEAVE_AFTER_S`` that has lasted for its time, or empty.
+        fault: A key of ``LEAVE_AFTER_S`` that has reached its time limit, or empty.
         stalled_s: Seconds for which it has held up commits.
         cause: The session or the fault that holds them up.
     """
@@ -93,8 +96,8 @@ class Progress:
     cause: str = ""
 
 
-def lasting_fault(durations: Mapping[str, float]) -> str:
-    """Return the first fault that has lasted for its time, given the seconds for which each has been observed."""
+def first_overdue_fault(durations: Mapping[str, float]) -> str:
+    """Return the first fault that has reached its limit in ``LEAVE_AFTER_S``. ``durations`` are in seconds."""
     return next((fault for fault, limit_s in LEAVE_AFTER_S.items() if durations.get(fault, 0.0) >= limit_s), "")
 
 
@@ -107,7 +110,7 @@ def _healthy_peers(me: Progress, peers: Sequence[Progress]) -> list[Progress]:
     ]
 
 
-def is_overtaken(me: Progress, peers: Sequence[Progress]) -> bool:
+def is_behind_majority(me: Progress, peers: Sequence[Progress]) -> bool:
     """Tell whether a healthy majority has committed more than this member."""
     return 2 * sum(peer.position > me.position for peer in _healthy_peers(me, peers)) > me.size
 
@@ -125,8 +128,8 @@ def must_leave(me: Progress, peers: Sequence[Progress]) -> bool:
 def must_suspend_flow_control(sessions: Sequence[Session], stalled_s: float) -> bool:
     """Tell whether a reader that has held up commits for this long must stop requesting flow control."""
     if any(each.is_applier and each.waits_for_lock for each in sessions):
-        return stalled_s >= SUSPEND_LOCKED_S
-    return stalled_s >= SUSPEND_BUSY_S and not any(each.changes_schema for each in sessions)
+        return stalled_s >= SUSPEND_IF_LOCKED_AFTER_S
+    return stalled_s >= SUSPEND_IF_BUSY_AFTER_S and not any(each.changes_schema for each in sessions)
 
 
 def blocking_session(sessions: Sequence[Session], lock_holders: Sequence[int]) -> str:

@@ -17,14 +17,15 @@ from itertools import takewhile
 
 from swarmbook.agent.history import NO_POSITION, Condition, Data, Fork, Position, choose, diverged
 
-#: Stands in for a member's name when only an operator's decision can end the wait.
+#: Appears in ``waits_for`` instead of a member's name when only an operator's decision can end the wait.
 OPERATOR = "operator"
 #: The reason that a member reports to confirm that it obeys :attr:`Orders.hold`.
 HOLD_REASON = "swarmbook recover is comparing the members"
-#: Seconds that Galera gets to recover by itself, and that a new cluster waits for a late member.
+#: The grace period, in seconds. Galera gets this long to recover by itself, and a new cluster waits this long for a
+#: late member.
 _GRACE_S = 30.0
 #: Seconds after which a server that has not reached its group is assumed to be stuck.
-_STUCK_S = 10.0
+_STUCK_AFTER_S = 10.0
 
 #: The name and the ticket of each member that resumes, sorted.
 View = tuple[tuple[str, str], ...]
@@ -33,13 +34,13 @@ View = tuple[tuple[str, str], ...]
 class State(str, Enum):
     """A member's startup state."""
 
-    #: Its supervisor is still reading the data, or its server does not answer.
+    #: The member's supervisor is still reading the data, or its server does not answer.
     UNKNOWN = "unknown"
-    #: Its server is stopped, so its position is final.
+    #: The member's server is stopped, so its position is final.
     WAITING = "waiting"
-    #: Its server is waiting for the other servers of the view.
+    #: The member's server is waiting for the other servers of the saved view.
     RESUMING = "resuming"
-    #: Its server is connecting, initializing or receiving a state transfer.
+    #: The member's server is connecting, initializing or receiving a state transfer.
     JOINING = "joining"
     PRIMARY = "primary"
     NON_PRIMARY = "non-primary"
@@ -137,15 +138,16 @@ def decide(me: Report, peers: Sequence[Report], orders: Orders) -> Decision:
     serving = tuple(peer for peer in peers if peer.state is State.PRIMARY)
     others = _other_reports(me, peers)
     if me.state is not State.WAITING:
-        return _supervise(me, others, serving, orders)
-    return _join(me, serving) if serving else _after_outage(me, others, orders)
+        return _decide_restart(me, others, serving, orders)
+    return _join(me, serving) if serving else _decide_after_outage(me, others, orders)
 
 
 def data_when_joining(data: Data, decision: Decision) -> Data:
     """Return the data that a member reports while it joins or resumes, and after an interrupted state transfer."""
     same_history = data.position is None or decision.history in ("", data.position.uuid)
     if data.irreplaceable and same_history:
-        # The others may not have applied its last commits yet, so an outage must still take its position into account.
+        # Keep the position. The other members may not have applied this member's last commits yet, so recovery from an
+        # outage must still consider it.
         return Data(Condition.NONE, data.position, decision.forks)
     if decision.set_aside or data.position is None or not same_history:
         return Data(Condition.NONE, NO_POSITION, decision.forks)
@@ -153,7 +155,10 @@ def data_when_joining(data: Data, decision: Decision) -> Data:
 
 
 def _other_reports(me: Report, peers: Sequence[Report]) -> dict[str, Report | None]:
-    """Return the report of every other configured member. A member's list may be out of date, so all lists count."""
+    """Return the report of every other configured member.
+
+    A member's list of members may be out of date, so the names from all members' lists are combined.
+    """
     reports = {peer.name: peer for peer in peers if peer.ticket}
     others: dict[str, Report | None] = {}
     names = list(me.members)
@@ -183,10 +188,10 @@ def _join(me: Report, serving: tuple[Report, ...]) -> Decision:
     )
 
 
-def _after_outage(me: Report, others: Mapping[str, Report | None], orders: Orders) -> Decision:
+def _decide_after_outage(me: Report, others: Mapping[str, Report | None], orders: Orders) -> Decision:
     usable, unsafe = me.data.condition is not Condition.NONE, me.data.condition is Condition.UNSAFE
     if usable and (position := orders.chosen) is not None and position == me.data.position:
-        # A member that began to join has taken over forks that its own data never reached.
+        # Drop the forks beyond this member's position. It may have copied them from the cluster when it began to join.
         forks = tuple(
             takewhile(lambda fork: fork[0].uuid != position.uuid or fork[0].seqno < position.seqno, me.data.forks)
         )
@@ -212,7 +217,8 @@ def _after_outage(me: Report, others: Mapping[str, Report | None], orders: Order
     if orders.created_database and usable:
         return Decision(Action.BOOTSTRAP, f"the database is new, and {choice.obstacles[0]}", _GRACE_S)
     if choice.missing:
-        # A member whose server is still running stops it only once the absent members are back.
+        # Name the absent members first. A member whose server is still running stops its server only once they are
+        # back.
         return _wait_for(tuple(name for name in choice.missing if others[name] is None) or choice.missing)
     return Decision(why="; ".join(choice.obstacles), waits_for=(OPERATOR,))
 
@@ -226,7 +232,9 @@ def _wait_for(names: tuple[str, ...]) -> Decision:
     return Decision(why=f"waiting for {', '.join(names)}", waits_for=names)
 
 
-def _supervise(me: Report, others: Mapping[str, Report | None], serving: Sequence[Report], orders: Orders) -> Decision:
+def _decide_restart(
+    me: Report, others: Mapping[str, Report | None], serving: Sequence[Report], orders: Orders
+) -> Decision:
     """Decide whether to stop a server that is not in a primary component. Stopping it never loses a commit."""
     if serving:
         if me.state is State.JOINING:
@@ -243,6 +251,7 @@ def _supervise(me: Report, others: Mapping[str, Report | None], serving: Sequenc
     starting = me.state is State.JOINING and states <= {State.JOINING, State.RESUMING}
     if me.state is State.RESUMING or State.UNKNOWN in states or starting:
         return Decision()
-    # A stopped member cannot merge with the running ones, so there is no point in giving Galera time for that.
-    after_s = _STUCK_S if me.state is State.JOINING else 0.0 if State.WAITING in states else _GRACE_S
+    # Skip the grace period if any member is stopped, because Galera cannot merge a stopped member with the running
+    # ones.
+    after_s = _STUCK_AFTER_S if me.state is State.JOINING else 0.0 if State.WAITING in states else _GRACE_S
     return Decision(Action.RESTART, "all members have answered, and none is primary", after_s)

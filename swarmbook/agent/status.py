@@ -30,13 +30,13 @@ class Status:
     component: str = ""
     history: str = ""
     members: int = 0
-    changing: bool = False  # the group is agreeing on a new membership
+    changing: bool = False  # whether the group is agreeing on a new membership
     read_only: bool = True
     why: str = ""
     follows: str = ""
     replica: Replica | None = None
     reads: int = 503  # the response to HAProxy's reader check
-    full: bool = False  # max_connections is reached
+    full: bool = False  # whether max_connections is reached
     blocked_by: str = ""  # the session that blocked the last handover
 
     def standby(self) -> dict[str, object]:

@@ -11,15 +11,15 @@ import time
 from dataclasses import replace
 
 from swarmbook.agent import bootstrap, certificates, datadir, peers, time_zones, vitals
-from swarmbook.agent.evs_timeouts import MAX_SMALL_GROUP
+from swarmbook.agent.evs_timeouts import MAX_SMALL_GROUP_SIZE
 from swarmbook.agent.history import Condition, Data, Position
-from swarmbook.agent.paths import DATA, READY, REPORT, ROOT, RUN, SOCKET, STARTING, VISIBLE_IN_DNS
+from swarmbook.agent.paths import DATA, READY_MARKER, REPORT_FILE, ROOT, RUN, SOCKET, STARTING_MARKER, VISIBLE_IN_DNS
 from swarmbook.agent.processes import (
     AS_MYSQL,
     Processes,
     ServerExited,
     StartFailed,
-    Stopped,
+    StopRequested,
     as_mysql,
     log,
     show_errors,
@@ -27,17 +27,17 @@ from swarmbook.agent.processes import (
 from swarmbook.agent.settings import Settings, read_settings, write_private
 from swarmbook.agent.startup import Action, Decision, Report, State, data_when_joining, decide
 
-#: Seconds for which a member that stopped cleanly stays out of DNS. It usually finds the cluster in that time.
+#: Seconds before a member that stopped cleanly makes itself visible in DNS. It usually finds the cluster sooner.
 _DNS_DELAY_S = 3.0
 #: Seconds after which a waiting member polls the others less often.
-_FAST_POLL_S = 30.0
+_FAST_POLL_PERIOD_S = 30.0
 #: Consecutive timeouts after which the agent is restarted. Counting them, instead of seconds, ignores a frozen container.
 MAX_AGENT_TIMEOUTS = 3
-_DISK_FULL = "No space left on the data disk, or the disk is read-only"
+_DISK_FULL_MESSAGE = "No space left on the data disk, or the disk is read-only"
 
 
 def _new_uuid() -> str:
-    """Return a time-based UUID, as Galera makes them. The image has no ``uuid`` module."""
+    """Return a time-based UUID in Galera's format. The image's Python has no ``uuid`` module."""
     clock, rest = f"{time.time_ns() // 100 + 0x01B21DD213814000:015x}", os.urandom(8).hex()
     return f"{clock[7:]}-{clock[3:7]}-1{clock[:3]}-8{rest[:3]}-{rest[4:]}"
 
@@ -59,7 +59,7 @@ class Supervisor:
         self._copy_server: subprocess.Popen[bytes] | None = None
 
     def run(self) -> None:
-        """Supervise until the container has to exit, which is always by an exception."""
+        """Supervise the server until the container has to exit. This method ends only by raising an exception."""
         settings, processes = self._settings, self._processes
         create = bootstrap.is_requested(settings)
         if create and (running := [peer.name for peer in self._peers() if peer.state is not State.UNKNOWN]):
@@ -69,18 +69,19 @@ class Supervisor:
         self._upgrade = datadir.needs_upgrade()
         self._start_services()
         if create:
-            STARTING.write_text("bootstrapping the cluster\n")
+            STARTING_MARKER.write_text("bootstrapping the cluster\n")
             bootstrap.create(settings, processes)
         if processes.server is None:
             self._share_new_database()
             self._begin_wait()
         else:
             self._publish(ticket=_new_uuid())
-            STARTING.unlink()
+            STARTING_MARKER.unlink()
         try:
             self._supervise()
-        except (Stopped, StartFailed):
-            if self._report.state is State.RESUMING:  # it has opened no data yet, and may ignore SIGTERM
+        except (StopRequested, StartFailed):
+            # Kill a resuming server, because it may ignore SIGTERM. It has not opened any data yet.
+            if self._report.state is State.RESUMING:
                 processes.stop_server(signal.SIGKILL)
             raise
 
@@ -90,8 +91,10 @@ class Supervisor:
             if me.state is State.PRIMARY and me.synced:
                 self._finish_start()
             settled = me.state in (State.PRIMARY, State.UNKNOWN)
-            self._handle(decide(me, () if settled else self._peers(), datadir.orders(me.name)), me.state)
-            poll_fast = time.monotonic() - self._state_since < _FAST_POLL_S and len(me.members) <= MAX_SMALL_GROUP
+            self._handle(decide(me, () if settled else self._peers(), datadir.read_orders(me.name)), me.state)
+            poll_fast = (
+                time.monotonic() - self._state_since < _FAST_POLL_PERIOD_S and len(me.members) <= MAX_SMALL_GROUP_SIZE
+            )
             self._processes.sleep(0.1 if poll_fast and me.state is State.WAITING else 0.5 if poll_fast else 1.0)
 
     def _start_services(self) -> None:
@@ -112,15 +115,15 @@ class Supervisor:
 
     def _share_new_database(self) -> None:
         """If the database has just been created, serve a copy to the other members or fetch that copy."""
-        created_database = "".join(datadir.read(datadir.INITIAL_MEMBERS).split()[:1])
+        created_database = "".join(datadir.read(datadir.INITIAL_MEMBERS_FILE).split()[:1])
         if created_database == self._report.name:
             VISIBLE_IN_DNS.touch()
             self._copy_server = bootstrap.serve_copy(self._settings, self._processes)
         elif created_database and not datadir.has_data():
-            STARTING.write_text(f"waiting for {created_database} to bootstrap the cluster\n")
+            STARTING_MARKER.write_text(f"waiting for {created_database} to bootstrap the cluster\n")
             VISIBLE_IN_DNS.touch()
             deadline, next_check = time.monotonic() + self._settings.timeout_s, 0.0
-            pause_s = 0.1 if len(datadir.members(self._report.name)) <= MAX_SMALL_GROUP else 1.0
+            pause_s = 0.1 if len(datadir.read_members(self._report.name)) <= MAX_SMALL_GROUP_SIZE else 1.0
             while (
                 not bootstrap.fetch_copy(self._settings, self._processes, created_database)
                 and time.monotonic() < deadline
@@ -142,13 +145,15 @@ class Supervisor:
         self._settings.configure("")
         data, self._recovered = datadir.examine(self._processes)
         self._state_since, self._has_time_zones = time.monotonic(), False
-        self._report = Report(self._report.name, State.WAITING, _new_uuid(), datadir.members(self._report.name), data)
+        self._report = Report(
+            self._report.name, State.WAITING, _new_uuid(), datadir.read_members(self._report.name), data
+        )
         self._publish()
         log(f"data: {data.condition.value}, position {data.position or 'unknown'}")
 
     def _observe(self) -> Report:
-        """Return this member's report, completed by what its agent knows about the server."""
-        self._publish(members=datadir.members(self._report.name))
+        """Return this member's report, updated with the server's state as reported by the agent."""
+        self._publish(members=datadir.read_members(self._report.name))
         if self._report.state is State.RESUMING and datadir.saved_view_id() != self._view_id:
             self._publish(state=State.JOINING, view=())
         if self._report.state in (State.WAITING, State.RESUMING):
@@ -174,7 +179,7 @@ class Supervisor:
     def _publish(self, **changes: object) -> None:
         self._report = replace(self._report, **changes)  # type: ignore[arg-type]
         if (text := peers.to_json(self._report, self._decision)) != self._published:
-            write_private(REPORT, text)
+            write_private(REPORT_FILE, text)
             self._published = text
 
     # Acting
@@ -189,7 +194,7 @@ class Supervisor:
             elif decision.after_s:
                 log(f"{decision.why}; {decision.action.value} in {decision.after_s:g} s unless that changes")
             if decision.why and state is State.WAITING:
-                STARTING.write_text(f"{decision.why}\n")
+                STARTING_MARKER.write_text(f"{decision.why}\n")
         if decision.action is Action.RESTART and now - self._decided_at >= decision.after_s:
             self._restart(decision.why, state)
         elif decision.action is not Action.WAIT and now - self._decided_at >= decision.after_s:
@@ -217,12 +222,13 @@ class Supervisor:
             gtid = self._recovered.partition(",")[2]
             extra_lines.append(f"wsrep_start_position = {data.position}{gtid and f',{gtid}'}")
             if gtid and action is Action.RESUME:
-                # A server that neither bootstraps nor has a donor counts GTIDs in domain 0 (MariaDB 10.11 and 11.8).
+                # Set the GTID domain explicitly. A server that neither bootstraps nor has a donor would use domain 0
+                # (MariaDB 10.11 and 11.8).
                 write_private(RUN / "begin.sql", f"SET GLOBAL wsrep_gtid_domain_id = {gtid.partition('-')[0]};\n")
                 extra_lines.append(f"init_file = {RUN / 'begin.sql'}")
         if donors := [peer.name for peer in decision.peers if peer.synced and not peer.writer]:
-            # A writer that becomes a donor has to hand over. The final comma allows any donor if these are not
-            # available.
+            # Prefer a reader as the donor, because a writer that becomes a donor has to hand over. The final comma lets
+            # Galera choose any donor if these are unavailable.
             extra_lines.append(f"wsrep_sst_donor = {','.join(donors)},")
         addresses = ",".join(peer.address for peer in decision.peers)
         size = max(len(self._report.members), len(decision.peers) + 1)
@@ -237,9 +243,9 @@ class Supervisor:
         log(f"{verb} {settings.cluster}{addresses and f' at {addresses}'}: {decision.why}")
         self._publish(state=state, data=data, history=decision.history, view=decision.view)
         if self._upgrade:
-            STARTING.write_text("upgrading the system tables\n")
+            STARTING_MARKER.write_text("upgrading the system tables\n")
         else:
-            STARTING.unlink()
+            STARTING_MARKER.unlink()
         if action is Action.RESUME:
             VISIBLE_IN_DNS.touch()
         new = ["--wsrep-new-cluster"] if action is Action.BOOTSTRAP else []
@@ -259,21 +265,22 @@ class Supervisor:
 
     def _prepare_join(self, decision: Decision) -> Data:
         data = data_when_joining(self._report.data, decision)
-        # First, or a power cut could leave an empty datadir with the lower position of an earlier state transfer.
+        # Record the position before changing the datadir. Otherwise a power cut could leave an empty datadir with the
+        # lower position from an earlier state transfer.
         datadir.write(datadir.POSITION_BEFORE_TRANSFER, f"{data.position or 'unknown'}\n")
         if decision.set_aside:
-            datadir.set_aside()
+            datadir.move_aside()
         if data.condition is not Condition.SOUND:
-            datadir.forget_state()
+            datadir.force_full_state_transfer()
         datadir.write_forks(decision.forks)
         return data
 
     def _restart(self, why: str, state: State) -> None:
         """Stop the server and wait again. The container stays up, because a leaderless swarm would not replace it."""
         log(f"stopping the server: {why}")
-        STARTING.write_text(f"{why}\n")
+        STARTING_MARKER.write_text(f"{why}\n")
         VISIBLE_IN_DNS.touch()
-        READY.unlink(missing_ok=True)
+        READY_MARKER.unlink(missing_ok=True)
         self._publish(state=State.UNKNOWN)
         # A server that has not finished initializing ignores SIGTERM.
         stop_signal = signal.SIGTERM if state is State.NON_PRIMARY else signal.SIGKILL
@@ -293,7 +300,7 @@ class Supervisor:
                 show_errors(RUN / "upgrade.log")
                 raise StartFailed(f"mariadb-upgrade ended with exit code {code}; its last lines are above")
             datadir.record_series()
-            STARTING.unlink()
+            STARTING_MARKER.unlink()
             self._upgrade = False
         self._has_time_zones = self._has_time_zones or time_zones.update(self._processes, self._settings.timeout_s)
 
@@ -309,11 +316,11 @@ def _wait_for_disk_space(processes: Processes) -> None:
     Docker may use the same disk. It would then keep listing the container as running, and a swarm manager would stop
     when it fails to record the next task.
     """
-    STARTING.write_text(f"{_DISK_FULL}\n")
+    STARTING_MARKER.write_text(f"{_DISK_FULL_MESSAGE}\n")
     VISIBLE_IN_DNS.touch()
-    READY.unlink(missing_ok=True)
-    log(f"ERROR: {_DISK_FULL}; this member restarts when the disk has space")
-    with contextlib.suppress(Stopped):
+    READY_MARKER.unlink(missing_ok=True)
+    log(f"ERROR: {_DISK_FULL_MESSAGE}; this member restarts when the disk has space")
+    with contextlib.suppress(StopRequested):
         while _disk_is_full():
             processes.sleep(2)
 
@@ -324,11 +331,11 @@ def main() -> None:
     processes, failed = Processes(), False
     try:
         datadir.prepare()
-        if _disk_is_full():  # the member would stop all commits again
-            raise StartFailed(_DISK_FULL)
-        STARTING.write_text("reading the data\n")
+        if _disk_is_full():  # with a full disk, the member would block the cluster's commits again
+            raise StartFailed(_DISK_FULL_MESSAGE)
+        STARTING_MARKER.write_text("reading the data\n")
         Supervisor(read_settings(os.environ, certificates.install()), processes).run()
-    except Stopped:
+    except StopRequested:
         log("asked to stop")
     except ServerExited:
         # mariadb-backup writes its errors to files in the datadir.

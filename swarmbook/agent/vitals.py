@@ -9,7 +9,7 @@ import re
 import time
 from pathlib import Path
 
-from swarmbook.agent.links import PID
+from swarmbook.agent.links import PID_FILE
 from swarmbook.agent.paths import ROOT
 
 _WRITE_INTERVAL_S = 2.0
@@ -50,7 +50,7 @@ class DiskCheck:
 def server_is_busy() -> bool:
     """Tell whether a server thread is running or waiting for a CPU. Such a server is slow, not hung."""
     with contextlib.suppress(OSError, ValueError):
-        threads = Path(f"/proc/{int(PID.read_text())}/task").glob("*/stat")
+        threads = Path(f"/proc/{int(PID_FILE.read_text())}/task").glob("*/stat")
         return any(stat.read_text().rpartition(") ")[2].startswith("R") for stat in threads)
     return True  # a thread has just exited
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
 from swarmbook.agent import peers, stalls, vitals
-from swarmbook.agent.client import Client, NoServer, ServerError
+from swarmbook.agent.client import Client, ServerError, ServerNotListening
 from swarmbook.agent.eviction import signal_server
 from swarmbook.agent.flow_control import FlowControl
 from swarmbook.agent.log import log
@@ -22,9 +22,10 @@ from swarmbook.agent.stalls import Progress, Session
 
 _INTERVAL_S = 1.0
 _TIMEOUT_S = 2.0
-#: The most that one round adds to a duration. Time in which the whole container was frozen does not count.
+#: The maximum seconds that one round adds to a fault's duration, so that time in which the whole container was frozen
+#: does not count.
 _MAX_ROUND_S = 2.5
-_STATUS = "SHOW GLOBAL STATUS LIKE 'wsrep%'; SELECT 'read_only', @@read_only;"
+_STATUS_QUERY = "SHOW GLOBAL STATUS LIKE 'wsrep%'; SELECT 'read_only', @@read_only;"
 #: The sessions that hold the global read lock, or a lock from LOCK TABLES or FLUSH TABLES.
 _LOCK_HOLDERS = (
     "SELECT THREAD_ID FROM information_schema.METADATA_LOCK_INFO WHERE LOCK_MODE RLIKE 'FTWRL|WAIT_|_NO_|READ_ONLY';"
@@ -55,7 +56,8 @@ class Watchdog:
         sessions = self._observe()
         me, status = self.progress, self._status
         if me.fault and stalls.must_leave(me, self._peers()):
-            signal_server(signal.SIGKILL)  # first, because the log may be on the disk that has failed
+            # Kill the server before logging, because the log may be on the disk that has failed.
+            signal_server(signal.SIGKILL)
             log(f"this member leaves the cluster, because {me.fault}")
         elif status.get("flow_control_requested") == "true":
             if not self._is_writer() and stalls.must_suspend_flow_control(sessions, me.stalled_s):
@@ -92,7 +94,7 @@ class Watchdog:
             stalls.HUNG_COMMIT: unexplained and self._is_overtaken_writer(),
             stalls.HUNG_SUPERVISOR: self._wakeups == previous_wakeups,
         })  # fmt: skip
-        fault, stalled_s = stalls.lasting_fault(durations), durations.get("stall", 0.0)
+        fault, stalled_s = stalls.first_overdue_fault(durations), durations.get("stall", 0.0)
         cause = fault or blocker or "it is busy with a large transaction, or waits for another member"
         self.progress = Progress(
             before.name,
@@ -108,11 +110,15 @@ class Watchdog:
         return sessions
 
     def _is_overtaken_writer(self) -> bool:
-        return self._is_writer() and not vitals.server_is_busy() and stalls.is_overtaken(self.progress, self._peers())
+        return (
+            self._is_writer()
+            and not vitals.server_is_busy()
+            and stalls.is_behind_majority(self.progress, self._peers())
+        )
 
     def _query_server(self) -> tuple[bool, list[Session]]:
         try:
-            rows = self._server.query(_STATUS, timeout_s=_TIMEOUT_S)
+            rows = self._server.query(_STATUS_QUERY, timeout_s=_TIMEOUT_S)
             status = {row[0].removeprefix("wsrep_"): row[1] for row in rows if len(row) == 2}
             serves = (status.get("cluster_status"), status.get("ready")) == ("Primary", "ON") and "read_only" in status
             self._status = status if serves else {}
@@ -120,8 +126,8 @@ class Watchdog:
                 return True, []
             return True, parse_sessions(self._server.query("SHOW PROCESSLIST;", timeout_s=_TIMEOUT_S))
         except ServerError as error:
-            if isinstance(error, NoServer) or any(f"ERROR {code}" in str(error) for code in (1040, 1045)):
-                self._status = {}  # the server has stopped, or it responds by refusing the login
+            if isinstance(error, ServerNotListening) or any(f"ERROR {code}" in str(error) for code in (1040, 1045)):
+                self._status = {}  # the server has stopped, or it is responsive but refuses the login
             return False, []
 
     def _lock_holders(self, sessions: Iterable[Session]) -> list[int]:

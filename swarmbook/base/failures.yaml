@@ -44,7 +44,7 @@ secret-not-there:
   means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. swarmbook cannot mask a secret that it cannot read, so it starts no run and collects no logs.
   fix: |
     Set the variable with `export NAME=...`, or create the file with mode 0600. Some parameters also accept `generate`.
-  test: tests/live/test_canaries.py::test_logs_is_refused_if_a_secret_to_mask_is_missing
+  test: tests/live/test_canaries.py::test_the_logs_command_is_refused_if_a_secret_to_mask_is_missing
 
 secret-lost:
   title: A generated CA or secret is missing
@@ -256,7 +256,7 @@ drill-needs-lab:
   means: "Drills and challenges kill members, cut network links and fill disks, so they require `provider: lab`. A challenge also requires exactly three members."
   fix: |
     Use a lab: `swarmbook drill params/lab.yaml`.
-  test: tests/live/test_no_lab.py::test_a_drill_is_for_labs_only
+  test: tests/live/test_no_lab.py::test_a_drill_is_refused_outside_a_lab
 
 rolling-under-way:
   title: An earlier rolling change has not finished
@@ -290,7 +290,7 @@ lab-of-another-folder:
   means: Two project directories on this computer use the same cluster name.
   fix: |
     Change `cluster` in the parameter file, or remove the other lab by running `swarmbook cancel OTHER_PARAMS` in its project directory.
-  test: tests/live/test_hardship.py::test_a_lab_of_another_folder_is_refused
+  test: tests/live/test_hardship.py::test_a_lab_owned_by_another_project_folder_is_refused
 
 host-unreachable:
   title: A node is unreachable over SSH
@@ -306,7 +306,7 @@ host-off:
   means: swarmbook cannot power on your own hosts.
   fix: |
     Start the host.
-  test: tests/live/test_generic.py::test_a_stopped_host_is_awaited_and_not_started
+  test: tests/live/test_generic.py::test_the_provider_waits_for_a_stopped_host_and_does_not_start_it
 
 host-key-changed:
   title: A node's SSH host key has changed
@@ -393,7 +393,7 @@ starts-yet:
   means: cloud-init did not finish within `wait_timeout` seconds.
   fix: |
     Check cloud-init's progress with `swarmbook ssh NODE cloud-init status --long`, or read `/var/log/cloud-init-output.log` on the node. Wait, or increase `wait_timeout`.
-  test: tests/live/test_preflight.py::test_an_unfinished_first_boot_is_awaited
+  test: tests/live/test_preflight.py::test_the_preflight_waits_for_the_first_boot_to_finish
 
 packages-locked:
   title: The package manager is locked by another process
@@ -402,7 +402,7 @@ packages-locked:
   means: On a new machine, unattended-upgrades often holds the apt or dpkg lock for a few minutes. swarmbook waits up to `wait_timeout` on a node, and up to ten minutes on the control host.
   fix: |
     Wait for the process named in the error, or increase `wait_timeout`. Do not delete the lock files.
-  test: tests/live/test_preflight.py::test_a_busy_package_manager_is_awaited
+  test: tests/live/test_preflight.py::test_the_preflight_waits_for_a_busy_package_manager
 
 inventory-not-read:
   title: The cluster's inventory cannot be read
@@ -418,7 +418,7 @@ provider-says-no:
   means: Common causes are an exceeded quota, an option that is not available to your account, or missing permissions.
   fix: |
     Fix the reported problem. Then run `swarmbook plan PARAMS --only 01`, which checks the request without ordering anything.
-  test: tests/live/test_rehearsal.py::test_a_refusal_shows_the_message_from_the_service
+  test: tests/live/test_rehearsal.py::test_a_refused_request_shows_the_error_message_from_softlayer
 
 name-differs:
   title: A machine's hostname does not match its node name
@@ -434,7 +434,7 @@ security-group-closed:
   means: The EC2 security groups do not admit SSH from the control host, or the cluster's traffic between the nodes. Nothing was ordered.
   fix: |
     Set `ec2_ssh_from` to the control host's address, such as `[203.0.113.7/32]`, and swarmbook creates a suitable group. Alternatively, add the missing rules to your own groups.
-  test: tests/live/test_cloud_samples.py::test_the_ec2_file_builds_and_cancels_one_node
+  test: tests/live/test_cloud_samples.py::test_the_ec2_sample_builds_and_cancels_a_single_node_cluster
 
 image-self-test-failed:
   title: The Consul image failed its self-test
@@ -577,7 +577,7 @@ founding-failed:
   means: An initialization script failed, or MariaDB could not start with the given settings. The incomplete data was moved aside, and no Galera cluster was created.
   fix: |
     Fix the problem in the quoted log. The next run bootstraps from the beginning.
-  test: tests/live/test_canaries.py::test_secrets_are_masked_everywhere_and_found_without_masking
+  test: tests/live/test_canaries.py::test_secrets_appear_in_no_output_unless_masking_is_turned_off
 
 member-down:
   title: A member is not running
@@ -613,7 +613,7 @@ tables-not-replicated:
     Convert MyISAM and Aria tables with `mariadb_convert_tables: true`, as `docs/schema.md` describes.
 
     For tables without a primary key, add one, or route all writes to one member with `swarmbook run PARAMS --only 20`. To exempt a table from these checks, list it in `mariadb_unreplicated`.
-  test: tests/live/test_schema_objects.py::test_existing_tables_are_converted_with_the_writers_rows
+  test: tests/live/test_schema_objects.py::test_converting_an_existing_table_uses_the_writers_rows
 
 events-not-running:
   title: A scheduled event runs on no member, or on several
@@ -811,7 +811,7 @@ standby-lags:
   means: "`--take-over switch` blocks writes on the source until the standby catches up, so it requires low replication lag. `--take-over lost` is refused while the source accepts writes, because the two clusters would diverge. The standby was not promoted."
   fix: |
     Wait until the replication lag is low (the first step of notebook 28 shows it). Then run `swarmbook standby PARAMS --take-over switch`.
-  test: tests/live/test_standby.py::test_take_over_lost_is_refused_while_the_source_accepts_writes
+  test: tests/live/test_standby.py::test_a_takeover_from_a_lost_source_is_refused_while_the_source_accepts_writes
 
 snapshot-unknown:
   title: The snapshot was not found
@@ -835,7 +835,7 @@ snapshot-of-another-series:
   means: A snapshot is a physical backup, and mariadb-backup can only prepare backups from its own series. Nothing was changed.
   fix: |
     Set `mariadb_version` to the snapshot's series and restore again. To upgrade afterwards, set a newer series and run `swarmbook run PARAMS`. Downgrades are not supported.
-  test: tests/live/test_upgrade.py::test_a_backup_is_not_restored_by_another_series
+  test: tests/live/test_upgrade.py::test_a_backup_from_another_mariadb_series_is_refused
 
 snapshot-damaged:
   title: A snapshot is damaged

@@ -26,11 +26,19 @@ from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.state.cluster import Cluster
 
 _COMPONENTS = ("machine", "engine", "swarm", "Consul", "Galera")
-#: The polling interval in seconds after a change and while idle, and how long the board runs.
-_ACTIVE_INTERVAL_S, _IDLE_INTERVAL_S, _LIFETIME_S = 1.0, 3.0, 3600.0
-#: The pause is at least this multiple of the last poll's duration, after a change and while idle, up to a maximum.
-#: Polling busy nodes takes longer, and must not add to their load.
-_ACTIVE_FACTOR, _IDLE_FACTOR, _MAX_PAUSE_S = 3, 12, 20.0
+#: The polling interval after a change, in seconds.
+_ACTIVE_INTERVAL_S = 1.0
+#: The polling interval while nothing changes, in seconds.
+_IDLE_INTERVAL_S = 3.0
+#: Seconds after which the board stops refreshing.
+_LIFETIME_S = 3600.0
+#: After a change, the pause is at least this multiple of the last poll's duration. Polling busy nodes takes longer, and
+#: must not add to their load.
+_ACTIVE_PAUSE_FACTOR = 3
+#: While nothing changes, the pause is at least this multiple of the last poll's duration.
+_IDLE_PAUSE_FACTOR = 12
+#: The upper limit for a pause that is derived from a poll's duration, in seconds.
+_MAX_PAUSE_S = 20.0
 #: After this many seconds without a poll, forget which parts were healthy. The cluster may have been rebuilt since.
 _HEALTH_HISTORY_TIMEOUT_S = 120.0
 
@@ -142,7 +150,7 @@ class Board:
             page = self._shared.take(self._poll)
             if page is not None and page.at != shown:
                 shown = page.at
-                with contextlib.suppress(Exception):  # the notebook may be closed
+                with contextlib.suppress(Exception):  # the notebook may have been closed
                     self._show(page.html, page.text)
             # If another board is polling, its result is shown in the next iteration.
             self._stopped.wait(max(self._first_s, page.due_s() if page is not None else 0.0))
@@ -165,11 +173,12 @@ class Board:
             picture = as_image(mask(topology(node_cards, title)))
             details = tag("details", tag("summary", f"as a table; updated {clock}"), rows.to_html())
             html, text = mask(f"{picture}{details}"), mask(f"{title}, updated {clock}\n{table_text}")
-        except Exception as error:  # only display the error, so that a failing board does not disturb the notebook
+        # Show the error on the board instead of raising it, so that the notebook is not disturbed.
+        except Exception as error:
             table_text, unchanged = "", True
             text = mask(f"the board cannot refresh: {getattr(error, 'what', None) or error}")
             html = tag("p", "✘ ", text)
-        pause, factor = (self._slowest_s, _IDLE_FACTOR) if unchanged else (self._first_s, _ACTIVE_FACTOR)
+        pause, factor = (self._slowest_s, _IDLE_PAUSE_FACTOR) if unchanged else (self._first_s, _ACTIVE_PAUSE_FACTOR)
         rest_s = max(pause, min(factor * (time.monotonic() - started), _MAX_PAUSE_S))
         return RenderedPage(html, text, table_text, sorted(once_healthy), time.time(), rest_s)
 

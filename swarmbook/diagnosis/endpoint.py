@@ -14,7 +14,7 @@ from swarmbook.state.cluster import Cluster
 
 
 def is_endpoint_deployed(cluster: Cluster, params: Params) -> bool:
-    """Tell from the cluster's folder alone whether phase 20 has ever deployed the endpoint."""
+    """Tell whether phase 20 has ever deployed the endpoint. Only the cluster's folder is read; no node is queried."""
     return saved_file(cluster, endpoint_stack(params)).exists()
 
 

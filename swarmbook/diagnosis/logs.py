@@ -34,7 +34,7 @@ _MAX_FILE_BYTES = 512 * 1024  # the maximum size of one node's file
 _TAIL_LINES = 400
 _PROVIDER_TIMEOUT_S = 10
 _POLL_S = 0.2
-#: The script's own limits keep its output below this, but a compromised node can ignore them.
+#: Limits on a node's output. The collection script stays below them, but a compromised node can ignore the script.
 _MAX_OUTPUT_BYTES = 32 << 20
 _MAX_SECTIONS = 300
 _MAX_LINE_LENGTH = 8000
@@ -60,7 +60,7 @@ class NodeLogs:
 
 @dataclass(frozen=True)
 class CollectedLogs:
-    """The logs collected from all nodes. ``lines`` are the few most relevant lines."""
+    """The logs collected from all nodes. ``lines`` holds the few log lines that best explain a failure."""
 
     folder: Path
     nodes: tuple[NodeLogs, ...]
@@ -99,7 +99,7 @@ def parse_since(text: str, now: datetime | None = None) -> datetime:
     return parsed.astimezone(timezone.utc) if parsed.tzinfo else parsed.replace(tzinfo=timezone.utc)
 
 
-def since_text(moment: datetime) -> str:
+def format_since(moment: datetime) -> str:
     """Format a time for comparison in :func:`symptoms.pick_relevant_lines`."""
     return moment.strftime("%Y-%m-%dT%H:%M:%S")
 
@@ -190,7 +190,7 @@ def _machine_states(book: Book) -> dict[str, str]:
     def ask() -> None:
         try:
             states.update(provider_for(book).states())
-        except Exception as error:  # catch everything, because this runs when something is already broken
+        except Exception as error:  # catch every error, because logs are collected when something is already broken
             states[""] = f"the query failed: {(mask(plain(str(error))) or type(error).__name__).splitlines()[0]}"
 
     # Use a daemon thread with a timeout, because the provider itself may be hanging.
@@ -284,7 +284,7 @@ def collect(
             )
         )
     lines = pick_relevant_lines(
-        {name: sections for name, (sections, _) in answers.items()}, phase, since_text(fresh) if fresh else ""
+        {name: sections for name, (sections, _) in answers.items()}, phase, format_since(fresh) if fresh else ""
     )
     return CollectedLogs(folder, tuple(nodes), tuple(lines), time.monotonic() - began)
 

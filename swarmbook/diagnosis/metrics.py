@@ -30,7 +30,8 @@ class Metric:
         return {"name": self.name, "labels": self.labels, "value": self.value}
 
 
-#: The per-node metrics. Those that the members' agents also export have the same names.
+#: The help text of each per-node metric. A metric that the members' agents also export has the same name in both
+#: places.
 _HELP = {
     "swarmbook_node_up": "Whether the node responds over SSH.",
     "swarmbook_engine_up": "Whether the node's Docker Engine is running.",

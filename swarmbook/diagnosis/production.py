@@ -52,7 +52,7 @@ class Server:
 
 
 class Facts:
-    """The facts that the requirements examine. Each is read when it is first needed.
+    """The facts that the production requirements examine. Each fact is read when it is first needed.
 
     ``verified`` is whether the ordinary verification passed.
     """
@@ -142,7 +142,7 @@ def _check_servers(facts: Facts, what: str, fails: Callable[[Server], bool]) -> 
     return not nodes, f"{', '.join(nodes)}: {what}" if nodes else "all members"
 
 
-def _at_least_three(names: Sequence[str], noun: str) -> Result:
+def _check_at_least_three(names: Sequence[str], noun: str) -> Result:
     return len(names) >= 3, many(len(names), noun)
 
 
@@ -165,7 +165,7 @@ def _check_receivers(facts: Facts, *kinds: str) -> Result:
     return bool(receivers), ", ".join(receivers) or "no receiver"
 
 
-_THEN_RUN = "then: swarmbook run PARAMS"
+_RUN_ADVICE = "then: swarmbook run PARAMS"
 _SCHEDULE_ADVICE = "to repeat it automatically, set with_backups: true"
 
 REQUIREMENTS = (
@@ -184,19 +184,19 @@ REQUIREMENTS = (
     Requirement(
         "members",
         "at least 3 members, so that one can fail",
-        f"list at least 3 names in nodes, and in galera_nodes if it is set; {_THEN_RUN}",
-        lambda facts: _at_least_three(facts.params.members(), "member"),
+        f"list at least 3 names in nodes, and in galera_nodes if it is set; {_RUN_ADVICE}",
+        lambda facts: _check_at_least_three(facts.params.members(), "member"),
     ),
     Requirement(
         "managers",
         "at least 3 swarm managers, so that one can fail",
-        f"set swarm_managers: 3; {_THEN_RUN}",
-        lambda facts: _at_least_three(facts.params.managers(), "manager"),
+        f"set swarm_managers: 3; {_RUN_ADVICE}",
+        lambda facts: _check_at_least_three(facts.params.managers(), "manager"),
     ),
     Requirement(
         "firewall",
         "a firewall protects the cluster's ports",
-        f"set firewall: always; {_THEN_RUN}",
+        f"set firewall: always; {_RUN_ADVICE}",
         lambda facts: (facts.params.walled(), "enabled" if facts.params.walled() else "disabled"),
     ),
     Requirement(
@@ -208,13 +208,13 @@ REQUIREMENTS = (
     Requirement(
         "endpoint",
         "the endpoint sends all writes to one member",
-        f"set with_endpoint: true; {_THEN_RUN}",
+        f"set with_endpoint: true; {_RUN_ADVICE}",
         lambda facts: _check_deployed(facts, endpoint_stack(facts.params), facts.params.with_endpoint),
     ),
     Requirement(
         "sizing",
         "the buffer pool is sized for the machine",
-        f"set mariadb_sizing: auto, or raise mariadb_buffer_pool; {_THEN_RUN}",
+        f"set mariadb_sizing: auto, or raise mariadb_buffer_pool; {_RUN_ADVICE}",
         lambda facts: _check_servers(
             facts,
             f"at most {_DEFAULT_POOL_MB} MiB",
@@ -224,13 +224,13 @@ REQUIREMENTS = (
     Requirement(
         "binary-logs",
         "binary logs are written, for point-in-time restore",
-        f"set mariadb_binlog_days: 7; {_THEN_RUN}",
+        f"set mariadb_binlog_days: 7; {_RUN_ADVICE}",
         lambda facts: _check_servers(facts, "off", lambda server: not server.binlog),
     ),
     Requirement(
         "monitoring",
         "Prometheus monitors the cluster",
-        f"set with_watch: true; {_THEN_RUN}",
+        f"set with_watch: true; {_RUN_ADVICE}",
         lambda facts: _check_deployed(facts, monitoring_stack(facts.params), facts.params.with_watch),
     ),
     Requirement(
@@ -254,19 +254,19 @@ REQUIREMENTS = (
     Requirement(
         "schedule",
         "backups run inside the cluster, without this computer",
-        f"set with_backups: true and backup_node_login (see docs/scheduled-backups.md); {_THEN_RUN}",
+        f"set with_backups: true and backup_node_login (see docs/scheduled-backups.md); {_RUN_ADVICE}",
         lambda facts: _check_deployed(facts, backup_stack(facts.params), facts.params.with_backups),
     ),
     Requirement(
         "alerts",
         "alerts are sent to a person",
-        f"set alert_email or alert_webhook; {_THEN_RUN}; then: swarmbook alerts PARAMS --test",
+        f"set alert_email or alert_webhook; {_RUN_ADVICE}; then: swarmbook alerts PARAMS --test",
         lambda facts: _check_receivers(facts, "email", "webhook"),
     ),
     Requirement(
         "heartbeat",
         "an outside service notices when alerting stops",
-        f"set alert_heartbeat; {_THEN_RUN}",
+        f"set alert_heartbeat; {_RUN_ADVICE}",
         lambda facts: _check_receivers(facts, "heartbeat"),
     ),
     Requirement(

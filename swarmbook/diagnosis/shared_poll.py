@@ -18,8 +18,7 @@ from pathlib import Path
 
 from swarmbook.base.files import is_private, runtime_folder, write_atomic
 
-#: How long to wait, in seconds, for the board that is polling. Its process may be suspended, and would block the
-#: others.
+#: Seconds to wait for another board that is polling. Without a limit, a suspended process would block all boards.
 _LOCK_TIMEOUT_S = 60.0
 
 
@@ -87,7 +86,8 @@ class SharedPoll:
 
     def _read(self) -> RenderedPage | None:
         try:
-            if not is_private(self._file.parent):  # the file could be another user's, and is displayed as HTML
+            # In a shared folder, another user could have written the file, whose content is displayed as HTML.
+            if not is_private(self._file.parent):
                 return None
             return RenderedPage(**json.loads(self._file.read_text(encoding="utf-8")))
         except (OSError, ValueError, TypeError):

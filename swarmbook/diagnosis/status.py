@@ -60,7 +60,7 @@ class NodeStatus:
 
     @property
     def serves(self) -> bool:
-        """Whether its member is serving, or the node should have no member."""
+        """Whether the node's member is serving. Also true for a node that should have no member."""
         synced = (self.galera, self.component) == (GaleraState.SYNCED, ClusterStatus.PRIMARY)
         return synced or self.galera is GaleraState.NOT_WANTED
 
@@ -72,7 +72,7 @@ class NodeStatus:
 
     @property
     def member(self) -> str:
-        """A description of its member's state."""
+        """A description of the state of the node's member."""
         full = "max_connections reached" if self.full else ""
         stall = f"holds up commits ({self.stall})" if self.stall else ""
         return ", ".join(filter(None, [_describe(self.galera, self.component, ", "), full, stall, self.writer_role]))
@@ -165,7 +165,7 @@ def status_table(rows: list[NodeStatus]) -> Table:
 
 
 def describe_outage(rows: list[NodeStatus]) -> str:
-    """Explain why commits have stopped or the database is down, and what to do; empty if neither is so."""
+    """Explain why commits have stopped or the database is down, and what to do. Empty if there is no outage."""
     if stalls := [f"  {row.node}: {row.stall}" for row in rows if row.stall]:
         return "\n".join(["Commits have stopped.", *stalls, f"For help: swarmbook explain {Code.COMMITS_STALLED}"])
     waiting = [f"  {row.node}: {row.waiting}" for row in rows if row.waiting]

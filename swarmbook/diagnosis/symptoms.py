@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from swarmbook.model.phases import PHASES
 
 MAX_LINES = 12
-_MAX_PER_SOURCE = 4  # per source and node, so that a noisy source does not hide the others
+# The maximum number of lines per log source and node, so that a noisy source does not hide the others.
+_MAX_PER_SOURCE = 4
 _MAX_LINE_LENGTH = 400
 
 
@@ -100,7 +101,7 @@ def pick_relevant_lines(
     """
     order = {source: at for at, source in enumerate(PHASES[phase].log_sources if phase in PHASES else _EVERY_SOURCE)}
     ranked: list[tuple[int, int, str, list[Line]]] = []
-    reported: dict[str, str] = {}  # all managers log the same swarm events, so keep the first
+    reported: dict[str, str] = {}  # all managers log the same swarm events, so keep only the first manager's line
     for node, sections in collected.items():
         groups: dict[tuple[int, str, str], dict[str, Line]] = {}
         first_section: dict[tuple[str, str], str] = {}
@@ -122,7 +123,8 @@ def pick_relevant_lines(
                 if first_section.setdefault((section.source, key), section.name) != section.name:
                     continue
                 group = groups.setdefault((weight, section.source, section.name), {})
-                before = group.pop(key, None)  # reinsert it, so that the order follows the last occurrence
+                # Reinsert the line, so that the lines are ordered by their last occurrence.
+                before = group.pop(key, None)
                 group[key] = Line(
                     node, section.name.partition(",")[0], text[:_MAX_LINE_LENGTH], (before.times if before else 0) + 1
                 )

@@ -116,7 +116,7 @@ class ExperimentLab:
         return result.stdout if result.ok else ""
 
     def status(self, node: str, *filters: str) -> dict[str, str]:
-        """Return a member's wsrep status variables; there are none if it does not respond."""
+        """Return a member's wsrep status variables, or an empty dictionary if the member does not respond."""
         query = sh("mariadb -NB -e @{query}", query="SET wsrep_sync_wait = 0; SHOW STATUS LIKE 'wsrep%'")
         return dict(line.partition("\t")[::2] for line in self.run_in_member(node, query, *filters).splitlines())
 
@@ -143,7 +143,10 @@ class ExperimentLab:
 
     @contextlib.contextmanager
     def lagging(self) -> Iterator[None]:
-        """Make ``target`` fall behind: a lock blocks one replicated transaction, and all later ones commit after it."""
+        """Make ``target`` lag.
+
+        A lock blocks one replicated transaction, and all later transactions queue up behind it.
+        """
         with self.session(self.target) as locker:
             locker.run(f"LOCK TABLES {DATABASE}.gate READ")
             self.book.sql(f"INSERT INTO {DATABASE}.gate VALUES ()")  # noqa: S608

@@ -25,7 +25,7 @@ from swarmbook.phases.recovery.collect import collect_states
 
 __all__ = ["check", "debrief", "hint", "reset", "start", "symptom", "wait_for_service"]
 
-#: Seconds for which a lab that should already be healthy may fail a check.
+#: Seconds to wait for a lab that should already be healthy to pass its checks.
 _SETTLE_S = 30.0
 
 
@@ -85,7 +85,7 @@ def start(book: Book, name: str | None = None, seed: int | None = None) -> str:
 
 
 def symptom(book: Book) -> str:
-    """Return the user's report of the current challenge."""
+    """Return the current challenge's symptom, worded as a user's problem report."""
     attempt = _current_attempt(book)
     text = f"Challenge: {attempt.label}\n\n{_paragraph(book, attempt, attempt.incident.symptom)}"
     if not attempt.solved and attempt.name in solved_challenges(book.cluster.folder):
@@ -94,7 +94,7 @@ def symptom(book: Book) -> str:
 
 
 def hint(book: Book) -> str:
-    """Reveal one more hint, and return all hints so far. Hints after the solution are not counted."""
+    """Reveal one more hint, and return all hints so far. Hints after the challenge is solved are not counted."""
     attempt = _current_attempt(book)
     hints = attempt.incident.hints
     if not attempt.solved:
@@ -105,7 +105,7 @@ def hint(book: Book) -> str:
 
 
 def debrief(book: Book) -> str:
-    """Return the cause and the best fix. If the challenge is not solved yet, its result records that."""
+    """Return the cause and the best fix. If the challenge is still unsolved, its result notes the early debrief."""
     attempt = _current_attempt(book)
     attempt.spoiled = attempt.spoiled or not attempt.solved
     attempt.save(book.cluster.folder)
@@ -178,7 +178,7 @@ def reset(params: Params, say: Callable[[str], None], *, yes: bool = False) -> i
 
 def _repair(book: Book, params: Params, say: Callable[[str], None], yes: bool) -> None:
     lab = _new_lab(book, None, 0)
-    with contextlib.suppress(WorldError):  # a damaged file must not prevent a reset
+    with contextlib.suppress(WorldError):  # a damaged challenge file must not prevent a reset
         if earlier := Attempt.load(book.cluster.folder):
             lab.attempt.mtu, lab.attempt.created = earlier.mtu, earlier.created
     with book.cluster.lock("challenge"):

@@ -41,7 +41,7 @@ _LIST_ORDERS = (
 
 
 def require_lab(params: Params) -> None:
-    """Refuse anything but a lab with three members.
+    """Require a lab with exactly three members.
 
     Raises:
         UsageError: The parameters describe something else.
@@ -140,7 +140,7 @@ class Lab:
                     self.wait("the lab is prepared", partial(self.try_script, host, step["until"]))
                 else:
                     self.run(host, step["run"])
-        # A TCP connection that is older than a change of the MTU can stall.
+        # A TCP connection that was opened before an MTU change can stall.
         self.book.fleet.close()
 
     def create_table(self) -> None:
@@ -177,7 +177,8 @@ class Lab:
         names = certificate_names(self._params, book.node(node), book.nodes)
         authority = book.authority(Purpose.DATABASE)
         leaf = authority.sign(member_name(self._params, node), names, KeyUsage.SERVER, timedelta(minutes=-1))
-        # OpenSSL reads the part that it needs from each file. SSH keeps the key off the command line.
+        # Write the certificate and the key to both files; OpenSSL reads the part that it needs. Sending them over SSH
+        # keeps the key off the command line.
         script = sh(
             "docker exec -i -w /run/galera/tls $(@!{running} -q) tee server_cert.pem server_key.pem >/dev/null",
             running=docker_ps_command(service_name(self._params, node)),

@@ -24,7 +24,8 @@ __all__ = ["Outcome", "compare", "conflict", "flow_control", "fresh_read", "quor
 
 _SELECT_BALANCE = f"SELECT balance FROM {DATABASE}.account"
 _WITHDRAW = f"UPDATE {DATABASE}.account SET balance = balance - {{}} WHERE id = 1".format
-#: Seconds for which a member lags, and for which each stage of a plot lasts.
+#: The duration of each stage of an experiment, in seconds: how long a member lags, and how long each part of a plot
+#: lasts.
 _STAGE_S = 2.0
 _SAMPLE_S = 0.25
 
@@ -75,7 +76,7 @@ def _run(book: Book, work: Callable[[ExperimentLab], tuple[str, Table]]) -> str:
 def _experiment(
     choices: Mapping[str, str],
 ) -> Callable[[Callable[[ExperimentLab], tuple[str, Table]]], Callable[[Book, str], Outcome]]:
-    """Turn a measurement into a function of the book and the learner's prediction."""
+    """Return a decorator that turns a measurement into an experiment, which takes the book and a prediction."""
 
     def decorate(work: Callable[[ExperimentLab], tuple[str, Table]]) -> Callable[[Book, str], Outcome]:
         def run(book: Book, prediction: str) -> Outcome:
@@ -226,7 +227,7 @@ def quorum(lab: ExperimentLab) -> tuple[str, Table]:
 
 
 def _rejoin(lab: ExperimentLab, *, empty: bool) -> tuple[str, Points]:
-    """Restart a member that has missed 1,000 rows. Return how it got its data, and the MiB received over time."""
+    """Restart a member that has missed 1,000 rows. Return the transfer method and the MiB received over time."""
     with lab.stopped(empty=empty):
         _add_rows(lab, 1000)
     began, received = time.monotonic(), [(0.0, 0.0)]

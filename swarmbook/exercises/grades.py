@@ -34,7 +34,7 @@ def grades(folder: Path, allowed_signers: str | None = None) -> tuple[Table, lis
     A row shows the learner's first solution, or else the latest attempt.
 
     Args:
-        folder: Has one subfolder per learner, with run folders at any depth. A run folder that is directly in
+        folder: Has one subfolder per learner, which contains run folders at any depth. A run folder that is directly in
             ``folder`` is attributed to its operator.
         allowed_signers: The file that lists the learners' keys.
 

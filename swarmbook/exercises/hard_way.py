@@ -58,7 +58,7 @@ docker run --rm --no-healthcheck --network none -v hard-way:/var/lib/galera --en
   --user=mysql --datadir=/var/lib/galera/data --skip-test-db --skip-name-resolve --force --debug-no-sync
 touch @{ready}"""
 
-#: A check, and what to do if it fails.
+#: A check, and the advice to show if it fails.
 Finding = tuple[Check, str]
 
 
@@ -132,7 +132,7 @@ def discard(book: Book, node: str) -> None:
 
 
 def hint(task: str) -> None:
-    """Show one more hint for a task each time this function is called."""
+    """Show one more hint for a task on each call."""
     if task not in HINTS:
         raise UsageError(f"there is no task {task!r}", wanted=", ".join(HINTS), next='hard_way.hint("swarm")')
     hints = HINTS[task]

@@ -22,12 +22,12 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.model.checks import Check
 from swarmbook.params import Params
 
-#: The names of the result's checks, which `swarmbook grades` reads from run records.
+#: The names of the checks in a challenge's result. `swarmbook grades` looks them up in run records.
 CHALLENGE, SERVICE_RESTORED, TIME, HINTS = "challenge", "service is back", "time taken", "hints used"
 COMMITS_LOST, DEBRIEF_READ = "acknowledged commits lost", "debrief read first"
 MEMBER_CHECK = "Galera member"
 _SOLVED_FILE = "challenges-solved"
-_FILE = "challenge.json"
+_ATTEMPT_FILE = "challenge.json"
 _MIN_FREE_MB = 256
 
 Steps = Sequence[Mapping[str, str]]
@@ -55,7 +55,7 @@ def incidents() -> dict[str, Incident]:
 
 
 def reset_steps(stage: str) -> Steps:
-    """Return the steps that remove all faults from the ``machines``, or from the running ``members``."""
+    """Return the steps that remove all faults for one stage of a reset: ``machines`` or ``members``."""
     return list(_load_challenges()["reset"][stage])
 
 
@@ -141,14 +141,14 @@ class Attempt:
             WorldError: The file is damaged.
         """
         try:
-            attempt = cls(**json.loads((folder / _FILE).read_text("utf-8")))
+            attempt = cls(**json.loads((folder / _ATTEMPT_FILE).read_text("utf-8")))
             incidents()[attempt.name]
         except FileNotFoundError:
             return None
         except (ValueError, TypeError, KeyError) as error:
             raise WorldError(
                 "the state of the challenge cannot be read",
-                where=str(folder / _FILE),
+                where=str(folder / _ATTEMPT_FILE),
                 seen=str(error),
                 next="swarmbook challenge PARAMS --reset",
             ) from None
@@ -158,12 +158,12 @@ class Attempt:
         """Write the attempt to a cluster's directory."""
         if self.solved:
             write_atomic(folder / _SOLVED_FILE, "\n".join(sorted({*solved_challenges(folder), self.name})) + "\n")
-        write_atomic(folder / _FILE, json.dumps(asdict(self)), 0o600)
+        write_atomic(folder / _ATTEMPT_FILE, json.dumps(asdict(self)), 0o600)
 
     @staticmethod
     def forget(folder: Path) -> None:
         """Remove the attempt from a cluster's directory."""
-        (folder / _FILE).unlink(missing_ok=True)
+        (folder / _ATTEMPT_FILE).unlink(missing_ok=True)
 
     @property
     def incident(self) -> Incident:
@@ -172,7 +172,7 @@ class Attempt:
 
     @property
     def label(self) -> str:
-        """The challenge's name, or only its seed while the name would give away the cause."""
+        """The challenge's name, or its seed for as long as the name would reveal the cause to the learner."""
         return self.name if self.seed is None or self.solved or self.spoiled else f"seed {self.seed}"
 
     def hosts(self, at: str, params: Params) -> list[str]:

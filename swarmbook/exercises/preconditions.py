@@ -10,7 +10,7 @@ from swarmbook.ssh.hosts import ChangeRefused
 
 
 def require_lab(book: Book) -> None:
-    """Refuse anything but a run on a lab with at least three members.
+    """Require a real run, as opposed to a plan or a verification, on a lab with at least three members.
 
     Raises:
         UsageError: The cluster is not such a lab.

@@ -27,7 +27,7 @@ from swarmbook.ssh.fleet import fan_out
 
 __all__ = ["LABEL", "Recipe", "ensure_image", "has_verified_image", "node_image", "rebuild_images", "remove_images"]
 
-#: The length of each hash in a tag (48 bits). The content hash is verified against the image itself.
+#: The number of hex digits of each hash in a tag (48 bits). The content hash is verified against the image itself.
 _DIGITS = 12
 #: The backup scheduler and the modules that it imports. They use only the standard library.
 _SCHEDULER = (
@@ -111,10 +111,11 @@ def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
     Returns:
         The tag, and whether the image had to be built.
     """
+    # None matches the images other than Consul's, which have no version label.
     versions = (
         None,
         *consul_versions(recipe.source, recipe.version or recipe.current_version),
-    )  # None: not Consul's image
+    )
     for image in labelled_images(engine, f"{RECIPE}={recipe.hash}"):
         if image.labels.get(ARCHITECTURE, "") != recipe.architecture:
             continue
@@ -151,7 +152,10 @@ def node_image(engine: Engine) -> str | None:
 
 
 def remove_images(engine: Engine) -> list[str]:
-    """Remove every image that this library has built, and the containers left from reading one; return their names."""
+    """Remove all images that swarmbook built, and leftover containers that were created to read them.
+
+    Return the names.
+    """
     removed = [f"container {reader}" for reader in remove_reader_containers(engine)]
     for image in labelled_images(engine, LABEL):
         remove_image(engine, image)
@@ -161,7 +165,8 @@ def remove_images(engine: Engine) -> list[str]:
 
 def _build_and_tag(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -> str:
     """Build an image, label it with its packages, and tag it with its content hash."""
-    temporary_tag = f"{PREFIX}{recipe.name}:building-{secrets.token_hex(4)}"  # unique, in case of a concurrent build
+    # The random suffix keeps concurrent builds apart.
+    temporary_tag = f"{PREFIX}{recipe.name}:building-{secrets.token_hex(4)}"
     labels = {LABEL: recipe.name, RECIPE: recipe.hash, BASE: base.reference}
     if recipe.architecture:
         labels[ARCHITECTURE] = recipe.architecture
@@ -176,7 +181,7 @@ def _build_and_tag(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -
         _build(
             engine, recipe, temporary_tag, {"BASE": base.reference, **arguments}, dockerfile, labels, show, fresh=fresh
         )
-        # A label travels with the image and adds no layer.
+        # Store the package list in a label, which is transferred with the image and adds no layer.
         _label(engine, temporary_tag, {PACKAGES: read_contents(engine, temporary_tag)}, show, recipe.architecture)
     tag = f"{recipe.tag}-{engine.image_content(temporary_tag)[:_DIGITS]}"
     tag_image(engine, temporary_tag, tag)

@@ -17,13 +17,15 @@ from swarmbook.docker.host_engine import install_packages
 from swarmbook.docker.images import import_image, pull_image, tag_image, untag_image
 from swarmbook.images.labels import LABEL, PREFIX
 
-_NAME = f"{PREFIX}base"
-#: The Debian releases that can be bootstrapped, and the default for any other base image.
-_SUITES, _DEFAULT_SUITE = ("trixie", "bookworm"), "trixie"
-#: Like Debian's slim images: no manuals, no translations, and no fsync by dpkg after each file. A hook removes the
-#: files, because with --dpkgopt=path-exclude mmdebstrap starts Python for each package, which takes a third of its
-#: time.
-_SLIM = (
+_BASE_IMAGE_NAME = f"{PREFIX}base"
+#: The Debian releases that can be bootstrapped.
+_SUITES = ("trixie", "bookworm")
+#: The release that is bootstrapped if the base image names none of them.
+_DEFAULT_SUITE = "trixie"
+#: mmdebstrap options for a base like Debian's slim images: no manuals, no translations, and no fsync by dpkg after each
+#: file. A hook removes the files, because with --dpkgopt=path-exclude mmdebstrap starts Python for each package, which
+#: takes a third of its time.
+_SLIM_OPTIONS = (
     '--aptopt=Acquire::Languages "none"',
     "--dpkgopt=force-unsafe-io",
     '--extract-hook=cd "$1" && for name in doc man locale info; do rm -rf usr/share/$name/*; '
@@ -60,8 +62,9 @@ def find_base(engine: Engine, image: str, *, fresh: bool = False, architecture: 
         if pulled and not architecture:
             return Base(engine.image_digest(image) or image, True)
         suite = suite_of(image)
-        latest = "-".join(filter(None, (f"{_NAME}:{suite}", architecture)))
-        if pulled:  # under its original name, it would be mistaken for the engine's native image
+        latest = "-".join(filter(None, (f"{_BASE_IMAGE_NAME}:{suite}", architecture)))
+        # Give the image a separate tag. Under its original name, it would be mistaken for the engine's native image.
+        if pulled:
             tag_image(engine, image, latest)
             untag_image(engine, image)
         elif fresh or not engine.has_image(latest):
@@ -91,13 +94,13 @@ def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "") -> 
                 next=f"docker pull debian:{suite}-slim; or, to build it locally: apt-get install mmdebstrap",
             )
         install_packages(["mmdebstrap"])
-    # require_builder has checked the emulation; mmdebstrap's own check needs another package.
+    # Skip mmdebstrap's emulation check, which needs another package. require_builder has already checked the emulation.
     foreign = [f"--architectures={architecture}", "--skip=check/qemu"] if architecture else []
     with tempfile.TemporaryDirectory() as folder:
         tar = Path(folder) / "base.tar"
         with doing("here", f"mmdebstrap --variant=minbase {suite}   # the base image"):
             result = subprocess.run(
-                ["mmdebstrap", "--variant=minbase", *_SLIM, *foreign, suite, str(tar)],
+                ["mmdebstrap", "--variant=minbase", *_SLIM_OPTIONS, *foreign, suite, str(tar)],
                 capture_output=True,
                 text=True,
                 check=False,

@@ -16,9 +16,9 @@ from swarmbook.images.labels import BASE
 from swarmbook.model.sbom import Component, Subject, cyclonedx
 
 PACKAGES = "swarmbook.packages"
-_STATUS = "/var/lib/dpkg/status"
+_DPKG_STATUS_FILE = "/var/lib/dpkg/status"
 _OS_RELEASE = "/usr/lib/os-release"
-#: Lists the software that was not installed as a complete package, one package URL per line.
+#: A file in the image that lists software which was not installed as a complete package, one package URL per line.
 _EXTRA_PACKAGES = "/usr/share/swarmbook/also"
 #: A size limit in bytes, far above any real package list.
 _MAX_BYTES = 8 << 20
@@ -27,8 +27,8 @@ _MAX_BYTES = 8 << 20
 def read_contents(engine: Engine, tag: str) -> str:
     """Read an image's package list, and return it encoded as a label value."""
     files = {
-        path: _only_file(archive)
-        for path, archive in read_files(engine, tag, (_STATUS, _OS_RELEASE, _EXTRA_PACKAGES)).items()
+        path: _read_single_file(archive)
+        for path, archive in read_files(engine, tag, (_DPKG_STATUS_FILE, _OS_RELEASE, _EXTRA_PACKAGES)).items()
     }
     system = dict(
         line.partition("=")[::2] for line in files.get(_OS_RELEASE, "").replace('"', "").splitlines() if "=" in line
@@ -37,13 +37,13 @@ def read_contents(engine: Engine, tag: str) -> str:
     release = f"{distro}-{system.get('VERSION_ID', '')}".rstrip("-")
     purls = [
         f"pkg:deb/{distro}/{name}@{quote(version, safe='')}?arch={architecture}&distro={release}"
-        for name, version, architecture in installed_packages(files.get(_STATUS, ""))
+        for name, version, architecture in installed_packages(files.get(_DPKG_STATUS_FILE, ""))
     ]
     extras = [line.rpartition("@") for line in files.get(_EXTRA_PACKAGES, "").splitlines() if line]
     return encode_packages([*purls, *(f"{purl}@{quote(version, safe='')}" for purl, _, version in extras)])
 
 
-def _only_file(archive: bytes) -> str:
+def _read_single_file(archive: bytes) -> str:
     with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
         for member in tar:
             if (stream := tar.extractfile(member)) is not None:

@@ -17,9 +17,9 @@ from swarmbook.images.releases import licence_notice
 from swarmbook.params import Params
 
 REQUIRED_IMAGES = ("consul", "galera")
-_FILE = "images.json"
-#: The base image for each MariaDB series that the default base lacks.
-_BASES = {"10.11": "debian:bookworm-slim"}
+_PINS_FILE = "images.json"
+#: The base image for each MariaDB series that is not packaged in the default base image.
+_BASE_IMAGE_BY_SERIES = {"10.11": "debian:bookworm-slim"}
 
 
 def recipe_of(params: Params, name: str) -> Recipe:
@@ -27,7 +27,7 @@ def recipe_of(params: Params, name: str) -> Recipe:
     if name == "consul":
         return Recipe(name, params.lab_base_image, params.consul_source, params.consul_version)
     base = (
-        _BASES.get(params.mariadb_version, params.lab_base_image)
+        _BASE_IMAGE_BY_SERIES.get(params.mariadb_version, params.lab_base_image)
         if name in ("galera", "backup")
         else params.lab_base_image
     )
@@ -35,7 +35,7 @@ def recipe_of(params: Params, name: str) -> Recipe:
 
 
 def _read_pins(folder: Path) -> dict[str, str]:
-    path = folder / _FILE
+    path = folder / _PINS_FILE
     try:
         text = path.read_text("utf-8")
     except FileNotFoundError:
@@ -84,7 +84,7 @@ def with_deployed_version(folder: Path, recipe: Recipe, engines: Iterable[Engine
 def pin(folder: Path, tags: Mapping[str, str]) -> None:
     """Pin tags, by image name, in the cluster's folder. The caller must hold the cluster's lock."""
     images = dict(sorted({**_read_pins(folder), **tags}.items()))
-    write_atomic(folder / _FILE, json.dumps({"images": images}, indent=1) + "\n")
+    write_atomic(folder / _PINS_FILE, json.dumps({"images": images}, indent=1) + "\n")
 
 
 def download_notice(folder: Path, params: Params) -> str:

@@ -11,14 +11,14 @@ import requests
 from swarmbook.base.activity import doing
 from swarmbook.base.translate import is_external
 
-RELEASES = "https://releases.hashicorp.com"
-#: The release that new clusters get.
-DEFAULT = "2.0.4"
-#: The version in Debian 11, the last Debian release with a Consul package.
+RELEASES_URL = "https://releases.hashicorp.com"
+#: The Consul release that new clusters get.
+DEFAULT_VERSION = "2.0.4"
+#: The Consul version in Debian 11, the last Debian release with a Consul package.
 DEBIAN_VERSION = "1.8.7"
-#: The source that selects the cloud guest variant of the lab's machine image.
+#: Pass this as `source` to build the lab's machine image as a simulated cloud guest.
 CLOUD_GUEST = "cloud"
-_TRIES = 3
+_CONNECT_ATTEMPTS = 3
 
 
 def consul_versions(source: str, version: str) -> tuple[str, ...]:
@@ -31,8 +31,8 @@ def consul_versions(source: str, version: str) -> tuple[str, ...]:
     if source == "debian":
         return (DEBIAN_VERSION,)
     if source == "hashicorp" and version in ("", DEBIAN_VERSION):
-        return (DEFAULT,)
-    return (version,) if version else (DEFAULT, DEBIAN_VERSION)
+        return (DEFAULT_VERSION,)
+    return (version,) if version else (DEFAULT_VERSION, DEBIAN_VERSION)
 
 
 def licence_notice(source: str, version: str) -> str:
@@ -55,7 +55,7 @@ def dockerfile_and_arguments(name: str, source: str, version: str) -> tuple[str,
     if name != "consul":
         return "Dockerfile.cloud" if source == CLOUD_GUEST else "Dockerfile", {}
     chosen, *fallback = consul_versions(source, version)
-    if chosen == DEBIAN_VERSION or (fallback and not reachable(RELEASES)):
+    if chosen == DEBIAN_VERSION or (fallback and not reachable(RELEASES_URL)):
         return "Dockerfile.package", {}
     return "Dockerfile", {"CONSUL_VERSION": chosen}
 
@@ -80,8 +80,8 @@ def reachable(address: str, timeout_s: float = 4.0) -> bool:
             results.put(isinstance(error, requests.ReadTimeout))
 
     with doing("here", f"curl -I {address}/consul/"):
-        for _ in range(_TRIES):
+        for _ in range(_CONNECT_ATTEMPTS):
             threading.Thread(target=attempt, daemon=True).start()
             with contextlib.suppress(queue.Empty):
-                return results.get(timeout=timeout_s / _TRIES)
+                return results.get(timeout=timeout_s / _CONNECT_ATTEMPTS)
     return False

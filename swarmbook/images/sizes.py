@@ -17,7 +17,7 @@ from swarmbook.base.translate import translate_errors
 from swarmbook.docker.api import Engine
 from swarmbook.docker.images import export_files
 
-_LIST = re.compile(r"var/lib/dpkg/info/([^/:]+)(?::[^/]+)?\.list")
+_DPKG_FILE_LIST = re.compile(r"var/lib/dpkg/info/([^/:]+)(?::[^/]+)?\.list")
 #: Packages and files smaller than this many bytes are combined into one entry.
 _MIN_LISTED_BYTES = 1 << 20
 _SMALL_FILES_LABEL = "all that is smaller than 1 MiB"
@@ -50,11 +50,11 @@ def read_sizes(archive: IO[bytes]) -> list[tuple[str, int]]:
     with tarfile.open(fileobj=archive, mode="r:") as tar:
         for member in filter(tarfile.TarInfo.isfile, tar):
             files[f"/{member.name}"] = member.size
-            if (listed := _LIST.fullmatch(member.name)) and (stream := tar.extractfile(member)):
+            if (listed := _DPKG_FILE_LIST.fullmatch(member.name)) and (stream := tar.extractfile(member)):
                 owners |= dict.fromkeys(stream.read().decode(errors="replace").splitlines(), listed[1])
     sizes: Counter[str] = Counter()
     for path, size in files.items():
-        # Debian 12 lists /lib and /bin, which are links into /usr.
+        # Debian 12's packages list their files under /lib and /bin, which are symlinks into /usr.
         sizes[owners.get(path) or owners.get(path.removeprefix("/usr"), path)] += size
     large = [(name, size) for name, size in sizes.most_common() if size >= _MIN_LISTED_BYTES]
     return [*large, (_SMALL_FILES_LABEL, sum(size for size in sizes.values() if size < _MIN_LISTED_BYTES))]

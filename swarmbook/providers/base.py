@@ -56,7 +56,7 @@ class Provider(Protocol):
     """Manages the machines of one cluster. Every method is idempotent and resumes from the current state."""
 
     name: str
-    #: Whether :meth:`wait` has already tested an SSH login to the machines that it returns.
+    #: True if :meth:`wait` tests an SSH login to each machine that it returns, so that the caller need not.
     logs_in: bool
 
     def prerequisites(self) -> list[Check]:
@@ -95,7 +95,7 @@ class Provider(Protocol):
         """Wait until the machines are running and have addresses, and return them as nodes."""
 
     def doomed(self) -> list[str]:
-        """List the resources that :meth:`destroy` would remove."""
+        """List the resources that :meth:`destroy` would remove, without removing anything."""
 
     def parts(self, names: Sequence[str]) -> list[tuple[str, str]]:
         """List the resources that :meth:`remove` would remove, as (machine name, description) pairs."""

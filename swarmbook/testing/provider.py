@@ -52,6 +52,7 @@ class ProviderContract:
     """The contract tests. A subclass provides the fixture ``world``."""
 
     def test_nothing_is_there_and_nothing_is_made_by_looking(self, world: World) -> None:
+        """A new cluster has no machines, and listing, pricing and planning create none."""
         provider = world.make("one")
         offers = provider.offers(["n2", "n1"])
         assert [offer.name for offer in offers] == ["n2", "n1"]
@@ -68,6 +69,7 @@ class ProviderContract:
         assert provider.destroy() == []
 
     def test_from_nothing_to_nodes_and_to_nothing(self, world: World) -> None:
+        """The provider creates machines, returns them as usable nodes, and destroys them again."""
         names = ["n1", "n2"]
         provider = world.make("one")
         provider.provision(provider.plan(names, provider.machines()))
@@ -87,7 +89,7 @@ class ProviderContract:
             assert len(values) == len(nodes), "the value must be unique to each machine"
         world.keep("one", nodes)
 
-        reopened = world.make("one")  # as in a later process
+        reopened = world.make("one")  # a new provider object, as a later process would create
         found = {machine.name: machine for machine in reopened.machines()}
         assert {name: found[name].state for name in names} == dict.fromkeys(names, "running")
         assert {name: found[name].id for name in names} == {node.name: node.id for node in nodes}
@@ -113,6 +115,7 @@ class ProviderContract:
         assert after.machines() == [] and after.doomed() == [] and after.destroy() == []
 
     def test_what_is_somebody_elses_in_the_same_place_is_left_alone(self, world: World) -> None:
+        """The provider ignores and keeps other clusters' machines and unrelated machines."""
         unharmed = world.stranger()
         nodes = {}
         for cluster, name in (("one", "n1"), ("two", "m3")):
@@ -139,6 +142,7 @@ class ProviderContract:
         assert unharmed(), "an unrelated machine was modified"
 
     def test_one_more_is_made_alone(self, world: World) -> None:
+        """Adding a node creates only that node, and leaves the existing node unchanged."""
         provider = world.make("one")
         provider.provision(provider.plan(["n1"], provider.machines()))
         (first,) = provider.wait(["n1"])
@@ -151,6 +155,7 @@ class ProviderContract:
         provider.destroy()
 
     def test_one_goes_alone(self, world: World) -> None:
+        """Removing a node leaves the other node unchanged, and can be repeated."""
         names = ["n1", "n2"]
         provider = world.make("one")
         provider.provision(provider.plan(names, provider.machines()))
@@ -170,10 +175,11 @@ class ProviderContract:
         after = world.make("one")
         assert [machine.name for machine in after.machines()] == ["n1"] and set(after.states()) == {"n1"}
         assert after.parts(["n2"]) == [] and after.wait(["n1"]) == [first]
-        after.remove(["n2"])  # repeated, as after an interruption
+        after.remove(["n2"])  # repeat the removal, as a run would after an interruption
         after.destroy()
 
     def test_what_was_stopped_is_started_and_stays_the_same_machine(self, world: World) -> None:
+        """A stopped machine keeps its identity when it is started again."""
         provider = world.make("one")
         provider.provision(provider.plan(["n1"], provider.machines()))
         (before,) = provider.wait(["n1"])

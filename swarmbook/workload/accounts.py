@@ -8,12 +8,14 @@ from dataclasses import dataclass
 from swarmbook.base.errors import ForeignData
 from swarmbook.workload.session import Session
 
-#: The number of accounts, and the initial balance of each. Their total never changes.
-ACCOUNTS, INITIAL_BALANCE = 32, 1000
-TOTAL = ACCOUNTS * INITIAL_BALANCE
+#: The number of accounts.
+ACCOUNT_COUNT = 32
+#: The initial balance of each account. The total of all balances never changes.
+INITIAL_BALANCE = 1000
+TOTAL = ACCOUNT_COUNT * INITIAL_BALANCE
 #: The table comment that marks the workload's tables. Only tables with this comment are dropped.
 TABLE_COMMENT = "made by swarmbook use"
-_ACCOUNT, _TRANSFER = TABLES = "swarmbook_use_account", "swarmbook_use_transfer"
+_ACCOUNT_TABLE, _TRANSFER_TABLE = TABLES = "swarmbook_use_account", "swarmbook_use_transfer"
 
 
 @dataclass(frozen=True)
@@ -42,16 +44,16 @@ def prepare(session: Session) -> None:
     """Create the tables, replacing those of an earlier run, and insert the accounts."""
     drop(session)
     session.query(
-        f"CREATE TABLE {_ACCOUNT} (id INT PRIMARY KEY, balance BIGINT NOT NULL) ENGINE=InnoDB COMMENT='{TABLE_COMMENT}'"
+        f"CREATE TABLE {_ACCOUNT_TABLE} (id INT PRIMARY KEY, balance BIGINT NOT NULL) ENGINE=InnoDB COMMENT='{TABLE_COMMENT}'"
     )
     # The primary key prevents duplicates when a client resends a transfer after losing its connection.
     session.query(
-        f"CREATE TABLE {_TRANSFER} (writer INT, number INT, source INT NOT NULL, target INT NOT NULL, amount BIGINT NOT NULL, "
+        f"CREATE TABLE {_TRANSFER_TABLE} (writer INT, number INT, source INT NOT NULL, target INT NOT NULL, amount BIGINT NOT NULL, "
         f"PRIMARY KEY (writer, number)) ENGINE=InnoDB COMMENT='{TABLE_COMMENT}'"
     )
     session.write(
-        f"INSERT INTO {_ACCOUNT} VALUES (%s, %s)",  # noqa: S608
-        [(number, INITIAL_BALANCE) for number in range(ACCOUNTS)],
+        f"INSERT INTO {_ACCOUNT_TABLE} VALUES (%s, %s)",  # noqa: S608
+        [(number, INITIAL_BALANCE) for number in range(ACCOUNT_COUNT)],
     )
     session.commit()
 
@@ -75,7 +77,7 @@ def drop(session: Session) -> None:
 
 
 def plan_transfer(one: int, other: int, amount: int, balances: Mapping[int, int]) -> Transfer:
-    """Plan a transfer between two accounts: the richer one pays, up to its balance."""
+    """Plan a transfer between two accounts. The richer account pays, and never more than its balance."""
     source, target = (one, other) if balances[one] >= balances[other] else (other, one)
     return Transfer(source, target, min(amount, balances[source]))
 
@@ -87,17 +89,17 @@ def begin_transfer(session: Session, writer: int, number: int, one: int, other: 
     """
     first, second = sorted((one, other))
     rows = session.query(
-        f"SELECT id, balance FROM {_ACCOUNT} WHERE id IN (%s, %s) ORDER BY id FOR UPDATE",  # noqa: S608
+        f"SELECT id, balance FROM {_ACCOUNT_TABLE} WHERE id IN (%s, %s) ORDER BY id FOR UPDATE",  # noqa: S608
         first,
         second,
     )
     balances = {int(id): int(balance) for id, balance in rows}
     transfer = plan_transfer(one, other, amount, balances)
-    update = f"UPDATE {_ACCOUNT} SET balance = %s WHERE id = %s"  # noqa: S608
+    update = f"UPDATE {_ACCOUNT_TABLE} SET balance = %s WHERE id = %s"  # noqa: S608
     session.query(update, balances[transfer.source] - transfer.amount, transfer.source)
     session.query(update, balances[transfer.target] + transfer.amount, transfer.target)
     session.query(
-        f"INSERT INTO {_TRANSFER} VALUES (%s, %s, %s, %s, %s)",  # noqa: S608
+        f"INSERT INTO {_TRANSFER_TABLE} VALUES (%s, %s, %s, %s, %s)",  # noqa: S608
         writer,
         number,
         transfer.source,
@@ -109,7 +111,7 @@ def begin_transfer(session: Session, writer: int, number: int, one: int, other: 
 
 def transfer_exists(session: Session, writer: int, number: int) -> bool:
     """Tell whether a transfer is in the database."""
-    rows = session.query(f"SELECT 1 FROM {_TRANSFER} WHERE writer = %s AND number = %s", writer, number)  # noqa: S608
+    rows = session.query(f"SELECT 1 FROM {_TRANSFER_TABLE} WHERE writer = %s AND number = %s", writer, number)  # noqa: S608
     # End the snapshot. Within it, locking a row that another session has since changed fails with error 1020.
     session.commit()
     return bool(rows)
@@ -118,7 +120,7 @@ def transfer_exists(session: Session, writer: int, number: int) -> bool:
 def read_transfer_and_total(session: Session, writer: int, number: int) -> tuple[bool, int]:
     """Read in one statement whether a transfer exists, and the total of all balances."""
     rows = session.query(
-        f"SELECT (SELECT COUNT(*) FROM {_TRANSFER} WHERE writer = %s AND number = %s), (SELECT SUM(balance) FROM {_ACCOUNT})",  # noqa: S608
+        f"SELECT (SELECT COUNT(*) FROM {_TRANSFER_TABLE} WHERE writer = %s AND number = %s), (SELECT SUM(balance) FROM {_ACCOUNT_TABLE})",  # noqa: S608
         writer,
         number,
     )
@@ -130,7 +132,7 @@ def read_bank(session: Session) -> Bank:
     """Read all accounts and transfers in one snapshot, after the member has applied all earlier commits."""
     session.query("SET SESSION wsrep_sync_wait = 1")
     session.query("START TRANSACTION WITH CONSISTENT SNAPSHOT")
-    balances = {int(id): int(balance) for id, balance in session.query(f"SELECT id, balance FROM {_ACCOUNT}")}  # noqa: S608
-    rows = session.query(f"SELECT writer, number, source, target, amount FROM {_TRANSFER}")  # noqa: S608
+    balances = {int(id): int(balance) for id, balance in session.query(f"SELECT id, balance FROM {_ACCOUNT_TABLE}")}  # noqa: S608
+    rows = session.query(f"SELECT writer, number, source, target, amount FROM {_TRANSFER_TABLE}")  # noqa: S608
     session.commit()
     return Bank(balances, tuple((int(w), int(n), Transfer(int(s), int(t), int(a))) for w, n, s, t, a in rows))

@@ -16,9 +16,11 @@ from swarmbook.workload.session import Client, Connector
 from swarmbook.workload.tally import Counters, Tally
 from swarmbook.workload.writer import Writer
 
-#: The intervals between transfers and between reads on each connection. The workload measures service under a steady
-#: load, not capacity, and a higher rate would saturate two cores.
-_TRANSFER_INTERVAL_S, _READ_INTERVAL_S = 0.02, 0.05
+#: Seconds between two transfers on each connection. The workload measures service under a steady load, not capacity,
+#: and a higher rate would saturate two cores.
+_TRANSFER_INTERVAL_S = 0.02
+#: Seconds between two reads on each connection.
+_READ_INTERVAL_S = 0.05
 
 
 class Application:
@@ -51,7 +53,7 @@ class Application:
             client.close()
 
     def __enter__(self) -> Application:
-        """Start all threads together, once each has connected. Raise the error of any that cannot connect."""
+        """Start all threads together, once each has connected. If a thread cannot connect, raise its error."""
         self._tally = Tally()
         workers: list[Writer | Reader] = []
         for number in range(1, self._connections + 1):

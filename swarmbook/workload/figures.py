@@ -76,13 +76,16 @@ def percentile(values: Sequence[float], percent: float) -> float:
 
 
 def gaps(commits: Iterable[Commit], seconds: float, longer_s: float = MIN_GAP_S) -> list[tuple[float, float]]:
-    """List the (start, end) of each period longer than ``longer_s`` without a commit, including at either end."""
+    """List the (start, end) of each period longer than ``longer_s`` without a commit.
+
+    The periods before the first commit and after the last commit count too.
+    """
     times = [0.0, *sorted(commit.elapsed_s for commit in commits if commit.elapsed_s < seconds), seconds]
     return [(start, end) for start, end in itertools.pairwise(times) if end - start > longer_s]
 
 
 def writer_changes(connections: Iterable[tuple[float, str]]) -> tuple[tuple[float, str], ...]:
-    """Reduce the (time, member) of each new writer connection to the first writer and each change."""
+    """Given the (time, member) of each new writer connection, keep the first and those where the member changed."""
     changes: list[tuple[float, str]] = []
     for at, member in sorted(connections):
         if not changes or changes[-1][1] != member:
@@ -120,7 +123,7 @@ def figures(counters: Counters) -> Figures:
 def split_into_intervals(
     commits: Sequence[Commit], begin: float, end: float, most: int = 160
 ) -> tuple[float, list[Interval]]:
-    """Divide a period into at most ``most`` equal columns, and return their width in seconds and the columns.
+    """Divide a period into at most ``most`` equal intervals. Return their width in seconds, and the intervals.
 
     ``commits`` must be sorted by time.
     """

@@ -18,7 +18,7 @@ from typing import Any
 from swarmbook.base.errors import WorldError
 from swarmbook.workload.accounts import Transfer
 
-#: The previous-line hash of the first line.
+#: Each line stores the hash of the previous line. The first line stores this value instead.
 INITIAL_HASH = "0" * 64
 _BEGUN, _ACKNOWLEDGED, _UNDONE, _UNKNOWN, _END = "begun", "acknowledged", "undone", "unknown", "end"
 

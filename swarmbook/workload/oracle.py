@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from swarmbook.workload.accounts import ACCOUNTS, INITIAL_BALANCE, TOTAL, Bank
+from swarmbook.workload.accounts import ACCOUNT_COUNT, INITIAL_BALANCE, TOTAL, Bank
 from swarmbook.workload.journal import Journal
 
 #: Identifies a transfer by its writer number and transfer number.
@@ -63,7 +63,7 @@ def compare_with_journals(journals: Sequence[Journal], bank: Bank) -> Verdict:
         for writer, number, transfer in bank.transfers
         if transfer not in sent.get((writer, number), ()) or (writer, number) in undone
     }
-    expected = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
+    expected = dict.fromkeys(range(ACCOUNT_COUNT), INITIAL_BALANCE)
     for _, _, transfer in bank.transfers:
         expected[transfer.source] = expected.get(transfer.source, 0) - transfer.amount
         expected[transfer.target] = expected.get(transfer.target, 0) + transfer.amount

@@ -1,4 +1,4 @@
-"""A reader that checks for stale reads and for the total of all accounts."""
+"""A client that detects stale reads, and checks that the total of all balances is unchanged."""
 
 from __future__ import annotations
 

@@ -101,7 +101,7 @@ def _translate_error(error: Exception, what: str, where: str) -> Exception:
     if not is_external(error):
         return error
     number = error.args[0] if isinstance(error, pymysql.MySQLError) and error.args else 0
-    # Numbers from 2000 to 2999 are client errors, which reveal nothing about what the server did.
+    # Error numbers 2000 to 2999 come from the client library, and reveal nothing about what the server did.
     server = number if isinstance(number, int) and not 2000 <= number < 3000 else 0
     return DatabaseError(what, number=server, where=where, seen=describe_error(error), next="swarmbook status PARAMS")
 

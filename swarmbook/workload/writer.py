@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.workload.accounts import ACCOUNTS, begin_transfer, transfer_exists
+from swarmbook.workload.accounts import ACCOUNT_COUNT, begin_transfer, transfer_exists
 from swarmbook.workload.journal import JournalWriter
 from swarmbook.workload.session import Client, DatabaseError
 from swarmbook.workload.tally import Commit, Tally
@@ -17,7 +17,7 @@ _MAX_AMOUNT = 10
 
 
 class Writer:
-    """Makes a transfer at most once every ``every_s`` seconds until the workload stops. Writers count from 1."""
+    """Makes a transfer at most once every ``every_s`` seconds until the workload stops. Writers are numbered from 1."""
 
     def __init__(self, number: int, client: Client, journal: JournalWriter, tally: Tally, every_s: float) -> None:
         self._writer, self._client, self._journal, self._tally = number, client, journal, tally
@@ -44,7 +44,7 @@ class Writer:
 
     def transfer(self, number: int) -> None:
         """Make one transfer and record its outcome. Its primary key is the writer's number and ``number``."""
-        one, other = self._random.sample(range(ACCOUNTS), 2)
+        one, other = self._random.sample(range(ACCOUNT_COUNT), 2)
         amount, started = self._random.randint(1, _MAX_AMOUNT), self._tally.now()
         unknown, why = False, ""
         for is_retry in (False, True):

@@ -16,10 +16,10 @@ from typing import Any
 from .conftest import BOUND_S, ROOT, until
 
 JUPYTER = ROOT / ".venv-book" / "bin" / "jupyter"
-#: As wide as a desktop window, and high enough for a useful screenshot.
+#: The browser's viewport: as wide as a desktop window, and high enough for a useful screenshot.
 SIZE = {"width": 1440, "height": 1100}
-#: Finds the running cell (the first with a star) ten times a second. Records how often its output changes, and the
-#: longest time without a change.
+#: A browser script that finds the running cell (the first with the prompt [*]) ten times a second. It records how often
+#: its output changes, and the longest time without a change.
 _LISTEN = """() => {
   const heard = window.swarmbookHeard = {};
   clearInterval(window.swarmbookTimer);
@@ -153,10 +153,11 @@ class Notebook:
         page.add_locator_handler(dialog, lambda: _close(dialog), no_wait_after=True)
         page.goto(address.format(f"lab/tree/notebooks/{name}") + "&reset")
         page.locator(".jp-Notebook .jp-Cell").first.wait_for()
-        page.get_by_text("| Idle").first.wait_for()  # in the status bar: the kernel is connected
+        # The status bar shows "Idle" once the kernel is connected.
+        page.get_by_text("| Idle").first.wait_for()
 
     def menu(self, name: str, item: str) -> None:
-        """Choose from a menu."""
+        """Choose an item from a JupyterLab menu."""
         self.page.locator(".lm-MenuBar-item", has_text=name).first.click()
         self.page.locator(".lm-Menu-item", has_text=item).first.click()
 
@@ -201,7 +202,7 @@ class Notebook:
     def _saved(self, predicate: Callable[[dict[str, Any]], object]) -> bool:
         """Save the notebook, and tell whether a cell has failed or the predicate is true for every code cell."""
         self.page.keyboard.press("Control+s")
-        with contextlib.suppress(ValueError):  # it may be read in the middle of a save
+        with contextlib.suppress(ValueError):  # the file is invalid JSON in the middle of a save
             code_cells = [cell for cell in json.loads(self.file.read_text())["cells"] if cell["cell_type"] == "code"]
             failed = any(output["output_type"] == "error" for cell in code_cells for output in cell["outputs"])
             return failed or all(predicate(cell) for cell in code_cells)

@@ -44,7 +44,7 @@ from swarmbook.providers.softlayer.simulator.service import lab_name
 # The tests use the installed package and the notebooks next to it.
 ROOT = Path(swarmbook.__file__).resolve().parents[1]
 LABEL = "swarmbook.cluster"
-#: These files start first, so that `make test-live` does not end with one process working alone.
+#: The slowest test files. They start first, so that `make test-live` does not end with one worker running alone.
 SLOWEST_FILES = {
     f"test_{name}" for name in ("destructive", "endpoint", "production", "recovery", "released_production")
 }
@@ -93,9 +93,9 @@ class Done:
         return f"\n$ {self.command}\n{self.out}{self.err}[exit {self.code}]"
 
     def expect(self, code: int, *parts: str) -> Done:
-        """Assert the exit code, and that the output contains every part and no traceback."""
+        """Assert the exit code, and that the output contains every string in ``parts`` and no traceback."""
         assert self.code == code, f"exit {self.code}, expected {code}:{self}"
-        # Hints name the real parameter file. A part may write PARAMS in its place.
+        # The output's hints name the real parameter file. An expected string may use PARAMS in place of that name.
         generic = re.sub(r"(swarmbook [a-z-]+) \S+\.yaml", r"\1 PARAMS", self.output)
         for part in parts:
             assert part in self.output or part in generic, f"the output lacks {part!r}:{self}"
@@ -258,7 +258,7 @@ def environment(home: Path) -> dict[str, str]:
     return {**kept, "SWARMBOOK_HOME": str(home)}
 
 
-#: Turns off the production profile of a shipped parameter file, for tests that do not examine it.
+#: Parameters that turn off the production profile of a shipped parameter file, for tests that do not need the profile.
 NO_PROFILE = {"with_endpoint": False, "mariadb_binlog_days": 0, "with_watch": False, "mariadb_sizing": "manual"}
 
 #: The database administrator's account, which logs in with a certificate. Tests use it to inspect the database.
@@ -284,7 +284,8 @@ class Lab:
             "nodes": nodes,
             "overlay_network": "backend",
             "mariadb_admin": ADMIN,
-            # Debian's Consul needs no download. With client agents on workers, it must be selected explicitly.
+            # Use Debian's Consul, which needs no download. A cluster with client agents on workers must select it
+            # explicitly.
             "consul_source": "debian",
             **params,
         }
@@ -294,7 +295,7 @@ class Lab:
         self._listed: dict[str, list[dict[str, str]]] = {}
         #: The prefix of this lab's parameter file names.
         self.stem = "lab"
-        if (home / "notebooks").exists():  # the directory is shared with another lab
+        if (home / "notebooks").exists():  # another lab already uses this project directory
             self.stem = self.name
             return
         shutil.copytree(ROOT / "notebooks", home / "notebooks", ignore=shutil.ignore_patterns(".ipynb_checkpoints"))
@@ -434,7 +435,7 @@ class Lab:
 
     @property
     def _label_filters(self) -> list[dict[str, str]]:
-        """Label filters for the cluster, for this project's rehearsal, and for the hosts from ``lab-hosts``."""
+        """Return the label filters for the cluster, this project's SoftLayer simulator, and the ``lab-hosts`` hosts."""
         return [{"label": f"{LABEL}={name}"} for name in (self.name, lab_name(self.home), f"{self.name}-hosts")]
 
     def kernels(self) -> list[int]:
@@ -444,7 +445,8 @@ class Lab:
         for folder in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
                 environ = (folder / "environ").read_bytes()
-                # For a forked kernel, /proc shows the fork server's environment, which predates the lock.
+                # For a forked kernel, /proc shows the environment of the fork server, which started before the run took
+                # the cluster's lock.
                 if mark in environ or (home in environ and b"fork_server" in (folder / "cmdline").read_bytes()):
                     found.append(int(folder.name))
         return found

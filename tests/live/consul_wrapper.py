@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Stands in for a newer Consul release. It runs Consul 1.8.7 behind a proxy that replaces one text in one reply."""
+"""A stand-in for a newer Consul release: Consul 1.8.7 behind a proxy that replaces one string in one response."""
 
 import json
 import os

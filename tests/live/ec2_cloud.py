@@ -42,7 +42,7 @@ class Ec2Cloud:
         self.backend.reset()
         self.machines = Machines(ensure_engine(), lab_name(home), home)
         self.image = guest_image(self.machines.engine, Params().lab_base_image)
-        # Docker assigns the rest of 172.16.0.0/12 to other labs.
+        # Stay within this range, because Docker assigns the rest of 172.16.0.0/12 to other labs.
         self.subnet = ipaddress.ip_network(f"172.16.{64 + secrets.randbelow(128)}.0/24")
         docker.networks.create(
             self.machines.network,
@@ -153,7 +153,7 @@ def ec2_cloud(home, docker):
         return ActionResult({"Output": Base64EncodedString.from_raw_string(output)})
 
     with pytest.MonkeyPatch.context() as patch:
-        # moto would invent real Internet addresses.
+        # Use a loopback address, because moto would invent addresses that exist on the Internet.
         patch.setattr(elastic_network_interfaces, "random_public_ip", lambda: "127.0.0.2")
         patch.setattr(General, "get_console_output", console)
         report_interface_groups(patch)

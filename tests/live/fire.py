@@ -30,12 +30,13 @@ from .truth import Line, Trace, false_claims, leftovers, steps_of
 
 _POLL_S = 0.002
 _BETWEEN_S = 0.03
-#: Seconds that each cell takes on two nodes when it has work to do. A late kill hits the cell at its end, where the
-#: tracer pauses it.
+#: Seconds that each cell takes on two nodes when it has work to do. If a kill comes later than that, it hits the cell
+#: at its end, where the tracer pauses the cell.
 _WORK_S = {
     "01:8": 2.0, "02:6": 0.3, "03:4": 2.0, "03:6": 1.0, "03:8": 6.0, "04:4": 5.0, "05:6": 1.0, "06:4": 0.4, "06:6": 1.0, "07:4": 8.0, "90:6": 3.0, "91:6": 2.0,
 }  # fmt: skip
-#: A cell that takes fewer seconds than this is paused at its first line instead.
+#: A cell that takes fewer seconds than this is too short to hit while it runs, so the tracer pauses it at its first
+#: line.
 _SHORT_S = 0.1
 #: The acceptable exit codes. Killing a helper process may have no effect, or may fail a check or a step.
 _EXITS = {
@@ -179,7 +180,7 @@ class Fire:
         gate = self._gate(kill, works)
         before = len(self.lab.runs)
         if kill.way == LIMIT:
-            # The shortest timeout that the earlier cells can meet.
+            # Use the shortest cell timeout that the earlier cells can still meet.
             arguments = (*arguments, "--cell-timeout", "4" if works else "2")
         # Put the output on the same file system as the record, like `swarmbook run ... > runs/log`.
         running, trace, fifo = self.start(gate, verb, *arguments, log=self.runs / "log" if kill.way == DISK else None)
@@ -239,7 +240,8 @@ class Fire:
         if kill.victim == KERNEL:
             return line.pid, "the kernel"
         machines = self._machines()
-        # The seed selects the first or the second helper. A cell with nothing to do may start only one.
+        # Wait for the first or the second helper process, depending on the seed. A cell with nothing to do may start
+        # only one.
         expected = 1 + int(kill.share * 2) if works else 1
         observed: dict[int, str] = {}
 

@@ -28,9 +28,8 @@ class Identity:
         replaced = [node for node, was in self.machines.items() if node in known and known[node] != was]
         assert not replaced, f"{replaced} were replaced: {self.machines}, now {known}"
         self.machines.update(known)
-        if (
-            not self.uuid and self.lab.machine("n1").running
-        ):  # a killed run may have created the machine without starting it
+        # A killed run may have created the machine without starting it.
+        if not self.uuid and self.lab.machine("n1").running:
             # A bootstrapped database must keep its UUID, even if no run has verified it yet.
             read_uuid = "cd /var/lib/docker/volumes/galera-data/_data 2>/dev/null && test -e bootstrapped && sed -n 's/^uuid: *//p' data/grastate.dat"
             _, output = self.lab.machine("n1").try_sh(read_uuid)

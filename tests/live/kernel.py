@@ -46,7 +46,7 @@ class Session:
         self.cells, self._manager, self._client = cells, manager, client
 
     def boxes(self, id: str, language: str = "sh") -> list[str]:
-        """Return the code blocks of a Markdown cell."""
+        """Return the code blocks in a Markdown cell."""
         return re.findall(rf"```{language}\n(.*?)```", self.sources[id], re.DOTALL)
 
     def run(self, id: str, old: str = "", new: str = "") -> Result:

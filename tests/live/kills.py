@@ -22,8 +22,8 @@ KINDS = (
     (KERNEL, "SIGKILL"), (KERNEL, "SIGTERM"), (KERNEL, "SIGINT"), (KERNEL, LIMIT),
     (HELPER, "SIGKILL"), (HELPER, "SIGTERM"), (HELPER, "SIGINT"),
 )  # fmt: skip
-#: before: the cell was sent but has not started. after: it has finished, but the runner does not know yet. between: the
-#: runner is moving to the next cell.
+#: The moments at which a kill can hit. `before`: the cell was sent but has not started. `after`: the cell has finished,
+#: but the runner does not know yet. `between`: the runner is moving to the next cell.
 MOMENTS = ("before", "inside", "after", "between")
 
 
@@ -77,7 +77,7 @@ class KillSequence:
 
 
 def traced_cells(nb: Any) -> list[int]:
-    """Return the indices of the code cells, except the parameters and the inspection cells, which a run skips."""
+    """Return the indices of the code cells, except the parameter cell and the inspection cells, which a run skips."""
     return [
         i
         for i, cell in enumerate(nb.cells)
@@ -112,8 +112,8 @@ def kills(seed: int) -> list[Kill]:
         helpers = [kind for kind in KINDS if kind[0] == HELPER]
         others = [kind for kind in KINDS if kind[0] != HELPER]
         rng.shuffle(others)
-        # Helper processes exist only while a step works. The other kinds get the remaining places, and no place is
-        # repeated until all have been used.
+        # Helper processes exist only while a step is running, so their kills go inside step cells. The other kinds of
+        # kill get the remaining places, and no place is repeated until all have been used.
         taken = [steps[i % len(steps)] for i in range(len(helpers))]
         left: list[tuple[int, str, int | None]] = [
             *borders,
@@ -128,9 +128,11 @@ def kills(seed: int) -> list[Kill]:
         rng.shuffle(repeats)
         others += others[: max(len(left) - len(others), 0)]  # repeat some kinds if there are more places than kinds
         for (victim, way), (cell, moment, border) in zip([*helpers, *others], [*taken, *left, *repeats]):
-            if moment == "between" and way in (LIMIT, DISK):  # both faults last longer than the gap between cells
+            # A time limit and a full disk both last longer than the gap between two cells.
+            if moment == "between" and way in (LIMIT, DISK):
                 moment = "after"
-            if moment == "after" and (victim, way) == (KERNEL, "SIGINT"):  # the tracer ignores SIGINT there
+            # The tracer ignores SIGINT after a cell has finished.
+            if moment == "after" and (victim, way) == (KERNEL, "SIGINT"):
                 moment = "between"
             found.append((notebook, cell, moment, border, round(rng.uniform(0.05, 0.95), 2), victim, way))
     return [Kill(number, *what) for number, what in enumerate(found, 1)]
@@ -150,9 +152,9 @@ def kill_sequences(seed: int) -> list[KillSequence]:
         pools.setdefault(kill.notebook, []).append(kill)
     for pool in pools.values():
         rng.shuffle(pool)
-        pool.sort(
-            key=lambda kill: kill.moment == "inside"
-        )  # draw() pops from the end. Builds get the in-cell kills, because their cells have work to interrupt
+        # Sort the in-cell kills last, where draw() pops first. Builds get those kills, because their cells have work to
+        # interrupt.
+        pool.sort(key=lambda kill: kill.moment == "inside")
 
     def draw(counts: dict[str, int]) -> tuple[Kill, ...]:
         return tuple(

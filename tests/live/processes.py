@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from pathlib import Path
 
-#: Processes of sshd itself: the password check, the idle SFTP server, and the shell for the message of the day.
+#: Matches sshd's own processes: the password check, the idle SFTP server, and the shell for the message of the day.
 _NOT_OURS = ("unix_chkpwd", "sftp-server", "sh")
 
 

@@ -69,7 +69,7 @@ def repository(lab):
 
 
 def archived(lab):
-    """Wait for a segment that covers everything committed so far."""
+    """Wait for an archive segment that covers everything committed so far."""
     now = time.time() + 1
 
     def archive_covers():

@@ -22,8 +22,9 @@ from .conftest import until
 
 @contextlib.contextmanager
 def outside_address(docker):
-    """An address of this computer that labs can reach, and that outlives them: the gateway of a new network."""
-    # The engines on the nodes take their own subnets from Docker's default pools, and would hide an address in them.
+    """Provide an address of this computer that labs can reach and that outlives them: the gateway of a new network."""
+    # Choose a subnet outside Docker's default pools. The nodes' engines take their subnets from those pools, which
+    # would make the address unreachable.
     prefix = f"198.{18 + secrets.randbelow(2)}.{secrets.randbelow(256)}"
     first = 4 * secrets.randbelow(64)
     pool = IPAMPool(subnet=f"{prefix}.{first}/30", gateway=f"{prefix}.{first + 1}")
@@ -50,7 +51,10 @@ def server(command, address, port, log, env=None):
 
 
 class _Smtp(socketserver.BaseRequestHandler):
-    """If the server has an SSL context in ``tls``, it requires STARTTLS and the user and password in ``login``."""
+    """A minimal SMTP handler.
+
+    If the server has an SSL context in ``tls``, it requires STARTTLS and the credentials in ``login``.
+    """
 
     def handle(self):
         with contextlib.suppress(OSError):

@@ -23,7 +23,7 @@ class Source:
     host: str
     port: int
     socket: Path
-    #: The command for the dump program, or for `docker exec` of it.
+    #: The command that runs the dump program, either directly or through `docker exec`.
     dumper: list
     container: str = ""
 
@@ -32,7 +32,7 @@ class Source:
         return ["--from", f"migrator@{self.host}:{self.port}", "--password", "env:SOURCE_PASSWORD"]
 
     def root(self, statements):
-        """Run statements, and return the rows of the last one."""
+        """Run statements as root, and return the rows of the last statement."""
         login = {"user": "root", "autocommit": True, "client_flag": CLIENT.MULTI_STATEMENTS, "ssl_disabled": True}
         with pymysql.connect(unix_socket=str(self.socket), **login) as connection, connection.cursor() as cursor:
             cursor.execute(statements)
@@ -69,7 +69,7 @@ def galera_image(series):
 
 @contextlib.contextmanager
 def mariadb(series, address, folder, *options):
-    """Debian's server, without swarmbook's settings and plugins."""
+    """Run Debian's MariaDB server, without swarmbook's settings and plugins."""
     folder.mkdir(exist_ok=True)
     (port,) = free_ports(1)
     script = """common='--no-defaults --user=root --datadir=/source/data --innodb-log-file-size=32M --debug-no-sync'
@@ -96,7 +96,7 @@ def mariadb(series, address, folder, *options):
 
 @contextlib.contextmanager
 def mysql(series, folder, *options):
-    """conda-forge's server, on the loopback."""
+    """Run conda-forge's MySQL server on the loopback interface."""
     programs, (port,) = ROOT / ".venv-mysql" / series, free_ports(1)
     if not programs.exists():
         packages = ["mysql=5.7"] if series == "5.7" else [f"mysql-server={series}", f"mysql-client={series}"]

@@ -26,7 +26,10 @@ def run_as_outsider(lab: Lab, script: str, network: str) -> str:
 
 
 def reachable_ports(lab: Lab, addresses: Iterable[str], ports: Iterable[int], network: str = "") -> list[str]:
-    """Return the TCP ports, as ``ADDRESS:PORT``, that respond to an outsider. A refused connection counts."""
+    """Return the TCP ports, as ``ADDRESS:PORT``, that respond to an outsider.
+
+    A refused connection counts as a response.
+    """
     tries = [
         f"(timeout {_TRY_S} bash -c 'exec 3<>/dev/tcp/{address}/{port}' 2>/dev/null; [ $? = 124 ] || echo {address}:{port}) &"
         for address in addresses

@@ -36,7 +36,7 @@ def lab(make_lab):
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
-    """Debian's packages are unpacked here, because installing them would start a web server."""
+    """A folder with Debian's packages unpacked in it. Installing the packages would start a web server."""
     made = tmp_path_factory.mktemp("applications")
     script = """apt-get download -qq wordpress mediawiki mediawiki-classes libmariadb-java
         for package in *.deb; do dpkg-deb -x $package .; done
@@ -163,12 +163,12 @@ class Django:
         return self.shell("print(*User.objects.filter(first_name='🦭', date_joined__day=2))")
 
 
-def test_the_applications_work_through_a_switch_a_failover_a_backup_and_a_restore(lab, run, folder):
+def test_the_applications_survive_a_switchover_a_failover_a_backup_and_a_restore(lab, run, folder):
     applications = [kind(run, folder) for kind in (WordPress, MediaWiki, Django)]
     names = []
 
     def use(name):
-        """Add an item, and search for all items."""
+        """Add an item to the application, and then search for all items."""
         names.append(name)
         for application in applications:
             application.add(name)

@@ -79,7 +79,7 @@ def assert_unharmed(lab: Lab) -> None:
 
 
 def test_a_stale_bootstrap_marker_does_not_start_a_second_cluster(unbuilt_lab: Lab) -> None:
-    """A failed deployment can leave such a marker on a member that should join instead."""
+    """A failed deployment can leave a bootstrap marker on a member that should join the existing cluster."""
     lab = unbuilt_lab
     lab.book("run", "--to", "06").expect(0)
     machine = lab.machine("a2")
@@ -237,14 +237,14 @@ def test_a_certificate_is_accepted_only_for_its_own_purpose(
             found = (
                 accepts(address, 2376, file, request=b"GET /info HTTP/1.0\r\n\r\n")
                 if target == "engine"
-                else accepts(address, 8300, file, before=b"\x03")  # RPC over TLS
+                else accepts(address, 8300, file, before=b"\x03")  # Consul's RPC over TLS
             )
     # The engine's certificate is for a server only, so no key on a node gives access to an engine.
     assert found is (purpose == target and target != "engine")
 
 
 def test_the_engine_accepts_the_operators_certificate(lab: Lab, tmp_path: Path) -> None:
-    """The positive control for the test of certificate purposes."""
+    """This is the positive control for the test that each certificate is accepted only for its own purpose."""
     address = address_of(lab, "a1")
     with chain(tmp_path, issue_operator_certificate(CertificateAuthority(lab.folder / "pki" / "engine", ""))) as file:
         assert accepts(address, 2376, file, request=b"GET /info HTTP/1.0\r\n\r\n")
@@ -344,7 +344,10 @@ def test_a_worker_that_claims_to_be_a_manager_is_rejected_while_the_manager_is_u
 
 
 def test_nodes_never_ask_a_real_registry_for_our_images(lab: Lab) -> None:
-    """An engine asks the registry in the image name before it starts a task. Anyone could claim it on Docker Hub."""
+    """Before it starts a task, an engine contacts the registry in the image name.
+
+    Anyone could claim our names on Docker Hub.
+    """
     for node in NODES:
         output = lab.machine(node).sh("journalctl --no-pager -u docker | grep -F '/v2/'")
         assert set(re.findall(r"https?://([^/]+)/v2/", output)) == {"localhost:1"}, output
@@ -524,7 +527,7 @@ WITH_FIREWALL = {"firewall": "always", "mariadb_clients": []}
 
 
 def firewall_traces(lab: Lab, node: str) -> str:
-    """Return the firewall's tables and files on a node."""
+    """Return the nftables tables and the files of swarmbook's firewall on a node."""
     return lab.machine(node).sh(
         "nft list tables | grep swarmbook; ls -d /etc/swarmbook-wall /etc/systemd/system/swarmbook-wall* 2>/dev/null; true"
     )
@@ -604,7 +607,7 @@ def test_a_firewall_that_blocks_ssh_is_rolled_back_automatically(lab: Lab, monke
             raise AssertionError("the firewall was confirmed")
 
     def install_and_probe_ssh(host: Host, rules: str) -> None:
-        host.timeout_s = 15  # after which the firewall is rolled back
+        host.timeout_s = 15  # the firewall is rolled back after this timeout
         apply.load_rules(host, rules)
         shut[host.name] = reachable_ports(lab, [address_of(lab, host.name)], [22])
 

@@ -87,7 +87,8 @@ def test_a_restore_brings_back_a_dropped_table(lab: Lab) -> None:
     assert 'swarmbook_backup_last_verified_seconds{database="galera"} 1' in metrics and "last_taken" in metrics
     lab.machine("b2").sh(f"test ! -e {DATA}/trial")
     assert {"app.versioned", "app.kept"} <= set(read["checksums"])
-    _, made = json.loads(restic(lab, "snapshots", "--json", "--tag", "swarmbook-backup"))  # the data, and its marker
+    # A backup consists of two snapshots: the data, and the marker that it is complete.
+    _, made = json.loads(restic(lab, "snapshots", "--json", "--tag", "swarmbook-backup"))
     tags = dict(tag.split("=", 1) for tag in made["tags"] if "=" in tag)
     assert tags["cluster"] == lab.name and tags["member"] == "galera-b2" and tags["state"] == "complete", made
     assert tags["position"].startswith(f"{uuid}:") and int(tags["bytes"]) > 1 << 20, made
@@ -262,9 +263,8 @@ def test_an_impossible_restore_is_refused_without_changes(lab: Lab, tmp_path: Pa
         lab.book("restore", "--yes").refused(3, "b2: ", "swarmbook explain restore-no-room")
     finally:
         machine.sh("rm /var/lib/docker/filler; sync")
-    until(
-        lambda: int(machine.sh("df --output=avail -B1 /var/lib/docker | tail -n 1")) > free // 2
-    )  # btrfs frees space asynchronously
+    # Wait for the free space, because btrfs frees it asynchronously.
+    until(lambda: int(machine.sh("df --output=avail -B1 /var/lib/docker | tail -n 1")) > free // 2)
     # This snapshot is tagged as complete, but its content is invalid.
     lab.book("restore", "--yes", "--snapshot", other, "--of", "other").refused(3, "swarmbook explain snapshot-damaged")
     assert checksums(lab) == before
@@ -396,12 +396,13 @@ def public_tables(folder: Path) -> dict[str, str]:
 
 
 @pytest.mark.long
-def test_public_sample_databases_are_restored_to_before_a_mistake(lab: Lab, tmp_path: Path) -> None:
+def test_sample_databases_are_restored_to_the_point_before_a_mistake(lab: Lab, tmp_path: Path) -> None:
     lab.ensure_built()
     into = "docker exec -i $(docker ps -q --filter name=galera_b1) mariadb --default-character-set=latin1"
     for name, sql in public_tables(tmp_path).items():
         lab.ssh("b1", into, input=f"CREATE DATABASE {name}; USE {name};\n{sql}").expect(0)
-    on_member(lab, "b1", "DROP TABLE tpch.time_statistics")  # it has no primary key, so notebook 08 would fail
+    # This table has no primary key, so notebook 08 would fail.
+    on_member(lab, "b1", "DROP TABLE tpch.time_statistics")
     listed = "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE table_schema IN ('world', 'tpch')"
     names = sorted(on_member(lab, "b1", listed).split())
     assert len(names) == 11, names
@@ -457,7 +458,7 @@ def systemd_container(lab: Lab, unit: str) -> Iterator[Callable[[str], str]]:
 
 
 @pytest.mark.long
-def test_a_timer_archives_each_minute(lab: Lab) -> None:
+def test_a_systemd_timer_archives_the_binary_logs_every_minute(lab: Lab) -> None:
     ensure_backup(lab)
     lab.book("backup").expect(0)
     lab.book("schedule", "--what", "archive", "--out", str(lab.home / "units")).expect(0, "daemon-reload")

@@ -66,7 +66,7 @@ def steps(path: Path) -> Iterator[dict[str, Any]]:
 
 
 def secrets_of(lab: Lab) -> dict[str, bytes]:
-    """Return every secret, both as is and in base64, by a name for the failure message."""
+    """Return every secret in plain and in base64 form, keyed by a name for the failure message."""
     found = {path.name: path.read_bytes().strip() for path in (lab.folder / "secrets").iterdir()}
     for path in lab.folder.glob("pki/*/*.key"):
         found[f"{path.parent.name}/{path.name}"] = path.read_bytes().splitlines()[1][
@@ -95,7 +95,7 @@ def login(
 ) -> Iterator[Any]:
     """Connect to a published port, trusting only this cluster's CA and verifying the host name."""
     host, _, port = lab.address_of(node, SQL).partition(":")
-    assert host == "127.0.0.1"  # the certificate names localhost, not this address
+    assert host == "127.0.0.1"  # the certificate is issued for localhost, not for this address
     context = lab.admin(cluster) if user == ADMIN else ssl.create_default_context(cafile=str(lab.ca("database")))
     password = "" if user == ADMIN else lab.secret(f"{cluster}-password")
     connection = pymysql.connect(
@@ -175,7 +175,7 @@ def test_the_notebooks_show_the_commands_that_were_run(lab: Lab) -> None:
         "07": "docker stack deploy",
     }.items():
         assert command in shown[number], f"{number} does not show {command}"
-    # Members that took equally long share a row.
+    # Members whose startup took equally long share a row of the table.
     assert "copy of the bootstrap node" in shown["07"] and "SST by" not in shown["07"], (
         "the output must show how each member got its data"
     )
@@ -190,7 +190,7 @@ def test_deploying_the_recorded_stack_files_changes_nothing(lab: Lab) -> None:
         assert set(yaml.safe_load(text)["services"]) == ({"server", "client"} if stack == "consul" else set(NODES))
         before = containers(lab, NODES)
         lab.ssh("sw1", f"docker stack deploy --resolve-image never -c - {stack}", input=text).expect(0)
-        # A task that is about to be replaced changes its desired state at once.
+        # Read the desired state too, because it changes as soon as a task is about to be replaced.
         tasks = (
             lab.machine("sw1")
             .sh(f"docker stack ps {stack} --format '{{{{.Name}}}} {{{{.DesiredState}}}} {{{{.CurrentState}}}}'")
@@ -329,7 +329,7 @@ def test_drift_invalidates_a_saved_plan_and_is_repaired_by_a_resume(lab: Lab) ->
 # -- inspection commands -----------------------------------------------------------------------------------------------
 
 
-def test_verify_changes_nothing_and_is_one_line_when_quiet(lab: Lab) -> None:
+def test_verify_changes_nothing_and_prints_one_line_with_the_quiet_option(lab: Lab) -> None:
     lab.ensure_built()
     result = lab.book("verify", "--json").expect(0).json
     assert [chapter["number"] for chapter in result["chapters"]] == ["05", "08"]
@@ -424,7 +424,7 @@ def test_tmp_stays_world_writable_after_docker_is_installed(lab: Lab) -> None:
         assert lab.machine(node).sh("stat -c %a /tmp").strip() == "1777"
 
 
-def test_env_configures_the_docker_client(lab: Lab) -> None:
+def test_the_env_command_configures_the_docker_client(lab: Lab) -> None:
     lab.ensure_built()
     inventory = json.loads((lab.folder / "cluster.json").read_text())["nodes"]
     address = next(node["private_address"] for node in inventory if node["name"] == "sw2")
@@ -514,7 +514,7 @@ def test_writes_over_tls_replicate_to_all_members(lab: Lab) -> None:
 
 @pytest.mark.parametrize("statement", ["SELECT 1", "UPDATE contested SET number = 9 WHERE id = 2", "COMMIT"])
 def test_the_loser_of_a_conflict_gets_the_error_at_its_next_statement(lab: Lab, statement: str) -> None:
-    """Notebook 07 states that this holds for any statement."""
+    """Notebook 07 claims that the error appears at the next statement, whatever kind of statement that is."""
     lab.ensure_built()
     as_app: dict[str, Any] = {"user": "app", "database": "app"}
     ask(lab, "sw1", "CREATE OR REPLACE TABLE contested (id INT PRIMARY KEY, number INT)", **as_app)
@@ -690,7 +690,7 @@ def test_a_second_cluster_runs_its_init_scripts_once(lab: Lab) -> None:
         "mariadb_port": 0,
         "galera_nodes": ["sw2", "sw3"],
         "mariadb_init_scripts": "scripts",
-        "wait_timeout": 30,  # does not apply to a running script
+        "wait_timeout": 30,  # this timeout does not apply while an init script is running
     }
     before = containers(lab, NODES)
     lab.book("run", "--from", "07", **other).refused(2, "README", "swarmbook explain init-scripts-refused")
@@ -818,7 +818,7 @@ def test_destructive_commands_require_confirmation(lab: Lab) -> None:
     assert lab.leftovers() == before
 
 
-def test_cancel_leaves_nothing(lab: Lab) -> None:
+def test_cancel_removes_every_resource(lab: Lab) -> None:
     lab.ensure_built()
     nodes = FOUR_NODES if lab.machine("sw4").exists else NODES
     api = lab.docker.api

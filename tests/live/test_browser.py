@@ -22,7 +22,7 @@ from .conftest import COMMAND_S, ROOT, Lab, until
 pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(skip_reason()), reason=skip_reason() or "-")]
 #: These notebooks are slow, and one needs a typed confirmation. They have a test of their own.
 SLOW = ("26", "27", "28", "30")
-#: These need a repository server or a backup; test_production.py runs them.
+#: These notebooks need a repository server or a backup, so test_production.py runs them.
 PRODUCTION = ("11", "12", "13")
 #: In execution order: notebook 09 uses the endpoint that 20 deploys.
 NOTEBOOKS = [
@@ -30,7 +30,7 @@ NOTEBOOKS = [
     for phase in sorted(PHASES.values(), key=lambda phase: "20+" if phase.number == "09" else phase.number)
     if not phase.undoes and phase.number not in (*SLOW, *PRODUCTION)
 ]
-#: The last notebook of a first run. The operating notebooks follow it.
+#: The last notebook of a first run. The notebooks for operating the cluster come after it.
 LAST = PHASES["08"].file
 #: The README shows some of these screenshots.
 SCREENSHOTS = ROOT / "test-results" / "screenshots"
@@ -70,7 +70,7 @@ def set_parameters(lab: Lab, name: str) -> None:
 
 @pytest.fixture(scope="module")
 def address(lab: Lab) -> Iterator[str]:
-    lab.book("ls")  # marks the lab for cleanup
+    lab.book("ls")  # any command marks the lab for cleanup
     with jupyter_server(lab.home, lab.env) as address:
         yield address
 
@@ -86,7 +86,8 @@ def output_text(notebook: dict[str, Any]) -> str:
     parts = []
     for cell in notebook["cells"]:
         if "inspect" in cell["metadata"].get("tags", ()):
-            continue  # it shows logs and other programs' output, which test_by_hand.py checks
+            # Skip inspection cells. They show logs and other programs' output, which test_by_hand.py checks.
+            continue
         for output in cell.get("outputs", []):
             parts += ["".join(output.get("text", ""))] + [
                 "".join(text) for kind, text in output.get("data", {}).items() if kind == "text/plain"
@@ -114,7 +115,7 @@ def test_editing_a_parameter_cell_takes_effect(lab: Lab, address: str, page: Any
     # Mark the operating notebooks after 20 as long.
     [pytest.param(name, marks=[pytest.mark.long] if name[:2] > "20" else []) for name in NOTEBOOKS],
 )
-def test_all_cells_of_each_notebook_run(lab: Lab, address: str, page: Any, name: str) -> None:
+def test_every_notebook_runs_to_its_end_in_jupyterlab(lab: Lab, address: str, page: Any, name: str) -> None:
     if name[:2] > "20" and not lab.runs:
         lab.ensure_built()
         lab.book("run", "--only", "20").expect(0)
@@ -152,7 +153,7 @@ def try_scroll_to(locator: Any) -> bool:
     return True
 
 
-def test_the_board_turns_green_and_red_and_green_again(lab: Lab, address: str, page: Any) -> None:
+def test_the_status_board_shows_an_engine_failure_and_its_recovery(lab: Lab, address: str, page: Any) -> None:
     """The board in notebook 08 updates while a node's engine is stopped and started."""
     notebook = Notebook(page, address, lab.home, LAST)
     notebook.run_all()
@@ -301,9 +302,8 @@ def test_destroy_requires_the_typed_confirmation(lab: Lab, address: str, page: A
     assert button.is_disabled()
     field.press("Control+a")
     page.keyboard.type("DESTROY")
-    until(
-        button.is_enabled, why="the confirmation did not enable the button"
-    )  # the kernel enables the button; Tab would skip a disabled one
+    # Wait until the kernel has enabled the button, because Tab would skip a disabled button.
+    until(button.is_enabled, why="the confirmation did not enable the button")
     notebook.screenshot_window(SCREENSHOTS / "confirm.png")
     page.keyboard.press("Tab")
     page.keyboard.press("Enter")

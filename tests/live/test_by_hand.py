@@ -26,7 +26,7 @@ pytestmark = pytest.mark.long
 
 @dataclass(frozen=True)
 class ShellBlock:
-    """A shell code block in a notebook, which replaces a step or changes the cluster."""
+    """A shell code block in a notebook that does a step's work by hand, or otherwise changes the cluster."""
 
     notebook: str
     cell: str
@@ -86,7 +86,8 @@ def run_inspection_cells(lab: Lab, phase: str) -> list[Result]:
 def test_each_inspection_cell_prints_a_result(lab: Lab, phase: str) -> None:
     lab.ensure_built()
     for number in {"20": ["20"], "24": ["20", "24"]}.get(phase, []):
-        # A default run omits these notebooks. No command here undoes them, so each is run once.
+        # A default run omits these notebooks. No command in this file undoes their work, so each needs to run only
+        # once.
         if number not in RAN:
             lab.book("run", "--only", number).expect(0)
             RAN.add(number)

@@ -73,7 +73,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 
 def node_outputs(lab: Lab, but: str) -> dict[str, bytes]:
-    """Return the node's Docker metadata, container logs, processes and journal. ``but`` lists containers to skip."""
+    """Return the node's Docker metadata, container logs, processes and journal. Skip the containers in ``but``."""
     machine = lab.machine(NODE)
     scripts = {
         "docker inspect": "docker inspect $(docker ps -aq) $(docker service ls -q) $(docker network ls -q) $(docker volume ls -q) $(docker image ls -q)",
@@ -111,7 +111,7 @@ def all_outputs(lab: Lab, results: Mapping[str, Done], watched: Watch, but: str)
     return places
 
 
-def test_secrets_are_masked_everywhere_and_found_without_masking(lab: Lab, watch: type[Watch]) -> None:
+def test_secrets_appear_in_no_output_unless_masking_is_turned_off(lab: Lab, watch: type[Watch]) -> None:
     machine = lab.machine(NODE)
     results: dict[str, Done] = {}
     watched = watch()
@@ -172,7 +172,7 @@ def test_secrets_are_masked_everywhere_and_found_without_masking(lab: Lab, watch
     }, found
 
 
-def test_logs_is_refused_if_a_secret_to_mask_is_missing(lab: Lab) -> None:
+def test_the_logs_command_is_refused_if_a_secret_to_mask_is_missing(lab: Lab) -> None:
     """Without the environment variable, the secret cannot be masked. The command fails before it contacts a node."""
     if not lab.folder.exists():
         write_init_script(lab, 0)

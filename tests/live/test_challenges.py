@@ -1,4 +1,4 @@
-"""Every challenge on one lab, three ways: untouched, a typical wrong answer, and the debrief's solution."""
+"""Run every challenge on one lab, and check it three times: unsolved, after a typical mistake, and after the fix."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from .conftest import Done, Lab
 
 pytestmark = pytest.mark.long
 NODES = ["c1", "c2", "c3"]
-#: For each challenge: where a typical wrong answer runs, the answer, and what the check then reports.
+#: For each challenge: the nodes on which a typical wrong answer is run, its command, and the check's expected message.
 WRONG = {
     "locked-account": (
         "node",
@@ -66,7 +66,7 @@ def check(lab: Lab, *options: str) -> Done:
 
 
 @pytest.mark.parametrize("name", WRONG)
-def test_only_the_solution_passes(lab: Lab, name: str) -> None:
+def test_a_challenge_passes_its_check_only_after_the_right_fix(lab: Lab, name: str) -> None:
     assert WRONG.keys() == incidents().keys()
     at, answer, message = WRONG[name]
     lab.book("challenge", "--name", name).expect(0, f"Challenge: {name}")
@@ -77,7 +77,7 @@ def test_only_the_solution_passes(lab: Lab, name: str) -> None:
         assert "service is back: expected" not in check(lab, "--wait").expect(1, message, "missing orders").output
     else:
         check(lab).expect(1, message)
-    if name == "full-outage":  # the wrong answer cannot be undone
+    if name == "full-outage":  # this challenge's wrong answer cannot be undone, so reset the lab
         lab.book("challenge", "--reset").expect(0, "forked-")
         lab.book("challenge", "--name", name).expect(0)
 

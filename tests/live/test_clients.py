@@ -39,7 +39,10 @@ def endpoint_details(lab: Lab, which: str) -> dict[str, Any]:
 
 
 def tcp_host(endpoint: dict[str, Any]) -> str:
-    """Return the host for programs that treat localhost as a socket. They do not verify the certificate's name."""
+    """Return the host for programs that treat localhost as a Unix socket.
+
+    These programs do not verify the host name.
+    """
     return "127.0.0.1" if endpoint["host"] == "localhost" else str(endpoint["host"])
 
 

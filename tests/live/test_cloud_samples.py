@@ -1,4 +1,4 @@
-"""The shipped cloud files build the production profile on guests that boot like those of their cloud."""
+"""The shipped parameter files for clouds build the production profile on simulated cloud guests."""
 
 import ipaddress
 import json
@@ -15,7 +15,10 @@ from .ec2_cloud import CREDENTIALS, ec2_cloud
 
 
 def shipped(make_lab, file, **changes):
-    """Return a lab with the parameters of a shipped file. Only the Consul of Debian can be installed everywhere."""
+    """Return a lab with the parameters of a shipped file.
+
+    It uses Debian's Consul, which can be installed everywhere.
+    """
     lab = make_lab([])
     lab.params = {**yaml.safe_load((ROOT / "params" / file).read_text()), "consul_source": "debian", **changes}
     lab.name = lab.params["cluster"]
@@ -89,7 +92,7 @@ def cancel_ec2(lab, cloud):
     assert cloud.resources() == [] and cloud.machines.all() == [] and not lab.folder.exists()
 
 
-def test_the_ec2_file_builds_and_cancels_one_node(ec2):
+def test_the_ec2_sample_builds_and_cancels_a_single_node_cluster(ec2):
     lab, cloud = ec2
     lab.params |= {"nodes": ["sw1"], "swarm_managers": 1}
     lab.book("run", "--yes").refused(2, "ec2_ssh_from", "swarmbook explain security-group-closed")
@@ -109,7 +112,7 @@ def test_the_ec2_file_builds_and_cancels_one_node(ec2):
 
 
 @pytest.mark.long
-def test_the_ec2_file_builds_replaces_a_node_and_cancels(ec2):
+def test_the_ec2_sample_supports_build_node_replacement_and_cancel(ec2):
     lab, cloud = ec2
     lab.params["ec2_ssh_from"] = [f"{cloud.control_host}/32"]
     build(lab)
@@ -121,7 +124,7 @@ def test_the_ec2_file_builds_replaces_a_node_and_cancels(ec2):
 
 
 @pytest.mark.long
-def test_the_softlayer_file_builds_replaces_a_node_and_cancels(make_lab):
+def test_the_softlayer_sample_supports_build_node_replacement_and_cancel(make_lab):
     lab = shipped(make_lab, "softlayer.yaml", sl_endpoint="rehearsal")
     build(lab)
     node = inventory(lab)["sw1"]

@@ -52,7 +52,7 @@ def foreign_keys(lab, database):
     ).split()
 
 
-def test_a_copy_has_the_exact_values_and_no_foreign_key_into_live_tables(lab):
+def test_a_restored_copy_has_exact_values_and_no_foreign_keys_to_live_tables(lab):
     limit = root(lab, "SELECT @@max_allowed_packet")
     assert int(root(lab, "SELECT LENGTH(body) + LENGTH(more) FROM shop.documents")) > int(limit)
     lab.book("restore", "--only", "shop", "--into", "copy").expect(0)
@@ -100,7 +100,7 @@ def test_verify_names_a_missing_definer(lab):
     root(lab, "DROP TRIGGER app.orphan")
 
 
-def test_a_converted_table_keeps_its_counter(lab):
+def test_a_converted_table_keeps_its_auto_increment_counter(lab):
     table = "ids (id INT AUTO_INCREMENT PRIMARY KEY) ENGINE=MyISAM AUTO_INCREMENT=1000"
     ask(lab, NODE, f"EXECUTE IMMEDIATE 'CREATE TABLE {table}'")
     lab.book("run", "--only", "07", mariadb_convert_tables=True).expect(0)
@@ -108,14 +108,14 @@ def test_a_converted_table_keeps_its_counter(lab):
     assert ask(lab, NODE, "INSERT INTO ids VALUES () RETURNING id") == [(1000,)]
 
 
-def test_only_a_privileged_account_chooses_a_definer(lab):
+def test_only_a_privileged_account_can_set_another_definer(lab):
     ask(lab, NODE, "CREATE DEFINER=mysql@localhost VIEW by_app AS SELECT 1")
     root(lab, "CREATE DEFINER=mysql@localhost VIEW app.by_root AS SELECT 1")
     query = "SELECT DEFINER FROM information_schema.VIEWS WHERE TABLE_SCHEMA = 'app' ORDER BY TABLE_NAME"
     assert root(lab, query).split() == ["app@%", "mysql@localhost"]
 
 
-def test_revoked_privileges_stay_revoked_and_a_plan_shows_an_unlock(lab):
+def test_revoked_privileges_stay_revoked_and_unlocking_an_account_appears_in_the_plan(lab):
     root(lab, "REVOKE DROP, ALTER ON app.* FROM app; ALTER USER app ACCOUNT LOCK")
     lab.book("plan", "--only", "07").expect(0, "unlock")
     lab.book("run", "--only", "07").expect(0)

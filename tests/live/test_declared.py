@@ -42,7 +42,7 @@ def connect(lab: Lab, user: str, password: str = "") -> Any:
     )  # fmt: skip
 
 
-def test_the_members_are_sized_and_a_second_run_would_change_nothing(lab: Lab) -> None:
+def test_automatic_sizing_is_applied_and_a_second_run_would_change_nothing(lab: Lab) -> None:
     sizes = root(lab, "SELECT @@innodb_buffer_pool_size >> 20, @@innodb_log_file_size >> 20, @@wsrep_slave_threads")
     pool, redo, threads = map(int, sizes.split())
     assert pool > 128 and redo > 96 and threads == 3
@@ -50,7 +50,7 @@ def test_the_members_are_sized_and_a_second_run_would_change_nothing(lab: Lab) -
     lab.book("plan", "--only", "07", "--check").expect(0)
 
 
-def test_drift_is_reported_and_repaired_and_other_accounts_stay(lab: Lab) -> None:
+def test_account_drift_is_repaired_and_undeclared_accounts_are_kept(lab: Lab) -> None:
     root(
         lab,
         "CREATE USER legacy IDENTIFIED BY 'x'; GRANT DELETE ON my_shop.orders TO report; GRANT DROP ON app.* TO etl",
@@ -65,7 +65,7 @@ def test_drift_is_reported_and_repaired_and_other_accounts_stay(lab: Lab) -> Non
     assert root(lab, "SELECT COUNT(*) FROM mysql.user WHERE User = 'legacy'") == "1"
 
 
-def test_one_password_rotates_and_the_grants_stay(lab: Lab) -> None:
+def test_rotating_one_password_keeps_the_grants(lab: Lab) -> None:
     unchanged = "SELECT * FROM mysql.db; SHOW CREATE USER etl; SHOW CREATE USER app"
     old, before = lab.secret("galera.report-password"), root(lab, unchanged)
     lab.book("rotate", "password", "--user", "report").expect(0, "password --user report")
@@ -99,7 +99,7 @@ def test_the_slow_database_notebook_shows_a_lock_wait(lab: Lab) -> None:
     assert "UPDATE orders SET note = ?" in text and "LOCK WAIT" in text and "confidential" not in text
 
 
-def test_removed_entries_keep_their_data_and_a_new_application_database_is_created(lab: Lab) -> None:
+def test_removing_a_declaration_keeps_its_data_and_a_new_application_database_is_created(lab: Lab) -> None:
     changes = {"mariadb_databases": [], "mariadb_users": [], "mariadb_grants": [], "mariadb_database": "fresh"}
     lab.book("run", "--only", "07", env=None, **changes).expect(0)
     assert root(lab, "SELECT User FROM mysql.user WHERE User IN ('report', 'etl', 'legacy')") == "legacy"

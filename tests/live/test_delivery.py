@@ -18,9 +18,10 @@ from .conftest import NO_PROFILE, Lab, free_ports
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
-#: More nodes than the manager serves at once.
+#: The test uses more nodes than the manager sends images to at once.
 NODES = [f"d{number}" for number in range(1, 10)]
-#: Scripts, certificates and API calls are far below this size, and the smallest image is far above it.
+#: Traffic above this size means that an image was uploaded. Scripts, certificates and API calls are far smaller, and
+#: the smallest image is far larger.
 NO_IMAGE_MB = 2
 #: The control host sends everything through SSH. The manager distributes the images on another port.
 COUNT = """nft 'add table inet counted; delete table inet counted

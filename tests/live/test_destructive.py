@@ -1,4 +1,4 @@
-"""Operations that delete or overwrite data remove only what they name. The tests share one shrinking lab."""
+"""Operations that delete or overwrite data remove only what was requested. The tests share one lab, which shrinks."""
 
 import pytest
 
@@ -23,7 +23,7 @@ def stored_ids(lab, node):
     return [number for (number,) in ask(lab, node, "SELECT id FROM kept ORDER BY id")]
 
 
-def test_a_replaced_node_gets_all_rows_again(lab):
+def test_a_replacement_node_receives_all_rows(lab):
     before = {node: lab.machine(node).inspect()["Id"] for node in NODES}
     stop = "docker service scale galera_x2=0"
     lab.book("replace", "x2", "--yes").refused(3, stop, "swarmbook explain members-not-synced")

@@ -100,7 +100,7 @@ def test_the_probe_finds_the_packages_and_kernel_features(machine: uml.Machine, 
 
 
 @pytest.mark.long
-def test_auto_selects_the_only_empty_disk(machine: uml.Machine, tmp_path: Path) -> None:
+def test_automatic_disk_selection_picks_the_only_empty_disk(machine: uml.Machine, tmp_path: Path) -> None:
     with pytest.raises(WorldError) as caught:
         lay_out(machine, tmp_path, disk="auto")
     assert all(
@@ -172,7 +172,7 @@ def test_a_thin_pool_survives_a_reboot_and_can_be_removed(machine: uml.Machine, 
 
 
 @pytest.mark.long
-def test_the_existing_layout_changes_nothing(machine: uml.Machine, tmp_path: Path) -> None:
+def test_the_layout_named_existing_leaves_the_disks_unchanged(machine: uml.Machine, tmp_path: Path) -> None:
     before = machine.sh("cat /etc/fstab; lsblk -f"), disk_digest(machine, 1), disk_digest(machine, 2)
     result = lay_out(machine, tmp_path, "existing")
     assert changes_of(result) == [] and [check.seen for check in result.table.checks] == ["ext4 /dev/ubda"]  # type: ignore[attr-defined]
@@ -180,7 +180,7 @@ def test_the_existing_layout_changes_nothing(machine: uml.Machine, tmp_path: Pat
 
 
 @pytest.mark.long
-def test_an_interrupted_layout_continues_from_each_layer(machine: uml.Machine, tmp_path: Path) -> None:
+def test_an_interrupted_disk_layout_resumes_after_each_command(machine: uml.Machine, tmp_path: Path) -> None:
     """Each run is interrupted after one more command, and the next run continues from there.
 
     The layout is lvm-xfs, because mkfs.xfs fails at once if it is run twice.
@@ -229,7 +229,7 @@ def test_a_layout_is_completed_after_a_power_cut(machine: uml.Machine, tmp_path:
 
 @pytest.mark.long
 def test_completed_changes_survive_a_power_cut(machine: uml.Machine, tmp_path: Path) -> None:
-    """Covers the fstab entry and uploaded files such as an engine's key, both a replaced file and a new one."""
+    """Covers the fstab entry and uploaded files, such as an engine's key. One file is replaced, and another is new."""
     remove_layout(machine, tmp_path)
     machine.sh("echo old > /root/renewed; sync")
     lay_out(machine, tmp_path, "lvm-btrfs")
@@ -265,7 +265,7 @@ def test_docker_does_not_start_without_its_disk(machine: uml.Machine, tmp_path: 
 
 @pytest.mark.long
 def test_the_notebooks_manual_commands_create_the_layout(machine: uml.Machine, tmp_path: Path) -> None:
-    """After the notebook's commands for a real machine, only the mount is left to do."""
+    """After the notebook's commands for a real machine have been run by hand, the step only has to mount the disk."""
     cells = json.loads((Path(__file__).parents[2] / "notebooks" / "02_post_provision.ipynb").read_text())["cells"]
     text = next(cell["source"] for cell in cells if cell["id"] == "02-step2-text")
     (box,) = re.findall(r"```sh\n(echo 'type=lvm.*?)```", text, re.DOTALL)

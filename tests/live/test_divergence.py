@@ -1,4 +1,4 @@
-"""Members that differ: what the application can create, what Galera evicts, and what `verify` finds."""
+"""Divergence between members: the objects that applications create, evictions by Galera, and findings of `verify`."""
 
 from __future__ import annotations
 

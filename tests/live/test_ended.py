@@ -95,7 +95,7 @@ def test_members_keep_running_and_status_reports_the_expiry(
         cursor.execute("CREATE TABLE kept (number INT PRIMARY KEY)")
         with pytest.raises(pymysql.OperationalError, match="certificate has expired"):
             ask(lab, "y1", "SELECT 1")
-        # Longer than Swarm tolerates an unhealthy container.
+        # Wait longer than Swarm tolerates an unhealthy container.
         threading.Event().wait(90)
         cursor.execute("INSERT INTO kept VALUES (1)")
     assert containers(lab) == before

@@ -23,7 +23,7 @@ from .conftest import ROOT, Lab, until
 
 NODES = ["e1", "e2", "e3"]
 WRITER, READER = 3307, 3308
-#: The measurements, one line per test.
+#: The file that receives the measurements, one line per test.
 RESULTS = ROOT / "test-results" / "endpoint.jsonl"
 
 
@@ -233,7 +233,7 @@ def load(lab: Lab, request: pytest.FixtureRequest) -> Iterator[Callable[[], Load
     yield lambda: Load(lab, name)
 
 
-def test_a_run_ends_with_the_endpoint(lab: Lab) -> None:
+def test_a_full_run_deploys_the_endpoint(lab: Lab) -> None:
     output = lab.ensure_built().output
     assert "20 endpoint" in output
     assert "writer" in output, "the output must show how applications connect"
@@ -335,7 +335,10 @@ def test_the_writer_hands_over_under_load(lab: Lab, load: Callable[[], Load]) ->
 
 @pytest.mark.long
 def test_transactions_that_wait_for_each_other_do_not_hold_up_the_handover(lab: Lab) -> None:
-    """One transaction holds a row lock and waits for the fence, while the fence waits for one that needs that row."""
+    """One transaction holds a row lock and waits for the fence.
+
+    The fence waits for a second transaction, which needs that row.
+    """
     lab.ensure_built()
     first = writer(lab)
     after = next(node for node in NODES if node != first)

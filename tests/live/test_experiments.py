@@ -11,7 +11,8 @@ from .kernel import Session, opened
 
 pytestmark = pytest.mark.long
 
-#: The right prediction, a wrong one, its explanation, patterns in the results, and the number of plots.
+#: For each experiment: the right prediction, a wrong prediction and its explanation, the patterns expected in the
+#: results, and the number of plots.
 EXPERIMENTS = {
     "conflict": ("b", "a", "Row locks are local", ["ERROR 1213", "80"], 0),
     "stale_read": ("old", "new", "has not applied it", ["100, after"], 0),
@@ -51,7 +52,7 @@ def test_an_experiment_checks_the_prediction(lab: Lab, name: str) -> None:
             notebook.run("fix", 'setting = ""', solution).passed("90, after")
 
 
-def test_the_hard_way_refuses_a_built_cluster(lab: Lab) -> None:
+def test_the_hard_way_exercise_refuses_an_already_built_cluster(lab: Lab) -> None:
     with opened(lab, "exercises/hard_way.ipynb") as notebook:
         notebook.run("parameters").passed()
         notebook.run("open").passed()
@@ -63,7 +64,7 @@ def test_an_experiment_runs_headless_with_a_single_writer(lab: Lab) -> None:
     lab.book("run", "--only", "notebooks/exercises/experiment_conflict.ipynb", "-p", "prediction=b").expect(0)
 
 
-def test_the_lab_is_healthy_afterwards(lab: Lab) -> None:
+def test_the_lab_is_healthy_after_all_experiments(lab: Lab) -> None:
     lab.book("verify").expect(0)
     databases = lab.machine("sw1").sh("docker exec $(docker ps -qf name=galera_sw1) mariadb -e 'SHOW DATABASES'")
     assert "swarmbook_experiment" not in databases

@@ -20,7 +20,7 @@ from .kills import LIMIT, Kill, KillSequence, kill_sequences, sample
 
 SEED = int(os.environ.get("SWARMBOOK_FIRE_SEED", "905"))
 ALL = os.environ.get("SWARMBOOK_FIRE") == "all"
-#: In CI, test_hardship.py kills runs at a few fixed points.
+#: CI skips this file. There, test_hardship.py kills runs at a few fixed points instead.
 pytestmark = pytest.mark.long
 JOURNEYS = kill_sequences(SEED) if ALL else sample(SEED)
 
@@ -49,7 +49,7 @@ def fire(
 @pytest.mark.parametrize(
     "journey", JOURNEYS, ids=[f"{number}-{journey.kind}" for number, journey in enumerate(JOURNEYS, 1)]
 )
-def test_the_record_stays_truthful_after_every_kill(
+def test_the_run_record_matches_the_trace_after_every_kill(
     fire: Fire, journey: KillSequence, request: pytest.FixtureRequest
 ) -> None:
     name = request.node.callspec.id

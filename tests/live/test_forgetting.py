@@ -43,7 +43,7 @@ def create_machines(lab: Lab) -> None:
     lab.book("run", "--only", "01").expect(0)
     for node in NODES:
         machine = lab.machine(node)
-        # A loop device, which is also visible on this computer.
+        # The disk is a loop device, so it is also visible on this computer.
         disk = machine.sh("readlink -f /dev/disk/by-id/lab-second-disk")
         subprocess.run(["mkfs.ext4", "-q", disk], check=True)
         machine.sh(
@@ -86,7 +86,7 @@ def force_new_view(lab: Lab, meanwhile: str = "true") -> None:
     # A joiner counts toward the size as soon as it requests a state transfer.
     synced = "docker exec $(docker ps -q --filter name=galera_) mariadb -N -e \"SHOW STATUS LIKE 'wsrep_local_state_comment'\""
     until(lambda: "Synced" in lab.machine(NODES[2]).try_sh(synced)[1])
-    time.sleep(1)  # the window that docs/limits.md allows
+    time.sleep(1)  # wait out the unsafe window that docs/limits.md documents
 
 
 def assert_files_survive_power_cut(lab: Lab, node: str, files: str) -> None:
@@ -137,15 +137,15 @@ def test_data_from_a_recent_state_transfer_survives_a_power_cut(lab: Lab) -> Non
     until(lambda: all(state.startswith("Synced, Primary") for state in states(lab).values()))
 
 
-def test_the_loss_is_detected_when_commits_are_not_flushed(lab: Lab) -> None:
+def test_lost_commits_are_detected_when_the_redo_log_is_not_flushed(lab: Lab) -> None:
     """The negative control: with the redo log flushed once a minute, the application reports lost commits."""
     build(lab)
     until(lambda: cluster_size(lab) == 3)
     running = lab.start("use", "--seconds", "120", "--json")
     wait_for_commits(lab, running, 100)
     force_new_view(lab)
-    # Stop each agent, because it would undo the setting. Do the writer last, because the endpoint drops it after two
-    # failed checks.
+    # Stop each agent, because it would undo the setting. Stop the writer's agent last, because the endpoint drops the
+    # writer after two failed checks.
     disable_flushing = (
         'mariadb -e "SET GLOBAL innodb_flush_log_at_timeout = 60, GLOBAL innodb_flush_log_at_trx_commit = 0"'
     )

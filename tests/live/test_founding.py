@@ -127,7 +127,7 @@ def test_the_bootstrap_completes_when_members_are_killed(lab: Lab, victims: list
 
 
 def test_a_late_member_joins_after_the_others_have_started(lab: Lab) -> None:
-    """The first member waits 30 s for it, and then continues."""
+    """The first member waits 30 s for the late member, and then continues without it."""
     run = lab.start("run", "--from", "07")
     late = lab.machine("g3")
     run.until(lambda: late.sh(f"echo {CONTAINER}"))

@@ -64,8 +64,9 @@ def agent(tmp_path: Path) -> Iterator[Path]:
 
 @pytest.mark.long
 def test_hosts_from_an_ssh_config_work_with_a_key_in_an_agent(lab: Lab, agent: Path) -> None:
-    """One host is reached directly and the other through it, with a key that has a passphrase."""
-    lab.book("cancel", "--yes").expect(0)  # drop the key that the cluster has already adopted
+    """One host is reached directly, and is the jump host for the other. The key has a passphrase."""
+    # Cancel first, so that the cluster forgets the SSH key that it has already adopted.
+    lab.book("cancel", "--yes").expect(0)
     folder, locked = lab.home / "ssh", lab.home / "ssh" / "id_db"
     folder.mkdir()
     shutil.copy(lab.home / "hosts" / "id_ed25519", locked)
@@ -268,7 +269,7 @@ def test_an_existing_engine_is_restored_if_it_rejects_the_new_settings(lab: Lab)
 
 
 def test_generic_hosts_get_a_firewall_by_default(lab: Lab) -> None:
-    """A machine on the hosts' network that is not a node reaches only SSH. So does this computer."""
+    """A machine on the hosts' network that is not a node can reach only SSH. The same holds for this computer."""
     ((network, _),) = lab.host("h1").inspect()["NetworkSettings"]["Networks"].items()
     addresses = [lab.host(name).inspect()["NetworkSettings"]["Networks"][network]["IPAddress"] for name in ("h1", "h2")]
     assert reachable_ports(lab, addresses, [22, 2377, 7946, 8300, 8501], network) == [
@@ -299,7 +300,7 @@ def test_cancel_refuses_while_the_cluster_is_installed(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_stopped_host_is_awaited_and_not_started(lab: Lab) -> None:
+def test_the_provider_waits_for_a_stopped_host_and_does_not_start_it(lab: Lab) -> None:
     lab.host("h2").stop()
     lab.book("plan", "--only", "01").expect(0, "wait for the machine")
     lab.book("run", "--only", "01", wait_timeout=10).refused(3, "h2", "swarmbook explain host-off")

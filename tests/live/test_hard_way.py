@@ -29,7 +29,7 @@ def notebook(lab: Lab) -> Iterator[Session]:
 
 
 def answer(lab: Lab, notebook: Session, task: str, right: str = "", wrong: str = "") -> None:
-    """Type the notebook's solution, with a mistake if one is given."""
+    """Enter the notebook's solution for a task, optionally with a mistake."""
     (solution,) = notebook.boxes(f"{task}-solution")
     assert right in solution
     run_script(lab, solution.replace(right, wrong, 1)).expect(0)

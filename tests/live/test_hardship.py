@@ -189,7 +189,7 @@ def test_an_engine_that_fails_to_start_is_reported_with_its_logs(lab: Lab) -> No
     )
     logs = check_diagnostics(lab, done, "03", "n2  engine", "no-such-setting")
     assert "engine: does not answer" in logs["n2"] and "==== 1 system" in logs["n1"]
-    # Repair it as a user would: the rollback has restored the broken file, so remove it.
+    # Repair the engine as a user would. The rollback has restored the broken file, so remove that file.
     n2.sh("rm -f /etc/docker/daemon.json /etc/docker/daemon.json.before-swarmbook")
 
 
@@ -247,7 +247,7 @@ def test_a_run_can_be_killed_while_the_swarm_is_formed(lab: Lab) -> None:
 def test_a_full_disk_is_reported_for_the_affected_node(lab: Lab) -> None:
     run_up_to(lab, "03")
     n1, n2 = lab.machine("n1"), lab.machine("n2")
-    n2.sh("docker rmi -f $(docker images -q)")  # lab machines have the images preloaded
+    n2.sh("docker rmi -f $(docker images -q)")  # remove the images, which lab machines have preloaded
     # Leave 60 MB free, which is less than the images need.
     n2.sh(
         "free=$(df --output=avail -B1M /var/lib/docker | tail -n 1); fallocate -l $((free - 60))M /var/lib/docker/ballast"
@@ -474,7 +474,7 @@ def test_an_unreadable_inventory_is_refused_and_left_unchanged(lab: Lab, content
 
 
 @pytest.mark.long
-def test_a_lab_of_another_folder_is_refused(lab: Lab, make_lab: Callable[..., Lab]) -> None:
+def test_a_lab_owned_by_another_project_folder_is_refused(lab: Lab, make_lab: Callable[..., Lab]) -> None:
     """A cluster with the same name in another home is refused, and the first lab is not touched."""
     run_up_to(lab, "01")
     other = make_lab(NODES)
@@ -495,7 +495,7 @@ def test_a_lab_of_another_folder_is_refused(lab: Lab, make_lab: Callable[..., La
         other.params["cluster"] = other.name = f"{lab.name}b"
         other.book("plan", swarm_managers=1).expect(0)
     finally:
-        other.name = "t-nobody"  # so that its teardown removes nothing
+        other.name = "t-nobody"  # rename the second lab, so that its teardown does not remove the first
 
 
 # -- stopped machines and services -------------------------------------------------------------------------------------
@@ -554,7 +554,7 @@ def test_a_stopped_member_is_reported_and_started_again(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_member_that_is_not_listening_yet_is_not_mistaken_for_a_firewall(lab: Lab) -> None:
+def test_a_port_that_is_not_listening_yet_is_not_reported_as_firewalled(lab: Lab) -> None:
     """As during a join, the host publishes the port, but the container refuses connections."""
     run_up_to(lab, "08")
     n1, n2 = lab.machine("n1"), lab.machine("n2")
@@ -569,13 +569,14 @@ def test_a_member_that_is_not_listening_yet_is_not_mistaken_for_a_firewall(lab: 
         n1.sh(f"! bash -c 'exec 3<>/dev/tcp/{n2.sh('hostname -i').split()[0]}/{SQL}' 2>/dev/null")
         lab.book("run", "--only", "01").expect(0)
     finally:
-        n2.sh("docker rm -fv quiet")  # -v, because nothing else would remove its volume
+        # Pass -v, because nothing else would remove the container's volume.
+        n2.sh("docker rm -fv quiet")
         n1.sh("docker service scale -d galera_n2=1")
     lab.book("run", "--only", "07").expect(0)
 
 
 @pytest.mark.long
-def test_an_agent_that_the_swarm_is_about_to_restart_is_awaited(lab: Lab) -> None:
+def test_a_run_waits_for_a_consul_agent_that_swarm_is_about_to_restart(lab: Lab) -> None:
     """The swarm waits five seconds before it replaces a container."""
     run_up_to(lab, "08")
     lab.machine("n2").sh("docker rm -f $(docker ps -q --filter label=com.docker.swarm.service.name=consul_client)")
@@ -602,7 +603,7 @@ def test_a_stopped_engine_is_started_by_an_approved_plan(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_destroy_leaves_the_machines_and_nothing_else(lab: Lab) -> None:
+def test_destroy_removes_everything_except_the_machines(lab: Lab) -> None:
     run_up_to(lab, "08")
     ids = [lab.machine(node).inspect()["Id"] for node in NODES]
     lab.book("destroy", "--yes").expect(0, "galera-data", "consul_server")
@@ -610,9 +611,8 @@ def test_destroy_leaves_the_machines_and_nothing_else(lab: Lab) -> None:
     for node in NODES:
         machine = lab.machine(node)
         assert lab.ssh(node, "hostname").expect(0).out.strip() == node
-        new = (
-            list_files(lab, node) - lab.done_listing[node] - {"/var/lib/containerd"}
-        )  # an empty folder that belongs to its package
+        # Ignore /var/lib/containerd, an empty folder that belongs to the containerd package.
+        new = list_files(lab, node) - lab.done_listing[node] - {"/var/lib/containerd"}
         assert not new, f"on {node}: {sorted(new)}"
         assert machine.sh("ls -A /var/lib/docker") == ""
         assert machine.sh("findmnt -n -o FSTYPE /var/lib/docker") == "btrfs", "the changes of phase 02 remain"
@@ -628,7 +628,7 @@ def test_destroy_leaves_the_machines_and_nothing_else(lab: Lab) -> None:
 def test_destroy_keeps_the_data_of_a_previously_stopped_engine(lab: Lab) -> None:
     """The user had stopped the engine before swarmbook configured it, so swarmbook must not remove its volume."""
     run_up_to(lab, "02")
-    lab.book("destroy", "--yes").expect(0)  # an earlier test may have gone further
+    lab.book("destroy", "--yes").expect(0)  # an earlier test may have run later phases
     n1 = lab.machine(NODES[0])
     n1.sh("systemctl start docker && docker volume create theirs && systemctl stop docker docker.socket")
     lab.book("run", "--only", "03").expect(0)

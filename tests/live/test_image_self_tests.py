@@ -20,7 +20,7 @@ WRAPPER = Path(__file__).with_name("consul_wrapper.py")
 
 @pytest.fixture
 def release(docker_engine):
-    """Return a function that builds a "release" of Consul: the real one, with one text replaced in one reply."""
+    """Return a function that builds a fake Consul release: the real Consul, with one response altered."""
     engine, built = ensure_engine(), []
     real, _ = ensure_image(engine, Recipe("consul", BASE, "debian"))
 
@@ -82,7 +82,7 @@ def test_a_working_consul_passes_and_the_result_is_cached(release, docker_engine
         ("/v1/operator/keyring", "Keys", "KeyRing"),
     ],
 )
-def test_the_failed_request_is_named(release, path, old, new):
+def test_the_error_names_the_consul_request_that_failed(release, path, old, new):
     _, tag = release(path, old, new)
     with pytest.raises(WorldError) as caught:
         ensure_tested(ensure_engine(), tag, 120)
@@ -90,7 +90,7 @@ def test_the_failed_request_is_named(release, path, old, new):
 
 
 @pytest.mark.long
-def test_a_rejected_configuration_is_named(release):
+def test_the_error_names_the_configuration_that_consul_rejected(release):
     """Consul 1.8.7 does not know the settings that swarmbook writes for version 2."""
     _, tag = release("", "", "", wrapped=False)
     with pytest.raises(WorldError) as caught:
@@ -115,7 +115,7 @@ def test_the_consul_image_has_its_licence(docker_engine):
     ],
     ids=["intact", "missing plugin", "ineffective plugin", "missing patch"],
 )
-def test_the_mariadb_self_test_finds_damage(docker_engine, damage, named):
+def test_the_mariadb_self_test_detects_a_damaged_image(docker_engine, damage, named):
     tag, _ = ensure_image(ensure_engine(), Recipe("galera", BASE))
     script = f"{damage} && bash /usr/share/swarmbook/self-test 2>&1 | tail -n 1; echo ${{PIPESTATUS[0]}}"
     *message, status = docker_engine.containers.run(tag, entrypoint=["bash", "-c", script], remove=True).splitlines()

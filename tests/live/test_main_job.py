@@ -16,7 +16,7 @@ from swarmbook.record.reader import read_record
 from .conftest import ROOT, Done, Lab
 
 NODES = ["sw1", "sw2", "sw3"]
-#: Runs and their signers' keys, which `make docs` publishes in CI.
+#: The folder for the runs and their signers' keys, which `make docs` publishes in CI.
 SITE_RUNS = ROOT / "test-results" / "shown"
 
 
@@ -56,7 +56,7 @@ def test_the_cluster_is_healthy_and_reachable(lab: Lab) -> None:
     assert lab.ssh("sw1", "hostname").expect(0).out.strip() == "sw1"
 
 
-def test_make_run_again_changes_nothing(lab: Lab) -> None:
+def test_a_second_make_run_changes_nothing(lab: Lab) -> None:
     built(lab)
     runs = len(lab.runs)
     lab.make("run").expect(0, "swarmbook env ")
@@ -92,7 +92,7 @@ def test_the_example_notebooks_run(lab: Lab) -> None:
     lab.book(*remove, "--yes").expect(0)
 
 
-def test_sql_writes_only_on_the_writer(lab: Lab) -> None:
+def test_the_sql_command_can_write_only_on_the_writer(lab: Lab) -> None:
     built(lab)
     code = f"""
 import pytest, swarmbook

@@ -189,10 +189,10 @@ def test_an_unreachable_engine_is_reported(lab: Any) -> None:
     lab.swarmbook("run", lab.file(), env={"DOCKER_HOST": missing_socket}).refused(
         3, "EngineUnavailable", "DOCKER_HOST", missing_socket, "swarmbook explain engine-not-there"
     )
-    # Only the key was created, and it can be removed without an engine.
+    # Only the SSH key was created, and removing it needs no engine.
     lab.swarmbook("cancel", lab.file(), "--yes", env={"DOCKER_HOST": missing_socket}).expect(0)
     assert not lab.folder.exists()
-    suggested_command = "unset DOCKER_HOST; exec swarmbook plan"  # the command that the message suggests
+    suggested_command = "unset DOCKER_HOST; exec swarmbook plan"  # run the command that the message suggests
     path = {"DOCKER_HOST": missing_socket, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     lab.call(["sh", "-c", f"{suggested_command} {lab.file()}"], env=path).expect(0, "machine created")
 
@@ -201,7 +201,7 @@ def _swarmbook() -> list[str]:
     return [str(Path(sys.executable).parent / "swarmbook")]
 
 
-def test_a_drill_is_for_labs_only(lab: Any) -> None:
+def test_a_drill_is_refused_outside_a_lab(lab: Any) -> None:
     (lab.home / "params" / "own.yaml").write_text(
         f"cluster: {lab.name}\nprovider: generic\nnodes: [sw1]\nswarm_managers: 1\n"
         "hosts: [sw1=root@192.0.2.1]\nssh_key_file: ~/.ssh/id_ed25519\n"

@@ -5,7 +5,7 @@ import pytest
 from .conftest import free_ports
 
 SETTINGS = '{"max-concurrent-downloads": 7}'
-#: The owner's stack has the same name as one of ours.
+#: The host's owner has a stack with the same name as one of swarmbook's stacks.
 OWNERS_SWARM = """docker swarm init --advertise-addr eth0 > /dev/null
 echo secret | docker secret create theirs -
 docker service create -d --no-resolve-image --replicas 0 --name consul_web --label com.docker.stack.namespace=consul localhost:1/web
@@ -33,7 +33,7 @@ def lab(make_lab):
     return lab
 
 
-def test_the_owners_swarm_survives_a_destroy_after_the_preflight_refused(lab):
+def test_destroy_after_a_failed_preflight_keeps_the_host_owners_swarm(lab):
     host = lab.host("h1")
     host.sh(OWNERS_SWARM)
     before = host.sh(LIST_OWNERS_OBJECTS)
@@ -60,7 +60,7 @@ def test_a_run_adds_missing_ownership_records(lab):
     assert host.sh("cat /etc/swarmbook/cluster /etc/swarmbook/swarm").split() == [lab.name, swarm]
 
 
-def test_a_swarm_that_the_owner_formed_in_place_of_ours_survives(lab):
+def test_destroy_keeps_a_swarm_that_the_host_owner_created_after_ours(lab):
     host = lab.host("h1")
     host.sh(f"docker swarm leave --force\n{OWNERS_SWARM}")
     before = host.sh(LIST_OWNERS_OBJECTS)
@@ -71,7 +71,7 @@ def test_a_swarm_that_the_owner_formed_in_place_of_ours_survives(lab):
 
 
 def test_the_owners_settings_survive_a_destroy_that_was_interrupted(lab):
-    """The settings were restored already, and only the record is left."""
+    """The interrupted destroy has already restored the settings, but has not removed the ownership record."""
     host = lab.host("h1")
     host.sh("mkdir /etc/swarmbook && echo running > /etc/swarmbook/engine-before")
     lab.book("destroy", "--yes").expect(0)

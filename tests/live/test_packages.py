@@ -69,12 +69,12 @@ def test_a_package_that_is_still_needed_is_kept_and_reported(lab: Lab) -> None:
     left = packages(lab, "h1")
     assert "nftables" in left and "docker.io" not in left and "web 1 ii" in left
     assert "docker.io" in packages(lab, "h2") and "mine" in lab.host("h2").sh("ls /var/lib/docker/volumes")
-    # The record has been deleted, so the remaining packages belong to the owner.
+    # The record of added packages has been deleted, so the remaining packages now count as the owner's.
     lab.book("destroy", "--yes").expect(0)
     assert packages(lab, "h1") == left
 
 
-def test_undo_packages_never_keeps_the_packages_and_their_record(lab: Lab) -> None:
+def test_setting_undo_packages_to_never_keeps_the_packages_and_their_record(lab: Lab) -> None:
     lab.host("h2").sh("systemctl start docker && docker volume rm mine")
     lab.book("run", "--from", "02", "--to", "03").expect(0)
     installed = packages(lab, "h1")

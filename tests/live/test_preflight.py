@@ -30,7 +30,7 @@ def assert_preflight_fails(lab: Lab, *parts: str, **changes: object) -> None:
         )
 
 
-def test_a_real_subnet_conflict_names_a_free_subnet(lab: Lab) -> None:
+def test_the_error_for_a_subnet_conflict_suggests_a_free_subnet(lab: Lab) -> None:
     p2 = lab.machine("p2")
     p2.sh("ip route add 10.200.0.128/25 dev eth0")
     assert_preflight_fails(lab, "10.200.0.128/25", "overlay_subnet: 10.200.1.0/24", "swarmbook explain subnet-taken")
@@ -116,7 +116,7 @@ systemctl show -p MainPID --value left > $dir/pids"""
     assert p2.try_sh("ls -d /run/swarmbook-preflight-*")[0] != 0
 
 
-def test_an_unfinished_first_boot_is_awaited(lab: Lab) -> None:
+def test_the_preflight_waits_for_the_first_boot_to_finish(lab: Lab) -> None:
     p1 = lab.machine("p1")
     p1.sh(
         "mkdir -p /run/cloud-init && touch /run/cloud-init/enabled && echo 'Unpacking jq' > /var/log/cloud-init-output.log"
@@ -137,7 +137,7 @@ def test_an_unfinished_first_boot_is_awaited(lab: Lab) -> None:
 HOLD_DPKG_LOCK = """perl -e 'use Fcntl; open F, ">>/var/lib/dpkg/lock-frontend"; my $$l = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0); fcntl(F, F_SETLK, $$l) or die; sleep 1000'"""
 
 
-def test_a_busy_package_manager_is_awaited(lab: Lab) -> None:
+def test_the_preflight_waits_for_a_busy_package_manager(lab: Lab) -> None:
     """This simulates unattended-upgrades on a new machine."""
     p1 = lab.machine("p1")
     p1.sh(
@@ -166,5 +166,5 @@ def test_a_cluster_port_is_not_reported_as_closed_after_a_power_cut(lab: Lab) ->
         lab.docker.api.kill(machine.container)
     for machine in machines:
         machine.start()
-    for _ in range(3):  # while engines, agents and members come up
+    for _ in range(3):  # repeat while the engines, agents and members are starting
         lab.book("run", "--only", "01", mariadb_port=3306).expect(0)

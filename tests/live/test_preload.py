@@ -1,4 +1,4 @@
-"""Lab machines start with the images preloaded. A failure would only slow the lab, so no other test would notice."""
+"""Lab machines start with the images preloaded. A failed preload only slows the lab, so no other test notices it."""
 
 from __future__ import annotations
 

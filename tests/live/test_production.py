@@ -34,7 +34,7 @@ def alerts_at(outside, path):
     return [alert["labels"] for body in bodies for alert in body["alerts"] if alert["status"] == "firing"]
 
 
-def test_the_nodes_back_up_and_archive_but_cannot_delete(lab, outside):
+def test_the_nodes_can_write_backups_and_archives_but_cannot_delete_them(lab, outside):
     lab.ensure_built()
     backup = repository(lab).contents().snapshots[0]
     assert backup.complete and archived(lab).scheduled
@@ -46,7 +46,7 @@ def test_the_nodes_back_up_and_archive_but_cannot_delete(lab, outside):
     ]
 
 
-def test_a_test_alert_is_delivered_or_reported(lab, outside):
+def test_a_test_alert_is_delivered_or_its_failure_is_reported(lab, outside):
     lab.ensure_built()
     lab.book("alerts", "--test").expect(0, "email receiver", "webhook receiver", "heartbeat receiver")
     assert f"[firing] {lab.name}: TestAlert" in [message["Subject"] for message in outside.mail.received]
@@ -79,7 +79,7 @@ def test_a_dropped_table_is_restored_beside_the_live_database(lab):
 
 
 @pytest.mark.long
-def test_the_operator_tests_a_scheduled_backup_and_takes_no_new_one(lab):
+def test_a_scheduled_backup_can_be_test_restored_without_taking_a_new_one(lab):
     lab.ensure_built()
     before = repository(lab).contents().snapshots
     lab.book("backup", "--maintain", "--verify").expect(0)
@@ -87,7 +87,7 @@ def test_the_operator_tests_a_scheduled_backup_and_takes_no_new_one(lab):
 
 
 @pytest.mark.long
-def test_a_colleague_operates_the_cluster_from_a_kit(lab, outside, tmp_path):
+def test_a_second_operator_can_manage_the_cluster_from_a_recovery_kit(lab, outside, tmp_path):
     lab.ensure_built()
     lab.book("export-kit", "--to", str(outside.folder / "colleague.pub"), "--out", str(tmp_path / "kit")).expect(0)
     (home := tmp_path / "home").mkdir()
@@ -110,7 +110,7 @@ def kill_node(lab, outside, victim):
 
 
 @pytest.mark.long
-def test_losing_the_node_that_sends_alerts_still_pages(lab, outside):
+def test_an_alert_is_still_sent_when_the_alertmanager_node_is_lost(lab, outside):
     lab.ensure_built()
     kill_node(
         lab,
@@ -121,7 +121,7 @@ def test_losing_the_node_that_sends_alerts_still_pages(lab, outside):
     until(lambda: {alert["name"] for alert in lab.book("alerts", "--json").json} <= {"BackupAge"}, pause=2)
 
 
-def test_a_lost_node_pages_and_a_lost_cluster_is_recovered(lab, outside, tmp_path, make_lab):
+def test_a_lost_node_sends_an_alert_and_a_lost_cluster_is_recovered(lab, outside, tmp_path, make_lab):
     lab.ensure_built()
     kit, key = str(tmp_path / "kit"), str(outside.folder / "colleague")
     lab.book("export-kit", "--to", f"{key}.pub", "--out", kit).expect(0)
@@ -131,7 +131,7 @@ def test_a_lost_node_pages_and_a_lost_cluster_is_recovered(lab, outside, tmp_pat
         until(lambda: len(journal.acknowledged) >= 20)
     assert archived(lab).member != archiver
     archived_rows = set(journal.acknowledged)
-    # Commits continue until the machines die. Those after the last archive run may be lost, but only from the end.
+    # Commits continue until the machines die. Only the last commits, made after the last archive run, may be lost.
     later = []
     for number in range(10**6, 10**6 + 30):
         ask(lab, survivors[0], "INSERT INTO rows_written VALUES (%s)", number, at=WRITER)

@@ -100,7 +100,10 @@ class TestGeneric(ProviderContract):
             return f"swarmbook-t-{mark}-one-hosts-{node}"
 
         def stranger() -> Callable[[], bool]:
-            """Use the second host, which is in the parameters of both clusters but belongs to neither."""
+            """Use the second host as the unrelated machine.
+
+            Both clusters' parameters list it, but it is a node of neither.
+            """
             before = docker_engine.api.inspect_container(container("n2"))["State"]["StartedAt"]
 
             def unharmed() -> bool:

@@ -50,13 +50,15 @@ def test_jupyterlab_opens_at_the_first_notebook(home: Path, address: str, page: 
 @pytest.mark.parametrize(
     ("link", "title"), [("limits.md", "Limits and known problems"), ("troubleshooting.md", "Troubleshooting")]
 )
-def test_a_notebooks_links_open_the_pages(home: Path, address: str, page: Any, link: str, title: str) -> None:
+def test_links_in_a_notebook_open_the_documentation_pages(
+    home: Path, address: str, page: Any, link: str, title: str
+) -> None:
     Notebook(page, address, home, FIRST)
     page.locator(f'.jp-RenderedMarkdown a[href*="{link}"]').first.click()
     page.locator(".jp-MarkdownViewer h1", has_text=title).wait_for()
 
 
-def test_parameters_and_reports_open(address: str, page: Any) -> None:
+def test_parameter_files_and_run_reports_open_in_the_browser(address: str, page: Any) -> None:
     page.goto(address.format("lab/tree/params/lab.yaml") + "&reset")
     page.locator(".cm-content", has_text="cluster").first.wait_for()
     page.goto(address.format(f"lab/tree/{RUN}/report.html") + "&reset")
@@ -64,7 +66,7 @@ def test_parameters_and_reports_open(address: str, page: Any) -> None:
 
 
 def test_the_terminal_starts_in_the_project_and_finds_swarmbook(home: Path, address: str, page: Any) -> None:
-    """This must hold although the file browser starts in notebooks/."""
+    """The terminal must start in the project directory, although the file browser starts in notebooks/."""
     Notebook(page, address, home, FIRST)
     page.locator('[data-command="launcher:create"], jp-button[title*="New Launcher"]').first.click()
     page.locator('.jp-LauncherCard[title*="terminal"]').first.click()

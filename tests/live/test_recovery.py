@@ -139,7 +139,8 @@ def test_a_member_failure_with_unequal_suspect_timeouts_does_not_stop_the_cluste
     lab.ensure_built()
     agent = "pkill -{} -f [g]alera.agent"
     until(lambda: float(ask(lab, "r1", SUSPECT_TIMEOUT)[0][1]) <= 2)
-    lab.machine("r2").sh(agent.format("STOP"))  # the agent would shorten the timeout again
+    # Freeze the agent, which would otherwise shorten the timeout again.
+    lab.machine("r2").sh(agent.format("STOP"))
     try:
         assert "ERROR" not in as_root(lab, "r2", "SET GLOBAL wsrep_provider_evs_suspect_timeout = 12")
         lab.machine("r3").sh(f"docker kill {MEMBER} && rm -rf {DATA}/*")
@@ -187,7 +188,7 @@ def wait_for_log(lab: Lab, text: str, *nodes: str) -> None:
 
 
 def stage_staggered_outage(lab: Lab) -> None:
-    """Cut the power of r1, and that of the others once they have formed a primary component without it."""
+    """Cut r1's power. Once the other members have formed a primary component without r1, cut their power too."""
     power_cut(lab, ["r1"])
     view = f"grep -c ^member: {DATA}/gvwstate.dat"
     until(lambda: all(lab.machine(node).sh(view) == "2" for node in ("r2", "r3")))
@@ -203,7 +204,7 @@ def start(lab: Lab, *nodes: str) -> None:
 
 
 def recover_from(lab: Lab, node: str, text: str = "LOSE UNKNOWN") -> None:
-    """Continue from a member, as an operator who accepts the loss."""
+    """Force a recovery from one member, and confirm the data loss as an operator would."""
     refusal = lab.book("recover", "--member", node, "--yes").refused(2, text)
     digest = re.search(r"--approve (sha256:[0-9a-f]{64})", refusal.output)
     assert digest, refusal
@@ -215,7 +216,7 @@ def cluster_uuid(lab: Lab, node: str) -> str:
 
 
 def insert(lab: Lab, node: str, ids: range) -> None:
-    """Commit each row separately."""
+    """Insert rows, each in its own transaction."""
     assert not as_root(lab, node, "; ".join(f"INSERT INTO app.early VALUES ({each})" for each in ids))
 
 
@@ -257,7 +258,7 @@ def test_a_staggered_outage_loses_nothing(lab: Lab) -> None:
 
 
 def test_a_member_sets_aside_commits_that_a_forced_recovery_discarded(lab: Lab) -> None:
-    """The cluster has passed r1's seqno when r1 returns. With the old UUID, Galera would send it only an IST."""
+    """When r1 returns, the cluster's seqno is higher than r1's. With the old UUID, Galera would send r1 only an IST."""
     lab.ensure_built()
     before = cluster_uuid(lab, "r1")
     apply_only_on_r1(lab, range(10))
@@ -298,7 +299,7 @@ def test_members_with_discarded_commits_rejoin_by_sst(lab: Lab) -> None:
     lab.ensure_built()
     as_root(lab, "r1", "CREATE OR REPLACE TABLE app.early (id INT PRIMARY KEY)")
     until(lambda: all(ask(lab, node, "SHOW TABLES LIKE 'early'") for node in NODES))
-    lab.machine("r1").signal_agent("STOP")  # the agent would kill the frozen server
+    lab.machine("r1").signal_agent("STOP")  # otherwise the agent would kill the frozen server
     lab.machine("r1").sh(f"docker exec {MEMBER} pkill -STOP -x mariadbd")
     until(lambda: ask(lab, "r2", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "2")
     insert(lab, "r2", range(10))
@@ -327,7 +328,7 @@ def stop_and_hold(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_view_is_not_primary_without_all_of_its_servers(lab: Lab) -> None:
+def test_a_saved_view_becomes_primary_only_when_all_its_servers_have_started(lab: Lab) -> None:
     """The agent on r3 still reports that r3 is waiting, but its supervisor is frozen and starts no server."""
     lab.ensure_built()
     stop_and_hold(lab)
@@ -362,7 +363,7 @@ def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: La
         lab.book("recover").refused(
             3, "LockHeld", f"process {first.process.pid}", "swarmbook explain somebody-works-on-it"
         )
-    # The mark itself exists only for a moment.
+    # The file `recover` exists only for a moment, so also look for `recover.used`.
     decided = f"test -e {data}/recover -o -e {data}/recover.used"
     first.until(lambda: any(lab.machine(node).try_sh(decided)[0] == 0 for node in NODES))
     first.process.send_signal(signal.SIGKILL)
@@ -372,7 +373,7 @@ def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: La
     wait_until_all_serve(lab)
     assert count_rows(lab) == before
     assert {cluster_uuid(lab, node) for node in NODES} == {uuid}
-    for node in NODES:  # this test's own holds do not expire
+    for node in NODES:  # remove the hold files that this test wrote, because they do not expire
         lab.machine(node).sh(f"rm -f {data}/hold")
     lab.book("verify").expect(0)
     lab.book("recover").expect(0)
@@ -391,7 +392,7 @@ def test_members_that_all_stopped_cleanly_resume_by_themselves(lab: Lab) -> None
 
 
 @pytest.mark.long
-def test_an_operator_chooses_after_a_crash_during_a_schema_change(lab: Lab) -> None:
+def test_a_crash_during_a_schema_change_requires_an_operator_to_choose_a_member(lab: Lab) -> None:
     """Galera marks the data unsafe while a schema change runs. InnoDB still knows the position."""
     lab.ensure_built()
     before = count_rows(lab)
@@ -405,7 +406,8 @@ def test_an_operator_chooses_after_a_crash_during_a_schema_change(lab: Lab) -> N
     power_cut(lab, NODES)
     start(lab, *NODES)
     wait_for_log(lab, "no member has data that Galera considers safe", "r1")
-    recover_from(lab, "r1", "LOSE")  # the other members may count the unfinished change
+    # Confirm a loss, because the other members' positions may include the unfinished schema change.
+    recover_from(lab, "r1", "LOSE")
     wait_until_all_serve(lab)
     assert count_rows(lab) == before and "r1" not in remove_diverged_data(lab)
     as_root(lab, "r1", "DROP TABLE app.slow")
@@ -466,9 +468,8 @@ def test_a_member_evicted_by_galera_is_restarted(lab: Lab) -> None:
     lab.ensure_built()
     machine, find_member = lab.machine("r2"), "docker ps -q --filter name=galera_r2"
     member = machine.sh(find_member).strip()
-    machine.sh(
-        f"docker exec {member} rm /run/galera/ready"
-    )  # the health check tolerates a member that has never served
+    # Remove the readiness marker, because the health check tolerates a member that has never served.
+    machine.sh(f"docker exec {member} rm /run/galera/ready")
     machine.sh(f"docker exec {member} mariadb -e \"SET GLOBAL wsrep_cluster_address = ''\"")
     until(lambda: machine.sh(find_member).strip() not in ("", member), timeout=60, why=lambda: f"{states(lab)}")
     assert "cannot rejoin; sending SIGTERM" in machine.sh(f"docker logs {member} 2>&1")
@@ -521,7 +522,7 @@ def test_a_second_node_loss_behaves_as_notebook_08_describes(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_the_last_member_that_ran_waits_for_the_others(lab: Lab) -> None:
+def test_the_last_running_member_waits_for_the_others_after_a_power_cut(lab: Lab) -> None:
     """Two members stop cleanly. The third is then the whole primary component, and loses power."""
     lab.ensure_built()
     before = count_rows(lab)
@@ -552,7 +553,7 @@ def test_a_swarm_without_a_leader_is_not_treated_as_empty(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_the_only_member_survives_every_stop(make_lab: Callable[..., Lab]) -> None:
+def test_a_single_member_cluster_restarts_after_every_kind_of_stop(make_lab: Callable[..., Lab]) -> None:
     lab = make_lab(["r1"], swarm_managers=1, lab_disk_gb=3, mariadb_port=SQL, wait_timeout=240)
     lab.book("run").expect(0)
     machine: Machine = lab.machine("r1")

@@ -37,7 +37,7 @@ def slcli(lab: Lab, *arguments: str) -> Done:
         running.send(signal.SIGINT)
 
 
-def test_the_committed_parameters_are_those_that_rehearse_writes(lab: Lab) -> None:
+def test_the_committed_parameter_file_matches_the_output_of_rehearse(lab: Lab) -> None:
     for name in ("softlayer.yaml", "lab.yaml"):
         (lab.home / "params" / name).write_text((ROOT / "params" / name).read_text())
     lab.swarmbook("rehearse", "params/softlayer.yaml").expect(0, "next: swarmbook run params/softlayer.rehearsal.yaml")
@@ -56,7 +56,7 @@ def test_the_plan_shows_a_price_and_nothing_is_ordered_without_confirmation(lab:
     assert not lab.leftovers()
 
 
-def test_a_refusal_shows_the_message_from_the_service(lab: Lab) -> None:
+def test_a_refused_request_shows_the_error_message_from_softlayer(lab: Lab) -> None:
     lab.swarmbook("rehearse", "--up", "3", "--fault", "quota,on=Virtual_Guest::createObject").expect(
         0, "at least 3 s", "injected faults: quota on Virtual_Guest::createObject, always"
     )

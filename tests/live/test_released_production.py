@@ -23,7 +23,10 @@ def outside(docker_engine, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def released(outside, make_lab, tmp_path_factory):
-    """An earlier release's cluster, with a kit and rows 1 to 3 archived. ``gtid`` precedes row 3."""
+    """A cluster built by an earlier release, with a recovery kit and rows 1 to 3 archived.
+
+    ``gtid`` is the GTID before row 3.
+    """
     lab = make_lab(NODES, swarm_managers=1, mariadb_port=3306, with_notebooks=[40], **parameters(outside), **ACCOUNTS)
     release = Release(RELEASE, lab, tmp_path_factory.mktemp("release"))
     shutil.copy(release.source / "examples" / "40_check_disk.ipynb", lab.home / "notebooks")
@@ -65,7 +68,7 @@ def test_the_released_notebooks_upgrade_the_cluster_without_losing_a_commit(rele
 
 
 @pytest.mark.long
-def test_monitoring_works_and_nothing_is_left_to_change(released):
+def test_monitoring_works_after_the_upgrade_and_no_changes_remain(released):
     lab = released.lab
     lab.book("run").expect(0)
     lab.book("plan", "--check").expect(0)
@@ -81,7 +84,7 @@ def test_scheduled_backups_of_an_earlier_release_can_be_restored(released):
 
 
 @pytest.mark.long
-def test_the_released_kit_rebuilds_the_cluster(released, outside, make_lab):
+def test_a_recovery_kit_from_an_earlier_release_rebuilds_the_cluster(released, outside, make_lab):
     lab = released.lab
     account = as_root(lab, "u1", "SHOW GRANTS FOR report")
     lab.book("cancel", "--yes").expect(0)

@@ -28,9 +28,9 @@ from tests.unit.sshd import Server, free_port
 pytestmark = pytest.mark.long
 PASSWORD = Secret("backup-password", "a-Password-of-ours-1")
 FILE = "galera.mbstream"
-#: A snapshot that has just started, so its details are unknown.
+#: The snapshot of a backup that has just started, so it has no ID or other details yet.
 NEW_SNAPSHOT = Snapshot("", datetime(2030, 1, 2, tzinfo=timezone.utc), "lab", "galera", "sw2")
-#: Larger than one restic pack, so that restic writes while it is still reading.
+#: The backup's data. It is larger than one restic pack, so that restic writes while it is still reading.
 STREAM = random.Random(1).randbytes(40 << 20)
 
 

@@ -25,7 +25,7 @@ WRITER = 3307
 SEED = int(os.environ.get("SWARMBOOK_TEST_SEED", "48"))
 RESTORES = 30
 DATA = "/var/lib/docker/volumes/galera-data/_data"
-#: The rows of each table.
+#: The database's contents: the rows of each table.
 Contents = dict[str, list[tuple[Any, ...]]]
 
 #: Each entry is one transaction or DDL statement. {key} and {value} are random.
@@ -42,13 +42,13 @@ QUICK = [
     ["INSERT INTO side VALUES ({value})"],
     ["DROP TABLE side"],
 ]
-#: These commit at least SLOW_S seconds after their first statement starts.
+#: The slow transactions, which commit at least SLOW_S seconds after their first statement starts.
 SLOW = [
     ["UPDATE model SET v = v + {value} WHERE id = 0 AND SLEEP(4) = 0"],
     ["BEGIN", "UPDATE model SET v = v + {value}", "DO SLEEP(4)", "COMMIT"],
 ]
 SLOW_S = 4
-#: A table or column exists, or does not exist; a duplicate key.
+#: Errors that random statements may cause: a duplicate key, or a table or column that already exists or is missing.
 EXPECTED_ERRORS = (1050, 1051, 1060, 1062, 1091, 1146)
 
 
@@ -99,7 +99,7 @@ class Model:
             time.sleep(self.rng.choice([0, 0, 0.3, 1.2]))
 
     def allowed(self, second: int) -> list[Contents]:
-        """Return the contents that the database may have had in the last second before a given second."""
+        """Return every state that the database may have had during the second that ends at ``second``."""
         replaced = [*(latest for _, latest, _ in self.commits[1:]), float("inf")]
         pairs = zip(self.commits, replaced, strict=True)
         return [found for (earliest, _, found), end in pairs if earliest <= second and end >= second - 1]
@@ -142,7 +142,7 @@ def start_workload(lab: Lab) -> Model:
 
 
 def assert_exact_restore(lab: Lab, model: Model, seconds: list[int]) -> None:
-    """Restore to the first of these seconds that a member recorded. A stalled machine may have missed some."""
+    """Restore to the first of these seconds that is in a member's commit index. A stalled machine may miss seconds."""
     for second in seconds:
         zone = timezone(timedelta(minutes=30 * (second % 9 - 4)))
         done = lab.book("restore", "--yes", "--to", datetime.fromtimestamp(second, zone).isoformat())
@@ -181,7 +181,7 @@ def history(lab: Lab) -> tuple[Model, list[int]]:
         began = int(time.time()) + 1
         model.work(12)
         seconds.update(range(began, int(time.time()) + 1))
-        # The archive prefers the last reader, so replacing that node forces it to ask another member.
+        # The archiver prefers the last reader, so replacing that node forces it to read from another member.
         arguments = {"switch-writer": [model.rng.choice(readers(lab))], "replace": [readers(lab)[-1], "--yes"]}
         lab.book(event, *arguments.get(event, [])).expect(0)
     others = sorted(seconds - set(model.during_slow))

@@ -78,7 +78,7 @@ def test_roll_engines_restarts_every_engine(lab: Lab) -> None:
     assert all(now[node] != before[node] for node in NODES)
 
 
-def test_roll_system_continues_after_being_killed_with_a_node_drained(lab: Lab) -> None:
+def test_roll_system_resumes_after_it_is_killed_while_a_node_is_drained(lab: Lab) -> None:
     lab.ensure_built()
     before = start_times(lab, "lab-machine.service")
     with written(lab, NODES, NODES, ENDPOINT):

@@ -11,7 +11,7 @@ import pytest
 from .conftest import Lab, until
 from .writer import SQL, ask, written
 
-#: In CI, test_destructive.py replaces and removes a node.
+#: CI skips this file. There, test_destructive.py replaces and removes a node instead.
 pytestmark = pytest.mark.long
 FIVE = ["sw1", "sw2", "sw3", "sw4", "sw5"]
 THREE = FIVE[:3]
@@ -133,7 +133,7 @@ def test_a_member_is_removed_and_added_again_while_its_node_stays(lab: Lab) -> N
     assert topology(lab) == expected_topology(THREE, THREE)
 
 
-def test_a_machine_is_replaced_under_its_name(lab: Lab) -> None:
+def test_a_replacement_machine_keeps_the_node_name(lab: Lab) -> None:
     lab.ensure_built()
     lab.book("run", "--yes", nodes=THREE).expect(0)
     lab.book("replace", "sw9", nodes=THREE).refused(2, "unknown node: sw9")

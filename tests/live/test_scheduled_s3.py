@@ -113,7 +113,7 @@ def test_backups_survive_a_node_that_deletes_everything(s3, make_lab, tmp_path):
     ).refused(3, "refused the login", "signature")
     lab.machine("s1").sh("docker stack rm galera_backup")
     until(lambda: not lab.machine("s1").sh("docker ps -q --filter name=galera_backup"))
-    time.sleep(1.1)  # versions have times in whole seconds
+    time.sleep(1.1)  # S3 records the time of an object version in whole seconds
     before = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
     time.sleep(1.1)
     stolen = client(s3.url, "nodes")

@@ -103,7 +103,7 @@ def test_a_new_table_gets_the_expected_storage_engine(lab, statement, expected):
     assert found == expected
 
 
-def test_data_and_listed_tables_are_not_rewritten(lab):
+def test_the_query_rewriter_leaves_string_data_and_exempt_tables_unchanged(lab):
     text = "; CREATE TABLE x (i INT) ENGINE=MyISAM"
     app(lab, f"CREATE TABLE scratch (v VARCHAR(99) DEFAULT '{text}') ENGINE=MyISAM")
     assert engine(lab, "scratch") == "MyISAM"
@@ -111,7 +111,7 @@ def test_data_and_listed_tables_are_not_rewritten(lab):
     assert rows == ((text,), (text,), (f"'{text}",))
 
 
-def test_existing_tables_are_converted_with_the_writers_rows(lab):
+def test_converting_an_existing_table_uses_the_writers_rows(lab):
     table = "old (id INT AUTO_INCREMENT PRIMARY KEY, v TEXT, n INT AS (LENGTH(v)) STORED, FULLTEXT (v)) ENGINE=Aria TRANSACTIONAL=1"
     app(lab, f"EXECUTE IMMEDIATE 'CREATE TABLE {table}'", "INSERT INTO old (v) VALUES ('stranded')")
     first = writer(lab)
@@ -153,7 +153,7 @@ def test_tables_without_a_primary_key_stay_equal_with_one_writer(lab):
 
 
 def runs_only_on(lab, node):
-    """Wait for three runs of the event on a member, and check that nothing else ran meanwhile."""
+    """Wait until the event has run three times on a member, and check that it ran on no other member meanwhile."""
     ((before,),) = app(lab, "SELECT COALESCE(MAX(id), 0) FROM ticks")
     until(lambda: len(app(lab, f"SELECT 1 FROM ticks WHERE id > {before}")) >= 3, timeout=60, pause=0.5)
     assert app(lab, f"SELECT DISTINCT member FROM ticks WHERE id > {before}") == ((f"galera-{node}",),)
@@ -184,7 +184,7 @@ def test_events_follow_the_writer_and_the_schema_survives_a_restore(lab):
     lab.book("verify").expect(0)
     gtid = root(lab, writer(lab), "SELECT WSREP_LAST_SEEN_GTID()")
     lab.book("archive").expect(0)
-    # The replay fails unless its server has lower_case_table_names, too.
+    # The binary log replay fails unless its temporary server also has lower_case_table_names set.
     lab.book("restore", "--yes", "--to", gtid).expect(0)
     runs_only_on(lab, writer(lab))
     assert everywhere(lab, "SELECT * FROM answers") == "42"
@@ -216,7 +216,7 @@ def test_a_backup_does_not_close_the_sessions_of_readers(lab):
         assert all(map(read_only, cursors))
 
 
-def test_the_writer_takes_readers_only_while_no_other_member_can(lab):
+def test_the_writer_serves_reads_only_while_no_other_member_can(lab):
     others = [node for node in NODES if node != writer(lab)]
 
     def new_session_is_read_only():

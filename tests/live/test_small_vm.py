@@ -26,7 +26,7 @@ def test_automatic_sizing_fits_one_core_and_one_gigabyte(docker_engine, make_lab
         book(lab, "run").expect(0)
         sizes = vm.sh(sql("SELECT @@innodb_buffer_pool_size >> 20, @@wsrep_slave_threads"))
         assert sizes.split() == ["128", "2"]
-        # More data than the buffer pool holds.
+        # The test writes more data than the buffer pool holds.
         vm.sh(sql("CREATE TABLE app.big (id INT PRIMARY KEY, filler TEXT)"))
         for thousand in range(20):
             rows = f"SELECT {thousand}000 + seq, REPEAT('x', 10000) FROM app.seq_0_to_999"

@@ -133,7 +133,7 @@ def replica(two: LabPair) -> list[dict[str, str]]:
 
 
 def ensure_replicating(two: LabPair) -> None:
-    """Ensure that the source has rows, and that the standby was restored from its backup and is replicating."""
+    """Ensure that the source has rows, and that the standby was restored from a backup and is replicating."""
     two.ensure_built()
     if rows(two.second, SECOND) and replica(two):
         return
@@ -242,7 +242,7 @@ def test_a_lagging_or_disconnected_standby_raises_an_alert(two: LabPair) -> None
     wait_until_cleared(two.second, "StandbyStopped")
 
 
-def test_take_over_lost_is_refused_while_the_source_accepts_writes(two: LabPair) -> None:
+def test_a_takeover_from_a_lost_source_is_refused_while_the_source_accepts_writes(two: LabPair) -> None:
     ensure_replicating(two)
     two.second.book("standby", "--take-over", "lost", "--yes").refused(
         3, "--take-over switch", "swarmbook explain standby-lags"

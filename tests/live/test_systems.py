@@ -14,7 +14,7 @@ from .conftest import free_ports
 pytestmark = pytest.mark.systems
 HOSTS = ["h1", "h2"]
 APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold"
-#: A mirror may serve a snapshot of testing, whose signed index is past its date.
+#: Ignore the index's expiry date, because a mirror may serve an old snapshot of Debian testing.
 TESTING = f"""
 mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -v security | head -n 1)
 echo "deb [check-valid-until=no] $mirror testing main" > /etc/apt/sources.list.d/testing.list
@@ -25,7 +25,7 @@ DOCKER_28 = f"""{TESTING}
 {APT} install -t testing docker.io docker-cli containerd runc
 systemctl disable -q --now docker.service docker.socket containerd.service
 """
-#: A container's own file system cannot carry containerd's snapshots, so they go to the host's volume.
+#: containerd cannot store its snapshots on a container's root file system, so put them on the lab host's volume.
 CONTAINERD_STORE = """
 mkdir -p /lab/containerd /var/lib/containerd /etc/docker && mount --bind /lab/containerd /var/lib/containerd
 echo '{"features": {"containerd-snapshotter": true}}' > /etc/docker/daemon.json

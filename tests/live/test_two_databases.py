@@ -65,7 +65,7 @@ def test_each_database_has_its_own_endpoint(lab: Lab) -> None:
 
 
 def test_each_database_has_its_own_monitoring(lab: Lab) -> None:
-    """Notebook 24 checks that exactly its own database's members are scraped, and that all of them respond."""
+    """Notebook 24 checks that Prometheus scrapes only this database's members, and that all of them respond."""
     ensure_both(lab)
     with first_database_unaffected(lab):
         for params in (SHOP, {}):

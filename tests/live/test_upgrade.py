@@ -21,7 +21,7 @@ OLD = {"mariadb_version": "10.11"}
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    """A lab with an endpoint. :func:`built` builds it with the older series."""
+    """A lab with an endpoint. :func:`built` builds it with the older MariaDB series."""
     return make_lab(NODES, with_endpoint=True)
 
 
@@ -63,7 +63,7 @@ def test_a_cluster_is_built_with_the_older_series(lab: Lab) -> None:
     lab.book("plan", "--check", **OLD).expect(0)
 
 
-def test_a_backup_is_not_restored_by_another_series(lab: Lab) -> None:
+def test_a_backup_from_another_mariadb_series_is_refused(lab: Lab) -> None:
     """The backup passes a test restore with its own series."""
     built(lab)
     lab.book("backup", "--verify", **OLD).expect(0)

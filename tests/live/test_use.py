@@ -13,7 +13,7 @@ import pytest
 from .conftest import Lab, Running
 from .writer import ask
 
-# Other files cover notebook 20, and notebook 09 in the browser.
+# CI skips this file, because other files cover notebook 20, and run notebook 09 in the browser.
 pytestmark = pytest.mark.long
 NODES = ["u1", "u2", "u3"]
 
@@ -50,7 +50,7 @@ def tables(lab: Lab) -> list[tuple[Any, ...]]:
     return ask(lab, NODES[0], "SHOW TABLES LIKE 'swarmbook%%'")
 
 
-def test_use_requires_an_endpoint(lab: Lab) -> None:
+def test_the_use_command_requires_an_endpoint(lab: Lab) -> None:
     lab.book("use").refused(2, "no machines", "swarmbook run ")
     lab.ensure_built()
     lab.book("use").refused(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")

@@ -1,4 +1,7 @@
-"""The main job on three virtual machines, through ``provider: generic``. ``make test-vm`` runs these tests, in order."""
+"""Build and operate a cluster on three virtual machines with ``provider: generic``.
+
+``make test-vm`` runs these tests in order.
+"""
 
 import shutil
 from concurrent.futures import ThreadPoolExecutor
@@ -47,7 +50,7 @@ def sql(statement):
     return f'docker exec "$(docker ps -q --filter name=galera_)" mariadb --user=root -N -e "{statement}"'
 
 
-def test_the_preflight_names_what_the_kernel_lacks(lab, vms):
+def test_the_preflight_reports_missing_kernel_features(lab, vms):
     assert on_all(vms, "command -v dockerd || stat -fc %T /sys/fs/cgroup") == ["cgroup2fs"] * 3
     legacy = "update-alternatives --set iptables /usr/sbin/iptables-legacy"
     book(lab, "run").refused(1, "packet filtering", "firewall: never", legacy)
@@ -57,7 +60,7 @@ def test_the_preflight_names_what_the_kernel_lacks(lab, vms):
     book(lab, "run", "--to", "05").expect(0)
 
 
-def test_blocked_esp_is_named(lab, vms):
+def test_blocked_esp_traffic_is_reported(lab, vms):
     vms["v3"].sh("iptables -t raw -I PREROUTING -p esp -j DROP")
     refused = book(lab, "run", "--only", "06", wait_timeout=60)
     vms["v3"].sh("iptables -t raw -D PREROUTING -p esp -j DROP")

@@ -15,7 +15,7 @@ from .test_by_hand import NODES, SHELL_BLOCKS, run_script
 pytestmark = pytest.mark.long
 
 PATH = ["00", "01", "02", "03", "04", "05", "06", "07", "08", "20", "09"]
-#: What the configuration, inspection and Try it cells must show.
+#: The text that each configuration, inspection and "Try it" cell must show, by cell ID.
 SHOWS = {
     "01-config": ["Host sw1", "StrictHostKeyChecking yes"],
     "01-try": ["eth0"],
@@ -39,7 +39,7 @@ SHOWS = {
     "08-config": ["Primary", "Synced"],
     "08-try": ["galera-sw3", "wsrep_last_committed"],
 }
-#: The edit that the text suggests, and what the cell shows then.
+#: For each cell whose text suggests an edit: the old code, the new code, and the expected output.
 EDITS = {
     "01-try": ("ip -brief address", "lsblk", "loop"),
     "03-try": ("docker node ls", "docker node inspect self --pretty", "name=sw1"),
@@ -56,7 +56,7 @@ _finished: list[str] = []
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
     lab = make_lab(NODES, use_seconds=600)
-    lab.book("ls")  # marks the lab for cleanup
+    lab.book("ls")  # any command marks the lab for cleanup
     return lab
 
 
@@ -82,12 +82,13 @@ def run(lab: Lab, notebook: Session, id: str) -> None:
     if id in EDITS:
         old, new, shown = EDITS[id]
         notebook.run(id, old, new).passed(shown)
-    if id in BY_HAND:  # the commands send the images to one node only, and do not record the swarm
+    # The step still has some work: the manual commands send the images to one node only, and do not record the swarm.
+    if id in BY_HAND:
         assert {change["action"] for change in result.steps[-1]["changes"]} <= {"images", "record-swarm"}, result.text
 
 
 def type_commands(lab: Lab, id: str) -> None:
-    # test_disks.py types the commands for a machine with its own kernel.
+    # test_disks.py runs the commands that need a machine with its own kernel.
     for box in (box for box in SHELL_BLOCKS if box.cell == id and "/dev/sdb" not in box.script):
         run_script(lab, box.script).expect(0)
 

@@ -57,7 +57,7 @@ def alerts_named(lab: Lab, alert: str, node: str = "") -> list[dict[str, Any]]:
 
 @contextlib.contextmanager
 def fires(lab: Lab, alert: str, node: str = "") -> Iterator[None]:
-    """Assert that an alert does not fire before the context, and wait for it to fire after the context's fault."""
+    """Assert that an alert is not firing, let the ``with`` block inject a fault, and wait for the alert."""
     assert not alerts_named(lab, alert, node), "the alert fires before the fault"
     yield
     until(lambda: alerts_named(lab, alert, node), pause=0.5, why=lambda: f"{alert} does not fire: {firing(lab)}")
@@ -243,7 +243,7 @@ def test_flow_control_raises_an_alert(lab: Lab) -> None:
     with fires(lab, "GaleraFlowControl"):
         locks = "LOCK TABLES slow.t READ; DO SLEEP(3); UNLOCK TABLES; DO SLEEP(0.2); " * 7
         lab.machine(other).sh(f"docker exec -d {container(lab, other, f'galera_{other}')} mariadb -e '{locks}'")
-        # The client needs its own timeout, because it keeps running in its container.
+        # Give the client its own timeout, because it would otherwise keep running in its container.
         lab.machine(first).sh(
             f"docker exec -d {container(lab, first, f'galera_{first}')} timeout 25 bash -c "
             "'for i in $(seq 4000); do echo \"INSERT INTO slow.t VALUES ();\"; done | timeout 25 mariadb'"
@@ -321,7 +321,7 @@ def test_old_backups_and_archives_raise_alerts(lab: Lab) -> None:
         lab.machine("p1").sh(put.format("2 days ago"))
     lab.machine("p1").sh(put.format("now"))
     wait_until_cleared(lab, "BackupAge")
-    with fires(lab, "BackupAge"):  # the metric has disappeared
+    with fires(lab, "BackupAge"):  # the alert also fires when the metric is missing
         lab.machine("p1").sh("rm /etc/swarmbook/metrics/backup.prom")
     archived = 'echo "swarmbook_archive_last_seconds{{database=\\"galera\\"}} $(date -d \'{}\' +%s)" > /etc/swarmbook/metrics/galera-archived.prom'
     with fires(lab, "ArchiveAge"):

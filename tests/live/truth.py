@@ -123,7 +123,7 @@ def _steps(nb: Any) -> Iterator[tuple[str, str]]:
 
 
 def steps_of(path: Path) -> Iterator[str]:
-    """Yield the trace names of a notebook's traced cells."""
+    """Yield the name that each of a notebook's traced cells has in the trace."""
     for cell in nbformat.read(path, as_version=4).cells:
         if place := CALL.match(cell.source):
             yield place[1]

@@ -64,7 +64,8 @@ KillMode=process
 [Install]
 WantedBy=multi-user.target
 """
-# Stands in for the Docker Engine of notebook 03. It shows whether systemd starts it, and reports that it is empty.
+# A fake of the Docker Engine that notebook 03 installs. It shows whether systemd starts the engine, and reports no
+# containers.
 _ENGINE = "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n"
 _DOCKER = "#!/bin/sh\n[ $1 != info ] || echo inactive\n"
 
@@ -190,7 +191,7 @@ class Machine(Host):
         self._process: subprocess.Popen[bytes] | None = None
         self._count = 0
         self.ran: list[str] = []
-        #: Called with each command; may raise PowerLost.
+        #: A hook that is called before each command. It may raise PowerLost.
         self.before = lambda command: None
 
     # -- power -------------------------------------------------------------------------------------------------
@@ -298,7 +299,7 @@ def _content(file: Path) -> str:
 
 
 class _OneMachine:
-    """A fleet of one."""
+    """A fleet that consists of one machine."""
 
     def __init__(self, machine: Machine) -> None:
         self.hosts = {machine.name: machine}

@@ -12,9 +12,12 @@ from .conftest import ROOT, Lab, Machine
 
 #: The logs are saved here. The test report shows only the end of each.
 LOG_FOLDER = ROOT / "test-results" / "witness"
-#: The number of lines of a member's log that are shown in the report, and that are saved.
-_SHOWN_LINES, _SAVED_LINES = 25, 400
-#: Maximum number of collections per lab. A broken lab fails many tests, with the same logs each time.
+#: The number of lines of each member's log that the test report shows.
+_SHOWN_LINES = 25
+#: The number of lines of each member's log that are saved to a file.
+_SAVED_LINES = 400
+#: The maximum number of times that logs are collected from one lab. A broken lab fails many tests, with the same logs
+#: each time.
 _MAX_COLLECTIONS = 3
 _COLLECTIONS: dict[str, int] = {}
 
@@ -28,7 +31,7 @@ done"""
 def attach_logs(item: pytest.Item, report: pytest.TestReport) -> None:
     """Add the machines' logs to the report of a failed test."""
     LOG_FOLDER.mkdir(parents=True, exist_ok=True)
-    # With several workers, pytest prints the failure only after the last test.
+    # Save the failure now, because with several workers pytest prints it only after the last test.
     _file(item.name, "failure").write_text(report.longreprtext)
     for lab in getattr(item, "funcargs", {}).values():
         if isinstance(lab, Lab) and _COLLECTIONS.setdefault(lab.name, 0) < _MAX_COLLECTIONS:

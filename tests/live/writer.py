@@ -98,7 +98,10 @@ class Writer:
 
 @contextlib.contextmanager
 def written(lab: Lab, nodes: list[str], clients: Sequence[str], at: int = SQL) -> Iterator[None]:
-    """Write during the context. Assert that no insert failed twice, and that all ``nodes`` get every commit."""
+    """Keep inserting rows within the context.
+
+    Assert that no insert failed twice, and that all ``nodes`` get every commit.
+    """
     with Writer(lab, clients, at) as writer:
         yield
     assert writer.acknowledged and not writer.lost_twice, writer.lost_twice[:5]

@@ -9,7 +9,7 @@ from typing import Any
 from swarmbook.phases.drill.faults import FAULTS, UNCOVERED_FAULTS, Fault
 from swarmbook.phases.drill.run import Result
 
-_HEAD = """<!-- Written by tools/drills from docs/drills.json: make drills. Do not edit. -->
+_PAGE_HEADER = """<!-- Written by tools/drills from docs/drills.json: make drills. Do not edit. -->
 # Failure behaviour
 
 Each fault below was injected into a three-node lab while the [sample application](using-the-cluster.md#test-with-the-sample-application) wrote through the HAProxy endpoint.
@@ -65,14 +65,14 @@ def rows(results: Sequence[Result]) -> list[list[str]]:
         runs = [run for run in results if run.fault == name]
         if runs:
             table_rows.append([
-                fault.description, name, _seconds([run.detect_s for run in runs]), _seconds([run.gap_s for run in runs]), _seconds([run.slowest_s for run in runs]), _seconds([run.whole_s for run in runs]),
+                fault.description, name, _format_seconds([run.detect_s for run in runs]), _format_seconds([run.gap_s for run in runs]), _format_seconds([run.slowest_s for run in runs]), _format_seconds([run.whole_s for run in runs]),
                 str(sum(run.acknowledged for run in runs)), str(sum(run.again for run in runs)),
                 f"{sum(run.stale for run in runs)} of {sum(run.reads for run in runs)}", "none" if all(run.kept for run in runs) else "SOME",
             ])  # fmt: skip
     return table_rows
 
 
-def _seconds(values: Sequence[float | None]) -> str:
+def _format_seconds(values: Sequence[float | None]) -> str:
     measured = [value for value in values if value is not None]
     if not measured:
         return "-"
@@ -90,25 +90,25 @@ def page(results: Sequence[Result], machine: Mapping[str, Any], date: str) -> st
     description = (
         f"{machine['cores']} cores, {machine['memory_gib']:.0f} GiB, Linux {machine['kernel']}, {date}{load_note}."
     )
-    return _HEAD.format(
+    return _PAGE_HEADER.format(
         machine=description,
         seeds="Each fault was run once."
         if seeds == 1
         else f"Times are the median and the worst of {seeds} runs, with varying start, target and duration.",
-        table="\n".join([_line(table[0]), _line(["---"] * len(table[0])), *map(_line, table[1:])]),
+        table="\n".join([_table_row(table[0]), _table_row(["---"] * len(table[0])), *map(_table_row, table[1:])]),
         faults="".join(
-            _section(fault, [run for run in results if run.fault == name]) for name, fault in FAULTS.items()
+            _fault_section(fault, [run for run in results if run.fault == name]) for name, fault in FAULTS.items()
         ),
         not_here="\n".join(f"- {what}. {why}" for what, why in UNCOVERED_FAULTS.items()),
         not_yet="".join(f"\n- {what}. Not yet measured." for what in unmeasured),
     )
 
 
-def _line(cells: Sequence[str]) -> str:
+def _table_row(cells: Sequence[str]) -> str:
     return f"| {' | '.join(cells)} |"
 
 
-def _section(fault: Fault, runs: Sequence[Result]) -> str:
+def _fault_section(fault: Fault, runs: Sequence[Result]) -> str:
     if not runs:
         return ""
     lines = [fault.symptoms, fault.automatic_recovery]

@@ -11,7 +11,7 @@ from swarmbook.model.pitr import RecoveryTarget, Refusal, plan_restore
 from swarmbook.model.snapshots import Snapshot
 from tools.simulator.galera import Violation
 
-_START, _SECONDS = 1_800_000_000, 100
+_START_TIME, _DURATION_S = 1_800_000_000, 100
 #: Seconds by which a restore may miss its target. A smaller clock error cannot be distinguished from a slow sample.
 _TOLERANCE_S = 3
 
@@ -24,26 +24,26 @@ def restore_with_a_wrong_clock(seed: int, size: int) -> bool:
     """
     rng = random.Random(f"clocks {size} {seed}")
     rate, error = rng.choice((0.02, 0.3, 1)), rng.choice((0, 1, 3, 5, 30, 3600)) * rng.choice((1, -1))
-    committed = list(accumulate(int(rng.random() < rate) for _ in range(_SECONDS)))
-    wrong = range(first := rng.randrange(_SECONDS), first + rng.choice((1, 10, _SECONDS)))
+    committed = list(accumulate(int(rng.random() < rate) for _ in range(_DURATION_S)))
+    wrong = range(first := rng.randrange(_DURATION_S), first + rng.choice((1, 10, _DURATION_S)))
     samples = [
-        (_START + second + (error if member == 0 and second in wrong else 0), number)
+        (_START_TIME + second + (error if member == 0 and second in wrong else 0), number)
         for member in range(size)
         for second, number in enumerate(committed)
     ]
     lines = "".join(f"{stamp} {stamp} {number}\n" for stamp, number in samples)
-    index = index_text(read_index(lines.encode(), (_START, _START + _SECONDS)))
+    index = index_text(read_index(lines.encode(), (_START_TIME, _START_TIME + _DURATION_S)))
     backup = Snapshot("backup", _time(-1), position="u:0", gtid="7-7-0", complete=True)
     segment = Segment(
         "logs",
-        _time(_SECONDS),
+        _time(_DURATION_S),
         history="u",
         source="7-7",
         span=(0, committed[-1]),
         since=_time(0),
-        until=_time(_SECONDS),
+        until=_time(_DURATION_S),
     )
-    target = rng.randrange(_TOLERANCE_S, _SECONDS)
+    target = rng.randrange(_TOLERANCE_S, _DURATION_S)
     plan = plan_restore(RecoveryTarget(_time(target)), [backup], [segment], backup.owner, lambda _: index)
     if isinstance(plan, Refusal):
         if not error:
@@ -58,4 +58,4 @@ def restore_with_a_wrong_clock(seed: int, size: int) -> bool:
 
 
 def _time(second: int) -> datetime:
-    return datetime.fromtimestamp(_START + second, timezone.utc)
+    return datetime.fromtimestamp(_START_TIME + second, timezone.utc)

@@ -25,7 +25,7 @@ class Group:
     ended: bool = False
 
     def intact(self) -> bool:
-        """Tell whether the group can commit, which requires that every member receives the write-set."""
+        """Tell whether the group can commit, which requires that every member is able to receive the write set."""
         partition = next(iter(self.members)).partition
         return not self.ended and all(each.group is self and each.partition == partition for each in self.members)
 
@@ -39,12 +39,12 @@ class Member:
     # On disk
     uuid: str = "history-0"
     log: list[int] = field(default_factory=list)
-    synced_length: int = 0  # how much of the log survives a power cut
+    synced_length: int = 0  # the number of log entries that survive a power cut
     condition: Condition = Condition.SOUND
     outvoted: bool = False
     position_before_transfer: Position | None = None
     forks: tuple[Fork, ...] = ()
-    saved_view: Group | None = None  # only the rules of release 0.1.0 read it
+    saved_view: Group | None = None  # only the rules of release 0.1.0 read this field
     orders: Orders = field(default_factory=Orders)
     # In memory
     state: State | None = None  # None while its container is down
@@ -54,7 +54,7 @@ class Member:
     history: str = ""
     view: View = ()
     group: Group | None = None
-    queue: list[int] = field(default_factory=list)  # received, and not yet applied
+    queue: list[int] = field(default_factory=list)  # transactions that were received but not yet applied
     transfer: str = ""
     peer_reports: list[Report] = field(default_factory=list)
     last_decision: tuple[object, float] = (None, 0.0)
@@ -62,10 +62,12 @@ class Member:
     memory: Memory = field(default_factory=Memory)
     causal_view: Group | None = None  # the view in which its agent last made a causal read
     agent_hung_at: float | None = None
-    fence_fails_at: float | None = None  # set while a blocked handover keeps it out of HAProxy
-    long_statement: bool = False  # an administrator's write, which blocks the fence
+    # Set while a blocked handover keeps the member out of HAProxy.
+    fence_fails_at: float | None = None
+    long_statement: bool = False  # whether an administrator is running a write that blocks the fence
     read_lock: bool = False  # an administrator holds the global read lock
-    stall: tuple[str, float] | None = None  # a fault that stops its group's commits, and its start
+    # A fault that stops the group's commits, and the time at which it began.
+    stall: tuple[str, float] | None = None
 
     @property
     def accepts_writes(self) -> bool:
@@ -82,7 +84,7 @@ class Galera:
         self.ids = itertools.count(1)
         self.acknowledged: set[int] = set()
         self.abandoned_commits: set[int] = set()
-        self.rows: dict[int, Row] = {}  # the transactions that change the election's row
+        self.rows: dict[int, Row] = {}  # the new election row, by the transaction that writes it
 
     def begin(self) -> None:
         """Start with all members serving, and the first one as the writer."""
@@ -98,7 +100,10 @@ class Galera:
         return next((self.rows[each] for each in reversed(log) if each in self.rows), Row(0, MemberId("", "")))
 
     def commit(self, origin: Member, row: Row | None = None) -> bool:
-        """Commit a client's transaction or a change of the election's row. The other members only receive it."""
+        """Commit a client's transaction or a change of the election row.
+
+        The other members receive it but do not apply it yet.
+        """
         if origin.state is not State.PRIMARY or not origin.group or not origin.group.intact() or origin.read_lock:
             return False
         if any(each.stall for each in origin.group.members):
@@ -112,7 +117,10 @@ class Galera:
         return True
 
     def outvote(self, origin: Member) -> None:
-        """Acknowledge a commit that the other members fail to apply. They skip it, and the origin has to leave."""
+        """Acknowledge a commit that the other members fail to apply.
+
+        They skip the commit, and its origin must leave.
+        """
         group = origin.group
         voters = sum(each.state is State.PRIMARY for each in group.members) if group and group.intact() else 0
         if group and origin.state is State.PRIMARY and voters >= 3:
@@ -138,7 +146,7 @@ class Galera:
                 member.synced_length = len(member.log)
 
     def crash(self, member: Member, *, during_ddl: bool = False) -> None:
-        """Lose everything that is not on the member's disk."""
+        """Crash a member, which loses all state that is not on its disk."""
         if during_ddl and member.state is State.PRIMARY:
             member.condition = Condition.UNSAFE
         del member.log[member.synced_length :]
@@ -166,7 +174,7 @@ class Galera:
     def _install_view(self, uuid: str, log: list[int], members: list[Member], previous: Group | None = None) -> None:
         if previous:
             previous.ended = True
-        if all(each.state is not State.PRIMARY for each in members):  # joiners without a donor give up
+        if all(each.state is not State.PRIMARY for each in members):  # no donor is left, so the joiners give up
             for each in members:
                 self.crash(each)
             return
@@ -174,7 +182,7 @@ class Galera:
         for each in members:
             each.group = each.saved_view = group
             each.history = uuid
-        self._replicate(group)  # a view takes a sequence number
+        self._replicate(group)  # installing a view consumes a sequence number
 
     def step(self, member: Member) -> None:
         """Advance a member's server by one step."""
@@ -220,7 +228,7 @@ class Galera:
             member.state = State.JOINING
             self._install_view(groups[0].uuid, groups[0].log, [*groups[0].members, member], groups[0])
         elif member.state is State.JOINING:
-            self.crash(member)  # after pc.wait_prim_timeout
+            self.crash(member)  # the joiner exits after pc.wait_prim_timeout
         elif last and not last.ended:
             returned = [
                 each for each in reachable if each.state is State.NON_PRIMARY and last.members.get(each) == each.ticket

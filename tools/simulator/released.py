@@ -1,4 +1,4 @@
-"""The rules of earlier releases that lost or stopped commits. Tests use them to validate the simulator."""
+"""Faulty rules of earlier releases, which lost or blocked commits. Tests check that the simulator detects them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ def _last_view(member: Member, decision: Decision) -> list[Member]:
 
 
 def resume_with_last_view(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
-    """0.1.0: resume once all members of the last primary view are back, unless another responding member is further ahead."""
+    """Resume as release 0.1.0 did, once all members of the last primary view are back.
+
+    A member does not resume if another responding member is further ahead.
+    """
     decision = current_rules(member, report, peers)
     last = _last_view(member, decision)
     waiting = {each.name: each for each in (report, *peers) if each.state is State.WAITING and each.data.position}
@@ -40,7 +43,10 @@ def resume_with_last_view(member: Member, report: Report, peers: Sequence[Report
 
 
 def bootstrap_if_last_member(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
-    """0.1.0: bootstrap if this member was alone in its last primary view, and no serving member has answered for 5 s."""
+    """Bootstrap as release 0.1.0 did, if this member was alone in its last primary view.
+
+    The member first waits until no serving member has answered for 5 s.
+    """
     decision = current_rules(member, report, peers)
     if len(_last_view(member, decision)) == 1:
         return Decision(Action.BOOTSTRAP, "this member was alone in the last view", 5)
@@ -48,14 +54,14 @@ def bootstrap_if_last_member(member: Member, report: Report, peers: Sequence[Rep
 
 
 class ScheduleWithoutAgentWatchdog(Schedule):
-    """0.2.0: the supervisor restarts an agent only when it exits."""
+    """The behaviour of release 0.2.0: the supervisor restarts an agent only when the agent exits."""
 
     def _watch_agent(self, member: Member) -> None:
         pass
 
 
 class ScheduleWithEndlessHandovers(Schedule):
-    """0.2.0: after a failed fence, the agent starts the same handover again."""
+    """The behaviour of release 0.2.0: after a failed fence, the agent starts the same handover again."""
 
     def _withdraw_handover(self, member: Member, row: Row) -> None:
         pass

@@ -17,11 +17,12 @@ from swarmbook.phases.recovery import decide
 from swarmbook.phases.recovery.decide import MemberState
 from tools.simulator.galera import Galera, Member, Violation
 
-#: Startup rules. They get the member too, because those of release 0.1.0 read its saved view.
+#: The type of a startup decision function. It also receives the Member, because the rules of release 0.1.0 read the
+#: member's saved view.
 Rules = Callable[[Member, Report, Sequence[Report]], Decision]
-_STEPS = 70
-#: Rounds of five seconds in which the cluster must recover after the last fault.
-_ROUNDS = 100
+_FAULT_STEPS = 70
+#: The number of five-second rounds within which the cluster must recover after the last fault.
+_MAX_RECOVERY_ROUNDS = 100
 #: Seconds for which one stuck session or process may stop the commits of a healthy cluster.
 _MAX_PAUSE_S = 15
 #: Seconds that Galera takes to evict a member that has killed its server.
@@ -75,7 +76,7 @@ class Schedule:
         weights = [weight * self.rng.uniform(0.2, 1.8) for weight in usual.values()]
         weights += [self.rng.choice((0, 0.4, 1.5, 3)) for _ in faults]
         self._report_loss_rate = self.rng.choice((0, 0.1, 0.5))
-        for event in self.rng.choices(events, weights, k=_STEPS):
+        for event in self.rng.choices(events, weights, k=_FAULT_STEPS):
             self._now += self.rng.choice((0.1, 1, 20))
             self._run_event(event, self.rng.choice(self.members))
         self._report_loss_rate = 0
@@ -83,7 +84,7 @@ class Schedule:
         for member in self.members:
             member.stall = None
         self._recover()
-        if len(self.members) > 2:  # the limit applies only while a majority is healthy
+        if len(self.members) > 2:  # the pause limit applies only if a healthy majority remains
             self._check_pause_limit(self.rng.choice(stuck))
 
     def _run_event(self, event: Callable[[Member], None], member: Member) -> None:
@@ -93,7 +94,7 @@ class Schedule:
 
     def _recover(self) -> None:
         """Run without faults until all members serve and the writer commits."""
-        for _ in range(_ROUNDS):
+        for _ in range(_MAX_RECOVERY_ROUNDS):
             self._now += 5
             for member in self.rng.sample(self.members, len(self.members)):
                 self._run_event(self._run_processes, member)
@@ -171,7 +172,8 @@ class Schedule:
 
     def _step_server(self, member: Member) -> None:
         self.galera.step(member)
-        if member.state is State.NON_PRIMARY:  # a real agent polls much faster than a group forms
+        # Run the agent now, because a real agent polls much faster than a group forms.
+        if member.state is State.NON_PRIMARY:
             self._elect(member)
 
     def _crash(self, member: Member) -> None:
@@ -322,7 +324,7 @@ class Schedule:
             serves,
             len(member.log),
             sum(durations.values()),
-            stalls.lasting_fault(durations),
+            stalls.first_overdue_fault(durations),
         )
 
     def _watch_progress(self, member: Member) -> None:

@@ -53,7 +53,7 @@ def newest_complete_runs(runs: Path) -> tuple[Path, ...]:
 
 
 def _completed_notebooks(record: Record) -> set[str]:
-    """Return the numbers of the notebooks that a run completed; none if it failed."""
+    """Return the numbers of the notebooks that a run completed, or an empty set if the run failed."""
     return {chapter.number for chapter in record.reached} if record.status == states.COMPLETED else set()
 
 

@@ -72,7 +72,8 @@ def _convert_markdown(text: str) -> str:
     """Convert ``<a id>`` anchors to Sphinx targets, and add the navigation to the list of decisions."""
     if text.startswith("# Decisions\n"):
         text += "\n```{toctree}\n:hidden:\n:glob:\n\n[a-z]*\n```\n"
-    if text.startswith("# Moved\n"):  # a pointer from an old address, which the navigation leaves out
+    # This page only redirects from an old address, so leave it out of the navigation.
+    if text.startswith("# Moved\n"):
         text = f"---\norphan: true\n---\n{text}"
     return re.sub(r'^<a id="([^"]+)"></a>$', r"(\1)=", text, flags=re.MULTILINE)
 

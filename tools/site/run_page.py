@@ -1,4 +1,4 @@
-"""The page that describes the site's runs, and how a reader can audit them."""
+"""Generate the page that describes the site's runs and explains how to audit them."""
 
 from __future__ import annotations
 

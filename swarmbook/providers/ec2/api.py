@@ -33,7 +33,8 @@ _ERROR_CODE = re.compile(r"\b([A-Z][A-Za-z]+(?:\.[A-Za-z]+)*): ")
 _NAMESPACE = re.compile(r' xmlns="[^"]*"')
 _CREDENTIAL_ERRORS = ("AuthFailure", "InvalidClientTokenId", "SignatureDoesNotMatch", "RequestExpired", "ExpiredToken")
 _RATE_LIMIT_ERRORS = ("RequestLimitExceeded", "Throttling")
-#: Returned for instance types before Nitro, and by compatible services that have no console.
+#: The error codes for an unsupported call. Instance types older than Nitro return them, as do compatible services that
+#: have no console.
 _UNSUPPORTED_ERRORS = ("UnsupportedOperation", "InvalidAction", "UnknownOperation")
 #: The suggested next action for each error code prefix.
 _HINTS = {
@@ -153,7 +154,7 @@ class Ec2Api:
             return [_parse_image(partial(_field_text, each)) for each in found]
 
     def security_groups(self, filters: Mapping[str, Sequence[str]], *, optional: bool) -> list[SecurityGroup]:
-        """List security groups. The result of an ``optional`` call is empty if the call is not allowed."""
+        """List security groups. With ``optional``, return an empty list if the credentials do not allow the call."""
         action, path = "DescribeSecurityGroups", "securityGroupInfo/item"
         found = self._items("the security groups", action, _filter_params(filters), path, optional=optional)
         with self._parsing():
@@ -284,7 +285,7 @@ class Ec2Api:
         self._write(f"creating the security group {label}", "CreateSecurityGroup", params, "InvalidGroup.Duplicate")
 
     def change_rules(self, verb: str, group: str, rules: Collection[Rule]) -> None:
-        """``Authorize`` or ``Revoke`` inbound rules."""
+        """Add or remove a group's inbound rules. ``verb`` is ``Authorize`` or ``Revoke``."""
         for rule in rules:
             fields = {"IpProtocol": rule.protocol}
             fields |= {"FromPort": str(rule.from_port), "ToPort": str(rule.to_port)} if rule.to_port else {}
@@ -305,7 +306,7 @@ class Ec2Api:
         )
 
     def _write(self, what: str, action: str, params: dict[str, str], done: str | None = None) -> None:
-        """Call an action. The error code ``done`` means that an earlier attempt succeeded."""
+        """Call an action that changes something. The error code ``done`` is ignored: an earlier attempt succeeded."""
 
         def write(ec2: Any) -> None:
             try:

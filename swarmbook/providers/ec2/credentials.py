@@ -54,7 +54,8 @@ def _read_profile(file: Path, profile: str) -> dict[str, str]:
     parser = configparser.RawConfigParser()
     try:
         parser.read(file, encoding="utf-8")
-    except (OSError, UnicodeError, configparser.Error) as error:  # the parser's message may quote secrets
+    # Do not show the parser's message, which may quote secrets.
+    except (OSError, UnicodeError, configparser.Error) as error:
         raise UsageError(
             "the AWS credentials file cannot be read",
             where=str(file),

@@ -32,7 +32,7 @@ class ImageChoice:
         self.image = api.image(requested) if requested.startswith("ami-") else self._pinned() or self._latest()
 
     def pin(self) -> None:
-        """Make later orders use the same image."""
+        """Save the chosen image in the cluster's folder, so that later orders use the same image."""
         if self.image.id != self._requested:
             write_atomic(self._file, f"{self.image.id}\n")
 
@@ -46,7 +46,8 @@ class ImageChoice:
             raise
 
     def _latest(self) -> Image:
-        # The name ends in the build's date and number. Daily builds and backports have another word before them.
+        # An image's name ends in its build date and number. Daily builds and backports have an extra word before the
+        # date, and do not match.
         builds = {
             (int(match[1]), int(match[2])): image
             for image in self._api.images(DEBIAN_OWNER, f"{self._prefix}-*")

@@ -115,7 +115,7 @@ class Ec2Provider:
     def _key_name(self) -> str:
         """The name of the SSH key in the account.
 
-        The name differs from that of any other cluster's key, and of any other key of a cluster with the same name.
+        The name is unique to both the cluster and its key, so two clusters with the same name do not collide.
         """
         digest = hashlib.sha256(" ".join(self._public_key.split()[:2]).encode()).hexdigest()
         return f"swarmbook-{self._book.cluster.name}-{digest[:16]}"
@@ -297,7 +297,7 @@ class Ec2Provider:
 
     @cached_property
     def _known_subnets(self) -> list[Subnet]:
-        """The subnets of new instances, as far as the credentials may read them."""
+        """The subnets for new instances. Subnets that the credentials may not read are left out."""
         single = self._book.params.ec2_subnet
         return self._api.subnets([single], optional=True) if single else self._subnets
 
@@ -350,7 +350,8 @@ class Ec2Provider:
         try:
             self._api.register_key(self._public_key, self._key_name)
         except ProviderError:
-            if not self._api.has_key(self._key_name):  # an earlier attempt may have succeeded with its response lost
+            # An earlier attempt may have registered the key although its response was lost.
+            if not self._api.has_key(self._key_name):
                 raise
 
     def provision(self, changes: Sequence[Change]) -> None:
@@ -426,7 +427,7 @@ class Ec2Provider:
         return f"{instance.id} is running, but has no {self._book.params.ec2_ssh_interface} address"
 
     def _node(self, instance: Instance, known: Node | None, progress: Progress) -> Node:
-        """Return the node description that the phases need.
+        """Convert an instance to a node. The host key is pinned once. The public address can change at every start.
 
         The host key is pinned once. The public address can change at every start.
         """

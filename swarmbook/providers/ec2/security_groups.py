@@ -26,12 +26,13 @@ def ssh_rules(ranges: Sequence[str]) -> set[Rule]:
 
 
 def admits_ssh(rules: Collection[Rule], params: Params) -> bool:
-    """Tell whether a rule may admit SSH from the control host, whose address is not known."""
+    """Tell whether any rule could admit SSH from the control host. The control host's address is not known."""
 
     def plausible(rule: Rule) -> bool:
         if params.ec2_ssh_interface == "private" or rule.is_prefix_list:
             return True
-        # On Amazon's EC2, connections to a public address come from the Internet.
+        # On Amazon's EC2, connections to a public address come from the Internet, so a private source range cannot
+        # match.
         return rule.is_range and (
             bool(params.ec2_endpoint) or not any(map(IPv4Network(rule.source).subnet_of, _PRIVATE_NETWORKS))
         )
@@ -42,7 +43,7 @@ def admits_ssh(rules: Collection[Rule], params: Params) -> bool:
 def blocked_ports(
     groups: Sequence[SecurityGroup], subnets: Collection[str], ports: Sequence[tuple[str, int]]
 ) -> list[tuple[str, int]]:
-    """List the ports that instances in these groups and subnets cannot reach on each other."""
+    """List the ports on which instances in these groups and subnets cannot reach each other."""
 
     def is_open(protocol: str, port: int) -> bool:
         rules = [rule for group in groups for rule in group.rules if rule.covers(protocol, port)]
@@ -95,7 +96,7 @@ class ClusterGroup:
         return desired - group.rules, set(ssh - desired)
 
     def plan(self, instances: Sequence[Instance]) -> list[Change]:
-        """Plan the group's creation or correction, and add it to existing instances."""
+        """Plan to create or correct the group, and to add it to the existing instances."""
         ranges = self._params.ec2_ssh_from
         if not admits_ssh(ssh_rules(ranges), self._params):
             raise UsageError(
@@ -124,7 +125,7 @@ class ClusterGroup:
             found = self.find()
             return found is not None, found
 
-        # EC2's reads are eventually consistent.
+        # Wait until the new group is listed, because EC2's reads are eventually consistent.
         group = wait_for(f"the security group {self._name} appears", appeared, timeout_s=self._params.wait_timeout)
         missing, obsolete = self._difference(group)
         self._api.change_rules("Authorize", group.id, missing)

@@ -1,1 +1,1 @@
-"""Your own hosts."""
+"""The generic provider, for existing hosts that you manage yourself."""

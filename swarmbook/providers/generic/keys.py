@@ -1,4 +1,4 @@
-"""The SSH routes and keys for your own hosts."""
+"""Resolve the SSH routes and keys for the hosts of the generic provider."""
 
 from __future__ import annotations
 

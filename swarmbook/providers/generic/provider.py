@@ -318,7 +318,8 @@ class GenericProvider(Provider):
         configured = dict(entry.split("=") for entry in self._book.params.private_addresses)
         addresses = info.addresses
         if name in configured:
-            return str(configured[name])  # the preflight check reports an address that the host lacks
+            # If the host lacks this address, the preflight check reports that later.
+            return str(configured[name])
         candidates = [
             known.private_address if known is not None else "",
             *_resolve(login.endpoint.host),

@@ -24,7 +24,8 @@ _KEY_COMMENT = "swarmbook-lab-hosts"
 
 
 def _machines(params: Params, root: Path) -> Machines:
-    # Use a separate name and directory, because the generic provider manages the cluster's but not these machines.
+    # Give the machines their own lab name and directory. The cluster's name and directory belong to the generic
+    # provider, which does not manage these machines.
     return Machines(ensure_engine(), f"{params.cluster}-hosts", root / "hosts" / params.cluster)
 
 
@@ -83,7 +84,7 @@ def create_hosts(params: Params, root: Path) -> list[str]:
 
 def _create_sudo_user(machines: Machines, name: str, user: str, timeout_s: float) -> None:
     """Create a sudo user and move root's authorized key to that user."""
-    machines.node(name, timeout_s=timeout_s)  # waits until it has booted
+    machines.node(name, timeout_s=timeout_s)  # wait until the machine has booted
     if user == "root":
         return
     quoted_user, home = shlex.quote(user), f"/home/{shlex.quote(user)}"

@@ -23,10 +23,10 @@ CLUSTER_LABEL = "swarmbook.cluster"
 _NODE_LABEL = "swarmbook.node"
 _FOLDER_LABEL = "swarmbook.folder"
 _ADDRESS_LABEL = "swarmbook.address"
-#: Below the ephemeral port range, so that few of these ports are in use.
-_PORTS = range(20_000, 32_768)
+#: The host ports that machines publish. They are below the ephemeral port range, so few of them are in use.
+_HOST_PORT_RANGE = range(20_000, 32_768)
 _PORT_TIMEOUT_S = 60
-_DISK = "/dev/disk/by-id/lab-second-disk"
+_SECOND_DISK = "/dev/disk/by-id/lab-second-disk"
 
 
 @dataclass(frozen=True)
@@ -83,8 +83,8 @@ class Machines:
 
     def _refuse_foreign(self, labels: Mapping[str, str]) -> None:
         other = labels.get(_FOLDER_LABEL, "")
-        # Ignore an owner directory that no longer exists. Otherwise, the machines of a deleted clone could never be
-        # removed.
+        # Treat the lab as unowned if its owner's directory no longer exists. Otherwise, the machines of a deleted clone
+        # could never be removed.
         if other != str(self.folder) and Path(other).is_dir():
             raise ForeignData(
                 f"a lab named {self.cluster} already exists and belongs to another directory",
@@ -219,12 +219,13 @@ class Machines:
             if second_address:
                 self._containers.connect(container_id, self.second_network, second_address)
             self._containers.start(container_id)
-        except WorldError:  # otherwise it would later be mistaken for a stopped machine
+        # Remove the container, or it would later be mistaken for a stopped machine.
+        except WorldError:
             self._containers.remove(container_id)
             raise
 
     def start(self, name: str, authorized_key: str) -> None:
-        """Start an existing machine. The key is installed first, in case its creation was interrupted."""
+        """Start an existing machine. Install the SSH key first, in case the machine's creation was interrupted."""
         self._containers.put(self.container(name), "/", _authorized_keys_archive(authorized_key))
         self._containers.start(self.container(name))
 
@@ -297,7 +298,7 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
             machine.private_address,
             endpoints.pop(22),
             f"{key_type} {key}",
-            disk=_DISK,
+            disk=_SECOND_DISK,
             ports=endpoints,
             # Connections to published ports arrive from the bridge's address, the first of its subnet.
             near=str(self.subnet()[1]),
@@ -312,7 +313,8 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
         for machine in self.all():
             self._remove(machine)
             removed.append(f"machine {machine.name}")
-        for container in self._containers.all(self._selector):  # helper containers left by a killed run
+        # Also remove the helper containers that a killed run left.
+        for container in self._containers.all(self._selector):
             self._containers.remove(container.id)
         removed += self._remove_disks(image, self._selector)
         for network in self._containers.networks(label=self._selector):
@@ -348,11 +350,12 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
         container_id = self._containers.create(
             ContainerSpec(
                 image,
+                # The disk image does not exist before the machine's first boot.
                 command=[
                     "sh",
                     "-c",
                     "[ ! -e /lab/disk.img ] || lab-machine detach",
-                ],  # the file does not exist before the first boot
+                ],
                 labels=self.labels,
                 volumes={volume: "/lab"},
                 privileges=machine_privileges(),
@@ -363,7 +366,8 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
             code = self._containers.wait(container_id, timeout_s=60)
         finally:
             self._containers.remove(container_id)
-        if code != 0:  # the loop device can only be found through its backing file
+        # Fail and keep the disk, because the loop device can be found only through its backing file.
+        if code != 0:
             raise WorldError(
                 f"the loop device of {volume} cannot be detached, so the volume was not removed",
                 where=volume,
@@ -378,7 +382,7 @@ def _random_ports(count: int) -> list[int]:
 
     Only the Docker host can tell which of these ports are free.
     """
-    return random.SystemRandom().sample(_PORTS, count)
+    return random.SystemRandom().sample(_HOST_PORT_RANGE, count)
 
 
 def _authorized_keys_archive(authorized_key: str) -> bytes:

@@ -18,7 +18,7 @@ from swarmbook.providers.lab.privileges import machine_privileges
 _PACK_TIMEOUT_S = 300
 #: Working directory of the helper container. It is a volume, because Docker cannot store its data on a container's root
 #: file system.
-_FOLDER = "/srv"
+_HELPER_FOLDER = "/srv"
 #: Labels the helper container and its volume, so that the next run can clean up after a killed run.
 _HELPER_LABEL = "swarmbook.packs"
 
@@ -53,13 +53,13 @@ def preloaded_machine_image(machines: Machines, machine: str, images: Sequence[s
             machine,
             command=["lab-machine", "pack"],
             labels=labels,
-            volumes={volume: _FOLDER},
+            volumes={volume: _HELPER_FOLDER},
             privileges=machine_privileges(),
         )
         helper = containers.create(spec)
         try:
             with archive_of(engine, images) as archive:
-                containers.put(helper, _FOLDER, archive)
+                containers.put(helper, _HELPER_FOLDER, archive)
             containers.start(helper)
             if containers.wait(helper, _PACK_TIMEOUT_S) != 0:
                 raise WorldError(

@@ -8,7 +8,7 @@ from swarmbook.docker.containers import Privileges
 
 PRIVILEGED = Privileges(privileged=True)
 
-# In bit order (capability.h), limited to the capabilities that Docker 20.10 and later know.
+# The Linux capabilities in bit order (capability.h), limited to those that Docker 20.10 and later know.
 _CAPABILITIES = [
     "CHOWN",
     "DAC_OVERRIDE",

@@ -31,7 +31,7 @@ from swarmbook.ssh.fleet import fan_out
 #: every machine, because ports are fixed at creation and any machine may run a member later.
 _MARIADB_PORT = 3306
 _SSH_PORT = 22
-#: From this number of machines, preloading the images once is faster than sending them to each machine.
+#: With at least this many machines, preloading the images once is faster than sending them to each machine.
 _MIN_MACHINES_TO_PRELOAD = 6
 
 #: Engine labels that notebook 03 sets on cluster nodes. See :mod:`swarmbook.components.engine.settings`.
@@ -39,7 +39,7 @@ _NODE_LABELS = frozenset({"dc", "instance_type"})
 
 
 class LabProvider(Provider):
-    """See :class:`swarmbook.providers.base.Provider`."""
+    """The lab's implementation of :class:`swarmbook.providers.base.Provider`. Its machines are local containers."""
 
     name = "lab"
     logs_in = False
@@ -145,7 +145,8 @@ class LabProvider(Provider):
         if any(change.action is Action.CREATE for change in changes):
             require_lab_host(self._machines.engine)
         image = self._image(changes)
-        if planned_without_engine:  # the engine is running now, so check that the machines exist
+        # The plan was made without an engine. Now that the engine is running, check that the machines exist.
+        if planned_without_engine:
             existing = {machine.name for machine in self._machines.all()}
             if missing := sorted(change.host for change in changes if change.host not in existing):
                 raise WorldError(
@@ -181,7 +182,7 @@ class LabProvider(Provider):
                     ),
                 )
             else:
-                self._machines.start(change.host, key)  # a running machine only receives the key
+                self._machines.start(change.host, key)  # if the machine is already running, this only installs the key
 
         fan_out(apply, {change.host: change for change in changes})
 

@@ -1,4 +1,4 @@
-"""Order and cancel SoftLayer instances, also when a response is lost."""
+"""Order and cancel SoftLayer instances, and handle lost responses safely."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ from swarmbook.render.progress import Progress
 
 T = TypeVar("T")
 
-#: Number of consecutive rejected cancellations of an idle instance after which the error is raised.
+#: A cancellation fails once SoftLayer has rejected it this many times in a row for an instance without an active
+#: transaction.
 _MAX_REFUSALS = 3
 
 

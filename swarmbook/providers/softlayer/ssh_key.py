@@ -63,7 +63,7 @@ class RegisteredKey:
         try:
             return self._api.register_key(self._public_key(), self.label, self._notes)
         except OrderUncertain:
-            found = self.find()  # the call may have succeeded with its response lost
+            found = self.find()  # the key may have been registered although the response was lost
             if found is None:
                 raise
             return found.id
@@ -79,7 +79,7 @@ class RegisteredKey:
             raise
 
     def registered_by_cluster(self) -> list[AccountKey]:
-        """List the key that this cluster registered.
+        """Return the key that this cluster registered, as a list that is empty if there is no such key.
 
         Another cluster with the same name has the same label and notes, but a different key.
         """

@@ -9,8 +9,10 @@ from typing import Any
 from swarmbook.base.sanitize import plain
 from swarmbook.ssh.probe import address, number
 
-#: Limits on the length of a text field, and on the number of tags, keys or user data entries of an instance.
-_MAX_TEXT_LENGTH, _MAX_ENTRIES = 4096, 1000
+#: The maximum length of a text field.
+_MAX_TEXT_LENGTH = 4096
+#: The maximum number of tags, keys or user data entries of an instance.
+_MAX_ENTRIES = 1000
 
 
 def parse_text(text: object) -> str:

@@ -10,7 +10,7 @@ import pytest
 from swarmbook.agent.agent import Agent, _synced_candidates
 from swarmbook.agent.election import MemberId, Row
 from swarmbook.agent.election_sql import Poll
-from swarmbook.agent.evs_timeouts import SETTLED_S
+from swarmbook.agent.evs_timeouts import GROUP_STABLE_AFTER_S
 from swarmbook.agent.peers import is_synced
 from swarmbook.agent.polling import MAX_STATUS_AGE_S, STABLE_AFTER_S
 from swarmbook.agent.status import Status
@@ -59,7 +59,7 @@ def test_one_unsynced_peer_keeps_the_long_timeouts(queried: list[str], monkeypat
     monkeypatch.setattr("time.monotonic", lambda: now[0])
     monkeypatch.setattr(subject._server, "query", lambda *_: pytest.fail("nothing is to be set"))
     subject._timeouts.update(poll())
-    now[0] = SETTLED_S + 1
+    now[0] = GROUP_STABLE_AFTER_S + 1
     subject._timeouts.update(poll())
     assert queried == ["10.0.0.2"], "the remaining peers must not be checked"
 
@@ -88,7 +88,7 @@ def test_answers_are_delayed_only_while_the_report_is_fresh_and_unchanged(monkey
     def report(after, **fields):
         now[0] += after
         subject.status = Status(reader=200, observed_at=now[0], **fields)
-        return subject.may_hold("/writer")
+        return subject.may_delay("/writer")
 
     assert [
         report(0),
@@ -102,9 +102,9 @@ def test_answers_are_delayed_only_while_the_report_is_fresh_and_unchanged(monkey
         True,
     ]
     now[0] += MAX_STATUS_AGE_S + 0.1
-    assert not subject.may_hold("/writer")
+    assert not subject.may_delay("/writer")
     assert report(0, asked="galera-b")
-    assert subject.answer("/wake")[0] == 200 and not subject.may_hold("/writer")
+    assert subject.answer("/wake")[0] == 200 and not subject.may_delay("/writer")
 
 
 def statements_of(agent: Agent, monkeypatch: pytest.MonkeyPatch, rows: list[list[str]]) -> list[str]:
@@ -133,7 +133,7 @@ def test_an_evicted_server_is_not_fenced(monkeypatch: pytest.MonkeyPatch, status
     ("writer", "synced", "others_read", "code"),
     [(B, True, False, 200), (B, False, False, 404), (A, True, True, 503), (A, True, False, 200)],
 )
-def test_readers_avoid_the_writer_and_stay_on_a_donor(writer, synced, others_read, code):
+def test_the_reader_check_avoids_the_writer_and_keeps_sessions_on_a_donor(writer, synced, others_read, code):
     subject = agent()
     subject.writer_tasks.other_readers_exist = others_read
     subject._publish_status(Poll(A, True, synced, not synced, writer != A, (A, B), Row(1, writer), True))

@@ -34,8 +34,8 @@ def read(body: object) -> Report | None:
 
 @pytest.fixture
 def member(tmp_path, monkeypatch):
-    """The publisher of an agent whose supervisor has published a report."""
-    monkeypatch.setattr(peers, "REPORT", tmp_path / "report")
+    """Return the Publisher of an agent whose supervisor has written a report."""
+    monkeypatch.setattr(peers, "REPORT_FILE", tmp_path / "report")
     monkeypatch.setattr(publisher, "MAX_STATUS_AGE_S", float("inf"))
     (tmp_path / "report").write_text(peers.to_json(RESUMING, Decision(why="waiting for b", waits_for=("b",))))
     return publisher.Publisher("galera", "a", "lan", threading.Event(), lambda: Progress("a"))
@@ -71,7 +71,7 @@ def test_a_member_of_release_0_1_0_can_be_joined_but_reports_no_position():
 @pytest.mark.parametrize(
     "invalid", [{"member": "a\nb"}, {"startup": {"ticket": "x"}}, {"startup": {"view": [["a", "\n"]]}}]
 )
-def test_values_that_would_reach_the_servers_files_are_checked(invalid):
+def test_peer_values_that_are_written_to_server_files_are_validated(invalid):
     body = {"member": "a", "primary": False, "fresh": True}
     assert read(body) is not None and read(body | invalid) is None
 
@@ -147,7 +147,7 @@ def test_status_prints_valid_json_for_unusual_server_values(tmp_path: Path) -> N
 
 
 def test_status_reports_the_fraction_of_time_paused_by_flow_control(tmp_path: Path) -> None:
-    # Adds 0.2 s on each query.
+    # The fake client's counter of paused time grows by 0.2 s with each query.
     counter = f"n=$(cat {tmp_path}/n 2>/dev/null || echo 0); echo $((n + 200000000)) > {tmp_path}/n"
     rows = "wsrep_ready\\tON\\nwsrep_flow_control_paused_ns\\t%s\\n"
     _, body = status(tmp_path, f"{counter}; printf '{rows}' $n", "--flow")

@@ -1,4 +1,4 @@
-"""The commit index: what a member records, and which seconds each sample covers."""
+"""The commit index: the samples that a member records, and the seconds that each sample covers."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ class Server:
         return self.rows
 
 
-def test_an_idle_member_keeps_one_line(tmp_path: Path) -> None:
+def test_the_samples_of_an_idle_member_share_one_index_line(tmp_path: Path) -> None:
     index = Index(tmp_path)
     for second in range(100, 200):
         index.add(UUID, 5, second + 0.8, second + 0.81, 86400)
     assert recorded(tmp_path).split() == [b"101", b"200", b"5"]
 
 
-def test_an_outage_is_covered_only_if_nothing_was_committed(tmp_path: Path) -> None:
+def test_the_index_covers_an_outage_only_if_nothing_was_committed_during_it(tmp_path: Path) -> None:
     for second, number in ((100, 5), (200, 5), (300, 6)):
         Index(tmp_path).add(UUID, number, second + 0.8, second + 0.81, 86400)
     index = read_index(recorded(tmp_path))
@@ -73,7 +73,7 @@ def test_only_a_successful_causal_read_is_recorded(tmp_path: Path, rows: list[li
     assert [int(line.split()[2]) for line in recorded(tmp_path).splitlines()] == numbers
 
 
-def test_a_server_without_a_binary_log_is_marked(tmp_path: Path) -> None:
+def test_a_marker_file_records_that_binary_logging_is_off(tmp_path: Path) -> None:
     temporary = Server(["at", "0", "0", "", "0"], ["wsrep_cluster_state_uuid", ""])
     assert sample(cast("Client", temporary), Index(tmp_path)) and not list(tmp_path.iterdir())
     assert not sample(cast("Client", Server(["at", "0", "0", "", "0"], STATUS)), Index(tmp_path))

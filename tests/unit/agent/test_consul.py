@@ -1,4 +1,4 @@
-"""The checks that a member registers with Consul, and the connection that carries them."""
+"""The checks that a member registers with Consul, and its connection to Consul."""
 
 from __future__ import annotations
 
@@ -152,7 +152,7 @@ def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[http.serv
     (tmp_path / "chain.pem").write_bytes(leaf.key + leaf.certificate)
     (tmp_path / "token").write_text("a-token\n")
     monkeypatch.setattr(module, "_CA_FILE", ca.file)
-    monkeypatch.setattr(module, "_TOKEN", tmp_path / "token")
+    monkeypatch.setattr(module, "_TOKEN_FILE", tmp_path / "token")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "chain.pem")
     Agent.requests = []

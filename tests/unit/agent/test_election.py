@@ -9,8 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmbook.agent.election import (
+    CLAIM_GRACE_S,
     CLAIM_STAGGER_S,
-    GRACE_S,
     MAX_READ_LOCK_S,
     MAX_UNSYNCED_S,
     SWITCHOVER_TIMEOUT_S,
@@ -80,10 +80,10 @@ def observed(me: MemberId, writer: MemberId | None, **changes: object) -> Observ
         (observed(A, A, synced=False, donor=True), Memory(unsynced_since=100 - MAX_UNSYNCED_S / 2, candidates=(B.name,)), Action.NOTHING),
         # Members claim a lost writer's role in view order, after a grace period. A vacant role is claimed at once.
         (observed(B, A, view=(B, C)), Memory(), Action.NOTHING),
-        (observed(B, A, view=(B, C)), Memory(writer_absent=(7, 99.9 - GRACE_S)), Action.CLAIM),
-        (observed(B, A, view=(B, C)), Memory(writer_absent=(6, 99.9 - GRACE_S)), Action.NOTHING),
-        (observed(C, A, view=(B, C)), Memory(writer_absent=(7, 99.9 - GRACE_S)), Action.NOTHING),
-        (observed(C, A, view=(B, C)), Memory(writer_absent=(7, 99.9 - GRACE_S - CLAIM_STAGGER_S)), Action.CLAIM),
+        (observed(B, A, view=(B, C)), Memory(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.CLAIM),
+        (observed(B, A, view=(B, C)), Memory(writer_absent=(6, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
+        (observed(C, A, view=(B, C)), Memory(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
+        (observed(C, A, view=(B, C)), Memory(writer_absent=(7, 99.9 - CLAIM_GRACE_S - CLAIM_STAGGER_S)), Action.CLAIM),
         (observed(A, NO_WRITER), Memory(), Action.CLAIM),
         (observed(B, A, view=(B, C)), Memory(stopping=True, writer_absent=(7, 0.0)), Action.NOTHING),
         (observed(B, A, view=()), Memory(writer_absent=(7, 0.0)), Action.NOTHING),
@@ -91,8 +91,8 @@ def observed(me: MemberId, writer: MemberId | None, **changes: object) -> Observ
         (observed(MemberId("id-a2", A.name), A, view=(MemberId("id-a2", A.name), B, C)), Memory(writer_absent=(7, 0.0)), Action.CLAIM),
         (observed(MemberId("id-a2", A.name), B, view=(MemberId("id-a2", A.name), B, C)), Memory(writer_absent=(7, 0.0)), Action.NOTHING),
         # A donor claims only after the other members have had their turn.
-        (observed(B, A, view=(B, C), synced=False, donor=True), Memory(writer_absent=(7, 99.9 - GRACE_S)), Action.NOTHING),
-        (observed(B, A, view=(B, C), synced=False, donor=True), Memory(writer_absent=(7, 99.9 - GRACE_S - 3 * CLAIM_STAGGER_S)), Action.CLAIM),
+        (observed(B, A, view=(B, C), synced=False, donor=True), Memory(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
+        (observed(B, A, view=(B, C), synced=False, donor=True), Memory(writer_absent=(7, 99.9 - CLAIM_GRACE_S - 3 * CLAIM_STAGGER_S)), Action.CLAIM),
     ],
 )  # fmt: skip
 def test_decide_returns_the_expected_action(observation: Observation, memory: Memory, action: Action) -> None:
@@ -290,12 +290,12 @@ def test_a_returning_writer_does_not_take_its_role_back() -> None:
         (0, {"stopping": True}, Action.END_READ_LOCK),
     ],
 )
-def test_a_global_read_lock_on_the_writer_is_ended_instead_of_handing_over(seconds, changes, action):
+def test_the_writer_ends_a_global_read_lock_instead_of_handing_over(seconds, changes, action):
     memory = replace(Memory(unsynced_since=0.0, candidates=(B.name,), read_lock_holders=(17,)), **changes)
     assert decide(observed(A, A, synced=False, donor=True), memory, seconds).action is action
 
 
-def test_a_blocked_donor_keeps_the_role_until_it_has_been_synced():
+def test_a_donor_does_not_retry_a_blocked_handover_until_it_has_been_synced():
     donor = observed(A, A, synced=False, donor=True)
     memory = Memory(unsynced_since=0.0, candidates=(B.name,), fence_blocked=True)
     assert decide(donor, memory, 60).action is Action.NOTHING

@@ -17,16 +17,16 @@ UNKNOWN = "SLAVESIDE_DISABLED"
         ({EVENT: UNKNOWN}, {EVENT: "DISABLED"}, {EVENT: "DISABLED"}),
         ({EVENT: "ENABLED"}, {EVENT: "DISABLED"}, {EVENT: "DISABLED"}),  # a one-time event that ran on another member
         ({EVENT: "ENABLED"}, {EVENT: "ENABLED"}, {}),
-        ({ALTERED: UNKNOWN}, {EVENT: "ENABLED"}, {}),  # the change may have disabled it
+        ({ALTERED: UNKNOWN}, {EVENT: "ENABLED"}, {}),  # the event was altered, and the change may have disabled it
         ({EVENT: UNKNOWN}, {}, {}),
         ({}, {EVENT: "ENABLED"}, {}),
     ],
 )
-def test_only_a_recorded_status_of_the_same_version_is_restored(local, recorded, restored):
+def test_an_event_status_is_restored_only_if_the_event_is_unchanged_since_it_was_recorded(local, recorded, restored):
     assert statuses_to_restore(local, recorded) == restored
 
 
-def test_only_changes_are_recorded():
+def test_only_changed_event_statuses_are_recorded():
     assert record_statements({EVENT: "ENABLED"}, {EVENT: "ENABLED"}) == record_statements({EVENT: UNKNOWN}, {}) == []
     delete, replace = record_statements({ALTERED: "DISABLED"}, {EVENT: "ENABLED"})
     assert delete.startswith("DELETE") and replace.endswith("(x'61', x'65', 101, 'DISABLED');")

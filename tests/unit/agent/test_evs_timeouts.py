@@ -7,12 +7,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.agent.evs_timeouts import (
-    AFTER_DISCONNECT,
-    LARGE_GROUP,
-    MAX_SMALL_GROUP,
+    GROUP_STABLE_AFTER_S,
+    LARGE_GROUP_TIMEOUTS,
+    MAX_SMALL_GROUP_SIZE,
     PATIENT,
-    SETTLED_S,
-    SHORT,
+    SHORT_TIMEOUTS,
+    TIMEOUTS_AFTER_DISCONNECT,
     TimeoutPolicy,
     Timeouts,
     statements,
@@ -23,7 +23,7 @@ def applied_timeouts(network: str, polls: list[tuple[float, str, bool]]) -> list
     """Run the policy over some polls, and return the time and suspect timeout of each change."""
     policy, applied = TimeoutPolicy(network), []
     for now, view, synced in polls:
-        if (next_timeouts := policy.next_timeouts(view, synced, now, MAX_SMALL_GROUP)) is not None:
+        if (next_timeouts := policy.next_timeouts(view, synced, now, MAX_SMALL_GROUP_SIZE)) is not None:
             policy.record_applied(next_timeouts)
             applied.append((now, next_timeouts.suspect_s))
     return applied
@@ -42,25 +42,29 @@ def test_wan_and_custom_timeouts_are_never_changed(network: str) -> None:
 def test_postponing_restarts_the_wait_for_stability() -> None:
     policy = TimeoutPolicy("fast")
     policy.next_timeouts("one", True, 0.0, 3)
-    assert policy.next_timeouts("one", True, SETTLED_S, 3) == SHORT["fast"]
-    policy.postpone(SETTLED_S)
-    assert policy.next_timeouts("one", True, SETTLED_S + 1, 3) is None
-    assert policy.next_timeouts("one", True, 2 * SETTLED_S, 3) == SHORT["fast"]
+    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S, 3) == SHORT_TIMEOUTS["fast"]
+    policy.postpone(GROUP_STABLE_AFTER_S)
+    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S + 1, 3) is None
+    assert policy.next_timeouts("one", True, 2 * GROUP_STABLE_AFTER_S, 3) == SHORT_TIMEOUTS["fast"]
 
 
 def test_a_closed_connection_does_not_shorten_the_long_timeouts() -> None:
     policy = TimeoutPolicy("lan")
     policy.next_timeouts("one", True, 0.0, 3)
-    assert policy.next_timeouts("one", True, SETTLED_S - 1, 3, True) is None, (
+    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S - 1, 3, True) is None, (
         "an unstable group keeps the long timeouts"
     )
-    assert policy.next_timeouts("one", True, SETTLED_S, 3, True) == SHORT["lan"], "the normal short timeouts come first"
-    policy.record_applied(SHORT["lan"])
-    assert policy.next_timeouts("one", True, SETTLED_S + 1, 3, True) == AFTER_DISCONNECT
-    policy.record_applied(AFTER_DISCONNECT)
-    assert policy.next_timeouts("one", True, SETTLED_S + 2, 3, True) is None
-    assert policy.next_timeouts("one", True, SETTLED_S + 3, 3, False) == SHORT["lan"], "the connection is back"
-    assert policy.next_timeouts("two", True, SETTLED_S + 4, 2, False) == PATIENT
+    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S, 3, True) == SHORT_TIMEOUTS["lan"], (
+        "the normal short timeouts come first"
+    )
+    policy.record_applied(SHORT_TIMEOUTS["lan"])
+    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S + 1, 3, True) == TIMEOUTS_AFTER_DISCONNECT
+    policy.record_applied(TIMEOUTS_AFTER_DISCONNECT)
+    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S + 2, 3, True) is None
+    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S + 3, 3, False) == SHORT_TIMEOUTS["lan"], (
+        "the connection is back"
+    )
+    assert policy.next_timeouts("two", True, GROUP_STABLE_AFTER_S + 4, 2, False) == PATIENT
 
 
 @given(st.lists(st.tuples(st.floats(0.05, 30.0), st.sampled_from("ab"), st.booleans()), max_size=60))
@@ -73,36 +77,36 @@ def test_timeouts_are_never_short_soon_after_a_change(steps: list[tuple[float, s
         if (next_timeouts := policy.next_timeouts(new, synced, now, 3)) is not None:
             policy.record_applied(next_timeouts)
             is_short = next_timeouts != PATIENT
-        assert is_short == (now - changed >= SETTLED_S)
+        assert is_short == (now - changed >= GROUP_STABLE_AFTER_S)
 
 
-@pytest.mark.parametrize("network", list(SHORT))
+@pytest.mark.parametrize("network", list(SHORT_TIMEOUTS))
 def test_a_large_group_gets_short_timeouts_only_after_it_shrinks(network: str) -> None:
     policy, applied = TimeoutPolicy(network), []
     for now in range(60):
         if (
             next_timeouts := policy.next_timeouts(
-                "large" if now < 30 else "small", True, float(now), MAX_SMALL_GROUP + (now < 30)
+                "large" if now < 30 else "small", True, float(now), MAX_SMALL_GROUP_SIZE + (now < 30)
             )
         ) is not None:
             policy.record_applied(next_timeouts)
             applied.append((now, next_timeouts))
-    assert applied == [(0, LARGE_GROUP), (30, PATIENT), (40, SHORT[network])]
+    assert applied == [(0, LARGE_GROUP_TIMEOUTS), (30, PATIENT), (40, SHORT_TIMEOUTS[network])]
 
 
 def test_a_partition_of_a_large_group_keeps_its_timeouts_until_synced() -> None:
     policy = TimeoutPolicy("lan")
-    policy.record_applied(LARGE_GROUP)
+    policy.record_applied(LARGE_GROUP_TIMEOUTS)
     assert policy.next_timeouts("part", False, 0.0, 1) is None
     assert policy.next_timeouts("part", True, 1.0, 1) == PATIENT
 
 
-ALL = [PATIENT, LARGE_GROUP, *SHORT.values()]
+ALL = [PATIENT, LARGE_GROUP_TIMEOUTS, *SHORT_TIMEOUTS.values()]
 
 
-@pytest.mark.parametrize("short", [*SHORT.values(), AFTER_DISCONNECT])
+@pytest.mark.parametrize("short", [*SHORT_TIMEOUTS.values(), TIMEOUTS_AFTER_DISCONNECT])
 def test_the_short_inactive_timeout_outlasts_the_long_suspect_timeout(short: Timeouts) -> None:
-    """A member with long timeouts may restart its timer. If the other does not wait, the two split and lose quorum."""
+    """A member with long timeouts may restart its timer. If its peer does not wait, the two split and lose quorum."""
     assert short.inactive_s >= 3 * PATIENT.suspect_s
 
 

@@ -6,7 +6,7 @@ import socket
 import threading
 import time
 
-from swarmbook.agent.http_server import POLLER_EXPIRY_S, Pollers, Server, cluster_of
+from swarmbook.agent.http_server import POLLER_EXPIRY_S, Pollers, Server, parse_cluster_header
 
 
 def test_a_status_counts_as_seen_after_every_poller_polls_twice() -> None:
@@ -51,7 +51,7 @@ def test_only_writer_requests_are_recorded() -> None:
 
 
 def test_a_poller_waits_for_a_change_and_others_are_answered_at_once(monkeypatch):
-    monkeypatch.setattr("swarmbook.agent.http_server.HOLD_S", 3600)
+    monkeypatch.setattr("swarmbook.agent.http_server.LONG_POLL_S", 3600)
     responses = [503]
     server = Server(lambda *_: (responses[0], ""), Pollers(), lambda _: True)
     listener = socket.create_server(("127.0.0.1", 0))
@@ -66,7 +66,7 @@ def test_a_poller_waits_for_a_change_and_others_are_answered_at_once(monkeypatch
         assert poller.recv(100).startswith(b"HTTP/1.0 200")
 
 
-def test_a_poller_is_answered_without_a_change_too():
+def test_a_long_poll_is_answered_after_its_timeout_if_nothing_changes():
     server = Server(lambda *_: (200, ""), Pollers(), lambda _: True)
     listener = socket.create_server(("127.0.0.1", 0))
     threading.Thread(target=server.serve, args=(listener,), daemon=True).start()
@@ -75,6 +75,11 @@ def test_a_poller_is_answered_without_a_change_too():
         assert poller.recv(100).startswith(b"HTTP/1.0 200")
 
 
-def test_cluster_of_reads_the_cluster_header() -> None:
-    assert cluster_of(b"GET / HTTP/1.1\r\nHost: x\r\nX-Galera-Cluster:shop \r\n\r\n") == "shop"
-    assert cluster_of(b"GET / HTTP/1.0\r\n\r\n") == cluster_of(b"") == cluster_of(b"x-galera-cluster: shop") == ""
+def test_the_cluster_header_is_parsed() -> None:
+    assert parse_cluster_header(b"GET / HTTP/1.1\r\nHost: x\r\nX-Galera-Cluster:shop \r\n\r\n") == "shop"
+    assert (
+        parse_cluster_header(b"GET / HTTP/1.0\r\n\r\n")
+        == parse_cluster_header(b"")
+        == parse_cluster_header(b"x-galera-cluster: shop")
+        == ""
+    )

@@ -15,8 +15,8 @@ from swarmbook.agent.replica import (
     ReplicaControl,
     ReplicationSource,
     highest_gtids,
-    read_following,
-    read_replica,
+    parse_replica_status,
+    parse_source_row,
 )
 from swarmbook.agent.status import Status, metrics
 
@@ -78,7 +78,7 @@ class FakeServer:
 
 
 def following() -> ReplicationSource:
-    found = read_following(ROW)
+    found = parse_source_row(ROW)
     assert found is not None
     return found
 
@@ -87,23 +87,23 @@ def test_the_source_row_is_parsed_and_sanitized() -> None:
     assert following() == ReplicationSource(
         "lab/galera", (("10.0.0.1", 3306), ("10.0.0.2", 3306)), "standby_7", "7-7-0,5-5-3"
     )
-    assert read_following([*ROW[:-1], "0"]) is None, "the standby has taken over"
-    assert read_following(ROW[:-1]) is None
-    bad = read_following(["following", "a'b", "x'; DROP(:1 10.0.0.2:3306", "u'", "7-7-1'", "1"])
+    assert parse_source_row([*ROW[:-1], "0"]) is None, "the standby has taken over"
+    assert parse_source_row(ROW[:-1]) is None
+    bad = parse_source_row(["following", "a'b", "x'; DROP(:1 10.0.0.2:3306", "u'", "7-7-1'", "1"])
     assert bad == ReplicationSource("ab", (("10.0.0.2", 3306),), "u", "")
 
 
 def test_replica_status_is_parsed() -> None:
-    found = read_replica(replica_status())
+    found = parse_replica_status(replica_status())
     assert found is not None
     assert (found.state, found.seconds, found.received, found.host) == ("runs", 2, "7-7-19,5-5-3", ("10.0.0.1", 3306))
-    assert read_replica("") is None
+    assert parse_replica_status("") is None
     for output, state in (
         (replica_status(io="Connecting", behind="NULL"), "connects"),
         (replica_status(io="Connecting", error="error connecting"), "no source"),
         (replica_status(sql="No"), "stopped"),
     ):
-        found = read_replica(output)
+        found = parse_replica_status(output)
         assert found is not None and found.state == state
 
 
@@ -210,7 +210,7 @@ def test_highest_gtids_keeps_the_highest_of_each_domain(
     ("replica", "shown"), [(replica_status(), True), (replica_status(sql="No", behind="NULL"), False)]
 )
 def test_metrics_include_the_replica_state(replica: str, shown: bool) -> None:
-    text = metrics(Status(follows="lab/galera", replica=read_replica(replica)), False, True, True)
+    text = metrics(Status(follows="lab/galera", replica=parse_replica_status(replica)), False, True, True)
     assert "swarmbook_member_follows 1" in text
     assert f"swarmbook_member_replica_runs {int(shown)}" in text
     assert ("swarmbook_member_replica_behind_seconds 2" in text) is shown

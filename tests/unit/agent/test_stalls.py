@@ -1,4 +1,4 @@
-"""When a member leaves the cluster, suspends its flow control or names a session."""
+"""The rules for when a stalled member leaves the cluster, suspends its flow control or reports a blocking session."""
 
 import json
 from dataclasses import replace
@@ -44,7 +44,7 @@ def test_members_leave_one_at_a_time():
 
 def test_a_fault_counts_only_after_its_grace_period():
     for fault, limit_s in stalls.LEAVE_AFTER_S.items():
-        assert [stalls.lasting_fault({fault: each}) for each in (limit_s - 1, limit_s)] == ["", fault]
+        assert [stalls.first_overdue_fault({fault: each}) for each in (limit_s - 1, limit_s)] == ["", fault]
 
 
 @pytest.mark.parametrize(

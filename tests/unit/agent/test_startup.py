@@ -25,7 +25,7 @@ def test_startup_waits_for_a_member_known_only_to_a_peer():
     assert (decision.action, decision.waits_for) == (Action.WAIT, ("c",))
 
 
-def test_the_absent_member_is_named_instead_of_the_one_that_still_runs():
+def test_a_waiting_member_names_the_absent_peer_and_not_the_running_peer():
     assert decide(waiting("a"), [waiting("b", state=State.NON_PRIMARY)], Orders()).waits_for == ("c",)
 
 
@@ -56,12 +56,12 @@ def test_a_member_of_release_0_1_0_does_not_count_as_having_reported():
     assert decide(waiting("a"), [waiting("b"), Report("c", State.WAITING)], Orders()).waits_for == ("c",)
 
 
-def test_the_only_member_bootstraps_even_after_a_crash_during_a_schema_change():
+def test_a_single_member_bootstraps_even_after_a_crash_during_a_schema_change():
     me = waiting("a", members="a", data=Data(Condition.UNSAFE, Position(UUID, 5)))
     assert decide(me, [], Orders()).action is Action.BOOTSTRAP
 
 
-def test_an_order_to_bootstrap_applies_only_to_its_position_and_never_beside_a_serving_member():
+def test_a_bootstrap_order_requires_a_matching_position_and_no_serving_member():
     order = Orders(chosen=Position(UUID, 5))
     assert decide(waiting("a"), [], order).action is Action.BOOTSTRAP
     assert decide(waiting("a", 6), [], order).action is Action.WAIT
@@ -101,7 +101,7 @@ def test_diverged_data_is_recognized(seqno, own, uuid, theirs, expected):
     assert diverged(Data(Condition.SOUND, Position(UUID, seqno), own), uuid, theirs) is expected
 
 
-def test_a_new_history_omits_divergence_points_beyond_its_position():
+def test_a_new_history_drops_the_forks_after_its_starting_position():
     earlier = (Position(UUID, 2), "0")
     data = Data(Condition.UNSAFE, Position(UUID, 5), (earlier, FORK, (Position(OTHER, 9), "2")))
     assert decide(waiting("a", data=data), [], Orders(chosen=data.position)).forks == (earlier,)
@@ -125,7 +125,7 @@ def test_a_torn_line_in_the_list_of_forks_is_skipped():
 def test_recovery_instructions_expire(tmp_path, monkeypatch, name, text, expected):
     monkeypatch.setattr(datadir, "ROOT", tmp_path)
     (tmp_path / name).write_text(text)
-    assert datadir.orders("a") == expected
+    assert datadir.read_orders("a") == expected
 
 
 def test_the_operators_provider_options_take_precedence():

@@ -15,7 +15,7 @@ import pytest
 
 from swarmbook.agent import bootstrap, datadir, paths, peers, settings, supervisor
 from swarmbook.agent.history import NO_POSITION, Condition, Data, Position
-from swarmbook.agent.processes import StartFailed, Stopped
+from swarmbook.agent.processes import StartFailed, StopRequested
 from swarmbook.agent.startup import Report, State
 from tests.unit.power_cuts import Disk, restore
 
@@ -41,11 +41,11 @@ class Member:
         """Run a new supervisor for some rounds, and return its last report."""
         self.peers, self.rounds, self.server = list(others), rounds, None
         datadir.prepare()
-        supervisor.STARTING.write_text("")
+        supervisor.STARTING_MARKER.write_text("")
         own = settings.Settings("c", "a", "peers", "10.0.0.0/24", "", "", "lan", 1, 300, "token", "10.0.0.1", Path(), "", "")  # fmt: skip
-        with contextlib.suppress(Stopped):
+        with contextlib.suppress(StopRequested):
             supervisor.Supervisor(own, self).run()
-        return SimpleNamespace(**json.loads(supervisor.REPORT.read_text()))
+        return SimpleNamespace(**json.loads(supervisor.REPORT_FILE.read_text()))
 
     def power_cuts(self, *others):
         """Start the server, then restore each possible disk state after a power cut. Yield whether it may have served."""
@@ -69,7 +69,7 @@ class Member:
             self.disk.sync()
         return subprocess.CompletedProcess(command, 0, b"Synced")
 
-    # The interface of Processes
+    # The following methods implement the interface of Processes.
 
     def run(self, command, output):
         if command[0] == "mariadb-install-db":
@@ -93,7 +93,7 @@ class Member:
     def sleep(self, _):
         self.rounds -= 1
         if not self.rounds:
-            raise Stopped
+            raise StopRequested
 
 
 @pytest.fixture
@@ -158,7 +158,7 @@ def test_the_only_copy_of_a_commit_is_set_aside_before_any_state_transfer(member
     [(data(9), f"{OLD}:9"), (data(9, NO_POSITION.uuid), f"{OLD}:9"), (OUTVOTED, f"{OLD}:9"), (data("unreadable"), "")],
     ids=["sound", "unsafe", "outvoted", "unreadable"],
 )
-def test_a_joiner_still_reports_the_position_that_it_had_reached(member, files, position, earlier):
+def test_a_joiner_reports_its_position_from_before_the_state_transfer(member, files, position, earlier):
     member.write(files | earlier)
     for _ in member.power_cuts(serving()):
         assert [member.boot(*others).position for others in ([], [serving()], [])] == [position] * 3

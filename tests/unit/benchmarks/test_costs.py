@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.costs import Measurements, Work, critical_path, profile, svg, text
-from benchmarks.sampler import Sample, cpu_file, read_cpu, read_sent, read_usage
+from benchmarks.costs import Measurements, Work, critical_path, profile, render_text, svg
+from benchmarks.sampler import Sample, cpu_file, read_bytes_sent, read_cpu, read_cpu_usage
 from swarmbook.base.calls import Call, CallKind
 from swarmbook.model.record import Record
 from swarmbook.model.results import NotebookRecord, StepRecord
@@ -23,7 +23,7 @@ docker0:      1       1    0    0    0     0          0         0       20      
 
 def test_kernel_counters_are_parsed() -> None:
     assert read_cpu(STAT, 100) == 1.6, "idle, iowait and nice time are excluded"
-    assert read_sent(DEV) == 520, "the bytes sent to machines are summed over all bridges"
+    assert read_bytes_sent(DEV) == 520, "the bytes sent to machines are summed over all bridges"
 
 
 def sample_run() -> Record:
@@ -60,9 +60,9 @@ def test_counters_are_attributed_to_each_step_and_host() -> None:
     assert send.work == Work(4.0, 8.0, 6_000_000, logins=1, ssh=2)
     assert send.hosts == {"sw1": Work(1.0, 2.0, 400, logins=1, ssh=1), "sw2": Work(3.0, ssh=1)}
     assert check.work == Work(2.0, 2.0, docker=1)
-    assert found.around.work == Work(4.0, 5.0, 2_000_000)
+    assert found.overhead.work == Work(4.0, 5.0, 2_000_000)
     assert (found.bound_s, found.late_s) == (7.5, (0.2,))
-    assert "all 10.0 15.0 s 8.0 1 2 1 25% sw2 3.0 s" in " ".join(text(found).split())
+    assert "all 10.0 15.0 s 8.0 1 2 1 25% sw2 3.0 s" in " ".join(render_text(found).split())
 
 
 def test_the_critical_path_names_the_slowest_host_of_each_step() -> None:
@@ -87,4 +87,4 @@ def test_the_chart_has_text_labels() -> None:
     ],
 )
 def test_the_cpu_usage_of_a_machine_is_found_with_cgroups_v1_and_v2(cgroups: str, file: str, content: str) -> None:
-    assert (cpu_file(cgroups, "abc"), read_usage(content)) == (Path("/sys/fs/cgroup", file), 1.5)
+    assert (cpu_file(cgroups, "abc"), read_cpu_usage(content)) == (Path("/sys/fs/cgroup", file), 1.5)

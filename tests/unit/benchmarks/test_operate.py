@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.operate import Change, parse_transaction_rate, summary
+from benchmarks.operate import ChangeResult, parse_transaction_rate, summary
 from tools.lab import Failed
 
 SYSBENCH_OUTPUT = """SQL statistics:
@@ -22,14 +22,14 @@ def test_the_sysbench_transaction_rate_is_parsed() -> None:
 
 
 def test_the_summary_shows_the_median_the_worst_case_and_the_endpoint_overhead() -> None:
-    tries = [Change("each of 3 restarted", seconds, 0.4, 9.0, 100, 2, 0, ()) for seconds in (30.0, 50.0, 31.0)]
+    tries = [ChangeResult("each of 3 restarted", seconds, 0.4, 9.0, 100, 2, 0, ()) for seconds in (30.0, 50.0, 31.0)]
     report = summary(tries, {"member": [100.0, 90.0, 110.0], "endpoint": [95.0, 97.0, 60.0]})
     assert "31.0" in report and "50.0" in report and " 300 " in report
     assert "100.0 direct, 95.0 through the endpoint (5.0% overhead)" in report
 
 
 def test_a_failure_shows_its_error_and_the_last_lines() -> None:
-    """Diagnostics of every node follow the error. With 15 nodes, they push the error out of the last lines."""
+    """The error is followed by every node's diagnostics. With 15 nodes, they push the error out of the last lines."""
     output = ["07 begins", "WaitTimeout: every member is Synced: not within 300 s", "  where:  sw9", "  seen:   sw9: starting", "  next:   swarmbook ssh sw9"]  # fmt: skip
     lines = str(Failed("swarmbook run", 3, "\n".join([*output, *(f"sw1  line {number}" for number in range(60))])))
     assert "every member is Synced" in lines and "sw9: starting" in lines and "line 59" in lines

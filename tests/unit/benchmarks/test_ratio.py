@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from benchmarks.ratio import Measured, plot, verdict
+from benchmarks.ratio import Comparison, plot, verdict
 
 
-def measured(book_s: float, cores: int = 2, day: int = 1) -> Measured:
-    return Measured(f"2026-12-{day:02}T12:00+00:00", cores, book_s, 100.0)
+def measured(book_s: float, cores: int = 2, day: int = 1) -> Comparison:
+    return Comparison(f"2026-12-{day:02}T12:00+00:00", cores, book_s, 100.0)
 
 
 SAVED = [measured(90.0, day=1), measured(20.0, cores=16, day=2), measured(100.0, day=3), measured(95.0, day=4)]

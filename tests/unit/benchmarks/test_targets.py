@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.build import Measured, Size
+from benchmarks.build import RunTimings, SizeResult
 from benchmarks.targets import describe_bottleneck, targets
 
 
-def size(nodes: int, fresh_s: float, least_s: float, again_s: float, floor_s: float = 0.0) -> Size:
-    fresh = Measured(fresh_s, 71, 0.1, 0.2, fresh_s, least_s, costs={"01 provision_instances": 0.4})
-    again = Measured(again_s, 0, 0.1, 0.2, again_s, again_s / 2, costs={"01 provision_instances": 0.3})
-    return Size(nodes, 3, fresh, again, (fresh_s,), (again_s,), (floor_s,) if floor_s else (), (4.5,))
+def size(nodes: int, fresh_s: float, least_s: float, again_s: float, floor_s: float = 0.0) -> SizeResult:
+    fresh = RunTimings(fresh_s, 71, 0.1, 0.2, fresh_s, least_s, costs={"01 provision_instances": 0.4})
+    again = RunTimings(again_s, 0, 0.1, 0.2, again_s, again_s / 2, costs={"01 provision_instances": 0.3})
+    return SizeResult(nodes, 3, fresh, again, (fresh_s,), (again_s,), (floor_s,) if floor_s else (), (4.5,))
 
 
 @pytest.mark.parametrize(
@@ -24,7 +24,7 @@ def test_the_bottleneck_of_a_missed_target_is_named(wall_s: float, least_s: floa
     )
 
 
-def test_each_target_has_a_verdict() -> None:
+def test_each_speed_target_is_reported_as_met_missed_or_not_measured() -> None:
     found = {target.what: target for target in targets([size(3, 29.0, 19.0, 11.0, 60.0), size(7, 70.0, 60.0, 7.0)])}
     assert {what: target.verdict for what, target in found.items()} == {
         "build and verify, 3 nodes": "met",
@@ -45,6 +45,6 @@ def test_each_target_has_a_verdict() -> None:
 
 
 def test_every_missed_target_has_a_reason() -> None:
-    slow = Measured(120.0, 0, 0.4, 0.6, 100.0, 70.0, {"01 provision": 80.0}, {"01 provision": 0.9}, late_seconds=0.7)
-    found = targets([Size(3, 3, slow, slow, floor_walls=(60.0,))], cold=slow)
+    slow = RunTimings(120.0, 0, 0.4, 0.6, 100.0, 70.0, {"01 provision": 80.0}, {"01 provision": 0.9}, late_seconds=0.7)
+    found = targets([SizeResult(3, 3, slow, slow, floor_walls=(60.0,))], cold=slow)
     assert [bool(target.why) for target in found if target.met is not None] == [True] * 6

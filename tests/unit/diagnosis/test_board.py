@@ -36,7 +36,7 @@ def labels(row: NodeStatus | None, was_healthy: set[tuple[str, str]] | None = No
     return [str(part) for part in card.parts]
 
 
-def test_labels_describe_each_node_state_from_missing_to_healthy() -> None:
+def test_every_node_state_has_a_descriptive_label() -> None:
     assert labels(None) == ["· not there", "·", "·", "·", "·"]
     assert labels(BARE) == [
         "✔ answers",
@@ -233,7 +233,7 @@ def test_an_invalid_shared_file_is_ignored(content: str, tmp_path: Path) -> None
     assert shared.take(lambda before: page) == page, "without a usable lock, each board polls on its own"
 
 
-def test_there_are_no_rows_without_an_inventory(home: Path) -> None:
+def test_the_status_has_no_rows_without_an_inventory(home: Path) -> None:
     status_board = Board(Params(), Cluster("lab"), lambda page, text: None)
     assert status_board._query_nodes() == []
 

@@ -36,7 +36,7 @@ NOW = datetime(2026, 11, 25, 3, 0, tzinfo=timezone.utc)
     ],
 )
 def test_the_since_option_accepts_an_age_or_a_time(text: str, moment: str) -> None:
-    assert logs.since_text(logs.parse_since(text, NOW)) == moment
+    assert logs.format_since(logs.parse_since(text, NOW)) == moment
 
 
 @pytest.mark.parametrize("text", ["", "soon", "2", "2 weeks", "-5m", "$(id)"])
@@ -95,7 +95,9 @@ def test_reachable_unreachable_and_missing_nodes_each_get_a_file(
     assert "hunter2" not in str(found.to_json())
 
 
-def test_a_node_that_hangs_is_abandoned(book: Book, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_log_collection_gives_up_on_a_node_that_hangs(
+    book: Book, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     release = threading.Event()
 
     def run(host: Host, script: str) -> Output:

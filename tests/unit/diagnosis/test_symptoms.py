@@ -43,7 +43,7 @@ def test_errors_of_a_failed_bootstrap_are_selected() -> None:
 
 
 def test_a_member_that_waits_for_the_others_is_reported() -> None:
-    """A run may time out before the member does."""
+    """The run may time out before the member's own wait does, so the wait itself must be reported."""
     waits = "still no member to join behind galera-w1,galera-w2 after 30 s of 120 s; 0 wait as well, the last view had 3 members"
     log = f"2026-11-25T03:05:27.660965711Z 2026-11-25T03:05:27Z galera: {waits}"
     assert texts({"l1": as_sections(("galera: galera_l1, running 1a2b", log))}, "07") == [

@@ -60,7 +60,7 @@ def test_seeds_reach_all_ten_challenges_and_select_the_same_nodes_each_time() ->
 
 
 @pytest.mark.parametrize(("name", "seed"), [("fire", None), ("full-disk", 1)])
-def test_an_invalid_selection_lists_the_names(name: str, seed: int | None) -> None:
+def test_an_invalid_challenge_selection_lists_the_valid_names(name: str, seed: int | None) -> None:
     with pytest.raises(UsageError, match="lost-quorum"):
         Attempt.new(name, seed, NODES, 1500, 1.0)
 
@@ -106,7 +106,7 @@ def test_a_challenge_is_solved_only_if_the_service_is_back_and_no_commit_is_lost
     assert all(check.ok for check in checks) == solved == bool(attempt.solved)
 
 
-def test_the_first_solution_stops_the_clock_and_reveals_the_name() -> None:
+def test_solving_a_challenge_stops_the_timer_and_reveals_its_name() -> None:
     attempt = started(challenge_for_seed(4), 4)
     assert by_name(result_checks(attempt, DOWN, [], 110.0))["challenge"][0] == "seed 4"
     result_checks(attempt, UP, [set("abc")], 225.0)
@@ -183,7 +183,7 @@ def test_the_probe_reports_state_disk_and_packet_loss(
     }
 
 
-def test_a_node_passes_only_with_a_complete_answer() -> None:
+def test_node_checks_pass_only_if_the_probe_output_is_complete() -> None:
     status = "wsrep_cluster_size\t3\nwsrep_cluster_status\tPrimary\nwsrep_local_state_comment\tSynced\n"
     assert describe_failures(node_checks("sw1", f"{status}free_mb 9000\ndropped\n", 3, 1500)) == ""
     assert "not running" in describe_failures(node_checks("sw1", "free_mb 9000\ndropped\n", 3, 1500))
@@ -201,7 +201,9 @@ def test_a_node_passes_only_with_a_complete_answer() -> None:
         ("nodes: [sw1, sw2, sw3]", "--seed 0", "swarmbook run"),
     ],
 )
-def test_the_command_refuses_before_it_changes_anything(home: Path, params: str, options: str, message: str) -> None:
+def test_the_challenge_command_refuses_invalid_use_before_changing_anything(
+    home: Path, params: str, options: str, message: str
+) -> None:
     home.mkdir(exist_ok=True)
     (home / "p.yaml").write_text(f"cluster: lab\n{params}\n")
     done = CliRunner().invoke(main, ["challenge", str(home / "p.yaml"), *options.split()])

@@ -28,7 +28,10 @@ EXPERIMENTS = ["conflict", "stale_read", "quorum", "state_transfer", "flow_contr
 
 
 def lab(answers: dict[str, str], **params: Any) -> Book:
-    """Return a book whose nodes answer a command by the first pattern that matches ``NODE COMMAND``, or else fail."""
+    """Return a book with fake nodes.
+
+    A command gets the answer of the first pattern that matches ``NODE COMMAND``, or fails.
+    """
 
     def host(name: str) -> Any:
         def run(command: str, **_: Any) -> Output:
@@ -109,7 +112,7 @@ def test_hints_come_one_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
         hard_way.hint("galera")
 
 
-def test_the_hard_way_refuses_a_built_cluster() -> None:
+def test_the_hard_way_exercise_refuses_an_already_built_cluster() -> None:
     with raises(Code.OUT_OF_ORDER, "swarmbook destroy"):
         hard_way.prepare(lab({"sw2 test -e": "built"}))
 
@@ -123,7 +126,7 @@ def test_the_hard_way_refuses_a_built_cluster() -> None:
         lambda book: experiments.fresh_read(book, "SET SESSION wsrep_sync_wait = 1"),
     ],
 )
-def test_exercises_run_only_on_a_lab_of_three(exercise: Callable[[Book], object]) -> None:
+def test_exercises_require_a_lab_with_three_members(exercise: Callable[[Book], object]) -> None:
     verifying = lab({})
     verifying.checks_only = True
     with pytest.raises(ChangeRefused):
@@ -156,7 +159,7 @@ def test_the_stale_read_fix_may_set_only_a_session_variable(setting: str) -> Non
 
 
 @pytest.mark.parametrize("name", ["hard_way", *(f"experiment_{name}" for name in EXPERIMENTS)])
-def test_a_notebook_is_valid(name: str) -> None:
+def test_each_exercise_notebook_is_valid(name: str) -> None:
     path = NOTEBOOKS / f"{name}.ipynb"
     assert own_notebook(str(path)).mentions(f'open_book\\("notebooks/exercises/{name}.ipynb"')
     text = "\n".join(cell["source"] for cell in json.loads(path.read_text())["cells"])

@@ -169,7 +169,7 @@ def relay_to_all(book: Any, tags: list[str], source_node: str, target_nodes: lis
     return []
 
 
-def test_another_computer_takes_the_image_from_a_node_and_builds_none(
+def test_a_second_control_host_reuses_the_image_on_a_node_instead_of_building_it(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any]
 ) -> None:
     """A local build would produce a different image, and every service would be updated to it."""
@@ -181,7 +181,8 @@ def test_another_computer_takes_the_image_from_a_node_and_builds_none(
     monkeypatch.setattr(delivery, "local_engine", lambda: FakeEngine("this computer"))
     monkeypatch.setattr(delivery, "ensure_image", lambda *_: pytest.fail("nothing is to be built"))
     monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
-    monkeypatch.setattr(delivery, "relay", lambda *_: ["sw2"])  # a firewall between them
+    # Simulate a firewall between the nodes that blocks the relay.
+    monkeypatch.setattr(delivery, "relay", lambda *_: ["sw2"])
     ensure_images(book, {"sw1": ["consul"], "sw2": ["consul"]})
     assert sent == [("sw1", (tag,), ["sw2"])]
     assert image_of(book, "consul") == tag
@@ -251,7 +252,7 @@ def test_an_image_is_uploaded_at_most_once(
     lacking: list[str],
     sent_to: list[str],
 ) -> None:
-    """The manager is sw1. Steps name only the nodes that lack an image."""
+    """sw1 is the manager. A step requests an image only for the nodes that lack it."""
     tag = f"{Recipe('galera', 'a').tag}-{CONTENT[:12]}"
     engines = {
         name: FakeEngine(name, {tag: CONTENT} if has_it and name == "sw1" else {}) for name in ("sw1", "sw2", "sw3")
@@ -272,7 +273,7 @@ def test_an_image_is_uploaded_at_most_once(
     assert synced == lacking, "nodes that received the image by relay are synced too"
 
 
-def test_managers_keep_the_image_of_members_that_run_elsewhere() -> None:
+def test_a_manager_without_a_member_keeps_the_galera_image() -> None:
     params = Params(nodes=[f"sw{at}" for at in range(1, 6)], swarm_managers=1, galera_nodes=["sw3", "sw4", "sw5"])
     nothing: Any = None
     required = deliver.assume(nothing, params, None).names
@@ -280,7 +281,7 @@ def test_managers_keep_the_image_of_members_that_run_elsewhere() -> None:
 
 
 @pytest.mark.parametrize("target", ["sw1", "sw3"], ids=["a manager", "a worker"])
-def test_no_node_takes_an_image_from_a_worker(
+def test_images_are_never_copied_from_a_worker(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any], target: str
 ) -> None:
     book = Book("03", Params(swarm_managers=1), cluster=cluster)
@@ -295,7 +296,9 @@ def test_no_node_takes_an_image_from_a_worker(
     assert (caught.value.where, sent, image_of(book, "galera")) == (target, [], tag)
 
 
-def test_an_image_that_the_manager_lacks_does_not_hold_back_the_others(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_image_missing_on_the_manager_does_not_block_delivery_of_other_images(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     common, rare = (f"{name}:a-{CONTENT[:12]}" for name in ("exporters", "prometheus"))
     engines: Any = {"sw1": FakeEngine("sw1", {common: CONTENT}), "sw2": FakeEngine("sw2"), "sw3": FakeEngine("sw3")}
     book: Any = SimpleNamespace(params=Params(), engines=lambda: engines)
@@ -391,7 +394,7 @@ def test_an_invalid_or_oversized_label_is_refused() -> None:
         "node/lab-machine",
     ],
 )
-def test_shell_scripts_parse(root: Path, script: str) -> None:
+def test_the_images_shell_scripts_have_valid_syntax(root: Path, script: str) -> None:
     file = root / "swarmbook" / "images" / script
     assert file.read_text().startswith("#!/bin/bash\n")
     subprocess.run(["bash", "-n", str(file)], check=True)
@@ -411,7 +414,7 @@ def test_the_base_image_depends_on_the_mariadb_series(version: Any, name: str, b
 
 
 @pytest.mark.parametrize(("user", "words"), [(0, "/etc/apt/sources.list"), (1001, "apt-get install uidmap")])
-def test_a_failed_bootstrap_gives_advice_that_depends_on_the_user(
+def test_the_advice_after_a_failed_base_bootstrap_depends_on_root_access(
     user: int, words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without root, mmdebstrap needs uidmap to create root-owned files, so the mirror is not the cause."""

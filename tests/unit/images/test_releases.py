@@ -19,7 +19,7 @@ import pytest
 
 from swarmbook.images import releases
 from swarmbook.images.pins import download_notice, pin, recipe_of
-from swarmbook.images.releases import DEFAULT, dockerfile_and_arguments, reachable
+from swarmbook.images.releases import DEFAULT_VERSION, dockerfile_and_arguments, reachable
 from swarmbook.params import Params
 
 VERSION = "1.22.5"
@@ -146,7 +146,7 @@ def test_a_signature_from_another_key_is_refused(
 def test_a_replaced_key_and_signature_are_refused(
     install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]
 ) -> None:
-    """Whoever controls the server can replace both."""
+    """An attacker who controls the server can replace both the key and the signature."""
     sign(signers[1], site / "consul" / VERSION)
     (site / "key").write_text(signers[1].gpg("--armor", "--export"))
     assert_refused(install(), tmp_path, "is not HashiCorp's", signers[0].fingerprint, signers[1].fingerprint)
@@ -195,8 +195,8 @@ def test_the_pinned_key_is_hashicorps(root: Path) -> None:
 @pytest.mark.parametrize(
     ("source", "version", "online", "release"),
     [
-        ("auto", "", True, DEFAULT), ("auto", "", False, ""), ("auto", "1.22.5", None, "1.22.5"), ("auto", "1.8.7", None, ""),
-        ("hashicorp", "", None, DEFAULT), ("hashicorp", "1.22.5", None, "1.22.5"), ("hashicorp", "1.8.7", None, DEFAULT),
+        ("auto", "", True, DEFAULT_VERSION), ("auto", "", False, ""), ("auto", "1.22.5", None, "1.22.5"), ("auto", "1.8.7", None, ""),
+        ("hashicorp", "", None, DEFAULT_VERSION), ("hashicorp", "1.22.5", None, "1.22.5"), ("hashicorp", "1.8.7", None, DEFAULT_VERSION),
         ("debian", "", None, ""),
     ],
 )  # fmt: skip
@@ -209,16 +209,16 @@ def test_the_consul_build_depends_on_source_version_and_connectivity(
     assert dockerfile_and_arguments("galera", "", "") == ("Dockerfile", {})
 
 
-def test_the_licence_is_shown_until_the_cluster_has_its_image(tmp_path):
+def test_the_licence_notice_is_shown_until_the_cluster_has_a_consul_image(tmp_path):
     assert download_notice(tmp_path, Params(consul_source="debian")) == ""
-    assert f"consul/blob/v{DEFAULT}/LICENSE" in download_notice(tmp_path, Params())
+    assert f"consul/blob/v{DEFAULT_VERSION}/LICENSE" in download_notice(tmp_path, Params())
     pin(tmp_path, {"consul": f"{recipe_of(Params(), 'consul').tag}-0123456789ab"})
     assert download_notice(tmp_path, Params()) == ""
     assert "v2.1.0" in download_notice(tmp_path, Params(consul_version="2.1.0"))
 
 
-def test_the_parameter_names_the_default_version() -> None:
-    assert DEFAULT in (Params.model_fields["consul_version"].description or "")
+def test_the_consul_version_parameter_documents_the_default_version() -> None:
+    assert DEFAULT_VERSION in (Params.model_fields["consul_version"].description or "")
 
 
 def test_a_server_is_reachable_while_it_serves_releases(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -237,7 +237,7 @@ def test_a_server_is_reachable_while_it_serves_releases(site: Path, monkeypatch:
         (["hangs", 200], True), ([releases.requests.ConnectTimeout(), 200], True), (["hangs"] * 3, False),
     ],
 )  # fmt: skip
-def test_one_slow_answer_does_not_select_the_fallback(
+def test_one_slow_response_does_not_cause_a_fallback_to_debians_consul(
     monkeypatch: pytest.MonkeyPatch, answers: list[object], expected: bool
 ) -> None:
     left, finished = list(answers), threading.Event()
@@ -285,7 +285,7 @@ def publish(folder: Path, signer: Signer) -> Path:
 
 
 @pytest.mark.parametrize(("mirror", "archive"), [("gone", "signed"), ("emptied", "signed"), ("gone", "forged")])
-def test_the_package_comes_from_the_archive_once_it_has_left_the_mirror(
+def test_the_package_is_fetched_from_the_debian_archive_if_the_mirror_lacks_it(
     root: Path, tmp_path: Path, signers: tuple[Signer, Signer], mirror: str, archive: str
 ) -> None:
     publish(tmp_path / "emptied", signers[0]).unlink()

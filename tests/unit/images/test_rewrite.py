@@ -72,7 +72,7 @@ def test_unreplicated_engines_and_foreign_definers_are_removed(rewrite, query, e
         "/*!80016 ' */ DO '; CREATE TABLE t (a INT) ENGINE=MyISAM'",
     ],
 )
-def test_other_statements_are_unchanged(rewrite, query):
+def test_statements_that_need_no_rewrite_are_unchanged(rewrite, query):
     assert rewrite(query) == query
 
 
@@ -117,7 +117,7 @@ values = st.builds("{} {}".format, st.just("") | comments, literals())
 @given(st.lists(st.tuples(st.sampled_from(TEMPLATES), values, values), min_size=1, max_size=3))
 def test_strings_identifiers_and_comments_never_change(rewrite, statements):
     query = ";".join(template.format(*data) for template, *data in statements)
-    # Each NUL marks a character outside the data.
+    # Mask every character of the SQL templates with NUL, so that only the strings, identifiers and comments remain.
     data_only = ";".join(
         "{}".join("\0" * len(part) for part in template.split("{}")).format(*data) for template, *data in statements
     )
@@ -135,7 +135,7 @@ def test_strings_identifiers_and_comments_never_change(rewrite, statements):
     ],
 )
 def test_a_query_of_the_largest_default_size_is_processed(rewrite, start, repeated, end):
-    """With quadratic time, each of these would take longer than the test's timeout."""
+    """If the rewriter took quadratic time, each of these queries would exceed the test's timeout."""
     query = start + repeated * ((16 << 20) // len(repeated)) + end
     assert rewrite(query) == query
 

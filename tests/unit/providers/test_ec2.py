@@ -104,13 +104,13 @@ def test_an_order_with_a_lost_response_is_found(account: Account, link: FaultyLi
 
 
 def test_an_unconfirmed_order_is_resent_with_the_same_token(account: Account, link: FaultyLink) -> None:
-    """EC2 accepts a client token once, so there is one instance whatever happened to the first request."""
+    """EC2 accepts each client token only once, so one instance exists whatever happened to the first request."""
     link.fail_when = "before"
     with raises(Code.ORDER_UNCERTAIN, "n1") as caught:
         account.provider().provision(ORDER)
     assert caught.value.next and account.instances() == []
     link.fail_when = ""
-    account.provider().provision(ORDER)  # another process, soon after
+    account.provider().provision(ORDER)  # another process repeats the order soon afterwards
     first, second = link.tokens
     assert first == second and len(account.instances()) == 1
 
@@ -122,7 +122,8 @@ def test_each_order_gets_a_new_token(account: Account, link: FaultyLink) -> None
     provider.remove(["n1"])
     provider.provision(ORDER)  # phase 23 replaces the node right away
     assert len(set(link.tokens)) == len(link.tokens) == 3
-    account.ec2.terminate_instances(InstanceIds=[account.id_of("n1")])  # by someone else
+    # Someone else terminates the instance.
+    account.ec2.terminate_instances(InstanceIds=[account.id_of("n1")])
     account.provider().provision(ORDER)
     assert len(set(link.tokens)) == 4
     file = Cluster("one", account.root).folder / "orders" / "n1"
@@ -242,7 +243,9 @@ def test_unusable_subnets_are_refused_before_ordering(account: Account) -> None:
     assert [each.key for each in mistakes_in({**account.params().model_dump(), **both})] == ["ec2_subnets"]
 
 
-def test_credentials_that_cannot_list_subnets_still_order(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ordering_works_with_credentials_that_cannot_list_subnets(
+    account: Account, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def refuse(*_: Any, **__: Any) -> None:
         raise ServiceException("UnauthorizedOperation", "You are not authorized to perform this operation.")
 

@@ -100,7 +100,7 @@ def test_the_clusters_group_is_planned_created_and_deleted(account):
     assert [each["GroupName"][:13] for each in own_groups(account)] == ["swarmbook-two"]
 
 
-def test_a_new_range_replaces_the_old_one_and_keeps_other_rules(account):
+def test_a_new_ssh_source_range_replaces_the_old_one_and_keeps_other_rules(account):
     build(account, ec2_ssh_from=HOME)
     id = own_groups(account)[0]["GroupId"]
     account.ec2.authorize_security_group_ingress(GroupId=id, IpPermissions=[rule("tcp", "10.1.0.0/16", 3306)])
@@ -109,7 +109,7 @@ def test_a_new_range_replaces_the_old_one_and_keeps_other_rules(account):
     assert sources(own_groups(account)[0]) == expected and len(account.instances()) == 3
 
 
-def test_existing_instances_join_the_group_and_keep_their_own(account):
+def test_existing_instances_join_the_cluster_security_group_and_keep_their_other_groups(account):
     provider = account.provider()
     provider.provision(provider.plan(NODES, []))
     before = {each["GroupId"] for each in account.instances()[0]["SecurityGroups"]}

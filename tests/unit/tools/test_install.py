@@ -32,7 +32,8 @@ class Sandbox:
         environment = {key: value for key, value in os.environ.items() if not key.startswith(("PIP_", "UV_"))}
         environment |= {"PIP_CONFIG_FILE": os.devnull, "PIP_FIND_LINKS": index, "PIP_RETRIES": "0"}
         environment |= {"UV_NO_CONFIG": "1", "UV_NO_CACHE": "1", "UV_OFFLINE": "1", "UV_FIND_LINKS": index}
-        environment |= {"https_proxy": "http://127.0.0.1:1", "no_proxy": ""}  # pip also queries PyPI
+        # Point the proxy at a closed port, because pip would also query PyPI.
+        environment |= {"https_proxy": "http://127.0.0.1:1", "no_proxy": ""}
         command = [str(ROOT / "tools" / "install.sh"), *options, str(self.folder / "env"), str(lock)]
         return subprocess.run(command, capture_output=True, text=True, check=False, env=environment | settings)
 
@@ -64,18 +65,18 @@ def test_both_installers_refuse_a_wrong_hash(sandbox: Sandbox) -> None:
     assert sandbox.installers == []
 
 
-def test_uv_installs(sandbox: Sandbox) -> None:
+def test_uv_installs_the_locked_packages(sandbox: Sandbox) -> None:
     done = sandbox.install(sandbox.digest)
     assert (done.returncode, done.stderr, sandbox.installers) == (0, "", ["uv"])
 
 
-def test_pip_installs_where_uv_cannot(sandbox: Sandbox) -> None:
+def test_pip_is_the_fallback_if_uv_cannot_install(sandbox: Sandbox) -> None:
     done = sandbox.install(sandbox.digest, UV_FIND_LINKS=str(sandbox.folder / "nowhere"))
     assert (done.returncode, sandbox.installers) == (0, ["pip"])
     assert "trying pip" in done.stderr
 
 
-def test_an_extra_index_does_not_rule_out_uv(sandbox):
+def test_uv_is_still_used_with_an_extra_package_index(sandbox):
     done = sandbox.install(sandbox.digest, PIP_EXTRA_INDEX_URL="http://127.0.0.1:1/simple")
     assert (done.returncode, sandbox.installers) == (0, ["uv"])
 

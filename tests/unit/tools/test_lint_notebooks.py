@@ -132,7 +132,7 @@ MISTAKES: dict[str, tuple[Edit, str]] = {
 
 
 @pytest.mark.parametrize(("edit", "words"), MISTAKES.values(), ids=MISTAKES)
-def test_a_mistake_is_reported(linter: Any, tmp_path: Path, edit: Edit, words: str) -> None:
+def test_each_notebook_mistake_is_reported(linter: Any, tmp_path: Path, edit: Edit, words: str) -> None:
     data = valid_notebook(linter)
     edit(data)
     reported = "\n".join(map(str, linter.lint(write(tmp_path, data))))

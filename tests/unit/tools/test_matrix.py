@@ -39,13 +39,13 @@ def test_every_pair_of_values_occurs_in_a_row(all_rows) -> None:
     assert expected <= covered
 
 
-def test_the_first_rows_are_planned(from_nothing):
+def test_the_first_rows_of_the_matrix_can_be_planned(from_nothing):
     for row in itertools.islice(rows(), 8):
         assert_planned(row, from_nothing)
 
 
 @pytest.mark.long
-def test_every_row_is_planned(all_rows, from_nothing):
+def test_every_row_of_the_matrix_can_be_planned(all_rows, from_nothing):
     for row in all_rows:
         assert_planned(row, from_nothing)
 

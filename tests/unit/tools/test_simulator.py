@@ -84,7 +84,7 @@ def test_the_simulator_finds_a_cluster_that_never_recovers():
 
 
 def test_the_simulator_finds_an_election_with_several_writable_members(monkeypatch):
-    monkeypatch.setattr(election, "_as_reader", lambda *_: election.Decision(election.Action.OPEN))
+    monkeypatch.setattr(election, "_decide_as_reader", lambda *_: election.Decision(election.Action.OPEN))
     assert finds_violation(current_rules, "rule 3")
 
 
@@ -100,7 +100,7 @@ def test_the_simulator_finds_a_read_lock_that_is_tolerated_for_too_long(monkeypa
     assert finds_violation(current_rules, "s after read_lock")
 
 
-def test_a_restore_with_a_wrong_clock_is_right_or_refused():
+def test_a_restore_is_exact_or_refused_when_a_members_clock_is_wrong():
     assert {restore_with_a_wrong_clock(seed, 3) for seed in range(300)} == {True, False}
 
 
@@ -111,6 +111,6 @@ def test_the_simulator_finds_the_commits_that_release_0_2_0_omitted_with_a_fast_
 
 
 @pytest.mark.parametrize(("leaves", "message"), [(False, "s after stall"), (True, "lose their quorum")])
-def test_the_simulator_finds_a_stalled_member_that_never_or_always_leaves(monkeypatch, leaves, message):
+def test_the_simulator_finds_faulty_rules_for_when_a_stalled_member_leaves(monkeypatch, leaves, message):
     monkeypatch.setattr(stalls, "must_leave", lambda *_: leaves)
     assert finds_violation(current_rules, message)

@@ -17,7 +17,7 @@ from swarmbook.base.errors import ForeignData, WorldError
 from swarmbook.testing.errors import raises
 from swarmbook.workload import accounts
 from swarmbook.workload.accounts import (
-    ACCOUNTS,
+    ACCOUNT_COUNT,
     INITIAL_BALANCE,
     TABLE_COMMENT,
     TABLES,
@@ -217,9 +217,9 @@ def test_the_oracle_detects_a_duplicate_transfer(at: int, tmp_path_factory: pyte
     assert not verdict.passed and verdict.duplicated == (bank.transfers[at][:2],)
 
 
-@given(account=st.integers(0, ACCOUNTS - 1), delta=st.integers(-500, 500).filter(bool))
+@given(account=st.integers(0, ACCOUNT_COUNT - 1), delta=st.integers(-500, 500).filter(bool))
 def test_the_oracle_detects_a_changed_total(account: int, delta: int) -> None:
-    balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
+    balances = dict.fromkeys(range(ACCOUNT_COUNT), INITIAL_BALANCE)
     assert compare_with_journals([], Bank(balances, ())).passed
     verdict = compare_with_journals([], Bank({**balances, account: INITIAL_BALANCE + delta}, ()))
     assert not verdict.passed and verdict.total == TOTAL + delta and verdict.wrong_balances == (account,)
@@ -259,16 +259,16 @@ def test_the_oracle_detects_a_transfer_that_was_never_sent(completed_run: tuple[
 def lines(folder: Path, database: FakeDatabase | None = None) -> bytes:
     journal = JournalWriter(folder / "writer-1.jsonl", 1)
     writer = Writer(1, client(database or FakeDatabase()), journal, Tally(), 0.0)
-    (database or FakeDatabase()).balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
+    (database or FakeDatabase()).balances = dict.fromkeys(range(ACCOUNT_COUNT), INITIAL_BALANCE)
     for number in range(1, 6):
         writer.transfer(number)
     journal.close()
     return (folder / "writer-1.jsonl").read_bytes()
 
 
-def test_a_journal_is_read_back(tmp_path: Path) -> None:
+def test_a_written_journal_can_be_read_back(tmp_path: Path) -> None:
     database = FakeDatabase()
-    database.balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
+    database.balances = dict.fromkeys(range(ACCOUNT_COUNT), INITIAL_BALANCE)
     result = parse_journal(lines(tmp_path, database), "x")
     assert result.writer == 1 and result.acknowledged == {1, 2, 3, 4, 5} and result.ended and not result.unknown
     with pytest.raises(FileExistsError):
@@ -277,7 +277,7 @@ def test_a_journal_is_read_back(tmp_path: Path) -> None:
 
 def test_a_truncated_journal_is_read_up_to_its_last_complete_line(tmp_path: Path) -> None:
     database = FakeDatabase()
-    database.balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
+    database.balances = dict.fromkeys(range(ACCOUNT_COUNT), INITIAL_BALANCE)
     data = lines(tmp_path, database)
     for length in range(len(data)):
         result = parse_journal(data[:length], "x")
@@ -290,7 +290,7 @@ def test_a_truncated_journal_is_read_up_to_its_last_complete_line(tmp_path: Path
 
 def test_a_modified_journal_is_rejected(tmp_path: Path) -> None:
     database = FakeDatabase()
-    database.balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
+    database.balances = dict.fromkeys(range(ACCOUNT_COUNT), INITIAL_BALANCE)
     journal_lines = lines(tmp_path, database).splitlines(keepends=True)
     for at in range(len(journal_lines) - 1):
         for changed in (

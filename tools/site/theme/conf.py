@@ -7,7 +7,7 @@ html_title = "swarmbook"
 extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon"]
 # Notebooks are staged as Markdown under their original names, so that links to them work.
 source_suffix = {".md": "markdown", ".ipynb": "markdown", ".rst": "restructuredtext"}
-exclude_patterns = ["README.md"]  # the first page includes its beginning
+exclude_patterns = ["README.md"]  # the index page includes the beginning of the README instead
 highlight_language = "text"
 
 myst_enable_extensions = ["html_image"]

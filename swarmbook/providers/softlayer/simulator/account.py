@@ -90,8 +90,8 @@ class AccountFile:
         try:
             return Account.from_json(json.loads(self.path.read_text(encoding="utf-8")))
         except FileNotFoundError:
-            # Start a new account with different IDs. A process that served the previous account still regards its IDs
-            # as cancelled.
+            # Start a new account with IDs derived from the time. Old IDs must not be reused, because a process that
+            # served the previous account still regards them as cancelled.
             return Account(last_id=1_000_000 + int(time.time()) % 10_000_000 * 20, up_s=self._up_s)
         except (ValueError, TypeError, KeyError) as error:
             raise ValueError(

@@ -79,8 +79,8 @@ class Fault:
         )
 
 
-#: Error code, message and HTTP status for each fault kind. The rate limit error is the real one (softlayer-python issue
-#: 884), and the client matches on "Invalid API token.". The others are invented.
+#: Error code, message and HTTP status for each fault kind. Two messages are real: the rate limit error
+#: (softlayer-python issue 884), and "Invalid API token.", which the client looks for. The others are invented.
 _ERROR_RESPONSES: dict[str, tuple[str, str, int]] = {
     "rate-limit": (
         "SoftLayer_Exception_WebService_RateLimitExceeded",

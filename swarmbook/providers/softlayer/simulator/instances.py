@@ -1,4 +1,4 @@
-"""Back simulated instances with lab machines."""
+"""Run each simulated instance as a lab machine."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ class LabInstances:
             error = self._errors.get(id)
         machine = self._machines_by_name().get(str(id))
         if id in self._cancelled:
-            if machine is not None and not working:  # the previous removal failed
+            if machine is not None and not working:  # the previous removal failed, so try again
                 self._run_in_background(id, lambda: self._remove(id))
             return Condition(
                 transaction=f"Reclaim ({error})" if error else "Reclaim", gone=machine is None and not working
@@ -97,7 +97,7 @@ class LabInstances:
                     previous.join()
                 try:
                     work()
-                except Exception as error:  # reported by the next call to condition()
+                except Exception as error:  # store the error, which the next call to condition() reports
                     self._errors[id] = error
                 finally:
                     self._cached_at = float("-inf")
@@ -123,12 +123,12 @@ class LabInstances:
         for machine in machines.all(name):
             if machine.state is not MachineState.CREATED:
                 return
-            machines.remove(name, None)  # the creating process was killed
+            machines.remove(name, None)  # remove the partial machine, whose creating process was killed
         require_lab_host(machines.engine)
         image = guest_image(machines.engine, self._base_image)
         with self._network_lock:
             machines.ensure_network()
-            # A small random subnet is unlikely to hide a network that this computer uses.
+            # Use a small random subnet, which is unlikely to overlap a network that this computer uses.
             vlan = machines.ensure_second_network("10.{}.{}.0/24".format(*random.sample(range(64, 192), 2)))
             # Docker only knows the addresses of existing machines, so track those of machines being created.
             free = machines.addresses([*map(str, range(len(self._reserved_addresses))), name]).values()
@@ -148,4 +148,4 @@ class LabInstances:
         machines.remove(str(id), node_image(engine))
         with self._network_lock:
             if not machines.all():
-                machines.destroy(None)  # the network too
+                machines.destroy(None)  # the last machine is gone, so remove the network too

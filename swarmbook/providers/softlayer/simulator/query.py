@@ -131,7 +131,8 @@ def _matches_operation(value: Any, criterion: Mapping[str, Any]) -> bool:
         number, limit = float(text), float(operand)
         return bool({"<": number < limit, ">": number > limit, "<=": number <= limit, ">=": number >= limit}[operator])
     checks: dict[str, bool] = {
-        "_=": lower == operand.lower(),  # must be exact: the client uses it to resolve a hostname before cancelling
+        # The match must be exact, because the client uses it to resolve a hostname before it cancels an instance.
+        "_=": lower == operand.lower(),
         "*=": operand.lower() in lower,
         "^=": lower.startswith(operand.lower()),
         "$=": lower.endswith(operand.lower()),

@@ -31,7 +31,7 @@ class Simulator:
     def __init__(self, cloud: Cloud, port: int = 0) -> None:
         self.cloud = cloud
         self._stopping = threading.Event()
-        cloud.pause = self._stopping.wait  # a fault that waits must not keep the server from stopping
+        cloud.pause = self._stopping.wait  # a request that a fault is delaying must not keep the server from stopping
         self._server = _Server(("127.0.0.1", port), cloud)
         self._thread = threading.Thread(
             target=self._server.serve_forever, kwargs={"poll_interval": 0.05}, name="rehearsal", daemon=True
@@ -110,7 +110,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._send(404, b"REHEARSAL: not found", "text/plain")
 
     def _refuse(self, status: int, message: bytes) -> None:
-        self.close_connection = True  # the request body has not been read
+        self.close_connection = True  # close the connection, because the request body has not been read
         self._send(status, message, "text/plain")
 
     do_GET = do_POST = do_PUT = do_DELETE = _handle

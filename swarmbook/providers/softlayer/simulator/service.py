@@ -16,7 +16,7 @@ from swarmbook.providers.softlayer.simulator import AccountFile, Cloud, Fault, S
 from swarmbook.providers.softlayer.simulator.auth import read_key
 from swarmbook.providers.softlayer.simulator.instances import LabInstances
 
-#: Default boot time of an instance, in seconds. It is long enough to show the progress output.
+#: Default boot time of an instance, in seconds. It is long enough for the user to see the progress output.
 DEFAULT_BOOT_S = 20.0
 
 

@@ -78,7 +78,7 @@ def test_an_exec_with_empty_output_is_retried(tmp_path: Path) -> None:
     assert node.near == "10.0.0.1", "the gateway is the address that reaches the published ports"
 
 
-def test_a_lab_of_another_folder_is_refused(tmp_path: Path) -> None:
+def test_a_lab_owned_by_another_project_folder_is_refused(tmp_path: Path) -> None:
     (tmp_path / "other").mkdir()
     with pytest.raises(ForeignData) as caught:
         Machines(engine_with(Api(tmp_path / "other", [])), "lab", tmp_path).all()

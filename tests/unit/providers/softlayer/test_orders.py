@@ -34,12 +34,12 @@ def place(*listed: Instance) -> int:
 
 
 @pytest.mark.parametrize("other", OTHERS)
-def test_a_lost_order_is_found_among_other_instances(other: str) -> None:
+def test_an_instance_is_found_by_name_after_its_order_response_is_lost(other: str) -> None:
     assert place(OTHERS[other], SW2) == 12
 
 
 @pytest.mark.parametrize("other", OTHERS)
-def test_another_instance_is_not_mistaken_for_a_lost_order(other: str) -> None:
+def test_another_instance_is_not_adopted_after_an_order_response_is_lost(other: str) -> None:
     with pytest.raises(OrderUncertain) as caught:
         place(OTHERS[other])
     assert "slcli vs list --hostname sw2" in (caught.value.next or "")

@@ -323,10 +323,10 @@ def test_an_order_with_a_lost_response_is_found_and_not_repeated(
     assert len(nodes) == 3 and all(guest.tags == ["swarmbook-lab"] for guest in cloud.guests.values())
 
 
-def test_an_order_with_a_lost_response_is_found_by_name_without_a_mark(
+def test_an_instance_without_an_ownership_mark_is_found_by_name_after_a_lost_response(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """If the service does not return the mark, a new instance with the ordered name is the ordered one."""
+    """If the service does not return the ownership mark, a new instance with the ordered name counts as the order."""
     monkeypatch.setattr(SoftLayerProvider, "_ownership_mark", lambda self, name: "")
     cloud.faults.add(Fault("lost-answer", ORDER, times=1, seconds=60))
     softlayer = provider(timeout_s=3)
@@ -460,7 +460,7 @@ def test_a_cluster_of_the_same_name_in_another_folder_removes_nothing(
 
 
 @pytest.mark.parametrize("proof", ["mark", "key", "inventory"])
-def test_one_proof_of_ownership_is_enough(
+def test_an_untagged_instance_is_recognized_by_any_single_proof_of_ownership(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud, home: Path, proof: str
 ) -> None:
     """The instances lack tags, as after an interrupted run. Earlier releases stored no key fingerprint."""
@@ -738,7 +738,7 @@ def test_cancellation_survives_a_lost_response(
     assert cloud.guests == {}
 
 
-def test_prerequisites_are_credentials_or_a_local_engine(
+def test_the_provider_requires_credentials_or_a_local_engine_for_the_simulator(
     provider: Callable[..., SoftLayerProvider], monkeypatch: pytest.MonkeyPatch, rehearsal: Simulator
 ) -> None:
     (missing,) = provider(sl_endpoint="").prerequisites()
@@ -750,7 +750,8 @@ def test_prerequisites_are_credentials_or_a_local_engine(
     (engine,) = provider(sl_endpoint="rehearsal").prerequisites()
     assert engine.name == "Docker Engine for the machines"
     assert local_engine() is None
-    gc.collect()  # collect docker-py's leaked socket here; pyproject.toml filters its warning
+    # Garbage-collect docker-py's leaked socket in this test. pyproject.toml filters the resulting warning.
+    gc.collect()
 
 
 # -- credentials and endpoints -------------------------------------------------------------------------------------------
@@ -826,7 +827,7 @@ def test_nothing_is_ordered_if_the_build_would_fail(steps, cloud, monkeypatch, t
     assert cloud.guests == {}
 
 
-def test_the_steps_price_order_and_cancel_with_confirmation(
+def test_the_steps_show_the_price_and_require_confirmation_to_order_and_cancel(
     steps: Callable[..., Book], cloud: Cloud, home: Path
 ) -> None:
     price = provision.price(steps()).table.to_text()

@@ -19,7 +19,7 @@ from swarmbook.providers.softlayer.simulator.faults import ServiceError
 from swarmbook.providers.softlayer.simulator.query import apply_mask, parse_mask, select
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJm5hn7tLcyTyPHwZ1cWu9oTqGQ2nXm3Qd0p0r3m1cPZ someone"
-FINGERPRINT = "45:28:4c:51:2c:c4:17:25:5c:37:55:fb:7e:44:6b:b7"  # ssh-keygen -E md5 -lf
+FINGERPRINT = "45:28:4c:51:2c:c4:17:25:5c:37:55:fb:7e:44:6b:b7"  # from `ssh-keygen -E md5 -lf`
 SPEC = {
     "hostname": "sw1", "domain": "example.com", "cpus": 2, "memory": 4096, "datacenter": "dal10", "os_code": "UBUNTU_22_64", "hourly": True, "local_disk": True,
     "disks": ["25", "100"], "nic_speed": 100, "public_vlan": 2000001, "private_vlan": 2000002,

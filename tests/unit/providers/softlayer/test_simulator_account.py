@@ -91,7 +91,8 @@ def test_an_id_is_never_reused(tmp_path: Path) -> None:
     call_api(serving, "Virtual_Guest::deleteObject", id=first)
     assert call_api(serving, "Account::getVirtualGuests") == [] and not file.exists()
     until = time.time() + 3
-    while int(time.time()) == int(until) - 3:  # an account is created at most once a second
+    # Wait for the next second, because a new account's IDs are derived from the time in seconds.
+    while int(time.time()) == int(until) - 3:
         time.sleep(0.01)
     second = call_api(serving, "Virtual_Guest::createObject", ORDER)["id"]  # type: ignore[index]
     (guest,) = call_api(serving, "Account::getVirtualGuests")  # type: ignore[misc]
