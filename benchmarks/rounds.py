@@ -103,7 +103,7 @@ class _RepositoryWriter:
         return name
 
 
-def fill(folder: Path, rounds: int, shard_size: int, step: timedelta = timedelta(minutes=1)) -> None:
+def fill_repository(folder: Path, rounds: int, shard_size: int, step: timedelta = timedelta(minutes=1)) -> None:
     """Fill a repository with the snapshots of ``rounds`` past scheduler rounds, including a daily backup."""
     main = shard = _RepositoryWriter(folder)
     now, per_day = datetime.now(timezone.utc), timedelta(days=1) // step
@@ -154,7 +154,7 @@ def main() -> None:
         ):
             try:
                 os.environ["RESTIC_CACHE_DIR"] = f"{folder}/cache"
-                fill(Path(folder, "db"), rounds - options.repeat - 1, shards.SHARD_SEGMENTS)
+                fill_repository(Path(folder, "db"), rounds - options.repeat - 1, shards.SHARD_SEGMENTS)
                 with multiprocessing.get_context("fork").Pool(1) as pool:
                     result = pool.apply(_measure, (f"rest:http://{at}/db/", folder, options.repeat))
                 print(f"after {rounds:,} rounds: {result}", flush=True)

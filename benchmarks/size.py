@@ -110,7 +110,7 @@ def _free_space(control: DrillLab) -> None:
         control.retry_sql(node, "SET wsrep_sync_wait = 1; SELECT 1 FROM mysql.wsrep_cluster")
         control.sql(node, "FLUSH LOCAL BINARY LOGS; PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY")
         control.run(node, sh("rm -rf @{folder}/replaced-*; fstrim -a || true", folder=data_folder(control.book.params)))
-    control.forget_aside()
+    control.remove_moved_data()
 
 
 def _state_transfer(control: DrillLab) -> float:

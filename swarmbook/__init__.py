@@ -63,6 +63,6 @@ _extensions.register(
     services="swarmbook.components.services:ClusterServices",
     adapt_examples="swarmbook.params.names:adapt_examples",
     check_parameters="swarmbook.params.checks:cross_checks",
-    setting_entries="swarmbook.params.server_settings:as_entries",
+    setting_entries="swarmbook.params.server_settings:to_setting_entries",
     topology="swarmbook.components.topology:topology",
 )

@@ -15,7 +15,7 @@ from typing import Literal, get_args, get_origin
 
 from swarmbook.base.catalog import catalog_entries
 from swarmbook.params import Params
-from swarmbook.params.groups import by_topic
+from swarmbook.params.groups import parameters_by_topic
 
 ROOT = Path(__file__).resolve().parents[1]
 DOCS = ROOT / "docs"
@@ -24,7 +24,7 @@ DOCS = ROOT / "docs"
 def parameters() -> str:
     """Render the page of every parameter, with its default and description."""
     rows: dict[str, list[str]] = {}
-    for group, name in ((topic, name) for topic, names in by_topic().items() for name in names):
+    for group, name in ((topic, name) for topic, names in parameters_by_topic().items() for name in names):
         field = Params.model_fields[name]
         text = (field.description or "").replace("|", "\\|").replace("<", "&lt;")
         choices = get_args(field.annotation) if get_origin(field.annotation) is Literal else ()

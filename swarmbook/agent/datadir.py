@@ -21,7 +21,7 @@ from swarmbook.agent.history import (
     read_forks,
     read_position,
 )
-from swarmbook.agent.paths import CONFIG, DATA, EVICTED, ROOT, RUN, SAVED_VIEW, SERVER_STATUS, SOCKET
+from swarmbook.agent.paths import CONFIG, DATA, EVICTED_MARKER, ROOT, RUN, SAVED_VIEW, SERVER_STATUS, SOCKET
 from swarmbook.agent.processes import AS_MYSQL, Processes, StartFailed, as_mysql, log, show_errors
 from swarmbook.agent.startup import Orders, View
 
@@ -144,7 +144,7 @@ def examine(processes: Processes) -> tuple[Data, str]:
     with as_mysql():
         errors = read(SERVER_STATUS)
     if "Inconsistency detected" in errors and not lost_vote_with_unique_data(errors):
-        write(EVICTED, time.strftime("%FT%TZ\n", time.gmtime()))
+        write(EVICTED_MARKER, time.strftime("%FT%TZ\n", time.gmtime()))
     return Data(Condition.UNSAFE, position, forks, lost_vote_with_unique_data(errors)), recovered
 
 

@@ -8,7 +8,7 @@ from swarmbook.agent.client import Client
 from swarmbook.agent.election_sql import Poll
 from swarmbook.agent.evs_timeouts import (
     LARGE_GROUP_TIMEOUTS,
-    PATIENT,
+    LONG_TIMEOUTS,
     TimeoutPolicy,
     provider_option_statements,
     statements,
@@ -40,7 +40,7 @@ class TimeoutControl:
         # Stop at the first member that is not Synced, because this agent's status ages during the requests.
         if (
             not self._policy.is_short
-            and timeouts not in (PATIENT, LARGE_GROUP_TIMEOUTS)
+            and timeouts not in (LONG_TIMEOUTS, LARGE_GROUP_TIMEOUTS)
             and not all(map(is_synced, self._peers))
         ):
             self._policy.postpone(now)

@@ -38,7 +38,7 @@ class Timeouts:
 
 #: The long timeouts, which are used while the membership changes. They are Galera's defaults, except for
 #: join_retrans_s: with the default of 1 s, a join took two seconds longer.
-PATIENT = Timeouts(5.0, 15.0, 1.0)
+LONG_TIMEOUTS = Timeouts(5.0, 15.0, 1.0)
 #: The short timeouts for a stable group, by the parameter ``galera_network``. On other networks, the timeouts are never
 #: changed.
 SHORT_TIMEOUTS = {"lan": Timeouts(2.0, 15.0, 0.3), "fast": Timeouts(1.0, 15.0, 0.3)}
@@ -58,14 +58,14 @@ class TimeoutPolicy:
     def __init__(self, network: str) -> None:
         self._short = SHORT_TIMEOUTS.get(network)
         # Start with the timeouts that the server was started with.
-        self._applied: Timeouts | None = PATIENT if self._short else None
+        self._applied: Timeouts | None = LONG_TIMEOUTS if self._short else None
         self._view = ""
         self._stable_since = float("-inf")
 
     @property
     def is_short(self) -> bool:
         """Whether the short timeouts are in effect."""
-        return self._applied not in (None, PATIENT, LARGE_GROUP_TIMEOUTS)
+        return self._applied not in (None, LONG_TIMEOUTS, LARGE_GROUP_TIMEOUTS)
 
     def next_timeouts(self, view: str, synced: bool, now: float, members: int, broken: bool = False) -> Timeouts | None:
         """Return the timeouts to apply now, or None if they need no change.
@@ -85,7 +85,7 @@ class TimeoutPolicy:
         # A partitioned large group keeps its timeouts, so that the partitions can merge again.
         large = members > MAX_SMALL_GROUP_SIZE or (self._applied == LARGE_GROUP_TIMEOUTS and not synced)
         short = TIMEOUTS_AFTER_DISCONNECT if broken and self.is_short else self._short
-        desired = LARGE_GROUP_TIMEOUTS if large else short if settled else PATIENT
+        desired = LARGE_GROUP_TIMEOUTS if large else short if settled else LONG_TIMEOUTS
         return desired if desired != self._applied else None
 
     def record_applied(self, timeouts: Timeouts) -> None:

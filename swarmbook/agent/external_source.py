@@ -11,7 +11,7 @@ from swarmbook.agent.paths import ROOT
 PREFIX = "external.server/"
 LOGIN_FILE, CA_FILE = ROOT / "source.json", ROOT / "source-ca.pem"
 #: The name of a GET_LOCK() lock. While a session holds the lock, the agent leaves the replica to that session.
-HOLD_LOCK = "swarmbook.replica"
+REPLICA_CONTROL_LOCK = "swarmbook.replica"
 
 
 def _literal(text: str) -> str:

@@ -12,7 +12,7 @@ SAVED_VIEW = DATA / "gvwstate.dat"
 #: The server's last errors, which show why it left the cluster. The next server start replaces the file.
 SERVER_STATUS = DATA / "wsrep_status.json"
 #: Holds the time of the member's last eviction over a schema change, until an operator deletes the file.
-EVICTED = ROOT / "evicted"
+EVICTED_MARKER = ROOT / "evicted"
 #: The folder for runtime files. Only root may write to it, because root would follow a symlink that the server placed
 #: there.
 RUN = Path("/run/galera")

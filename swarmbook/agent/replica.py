@@ -26,7 +26,7 @@ CREATE_TABLE = (
 #: Runs on every poll. A server without this table is not a standby.
 SOURCE_QUERY = "SELECT 'following', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1;"
 #: The column for the source's cluster UUID, which tables from version 0.1.0 lack.
-ADD_HISTORY = "ALTER TABLE swarmbook.following ADD COLUMN IF NOT EXISTS history VARCHAR(36) NOT NULL DEFAULT '';"
+ADD_HISTORY_COLUMN = "ALTER TABLE swarmbook.following ADD COLUMN IF NOT EXISTS history VARCHAR(36) NOT NULL DEFAULT '';"
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 #: Seconds between checks of the replica.
 POLL_INTERVAL_S = 1.0
@@ -215,7 +215,7 @@ class ReplicaControl:
                 self._pending = address, self._query_source(*address, following.login)
 
     def _is_controlled_by_session(self) -> bool:
-        return ["0"] in self._query(f"SELECT IS_FREE_LOCK('{external_source.HOLD_LOCK}');")
+        return ["0"] in self._query(f"SELECT IS_FREE_LOCK('{external_source.REPLICA_CONTROL_LOCK}');")
 
     def _check_source(self, following: ReplicationSource, address: tuple[str, int], output: str) -> bool:
         """Tell whether a source member is ready and has the recorded cluster UUID. If not, log the reason."""
@@ -243,7 +243,7 @@ class ReplicaControl:
         record = f"UPDATE swarmbook.following SET history = '{current}' WHERE id = 1 AND history = '';"  # noqa: S608 - matched by UUID
         rows = self._query(read)
         if ["history", ""] in rows or any(row[0].startswith("ERROR 1054") for row in rows):
-            rows = self._query(ADD_HISTORY, record, read, timeout_s=20.0)
+            rows = self._query(ADD_HISTORY_COLUMN, record, read, timeout_s=20.0)
         return next((row[1] for row in rows if row[0] == "history"), "")
 
     def _start(self, following: ReplicationSource, address: tuple[str, int]) -> None:

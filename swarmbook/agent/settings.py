@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from swarmbook.agent.evs_timeouts import LARGE_GROUP_TIMEOUTS, MAX_SMALL_GROUP_SIZE, PATIENT, Timeouts
+from swarmbook.agent.evs_timeouts import LARGE_GROUP_TIMEOUTS, LONG_TIMEOUTS, MAX_SMALL_GROUP_SIZE, Timeouts
 from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SETTINGS, SOCKET
 from swarmbook.agent.processes import StartFailed
 
@@ -155,7 +155,11 @@ class Settings:
     def timeouts(self, size: int) -> Timeouts:
         """Return the group timeouts with which a server starts. The agent shortens them once the group is settled."""
         return (
-            _WAN_TIMEOUTS if self.network == "wan" else LARGE_GROUP_TIMEOUTS if size > MAX_SMALL_GROUP_SIZE else PATIENT
+            _WAN_TIMEOUTS
+            if self.network == "wan"
+            else LARGE_GROUP_TIMEOUTS
+            if size > MAX_SMALL_GROUP_SIZE
+            else LONG_TIMEOUTS
         )
 
     def configuration(self, peers: str, size: int, extra_lines: Sequence[str] = (), socket: Path = SOCKET) -> str:

@@ -7,12 +7,12 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from swarmbook.agent.paths import EVICTED, ROOT
+from swarmbook.agent.paths import EVICTED_MARKER, ROOT
 from swarmbook.agent.replica import Replica
 from swarmbook.agent.stalls import Progress
 
 #: Holds the certificate expiry metrics. The entrypoint writes it when it installs the certificates.
-CERTIFICATES = "/run/galera/certificates"
+CERTIFICATE_METRICS_FILE = "/run/galera/certificates"
 
 
 @dataclass(frozen=True)
@@ -51,7 +51,7 @@ def metrics(status: Status, writer: bool, reader: bool, fresh: bool, waits_for: 
     """Return the status as Prometheus metrics. A stale status reports no role and no primary component."""
     gauges = {
         "writer": writer, "synced": reader, "primary": fresh and status.primary, "open": fresh and not status.read_only, "term": status.term, "fresh": fresh,
-        "diverged_datadirs": len(list(ROOT.glob("forked-*"))), "evicted": EVICTED.exists(), "connections_exhausted": fresh and status.full,
+        "diverged_datadirs": len(list(ROOT.glob("forked-*"))), "evicted": EVICTED_MARKER.exists(), "connections_exhausted": fresh and status.full,
     }  # fmt: skip
     if fresh and status.follows:
         gauges["follows"] = True
@@ -65,7 +65,7 @@ def metrics(status: Status, writer: bool, reader: bool, fresh: bool, waits_for: 
     if waits_for:
         lines.append("# TYPE swarmbook_member_waiting_for gauge")
         lines += [f'swarmbook_member_waiting_for{{member="{name}"}} 1' for name in waits_for]
-    with contextlib.suppress(OSError), open(CERTIFICATES, encoding="ascii") as file:
+    with contextlib.suppress(OSError), open(CERTIFICATE_METRICS_FILE, encoding="ascii") as file:
         lines.append(file.read().strip())
     return "\n".join(lines)
 

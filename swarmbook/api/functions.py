@@ -134,7 +134,9 @@ def run(
         )
     if resume is not None:
         stored, parent = selection.run_to_resume(Path(resume), given, overridden)
-        return Session(stored, parent.left(), "run", parent=parent, checks_only=parent.checks_only, **options).run()
+        return Session(
+            stored, parent.notebooks_to_run(), "run", parent=parent, checks_only=parent.checks_only, **options
+        ).run()
     if plan is not None:
         file = None if isinstance(plan, Plan) else Path(plan)
         stored, trusted_plan = selection.plan_to_apply(

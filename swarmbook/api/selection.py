@@ -191,7 +191,7 @@ def plan_to_apply(
     plan: Plan | Path, params: Params | None, named: Sequence[str], digest: str | None
 ) -> tuple[Params, Plan]:
     """Return the plan to apply and its parameters. A plan that is read from a file must be trusted."""
-    from swarmbook.book.notebook_plan import review_of
+    from swarmbook.book.notebook_plan import build_review
     from swarmbook.phases.planner import notebook_hash
     from swarmbook.record.trust import require_trusted_plan
 
@@ -219,7 +219,7 @@ def plan_to_apply(
     cluster = Cluster(stored.cluster)
     shown = loaded.reviews.items()
     if loaded.cluster != cluster.name or any(
-        r != review_of(own_notebook(n), loaded.parameters, cluster) for n, r in shown
+        r != build_review(own_notebook(n), loaded.parameters, cluster) for n, r in shown
     ):
         raise UsageError(
             "the code or values that the plan shows differ from those that would run",

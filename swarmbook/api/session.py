@@ -254,7 +254,7 @@ class Session:
         signatures: list[tuple[Path, SignatureInfo]],
     ) -> RunResult:
         from swarmbook.record.evidence import Evidence
-        from swarmbook.record.runs import new_folder
+        from swarmbook.record.runs import create_run_folder
         from swarmbook.record.signing import Signing
         from swarmbook.runner.console import Console
         from swarmbook.runner.run import run_notebooks
@@ -267,7 +267,7 @@ class Session:
             and all(n.is_plain for n in self._user_notebooks.values())
         )
         with cluster.lock(self.command):
-            folder = new_folder(cluster.root / "runs" / self.params.cluster)
+            folder = create_run_folder(cluster.root / "runs" / self.params.cluster)
             env = {
                 **RunFolder(folder).environment(),
                 "SWARMBOOK_HOME": str(cluster.root),

@@ -58,18 +58,18 @@ def find_entry(code: Code, seen: str | None = None) -> CatalogEntry | None:
 
     If the code has no entry, find an entry that matches ``seen``, which is a message from a host or a server.
     """
-    for candidate in (code, recognise(seen or "")):
+    for candidate in (code, code_for_message(seen or "")):
         for failure in catalog_entries():
             if candidate in failure.codes:
                 return failure
     return None
 
 
-def recognise(foreign: str) -> Code | None:
+def code_for_message(foreign: str) -> Code | None:
     """Return the error code for a message from an engine or a server.
 
     Example:
-        >>> recognise("write /layer.tar: no space left on device")
+        >>> code_for_message("write /layer.tar: no space left on device")
         <Code.DISK_FULL: 'disk-full'>
     """
     if not foreign:

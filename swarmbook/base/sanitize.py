@@ -35,12 +35,12 @@ def _escape_match(found: re.Match[str]) -> str:
     return found[0].encode("unicode_escape", "surrogatepass").decode("ascii")
 
 
-def plain_data(data: Any) -> Any:
+def sanitize_data(data: Any) -> Any:
     """Apply :func:`plain` to every string in parsed JSON, including the keys."""
     if isinstance(data, str):
         return plain(data)
     if isinstance(data, dict):
-        return {plain(key) if isinstance(key, str) else key: plain_data(value) for key, value in data.items()}
+        return {plain(key) if isinstance(key, str) else key: sanitize_data(value) for key, value in data.items()}
     if isinstance(data, list):
-        return [plain_data(value) for value in data]
+        return [sanitize_data(value) for value in data]
     return data

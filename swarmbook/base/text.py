@@ -76,13 +76,13 @@ def _increment_last_number(name: str) -> str:
     return f"{found[1]}{int(found[2]) + 1:0{len(found[2])}}{found[3]}" if found else ""
 
 
-def gib(size: float) -> str:
+def format_size(size: float) -> str:
     """Format a size in bytes for display.
 
     A decimal is shown only where it matters, so that small fluctuations do not change the output.
 
     Example:
-        >>> gib(2**29), gib(41.4 * 2**30), gib(2**41)
+        >>> format_size(2**29), format_size(41.4 * 2**30), format_size(2**41)
         ('0.5 GiB', '41 GiB', '2.0 TiB')
     """
     if size >= 2**40:

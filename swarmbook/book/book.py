@@ -26,7 +26,7 @@ from swarmbook.params.standalone import host_names
 from swarmbook.render.widgets import confirm_box, is_interactive_kernel
 from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script
-from swarmbook.ssh.fleet import HOSTS_AT_ONCE, Fleet, fan_out
+from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, Fleet, fan_out
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, ChangeRefused, Host
 from swarmbook.ssh.listed import ListedHost, with_openssh_defaults
 from swarmbook.ssh.routes import RouteSettings
@@ -212,7 +212,7 @@ class Book:
 
     def engines(self, names: Iterable[str] | None = None) -> dict[str, Engine]:
         """Return the Docker clients of several nodes; by default of all ready nodes."""
-        return fan_out(self.engine, {name: name for name in self.ready(names)}, HOSTS_AT_ONCE)
+        return fan_out(self.engine, {name: name for name in self.ready(names)}, MAX_CONCURRENT_HOSTS)
 
     def grants(self, word: str, things: list[str]) -> bool:
         """Tell whether the user has typed the confirmation word for exactly these items.

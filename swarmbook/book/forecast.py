@@ -29,13 +29,13 @@ class Forecast:
     Args:
         absent: Nodes that an earlier step must create or prepare. They are not probed, and are assumed to start empty.
         deleted: Nodes whose machines an earlier step deletes.
-        unknown: The reason why later steps cannot be planned; empty if they can.
+        unplannable_reason: The reason why later steps cannot be planned; empty if they can.
         managers: Nodes that will be swarm managers.
         restored: The node to which a snapshot will be restored, and that snapshot; None if there is no restore.
     """
 
     absent: set[str] = field(default_factory=set)
-    unknown: str = ""
+    unplannable_reason: str = ""
     managers: set[str] = field(default_factory=set)
     restored: tuple[str, str] | None = None
     steps: list[PlannedStep] = field(default_factory=list)
@@ -101,8 +101,8 @@ def plan_step(book: PlannedBook, step: Step[Any, Any]) -> None:
         SwarmbookError: An error that would also stop the run.
     """
     ahead = book.ahead
-    if ahead.unknown:
-        ahead.steps.append(PlannedStep(book.phase, step.name, unknown=ahead.unknown))
+    if ahead.unplannable_reason:
+        ahead.steps.append(PlannedStep(book.phase, step.name, unknown=ahead.unplannable_reason))
         return
     found: Any = None
     observed = False

@@ -14,7 +14,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import LockHeld
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
+from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.lease import LEASE_TIMEOUT_S, Lease
 from swarmbook.state.cluster import Cluster
@@ -66,7 +66,7 @@ def lock_nodes(book: Book, what: str) -> Iterator[None]:
         return held[host.name]
 
     try:
-        leases = fan_out(acquire, hosts, HOSTS_AT_ONCE)
+        leases = fan_out(acquire, hosts, MAX_CONCURRENT_HOSTS)
         busy = {name: lease.holder for name, lease in leases.items() if lease.holder is not None}
         if busy:
             raise LockHeld(
@@ -79,4 +79,4 @@ def lock_nodes(book: Book, what: str) -> Iterator[None]:
             )
         yield
     finally:
-        fan_out(Lease.release, held, HOSTS_AT_ONCE)
+        fan_out(Lease.release, held, MAX_CONCURRENT_HOSTS)

@@ -24,7 +24,7 @@ from swarmbook.ssh.hosts import ChangeRefused
 from swarmbook.state.cluster import Cluster
 
 
-def review_of(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: Cluster) -> Review:
+def build_review(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: Cluster) -> Review:
     """Collect a notebook's code and the values that it will receive. Secrets are masked."""
     cluster.register_secrets()
     register_references([stored, [each.default for each in notebook.parameters.values()]], cluster.root)
@@ -49,7 +49,7 @@ def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -
         SwarmbookError: The run would stop at this error.
     """
     name, steps = notebook.reference, earlier.ahead.steps
-    if earlier.ahead.unknown or earlier.ahead.absent or notebook.is_plain:
+    if earlier.ahead.unplannable_reason or earlier.ahead.absent or notebook.is_plain:
         reason = "the whole notebook will run" if notebook.is_plain else "the cluster is not ready"
         steps.append(PlannedStep(name, notebook.path.name, unknown=reason))
         return

@@ -15,7 +15,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, json_option, say
 from swarmbook.cli.completion import node_names
 from swarmbook.cli.status import cluster_option, find_node, select_cluster
-from swarmbook.docker.local import NODE_ENGINE_VARIABLE, OWN_ENGINE_VARIABLE, VARIABLES, own_environment
+from swarmbook.docker.local import NODE_ENGINE_VARIABLE, OWN_ENGINE_VARIABLE, VARIABLES, local_engine_environment
 from swarmbook.model.node import Node
 from swarmbook.state.cluster import Cluster
 
@@ -35,7 +35,7 @@ def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
     """
     from swarmbook.docker.tunnel import socket_path
 
-    before, hint = own_environment().get("DOCKER_HOST", ""), ""
+    before, hint = local_engine_environment().get("DOCKER_HOST", ""), ""
     values: dict[str, str | None] = dict.fromkeys([*VARIABLES, NODE_ENGINE_VARIABLE, OWN_ENGINE_VARIABLE])
     if unset:
         values["DOCKER_HOST"] = before or None

@@ -90,13 +90,13 @@ def _images_table(engine: Engine | None, in_use: set[str], cluster: str) -> Tabl
 
 def _sizes_table(engine: Engine | None, in_use: set[str]) -> Table:
     from swarmbook.images.labels import PREFIX
-    from swarmbook.images.sizes import sizes_in
+    from swarmbook.images.sizes import image_sizes
 
     rows = [
         [tag.removeprefix(PREFIX).partition(":")[0], what, f"{size / 2**20:.1f}"]
         for tag in sorted(in_use)
         if engine is not None and engine.has_image(tag)
-        for what, size in sizes_in(engine, tag)
+        for what, size in image_sizes(engine, tag)
     ]
     return Table(["image", "package or file", "MiB"], rows)
 

@@ -109,7 +109,7 @@ def _ansible_inventory(params: Params) -> str:
 
 def _user_data(params: Params) -> str:
     """Return user data that authorizes the key for the configured users, with sudo for those other than root."""
-    from swarmbook.ssh.keys import find_public_key, public_part
+    from swarmbook.ssh.keys import derive_public_key, find_public_key
 
     file = home() / Path(params.ssh_key_file).expanduser() if params.ssh_key_file else Cluster(params.cluster).key_file
     if not file.is_file():
@@ -119,7 +119,7 @@ def _user_data(params: Params) -> str:
             wanted="the path of your private key in ssh_key_file",
             next="run ssh-keygen -t ed25519 -f KEY, and set ssh_key_file to that file",
         )
-    key = find_public_key(file) or public_part(file)
+    key = find_public_key(file) or derive_public_key(file)
     users = sorted({_login_user(entry.partition("=")[2], params) for entry in params.hosts} or {"root"})
     data: dict[str, Any] = {"ssh_pwauth": False}
     if "root" in users:

@@ -25,7 +25,7 @@ def metrics(params: Params, as_json: bool) -> None:
     metrics are collected over SSH, so no Prometheus server is required. For an unreachable node, swarmbook_node_up is
     0.
     """
-    from swarmbook.diagnosis.metrics import exposition, metrics_of
+    from swarmbook.diagnosis.metrics import metrics_of, render_prometheus_text
 
     require_machines(params, "metrics")
     with open_book(params) as book:
@@ -33,7 +33,7 @@ def metrics(params: Params, as_json: bool) -> None:
     if as_json:
         say(json.dumps([metric.to_json() for metric in samples], indent=2))
     else:
-        say(exposition(samples, params.cluster), nl=False)
+        say(render_prometheus_text(samples, params.cluster), nl=False)
 
 
 @click.command(epilog=example("swarmbook alerts params/lab.yaml"))

@@ -67,7 +67,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
     from swarmbook.record.audit import audit as audit_run
     from swarmbook.record.index import write_index
     from swarmbook.record.manifest import FILE
-    from swarmbook.record.mismatch import UNTRUSTED
+    from swarmbook.record.mismatch import EXIT_UNTRUSTED
     from swarmbook.record.report import write_report
     from swarmbook.record.runs import RUN_FOLDER_NAME
 
@@ -80,7 +80,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
     if (run / FILE).is_file():
         audited = audit_run(run, home())
         signature = (
-            audited.signature if audited.exit_code in (0, UNTRUSTED) else f"failed verification: {audited.finding}"
+            audited.signature if audited.exit_code in (0, EXIT_UNTRUSTED) else f"failed verification: {audited.finding}"
         )
     try:
         written = {"report": os.path.relpath(write_report(run, before=before, out=out, signature=signature))}
@@ -144,12 +144,12 @@ def audit(
     from swarmbook.model.ledger import FILE
     from swarmbook.record.audit import audit as audit_run
     from swarmbook.record.audit_all import audit_all
-    from swarmbook.record.mismatch import UNTRUSTED
-    from swarmbook.record.runs import runs_in
+    from swarmbook.record.mismatch import EXIT_UNTRUSTED
+    from swarmbook.record.runs import list_run_folders
     from swarmbook.record.trust import remember_signer
 
     report: Report | HistoryAudit
-    if not (folder / FILE).exists() and runs_in(folder):
+    if not (folder / FILE).exists() and list_run_folders(folder):
         if run or remember:
             raise UsageError(
                 "--run and --remember apply to a single run only",
@@ -159,7 +159,7 @@ def audit(
         report = audit_all(folder, home(), allowed_signers, cluster=cluster, second_approver=second)
     else:
         report = audit_run(folder, home(), allowed_signers, cluster=cluster, run=run, second_approver=second)
-        if remember and report.exit_code == UNTRUSTED:
+        if remember and report.exit_code == EXIT_UNTRUSTED:
             remember_signer(folder, home(), cluster)
             report = audit_run(folder, home(), allowed_signers, cluster=cluster, run=run, second_approver=second)
     say(json.dumps(report.to_json(), indent=2) if as_json else report.to_text())

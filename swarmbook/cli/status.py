@@ -79,14 +79,14 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
     Exits with code 3 if a node is unreachable.
     """
     from swarmbook.diagnosis.logs import collect, parse_since
-    from swarmbook.record.runs import new_folder
+    from swarmbook.record.runs import create_run_folder
 
     start = parse_since(since) if since else None
     require_machines(params, "logs")
     book = open_book(params)
     register_secrets(params)
     try:
-        folder = out.absolute() if out else new_folder(home() / "logs" / params.cluster)
+        folder = out.absolute() if out else create_run_folder(home() / "logs" / params.cluster)
         collected = collect(book, folder, names=nodes, since=start, fresh=start)
     except OSError as error:
         raise WorldError(
@@ -281,9 +281,9 @@ def show_params(word: str, as_json: bool) -> None:
     With WORD, lists the parameters whose name, description or topic contains it, and the notebooks that use them.
     """
     from swarmbook.params import phase_params
-    from swarmbook.params.groups import by_topic
+    from swarmbook.params.groups import parameters_by_topic
 
-    topics = {name: topic for topic, names in by_topic().items() for name in names}
+    topics = {name: topic for topic, names in parameters_by_topic().items() for name in names}
     readers = {number: phase_params(number) for number in PHASES}
     rows = {
         name: {

@@ -95,7 +95,7 @@ def progress_line(counters: Counters) -> str:
     from swarmbook.workload.figures import percentile, writer_changes
 
     since = max(0.0, counters.seconds - _WINDOW_S)
-    recent = [commit.seconds for commit in counters.commits if commit.elapsed_s >= since]
+    recent = [commit.latency_s for commit in counters.commits if commit.elapsed_s >= since]
     idle_s = counters.seconds - (counters.commits[-1].elapsed_s if counters.commits else 0.0)
     rate = len(recent) / (counters.seconds - since) if counters.seconds else 0.0
     writer: Any = writer_changes(counters.writer_sessions)[-1][1] if counters.writer_sessions else "none"

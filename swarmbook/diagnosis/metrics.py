@@ -94,7 +94,7 @@ def metrics_of(book: Book) -> list[Metric]:
     return [*row_metrics(book.params, status(book)), *_certificate_metrics(book.cluster)]
 
 
-def exposition(metrics: Sequence[Metric], cluster: str) -> str:
+def render_prometheus_text(metrics: Sequence[Metric], cluster: str) -> str:
     """Render metrics in Prometheus's text format, each with the label ``cluster``.
 
     See https://prometheus.io/docs/instrumenting/exposition_formats/.

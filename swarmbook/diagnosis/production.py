@@ -15,7 +15,7 @@ from swarmbook.components.backup.repository import contents_of, owner_of
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.services import backup_stack
 from swarmbook.components.consul.api import api
-from swarmbook.components.consul.version import MODERN_SINCE
+from swarmbook.components.consul.version import TLS_STANZA_SINCE
 from swarmbook.components.galera.members import (
     endpoint_stack,
     monitoring_service,
@@ -203,7 +203,7 @@ REQUIREMENTS = (
         "consul",
         "a Consul release that receives security updates",
         "build the cluster with consul_source: hashicorp; Debian's Consul cannot be upgraded in place",
-        lambda facts: (facts.consul_series >= MODERN_SINCE, ".".join(map(str, facts.consul_series))),
+        lambda facts: (facts.consul_series >= TLS_STANZA_SINCE, ".".join(map(str, facts.consul_series))),
     ),
     Requirement(
         "endpoint",

@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.calls import CallKind, log_call
-from swarmbook.base.catalog import recognise
+from swarmbook.base.catalog import code_for_message
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
 from swarmbook.base.translate import describe_error, is_external
 from swarmbook.docker.credentials import client_config_error, drop_missing_helpers
-from swarmbook.docker.local import own_environment
+from swarmbook.docker.local import local_engine_environment
 from swarmbook.docker.types import Info, JoinTokens, Service, SwarmNode, Task, labels, object_names
 from swarmbook.model.node import Endpoint
 from swarmbook.net.http import limit_responses
@@ -83,7 +83,7 @@ class Engine:
     def _request_error(self, what: str, error: Exception, code: Code) -> WorldError:
         message = str(getattr(error, "explanation", None) or error)[:_MAX_MESSAGE_LENGTH]
         return WorldError(
-            f"{what} failed", where=self.name, seen=message, next=self._advice, code=recognise(message) or code
+            f"{what} failed", where=self.name, seen=message, next=self._advice, code=code_for_message(message) or code
         )
 
     @property
@@ -294,7 +294,7 @@ def local_engine() -> Engine | None:
     import docker
 
     try:
-        client = docker.from_env(timeout=_LOCAL_TIMEOUT_S, environment=own_environment())
+        client = docker.from_env(timeout=_LOCAL_TIMEOUT_S, environment=local_engine_environment())
         _record_calls(client, _LOCAL_ENGINE_NAME)
         _ping(client)
     except docker.errors.InvalidConfigFile as error:

@@ -7,7 +7,7 @@ import tarfile
 from collections.abc import Mapping
 
 
-def tar_of(files: Mapping[str, str | bytes], mode: int = 0o644) -> bytes:
+def build_tar(files: Mapping[str, str | bytes], mode: int = 0o644) -> bytes:
     """Return a tar archive of files that root owns. The fixed mode and times keep Docker's build cache valid."""
     stream = io.BytesIO()
     with tarfile.open(fileobj=stream, mode="w") as tar:

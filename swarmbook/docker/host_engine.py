@@ -16,7 +16,7 @@ from swarmbook.base.errors import EngineUnavailable
 from swarmbook.base.wait import wait_for
 from swarmbook.docker.api import Engine, local_engine
 from swarmbook.docker.containers import Containers
-from swarmbook.docker.local import own_environment
+from swarmbook.docker.local import local_engine_environment
 from swarmbook.model.checks import Check
 
 _PID_FILE = Path("/run/swarmbook-dockerd.pid")
@@ -30,7 +30,7 @@ def running_engine() -> Engine | None:
         EngineUnavailable: ``DOCKER_HOST`` names an engine that does not respond, so its state is unknown.
     """
     engine = local_engine()
-    if engine is None and (docker_host := own_environment().get("DOCKER_HOST")):
+    if engine is None and (docker_host := local_engine_environment().get("DOCKER_HOST")):
         raise EngineUnavailable(
             "the Docker Engine at DOCKER_HOST does not respond",
             where=f"DOCKER_HOST={docker_host}",
@@ -76,7 +76,7 @@ def check_engine_available() -> Check:
     if engine is not None:
         actual, ok = "answers", True
         engine.close()
-    elif docker_host := own_environment().get("DOCKER_HOST"):
+    elif docker_host := local_engine_environment().get("DOCKER_HOST"):
         actual, ok = f"the engine at DOCKER_HOST does not respond: {docker_host}", False
     elif os.geteuid() != 0:
         actual, ok = (

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from pathlib import Path
 
-from swarmbook.base.catalog import recognise
+from swarmbook.base.catalog import code_for_message
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.docker.api import Engine
@@ -254,5 +254,5 @@ def build_image(
                     where=dockerfile,
                     seen="\n".join([*lines[-_LOG_TAIL_LINES:], message]),
                     next="fix the error shown above and run again; the build resumes at the failed step",
-                    code=recognise(message) or Code.BUILD_FAILED,
+                    code=code_for_message(message) or Code.BUILD_FAILED,
                 )

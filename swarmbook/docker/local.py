@@ -13,12 +13,12 @@ NODE_ENGINE_VARIABLE = "SWARMBOOK_NODE_ENGINE"
 OWN_ENGINE_VARIABLE = "SWARMBOOK_OWN_ENGINE"
 
 
-def own_environment(ambient: Mapping[str, str] = os.environ) -> dict[str, str]:
+def local_engine_environment(ambient: Mapping[str, str] = os.environ) -> dict[str, str]:
     """Return the environment as it was before `swarmbook env`, so that a lab is never built on a node's engine.
 
     Example:
         >>> node = "tcp://10.0.0.1:2376"
-        >>> own_environment({"DOCKER_HOST": node, "SWARMBOOK_NODE_ENGINE": node})["DOCKER_HOST"]
+        >>> local_engine_environment({"DOCKER_HOST": node, "SWARMBOOK_NODE_ENGINE": node})["DOCKER_HOST"]
         Traceback (most recent call last):
         KeyError: 'DOCKER_HOST'
     """

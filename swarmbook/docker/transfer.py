@@ -9,7 +9,7 @@ import time
 import zlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from swarmbook.base.catalog import recognise
+from swarmbook.base.catalog import code_for_message
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.translate import describe_error
@@ -24,7 +24,7 @@ _GZIP_WBITS = 16 + zlib.MAX_WBITS
 
 
 @contextlib.contextmanager
-def archive_of(source: Engine, names: Sequence[str]) -> Iterator[Iterator[bytes]]:
+def export_images(source: Engine, names: Sequence[str]) -> Iterator[Iterator[bytes]]:
     """Export images from an engine as one archive, and yield its chunks. A shared layer appears only once."""
     api = source.client.api
     with source.request("docker save " + " ".join(names)):
@@ -76,7 +76,7 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
     for thread in threads:
         thread.start()
     try:
-        with archive_of(source, names) as chunks:
+        with export_images(source, names) as chunks:
             for chunk in _compress(chunks) if packed else chunks:
                 for target_queue in queues.values():
                     target_queue.put(chunk)
@@ -92,7 +92,7 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
             where=", ".join(sorted(failures)),
             seen=details,
             next=f"check the free disk space: swarmbook ssh {min(failures)} df -h /var/lib/docker",
-            code=recognise(details) or Code.IMAGE_NOT_TAKEN,
+            code=code_for_message(details) or Code.IMAGE_NOT_TAKEN,
         )
 
 

@@ -21,7 +21,7 @@ from swarmbook.model.checks import Table
 from swarmbook.model.record import Record
 from swarmbook.model.rundir import home
 from swarmbook.record.audit import audit
-from swarmbook.record.mismatch import UNTRUSTED
+from swarmbook.record.mismatch import EXIT_UNTRUSTED
 from swarmbook.record.reader import read_record
 
 _COLUMNS = ["learner", "exercise", "result", "time", "hints", "commits lost", "record"]
@@ -52,7 +52,7 @@ def grades(folder: Path, allowed_signers: str | None = None) -> tuple[Table, lis
     rejected, accepted = [], []
     for run in runs:
         report = audit(run, home(), allowed_signers)
-        if report.exit_code in (0, UNTRUSTED):
+        if report.exit_code in (0, EXIT_UNTRUSTED):
             record, parents = read_record(run), run.relative_to(folder).parts[:-1]
             trust = "signer not verified" if report.exit_code else "trusted"
             accepted.append((record, parents[0] if parents else record.operator, trust))

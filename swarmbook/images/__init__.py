@@ -10,7 +10,7 @@ from importlib.resources import files
 
 from swarmbook.base.activity import doing
 from swarmbook.docker.api import Engine
-from swarmbook.docker.archive import tar_of
+from swarmbook.docker.archive import build_tar
 from swarmbook.docker.images import (
     build_image,
     labelled_images,
@@ -204,7 +204,7 @@ def _build(
     build_image(
         engine,
         tag,
-        tar_of(context),
+        build_tar(context),
         dockerfile,
         arguments=arguments,
         labels=labels,
@@ -217,5 +217,5 @@ def _build(
 def _label(
     engine: Engine, tag: str, labels: Mapping[str, str], report: Callable[[str], None], architecture: str
 ) -> None:
-    context = tar_of({"Dockerfile": f"FROM {tag}\n".encode()})
+    context = build_tar({"Dockerfile": f"FROM {tag}\n".encode()})
     build_image(engine, tag, context, "Dockerfile", arguments={}, labels=labels, say=report, architecture=architecture)

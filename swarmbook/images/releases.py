@@ -55,12 +55,12 @@ def dockerfile_and_arguments(name: str, source: str, version: str) -> tuple[str,
     if name != "consul":
         return "Dockerfile.cloud" if source == CLOUD_GUEST else "Dockerfile", {}
     chosen, *fallback = consul_versions(source, version)
-    if chosen == DEBIAN_VERSION or (fallback and not reachable(RELEASES_URL)):
+    if chosen == DEBIAN_VERSION or (fallback and not is_reachable(RELEASES_URL)):
         return "Dockerfile.package", {}
     return "Dockerfile", {"CONSUL_VERSION": chosen}
 
 
-def reachable(address: str, timeout_s: float = 4.0) -> bool:
+def is_reachable(address: str, timeout_s: float = 4.0) -> bool:
     """Tell whether this computer can connect to a release server. ``timeout_s`` covers all attempts.
 
     A slow or overloaded server counts as reachable: the download retries, and fails the build if it must. The attempts

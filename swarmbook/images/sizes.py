@@ -23,7 +23,7 @@ _MIN_LISTED_BYTES = 1 << 20
 _SMALL_FILES_LABEL = "all that is smaller than 1 MiB"
 
 
-def sizes_in(engine: Engine, tag: str) -> list[tuple[str, int]]:
+def image_sizes(engine: Engine, tag: str) -> list[tuple[str, int]]:
     """List the sizes of an image's packages and files, as :func:`read_sizes` does.
 
     Raises:

@@ -207,7 +207,7 @@ class Coverage:
         """Tell whether the backup lacks some of these GTIDs, which the cluster received as a standby."""
         return bool(gtids and gtids_ahead_of(gtids, self.base.contained_gtids))
 
-    def plan_to(self, number: int) -> RestorePlan | Refusal:
+    def plan_restore_to(self, number: int) -> RestorePlan | Refusal:
         """Plan a restore up to a transaction number, using as few segments as possible."""
         if number > self.last:
             return self.refusal_beyond_end()
@@ -281,7 +281,7 @@ def plan_restore(
             Obstacle.UNRECORDED,
             replace(coverage, segments=tuple(p for p in coverage.segments if p.until and p.until < at)).latest,
         )  # fmt: skip
-    plan = coverage.plan_to(min(ends))
+    plan = coverage.plan_restore_to(min(ends))
     return replace(plan, before=at) if isinstance(plan, RestorePlan) else plan
 
 
@@ -311,7 +311,7 @@ def _plan_to_indexed_time(
         return Refusal(Obstacle.NO_BACKUP, own[0].earliest if own else "")
     if all(usable[-1].lacks_replicated_gtids(segment.replicated_gtids) for segment in covering):
         return Refusal(Obstacle.STANDBY, usable[-1].latest)
-    return usable[-1].plan_to(number)
+    return usable[-1].plan_restore_to(number)
 
 
 def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> RestorePlan | Refusal:
@@ -321,7 +321,7 @@ def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> Rest
     usable = [coverage for coverage in own if coverage.number <= target.number]
     if not usable:
         return Refusal(Obstacle.NO_BACKUP, own[0].earliest)
-    plan = usable[-1].plan_to(target.number)
+    plan = usable[-1].plan_restore_to(target.number)
     others = [each for each in usable if each.base.history != usable[-1].base.history and target.number <= each.last]
     if isinstance(plan, Refusal) and others:
         return Refusal(Obstacle.AMBIGUOUS, str(replace(target, history=others[-1].base.history[:8])))

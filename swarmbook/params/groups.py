@@ -18,7 +18,7 @@ _TOPICS = {
 }
 
 
-def by_topic() -> dict[str, list[str]]:
+def parameters_by_topic() -> dict[str, list[str]]:
     """Return the names of the parameters under their headings, in reading order."""
     groups: dict[str, list[str]] = {topic: [] for topic in _TOPICS}
     for name in Params.model_fields:

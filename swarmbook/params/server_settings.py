@@ -96,13 +96,13 @@ def refused_settings(names: Iterable[str]) -> list[str]:
     return problems
 
 
-def as_entries(given: Any) -> Any:
+def to_setting_entries(given: Any) -> Any:
     """Convert a mapping of settings, or a single entry, to a list of entries. Other values are returned unchanged.
 
     Example:
-        >>> as_entries({"max_connections": 500, "log_warnings": 2, "event_scheduler": True})
+        >>> to_setting_entries({"max_connections": 500, "log_warnings": 2, "event_scheduler": True})
         ['max_connections=500', 'log_warnings=2', 'event_scheduler=ON']
-        >>> as_entries("file:my.cnf")
+        >>> to_setting_entries("file:my.cnf")
         ['file:my.cnf']
     """
     literals = {True: "ON", False: "OFF", None: ""}

@@ -11,7 +11,7 @@ from typing import Any
 
 from swarmbook import __version__
 from swarmbook.book.forecast import PlannedBook, plan_step
-from swarmbook.book.notebook_plan import plan_notebook, review_of
+from swarmbook.book.notebook_plan import build_review, plan_notebook
 from swarmbook.book.step import Look, Step
 from swarmbook.model.change import NEW_NODE
 from swarmbook.model.notebooks import notebook_path
@@ -72,6 +72,6 @@ def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
         book.close()
     own = [own_notebook(number) for number in numbers if number not in PHASES]
     parameters = stored_values(params, own, defaults=not is_standalone(params, numbers))
-    reviews = {notebook.reference: review_of(notebook, parameters, cluster) for notebook in own}
+    reviews = {notebook.reference: build_review(notebook, parameters, cluster) for notebook in own}
     plan = Plan(cluster.name, parameters, hashes, tuple(book.ahead.steps), costs, __version__, reviews=reviews)
     return plan if plan.order == list(hashes) else replace(plan, sequence=tuple(hashes))

@@ -85,7 +85,7 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
         # Delete the obsolete files directly, because committing the staged files can only add files.
         for purpose in Purpose:
             if purpose.value in (*names, *ended):
-                book.authority(purpose).tidy()
+                book.authority(purpose).delete_untrusted_generations()
         for name in ended:
             if _credential_kind(name) == "password":
                 book.cluster.delete_previous_secret(_password_secret_name(book, name))

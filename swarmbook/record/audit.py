@@ -17,7 +17,7 @@ from swarmbook.model.released_checks import title_of
 from swarmbook.record import chain as links
 from swarmbook.record import envelope, manifest
 from swarmbook.record.approvals import audit_approvals
-from swarmbook.record.mismatch import EXIT_MISMATCH, EXIT_UNREADABLE, UNTRUSTED, AuditMismatch
+from swarmbook.record.mismatch import EXIT_MISMATCH, EXIT_UNREADABLE, EXIT_UNTRUSTED, AuditMismatch
 from swarmbook.record.policy import Policy, policy_for
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import BadSignature, SignatureInfo, fingerprint, verify
@@ -27,7 +27,7 @@ __all__ = ["Report", "audit"]
 _HEADLINES = {
     EXIT_MISMATCH: "failed verification",
     EXIT_UNREADABLE: "cannot be audited",
-    UNTRUSTED: "intact, but not trusted",
+    EXIT_UNTRUSTED: "intact, but not trusted",
 }
 
 
@@ -78,10 +78,12 @@ class Report:
         """Render the report as text."""
         notes = [f"  note:      {note}" for note in self.notes]
         advice = [f"  next:      {self.next}"] if self.next else []
-        if self.exit_code not in (0, UNTRUSTED):
+        if self.exit_code not in (0, EXIT_UNTRUSTED):
             head = _HEADLINES.get(self.exit_code, "could not be audited")
             return "\n".join([f"{self.folder}: {head}: {self.finding}", *notes, *advice])
-        verdict = f"{_HEADLINES[UNTRUSTED]}: {self.finding}" if self.exit_code else "unchanged since it was recorded"
+        verdict = (
+            f"{_HEADLINES[EXIT_UNTRUSTED]}: {self.finding}" if self.exit_code else "unchanged since it was recorded"
+        )
         lines = [
             f"{self.folder}: {verdict}",
             f"  run:       {self.run} of cluster {self.cluster or '(none)'}: {self.status}",
@@ -188,11 +190,11 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
 def _require_trust(key: str, policy: Policy) -> None:
     if not key:
         what = "unsigned, and there is no allowed signers file: anyone with write access to the directory could have created this record"
-        raise AuditMismatch(what, UNTRUSTED, Code.RECORD_NOT_VOUCHED)
+        raise AuditMismatch(what, EXIT_UNTRUSTED, Code.RECORD_NOT_VOUCHED)
     if not policy.signers:
         raise AuditMismatch(
             f"signed by {key}, but there is no allowed signers file to check the key against",
-            UNTRUSTED,
+            EXIT_UNTRUSTED,
             Code.RECORD_NOT_VOUCHED,
             "confirm the key with the signer, then run: swarmbook audit RUN --allowed-signers FILE; or pass --remember to trust the key",
         )

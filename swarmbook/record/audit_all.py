@@ -15,9 +15,9 @@ from swarmbook.model.ledger import BrokenChain, Chain, read_chain
 from swarmbook.record.audit import Report, audit
 from swarmbook.record.chain import previous_link
 from swarmbook.record.journal import Journal
-from swarmbook.record.mismatch import EXIT_MISMATCH, EXIT_UNREADABLE, UNTRUSTED
+from swarmbook.record.mismatch import EXIT_MISMATCH, EXIT_UNREADABLE, EXIT_UNTRUSTED
 from swarmbook.record.policy import policy_for
-from swarmbook.record.runs import runs_in
+from swarmbook.record.runs import list_run_folders
 
 
 @dataclass(frozen=True)
@@ -32,7 +32,7 @@ class HistoryAudit:
     def exit_code(self) -> int:
         """The most severe exit code, in this order: mismatch, unreadable, no ssh-keygen, not trusted."""
         codes = {report.exit_code for report in self.reports} | ({EXIT_MISMATCH} if self.findings else set())
-        return next((code for code in (EXIT_MISMATCH, EXIT_UNREADABLE, 3, UNTRUSTED) if code in codes), 0)
+        return next((code for code in (EXIT_MISMATCH, EXIT_UNREADABLE, 3, EXIT_UNTRUSTED) if code in codes), 0)
 
     def to_json(self) -> dict[str, Any]:
         """Return the report as JSON data."""
@@ -48,7 +48,7 @@ class HistoryAudit:
 
     def to_text(self) -> str:
         """Render the report as text."""
-        head = {0: "all of them unchanged, and none missing", UNTRUSTED: "all intact, but some are not trusted"}
+        head = {0: "all of them unchanged, and none missing", EXIT_UNTRUSTED: "all intact, but some are not trusted"}
         lines = [f"{self.folder}: {many(len(self.reports), 'run')}: {head.get(self.exit_code, 'verification failed')}"]
         for report in self.reports:
             state = f"{report.status}, {report.signature}" if report.exit_code == 0 else report.finding
@@ -68,7 +68,7 @@ def audit_all(
     Raises:
         UsageError: The folder contains no runs, or the allowed_signers file is missing.
     """
-    runs = runs_in(folder)
+    runs = list_run_folders(folder)
     if not runs:
         raise UsageError(
             "this is not a run directory or a cluster's runs directory",

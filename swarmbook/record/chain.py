@@ -12,7 +12,7 @@ from swarmbook.model.ledger import BrokenChain, Chain, read_chain
 from swarmbook.record.journal import Journal
 from swarmbook.record.mismatch import AuditMismatch
 from swarmbook.record.policy import Policy
-from swarmbook.record.runs import RUN_FOLDER_NAME, runs_in
+from swarmbook.record.runs import RUN_FOLDER_NAME, list_run_folders
 
 
 def link_to_previous(folder: Path) -> dict[str, str] | None:
@@ -21,7 +21,7 @@ def link_to_previous(folder: Path) -> dict[str, str] | None:
     The link has the previous run's ID and the hash of the last line of its ledger, even if that run was killed. If that
     ledger's hash chain is broken, the hash of the whole ledger file is used instead.
     """
-    others = [path for path in runs_in(folder.parent) if path.name != folder.name]
+    others = [path for path in list_run_folders(folder.parent) if path.name != folder.name]
     if not others:
         return None
     return {"run": others[-1].name, **_ledger_digest(others[-1])}

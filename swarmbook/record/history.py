@@ -26,10 +26,10 @@ from swarmbook.record.audit import Report, audit
 from swarmbook.record.audit_all import read_intact_chain
 from swarmbook.record.chain import previous_link
 from swarmbook.record.journal import Journal
-from swarmbook.record.mismatch import UNTRUSTED
+from swarmbook.record.mismatch import EXIT_UNTRUSTED
 from swarmbook.record.policy import policy_for
 from swarmbook.record.reader import read_record
-from swarmbook.record.runs import RUN_FOLDER_NAME, run_order, runs_in
+from swarmbook.record.runs import RUN_FOLDER_NAME, list_run_folders, run_order
 from swarmbook.record.signing import CLUSTER_PRINCIPAL_PREFIX, BadSignature, verify
 
 VERIFIED, MISSING, ALTERED, UNFINISHED = "verified", "MISSING", "ALTERED", "unfinished"
@@ -115,7 +115,7 @@ def _expected_runs(root: Path, cluster: str) -> Iterator[tuple[Path, str]]:
     These are the runs on disk, and the runs that the journal or another run refers to.
     """
     parent = root / "runs" / cluster
-    present = [folder.name for folder in runs_in(parent)]
+    present = [folder.name for folder in list_run_folders(parent)]
     expected = set(present)
     # The directory's name is not a valid cluster name, so there is no journal for it.
     with contextlib.suppress(ValueError):
@@ -138,7 +138,9 @@ def _audited_entry(folder: Path, order_problem: str, root: Path, signers: str | 
     if not folder.is_dir():
         return replace(entry, finding="the run was recorded, but its directory no longer exists")
     report = audit(folder, root, signers)
-    integrity = "signer not checked" if report.exit_code == UNTRUSTED else _INTEGRITY_BY_CODE.get(report.code, ALTERED)
+    integrity = (
+        "signer not checked" if report.exit_code == EXIT_UNTRUSTED else _INTEGRITY_BY_CODE.get(report.code, ALTERED)
+    )
     if order_problem and integrity == VERIFIED:
         integrity = "OUT OF ORDER"
     entry = replace(

@@ -13,14 +13,14 @@ from swarmbook.model import states
 from swarmbook.model.results import NotebookRecord, count_changes, unknown_effects_flag
 from swarmbook.record.page import html_page, result_badge, status_badge, status_style, table
 from swarmbook.record.reader import SUMMARY
-from swarmbook.record.runs import runs_in
+from swarmbook.record.runs import list_run_folders
 
 _COLUMNS = ("run (UTC)", "notebooks", "result", "seconds", "changes", "failed checks")
 
 
 def index_html(parent: Path) -> str:
     """Render the history of the runs in a cluster's runs directory, newest first."""
-    rows = [_run_row(folder) for folder in reversed(runs_in(parent))]
+    rows = [_run_row(folder) for folder in reversed(list_run_folders(parent))]
     title = f"Runs of {parent.name}"
     head = tag("h1", title), tag("p", f"{many(len(rows), 'run')}, newest first.")
     return mask(html_page(title, tag("main", *head, table(_COLUMNS, rows, (3, 4, 5)))))
@@ -30,7 +30,7 @@ def _overview_html(root: Path) -> str:
     """Render the latest run of each cluster."""
     rows = []
     for parent in sorted(path for path in root.glob("[!.]*/")):
-        if runs := runs_in(parent):
+        if runs := list_run_folders(parent):
             kind, (run, *cells) = _run_row(runs[-1], f"{parent.name}/")
             rows.append((kind, [tag("a", parent.name, href=f"{parent.name}/index.html"), run, *cells]))
     head = tag("h1", "Runs"), tag("p", f"{many(len(rows), 'cluster')}, with the latest run of each.")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from swarmbook.base.codes import Code
 
 #: An audit's exit codes for a mismatch, an unreadable run, and an intact but untrusted run.
-EXIT_MISMATCH, EXIT_UNREADABLE, UNTRUSTED = 1, 2, 4
+EXIT_MISMATCH, EXIT_UNREADABLE, EXIT_UNTRUSTED = 1, 2, 4
 
 
 class AuditMismatch(Exception):

@@ -14,7 +14,7 @@ from swarmbook.base.files import write_atomic
 from swarmbook.base.markup import Markup, joined, tag
 from swarmbook.base.secrets import mask
 from swarmbook.model import states
-from swarmbook.record.notebooks import PARAMETER_TAGS, read_executed
+from swarmbook.record.notebooks import PARAMETER_TAGS, read_executed_notebook
 from swarmbook.record.page import collapsible, format_duration, html_page, muted, status_badge
 
 _COLOUR_SEQUENCE = re.compile(r"\x1b\[[0-9;]*m")
@@ -92,7 +92,7 @@ def write_notebooks(folder: Path) -> list[Path]:
     files = {path.name: path for path in sorted(folder.glob("*.ipynb"))}
     written = []
     for name, path in files.items():
-        if (notebook := read_executed(path)) is not None:
+        if (notebook := read_executed_notebook(path)) is not None:
             page = path.with_suffix(".html")
             write_atomic(page, notebook_html(notebook, name, lambda target: target in files or target == "report.html"))
             written.append(page)

@@ -41,7 +41,7 @@ def read_notebook(path: Path) -> Any:
         raise UsageError("this file is not a notebook", where=str(path), seen=repr(error)[:200]) from error
 
 
-def read_executed(path: Path) -> Any:
+def read_executed_notebook(path: Path) -> Any:
     """Read a notebook that a run has saved; None if it is missing or damaged."""
     try:
         # Skip schema validation, which makes reading 10 times slower.

@@ -8,7 +8,7 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.model.record import Record
 from swarmbook.model.states import COMPLETED, INTERRUPTED, RUNNING
 from swarmbook.record.reader import read_record
-from swarmbook.record.runs import runs_in
+from swarmbook.record.runs import list_run_folders
 
 #: A run's failures: each failed check as (notebook, host, name), and each aborted notebook as (notebook, "", error
 #: code).
@@ -34,7 +34,7 @@ def outcome_changed(folder: Path) -> bool:
     """
     record = read_record(folder)
     numbers = [chapter.number for chapter in record.chapters]
-    runs = [path.name for path in runs_in(folder.parent)]
+    runs = [path.name for path in list_run_folders(folder.parent)]
     for name in reversed(runs[: runs.index(folder.name)]):
         try:
             before = read_record(folder.parent / name)

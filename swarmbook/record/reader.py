@@ -370,14 +370,14 @@ def _with_notebooks(record: Record) -> Record:
     The notebooks supply each step's summary line, and the steps that were not reached. Without a ledger, all details
     come from the notebooks.
     """
-    from swarmbook.record.notebooks import read_executed, recorded_steps
+    from swarmbook.record.notebooks import read_executed_notebook, recorded_steps
 
     chapters: list[NotebookRecord] = []
     parameters: dict[str, Any] = {}
     python = ""
     has_ledger = any(step.began for step in record.steps)
     for chapter in record.chapters:
-        nb = read_executed(record.folder / (chapter.notebook or f"{chapter.number}_{chapter.name}.ipynb"))
+        nb = read_executed_notebook(record.folder / (chapter.notebook or f"{chapter.number}_{chapter.name}.ipynb"))
         shown: Sequence[StepRecord] = ()
         if nb is not None:
             parameters.update((nb.metadata.get("papermill") or {}).get("parameters") or {})

@@ -43,7 +43,7 @@ class Parent:
         """Return the link that the resuming run stores in its ledger."""
         return Link(self.run, self.status, self.head)
 
-    def left(self) -> list[str]:
+    def notebooks_to_run(self) -> list[str]:
         """List the notebooks that the resumed run executes.
 
         Completed notebooks are included, so that they are verified again.

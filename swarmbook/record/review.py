@@ -13,7 +13,7 @@ from swarmbook.model.registry import PHASES
 from swarmbook.params.own import NOTEBOOK_KEY_PREFIX, is_default
 from swarmbook.record.approvals import signatures_of
 from swarmbook.record.audit import audit
-from swarmbook.record.runs import runs_in
+from swarmbook.record.runs import list_run_folders
 
 
 def describe_inputs(plan: Plan) -> str:
@@ -75,7 +75,7 @@ def _last_approved(root: Path, cluster: str, name: str, approver: str) -> tuple[
 
     The base of the diff never comes from the plan, because its author could then hide a change.
     """
-    for folder in reversed(runs_in(root / "runs" / cluster)):
+    for folder in reversed(list_run_folders(root / "runs" / cluster)):
         with contextlib.suppress(SwarmbookError):  # the run has no plan, or is damaged
             plan = read_plan(folder / FILE)
             keys = (

@@ -16,7 +16,7 @@ from swarmbook.record.reader import SUMMARY, read_record
 RUN_FOLDER_NAME = re.compile(r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ(-\d+)?")
 
 
-def runs_in(parent: Path) -> list[Path]:
+def list_run_folders(parent: Path) -> list[Path]:
     """List the run folders in a cluster's runs directory, oldest first."""
     if not parent.is_dir():
         return []
@@ -37,7 +37,7 @@ def run_order(name: str) -> tuple[str, int]:
 def previous_run(record: Record) -> Record | None:
     """Find the last run before this one that ran at least one of its notebooks."""
     numbers = {chapter.number for chapter in record.chapters}
-    for folder in reversed([path for path in runs_in(record.folder.parent) if path.name < record.folder.name]):
+    for folder in reversed([path for path in list_run_folders(record.folder.parent) if path.name < record.folder.name]):
         ran = _reached_notebooks(folder)
         if not ran or ran & numbers:
             return read_record(folder)
@@ -53,7 +53,7 @@ def _reached_notebooks(folder: Path) -> set[str]:
         return set()
 
 
-def new_folder(parent: Path) -> Path:
+def create_run_folder(parent: Path) -> Path:
     """Create the folder for a new run in a cluster's runs directory."""
     stamp = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H-%M-%SZ")
     for suffix in ("", *(f"-{n}" for n in range(2, 100))):

@@ -17,7 +17,7 @@ from swarmbook.model.ledger import BrokenChain, read_chain
 from swarmbook.record.evidence import INTERACTIVE_NOTE_PREFIX
 from swarmbook.record.index import index_html
 from swarmbook.record.reader import SUMMARY
-from swarmbook.record.runs import RUN_FOLDER_NAME, runs_in
+from swarmbook.record.runs import RUN_FOLDER_NAME, list_run_folders
 
 #: The file that is copied last. Its presence in the store shows that the run is complete.
 _COMPLETION_MARKER = ledger.FILE
@@ -61,7 +61,7 @@ def copy_runs(parent: Path, address: str, limit_s: float) -> tuple[bool, str]:
 def _copy_new_runs(parent: Path, address: str) -> str:
     fs, root = _open_store(f"{address.rstrip('/')}/{parent.name}")
     stored = {Path(path).parent.name for path in fs.glob(f"{root}/*/{_COMPLETION_MARKER}")}
-    new = [folder for folder in runs_in(parent) if folder.name not in stored and not _is_still_open(folder)]
+    new = [folder for folder in list_run_folders(parent) if folder.name not in stored and not _is_still_open(folder)]
     for folder in new:
         files = sorted(
             (path for path in folder.rglob("*") if path.is_file()), key=lambda path: path.name == _COMPLETION_MARKER

@@ -21,7 +21,7 @@ from swarmbook.record import chain as links
 from swarmbook.record import manifest
 from swarmbook.record.audit import audit
 from swarmbook.record.journal import Journal
-from swarmbook.record.mismatch import UNTRUSTED, AuditMismatch
+from swarmbook.record.mismatch import EXIT_UNTRUSTED, AuditMismatch
 from swarmbook.record.policy import policy_for, signers_from_environment
 from swarmbook.record.signing import (
     CLUSTER_PRINCIPAL_PREFIX,
@@ -65,7 +65,7 @@ def require_trusted_run(folder: Path, root: Path, numbers: Iterable[str], cluste
         report = audit(folder, root, cluster=cluster)
         if report.exit_code == 0:
             return chain
-        if report.exit_code != UNTRUSTED:
+        if report.exit_code != EXIT_UNTRUSTED:
             raise _not_trusted_error(
                 "the run", folder, report.finding, Code(report.code), f"swarmbook audit {shell_quoted(folder)}"
             )
@@ -93,7 +93,7 @@ def require_trusted_plan(file: Path, plan: Plan, root: Path, *, given: bool, dig
         report = audit(file.parent, root)
         if report.exit_code == 0:
             return
-        if report.exit_code != UNTRUSTED:
+        if report.exit_code != EXIT_UNTRUSTED:
             raise _not_trusted_error(
                 "the plan", file, report.finding, Code(report.code), f"swarmbook audit {file.parent}"
             )

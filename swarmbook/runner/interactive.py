@@ -22,7 +22,7 @@ from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, Step
 from swarmbook.model.transcript import Transcript
 from swarmbook.record.evidence import INTERACTIVE_NOTE_PREFIX, Evidence
 from swarmbook.record.notebooks import mark_caveats, read_notebook, recorded_step, step_titles
-from swarmbook.record.runs import new_folder
+from swarmbook.record.runs import create_run_folder
 from swarmbook.record.signing import Signing
 from swarmbook.runner.console import Console
 from swarmbook.runner.execution import save_notebook
@@ -165,7 +165,7 @@ class InteractiveRecord:
     # -- the folder --------------------------------------------------------------------------------
 
     def _create_run_folder(self) -> None:
-        folder = new_folder(self.cluster.root / "runs" / self.cluster.name)
+        folder = create_run_folder(self.cluster.root / "runs" / self.cluster.name)
         self._evidence = Evidence(
             folder,
             self.cluster,

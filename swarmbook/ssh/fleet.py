@@ -18,7 +18,7 @@ T = TypeVar("T")
 _DEFAULT_CONCURRENCY = 16
 #: The maximum number of hosts that are worked on concurrently. It is high because each host is a separate server and
 #: the threads only wait for the network. :mod:`swarmbook.ssh.hosts` separately limits the logins to a jump host.
-HOSTS_AT_ONCE = 100
+MAX_CONCURRENT_HOSTS = 100
 
 
 class Fleet:
@@ -63,7 +63,7 @@ class Fleet:
             SwarmbookError: The first error, which also names the other hosts that failed.
         """
         chosen = [self.hosts[name] for name in (self.hosts if names is None else names)]
-        return fan_out(work, {host.name: host for host in chosen}, HOSTS_AT_ONCE)
+        return fan_out(work, {host.name: host for host in chosen}, MAX_CONCURRENT_HOSTS)
 
     def leave_out(self, names: Iterable[str]) -> None:
         """Close these hosts' connections and remove them from the fleet."""

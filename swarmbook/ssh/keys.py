@@ -95,7 +95,7 @@ def find_public_key(path: Path) -> str:
     return ""
 
 
-def public_part(path: Path) -> str:
+def derive_public_key(path: Path) -> str:
     """Return a private key's public key in ``authorized_keys`` format, without a comment."""
     from cryptography.hazmat.primitives import serialization
 
@@ -110,7 +110,7 @@ def import_key(source: Path, target: Path, comment: str) -> None:
     private = read_private_key(source).private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH, serialization.NoEncryption()
     )
-    write_atomic(target.with_suffix(".pub"), f"{public_part(source)} {comment}\n")
+    write_atomic(target.with_suffix(".pub"), f"{derive_public_key(source)} {comment}\n")
     write_private(target, private)
 
 

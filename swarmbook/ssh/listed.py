@@ -19,7 +19,7 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.ssh.config_parser import Setting
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.keys import scan_host_key
-from swarmbook.ssh.routes import Route, RouteSettings, identities_of
+from swarmbook.ssh.routes import Route, RouteSettings, keys_to_try
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.ssh_config import AGENT_FROM_ENVIRONMENT
 
@@ -61,7 +61,7 @@ class ListedHost(Host):
         return f"ssh {jump}-p {self.node.ssh.port} {self.node.user}@{self.node.ssh.host}"
 
     def _open(self) -> Any:
-        self._identities = identities_of(self._route, self.name)
+        self._identities = keys_to_try(self._route, self.name)
         with contextlib.ExitStack() as stack:
             jump, transport = self.node.jump, None
             if self._route.jump is not None and jump is None:

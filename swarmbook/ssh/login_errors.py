@@ -15,7 +15,7 @@ from swarmbook.ssh.identities import KeySequence
 
 _MAX_EXCERPT_LENGTH = 300
 #: paramiko's message when a server closes the connection before sending its banner.
-NO_GREETING = "Error reading SSH protocol banner"
+NO_BANNER_MESSAGE = "Error reading SSH protocol banner"
 #: These patterns match the messages of PAM, sshd, the shadow suite and cloud images. A match only selects the advice;
 #: the error always quotes the original message.
 _BOOTING_OR_STOPPING = re.compile(r"pam_nologin|system is booting up|system is going down", re.IGNORECASE)
@@ -112,7 +112,7 @@ def no_common_algorithms(name: str, user: str, endpoint: Endpoint, actual: str) 
 def describe_no_response(error: Exception) -> str:
     """Describe a failed connection attempt, with the likely causes if the server sent no banner."""
     message = str(error) or type(error).__name__
-    if NO_GREETING in message:
+    if NO_BANNER_MESSAGE in message:
         return (
             f"{message}: the server accepted the connection but sent no banner; "
             "it may be starting, or limiting connections from this computer (MaxStartups, PerSourcePenalties)"

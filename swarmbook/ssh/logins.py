@@ -28,6 +28,6 @@ def parse_login(text: str) -> Login:
     return Login(user or "root", Endpoint(match["six"] or match["host"], int(match["port6"] or match["port"] or 22)))
 
 
-def logins_of(entries: Iterable[str]) -> dict[str, Login]:
+def parse_logins(entries: Iterable[str]) -> dict[str, Login]:
     """Parse entries of the form ``NAME=[USER@]ADDRESS[:PORT]`` into logins by name."""
     return {name: parse_login(login) for name, _, login in (entry.partition("=") for entry in entries)}

@@ -262,7 +262,7 @@ def _refuse_unresolvable_alias(entry: HostConfig, file: Path) -> None:
 # -- keys --------------------------------------------------------------------------------------------------------------
 
 
-def identities_of(route: Route, name: str) -> list[Identity]:
+def keys_to_try(route: Route, name: str) -> list[Identity]:
     """List the keys to try on a route: the configured ones first, then the agent's other keys.
 
     Raises:

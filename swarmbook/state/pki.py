@@ -185,9 +185,9 @@ class CertificateAuthority:
         else:
             self._write_state(following, [following])
         self._load()
-        self.tidy()
+        self.delete_untrusted_generations()
 
-    def tidy(self) -> None:
+    def delete_untrusted_generations(self) -> None:
         """Delete the generations that are no longer trusted."""
         for file in self.folder.glob("ca-*.*"):
             if file.stem.removeprefix("ca-") not in {str(number) for number in self._trusted}:
@@ -204,7 +204,7 @@ class CertificateAuthority:
             return False
         self._write_state(newest, self._trusted if stage is RotationStage.INTRODUCED else [newest])
         self._load()
-        self.tidy()
+        self.delete_untrusted_generations()
         return True
 
     # -- issuing -------------------------------------------------------------------------------------------------------

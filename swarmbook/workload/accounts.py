@@ -12,7 +12,7 @@ from swarmbook.workload.session import Session
 ACCOUNT_COUNT = 32
 #: The initial balance of each account. The total of all balances never changes.
 INITIAL_BALANCE = 1000
-TOTAL = ACCOUNT_COUNT * INITIAL_BALANCE
+TOTAL_BALANCE = ACCOUNT_COUNT * INITIAL_BALANCE
 #: The table comment that marks the workload's tables. Only tables with this comment are dropped.
 TABLE_COMMENT = "made by swarmbook use"
 _ACCOUNT_TABLE, _TRANSFER_TABLE = TABLES = "swarmbook_use_account", "swarmbook_use_transfer"

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from swarmbook.workload.accounts import TOTAL
+from swarmbook.workload.accounts import TOTAL_BALANCE
 from swarmbook.workload.tally import Commit, Counters
 
 #: The shortest time without a commit that counts as a gap, in seconds.
@@ -95,7 +95,7 @@ def writer_changes(connections: Iterable[tuple[float, str]]) -> tuple[tuple[floa
 
 def figures(counters: Counters) -> Figures:
     """Compute the figures from a run's counters."""
-    latencies = [commit.seconds for commit in counters.commits]
+    latencies = [commit.latency_s for commit in counters.commits]
     within = sum(commit.elapsed_s < counters.seconds for commit in counters.commits)
     pauses = gaps(counters.commits, counters.seconds, 0.0)
     begin, end = max(pauses, key=lambda gap: gap[1] - gap[0], default=(0.0, 0.0))
@@ -115,7 +115,7 @@ def figures(counters: Counters) -> Figures:
         begin,
         len(counters.reads),
         sum(read.stale for read in counters.reads),
-        sum(read.total != TOTAL for read in counters.reads),
+        sum(read.total != TOTAL_BALANCE for read in counters.reads),
         writer_changes(counters.writer_sessions),
     )
 
@@ -133,7 +133,7 @@ def split_into_intervals(
     for number in range(max(1, math.ceil((end - begin) / width))):
         at = begin + number * width
         in_column = commits[bisect_left(times, at) : bisect_left(times, min(at + width, end))]
-        latencies = [commit.seconds for commit in in_column]
+        latencies = [commit.latency_s for commit in in_column]
         duration = min(width, end - at) or width
         median, slowest = (percentile(latencies, 50), max(latencies)) if latencies else (None, None)
         result.append(Interval(at, len(latencies) / duration, median, slowest))

@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from swarmbook.workload.accounts import ACCOUNT_COUNT, INITIAL_BALANCE, TOTAL, Bank
+from swarmbook.workload.accounts import ACCOUNT_COUNT, INITIAL_BALANCE, TOTAL_BALANCE, Bank
 from swarmbook.workload.journal import Journal
 
 #: Identifies a transfer by its writer number and transfer number.
@@ -47,7 +47,9 @@ class Verdict:
     @property
     def passed(self) -> bool:
         """Whether all rules are satisfied."""
-        return not (self.lost or self.duplicated or self.unexpected or self.wrong_balances) and self.total == TOTAL
+        return (
+            not (self.lost or self.duplicated or self.unexpected or self.wrong_balances) and self.total == TOTAL_BALANCE
+        )
 
 
 def compare_with_journals(journals: Sequence[Journal], bank: Bank) -> Verdict:

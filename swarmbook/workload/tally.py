@@ -14,12 +14,12 @@ class Commit:
 
     Args:
         elapsed_s: Its time, in seconds since the workload started.
-        seconds: Its latency, including any retry.
+        latency_s: Its latency, including any retry.
         member: The member that acknowledged it.
     """
 
     elapsed_s: float
-    seconds: float
+    latency_s: float
     retried: bool = False
     member: str = ""
 

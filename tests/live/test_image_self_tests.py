@@ -8,7 +8,7 @@ import pytest
 
 from swarmbook.base.errors import WorldError
 from swarmbook.components.consul.self_test import ensure_tested
-from swarmbook.docker.archive import tar_of
+from swarmbook.docker.archive import build_tar
 from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.images import Recipe, ensure_image
 from swarmbook.images.labels import CONSUL_VERSION, RECIPE
@@ -32,7 +32,7 @@ def release(docker_engine):
             RUN mv /usr/local/bin/consul /usr/local/bin/consul.real && install /usr/local/bin/wrapper /usr/local/bin/consul
             ENV REPLY_PATH='{path}' REPLY_OLD='{old}' REPLY_NEW='{new}'"""
         dockerfile = f"FROM {real}\n{wrapper if wrapped else ''}\nRUN echo {version} > /version"
-        context = io.BytesIO(tar_of({"Dockerfile": dockerfile, "wrapper": WRAPPER.read_text()}))
+        context = io.BytesIO(build_tar({"Dockerfile": dockerfile, "wrapper": WRAPPER.read_text()}))
         labels = {RECIPE: recipe.hash, CONSUL_VERSION: version}
         image, _ = docker_engine.images.build(fileobj=context, custom_context=True, labels=labels, rm=True)
         built.append(image.id)

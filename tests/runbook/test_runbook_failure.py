@@ -17,7 +17,7 @@ from swarmbook.base import secrets
 from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult
 from swarmbook.record.audit import audit
-from swarmbook.record.mismatch import UNTRUSTED
+from swarmbook.record.mismatch import EXIT_UNTRUSTED
 from swarmbook.runner.console import Console
 from swarmbook.runner.run import run_notebooks
 
@@ -80,7 +80,7 @@ def test_relevant_log_lines_reach_the_terminal_notebook_and_record(
     assert (result.chapters[0].error or {}).get("code") == code
     assert lines[1].strip().split("[")[0] in (folder / "report.html").read_text()
     assert "logs/sw1.txt" in {entry["path"] for entry in json.loads((folder / "manifest.json").read_text())["files"]}
-    assert audit(folder, tmp_path).exit_code == UNTRUSTED, "the record is intact but unsigned"
+    assert audit(folder, tmp_path).exit_code == EXIT_UNTRUSTED, "the record is intact but unsigned"
     (folder / "logs" / "sw1.txt").write_text("something else")
     assert "logs/sw1.txt" in audit(folder, tmp_path).finding
     assert not any(b"hunter2hunter2" in path.read_bytes() for path in folder.rglob("*") if path.is_file())
@@ -111,4 +111,4 @@ def test_a_failed_log_collection_is_reported_in_one_line(book: Any, tmp_path: Pa
     )
     assert (result.status, result.exit_code, result.chapters[0].lines) == ("failed", 3, ())
     assert output.count("[Errno 28] No space left on device\n") == 1 and "Traceback" not in output
-    assert audit(tmp_path / "run", tmp_path).exit_code == UNTRUSTED, "the record is intact but unsigned"
+    assert audit(tmp_path / "run", tmp_path).exit_code == EXIT_UNTRUSTED, "the record is intact but unsigned"

@@ -24,7 +24,7 @@ from swarmbook.record.index import index_html, write_index, write_overview
 from swarmbook.record.page import code
 from swarmbook.record.reader import read_record
 from swarmbook.record.report import report_html, write_report
-from swarmbook.record.runs import previous_run, runs_in
+from swarmbook.record.runs import list_run_folders, previous_run
 from swarmbook.runner.console import Console
 from swarmbook.runner.run import run_notebooks
 
@@ -278,7 +278,7 @@ def test_the_index_lists_the_runs(tmp_path: Path) -> None:
     write_report(parent / "2026-11-23T16-00-00Z")
     page = write_index(parent).read_text()
     Strict(page)
-    assert [path.name[11:13] for path in runs_in(parent)] == ["15", "16", "17"]
+    assert [path.name[11:13] for path in list_run_folders(parent)] == ["15", "16", "17"]
     assert page.index("T17-00") < page.index("T16-00") < page.index("T15-00")
     assert 'href="2026-11-23T16-00-00Z/report.html"' in page and "✘ 1" in page and "3 runs" in page
     assert "0 runs" in index_html(tmp_path / "none")

@@ -17,7 +17,7 @@ from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.results import NotebookJob, RunResult, StepRecord
 from swarmbook.record.audit import audit
 from swarmbook.record.diff import compare_folders as compare
-from swarmbook.record.mismatch import UNTRUSTED
+from swarmbook.record.mismatch import EXIT_UNTRUSTED
 from swarmbook.record.notebooks import step_titles
 from swarmbook.runner import console as console_module
 from swarmbook.runner.console import Console
@@ -112,7 +112,7 @@ def test_the_first_failure_ends_the_run(
     assert book.seen("begin", "good") == set()
     assert summary(tmp_path / "run")["exit_code"] == code
     report = audit(tmp_path / "run", tmp_path)
-    assert (report.exit_code, report.status) == (UNTRUSTED, status)
+    assert (report.exit_code, report.status) == (EXIT_UNTRUSTED, status)
     output = stream.getvalue()
     error = result.chapters[0].error
     assert error is not None and error["evalue"] in output and "1 step did not run" in output
@@ -136,7 +136,7 @@ def test_continue_on_failure_runs_later_notebooks_and_reports_the_first_failure(
     assert ("08 then failed: CheckFailed: three" in result.line("lab")) == (last == "failed")
     assert "05 bad failed: CheckFailed: two" in result.line("lab")
     report = audit(tmp_path / "run", tmp_path)
-    assert (report.exit_code, report.status) == (UNTRUSTED, "failed")
+    assert (report.exit_code, report.status) == (EXIT_UNTRUSTED, "failed")
     assert summary(tmp_path / "run")["exit_code"] == code
 
 
@@ -173,7 +173,7 @@ def test_the_runner_and_its_kernels_append_to_the_same_ledger(book: Any, tmp_pat
         env = {**book.env, "SWARMBOOK_RUN_DIR": str(tmp_path / name), "SWARMBOOK_HOME": str(tmp_path)}
         run_notebooks([NotebookJob(notebook, {"size": 1}, "02", "x")], tmp_path / name, env=env)
         runs.append(tmp_path / name)
-        assert audit(tmp_path / name, tmp_path).exit_code == UNTRUSTED
+        assert audit(tmp_path / name, tmp_path).exit_code == EXIT_UNTRUSTED
     good, bad = (read_chain((run / FILE).read_bytes()).events for run in runs)
     step = ["step", *["command"] * 40, "check", "step"]
     assert [e["event"] for e in good] == ["run", "chapter", *step, "step", "step", "chapter", "end"]
@@ -196,7 +196,7 @@ def test_an_invalid_notebook_fails_with_a_usage_error(tmp_path: Path, content: s
         path.write_text(content)
     result = run_notebooks([NotebookJob(path, {}, "01", "x")], tmp_path / "run")
     assert (result.status, result.exit_code) == ("failed", 2)
-    assert audit(tmp_path / "run", tmp_path).exit_code == UNTRUSTED, "the record is intact but unsigned"
+    assert audit(tmp_path / "run", tmp_path).exit_code == EXIT_UNTRUSTED, "the record is intact but unsigned"
     assert result.chapters[0].error is not None and str(path) in result.chapters[0].error["evalue"]
 
 
@@ -302,7 +302,7 @@ def test_a_run_completes_when_its_stdout_is_on_a_full_disk(
     assert (done.returncode, done.stderr) == (code, "")
     assert (summary(tmp_path / "run")["status"], summary(tmp_path / "run")["exit_code"]) == (status, code)
     report = audit(tmp_path / "run", tmp_path)
-    assert (report.exit_code, report.status) == (UNTRUSTED, status)
+    assert (report.exit_code, report.status) == (EXIT_UNTRUSTED, status)
 
 
 def test_resumed_notebooks_are_marked_verified_or_drifted(book: Any, tmp_path: Path, summary: Any) -> None:

@@ -22,7 +22,7 @@ import swarmbook
 from swarmbook.cli import main
 from swarmbook.model.plan import read_plan
 from swarmbook.record.reader import read_record
-from swarmbook.record.runs import runs_in
+from swarmbook.record.runs import list_run_folders
 from swarmbook.state.pki import CertificateAuthority, KeyUsage
 
 ROOT = Path(__file__).parents[2]
@@ -67,7 +67,7 @@ def cli(line, code=0):
 
 
 def last(name):
-    return read_record(runs_in(Path("runs", name))[-1])
+    return read_record(list_run_folders(Path("runs", name))[-1])
 
 
 def long(*values):

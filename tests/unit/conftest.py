@@ -59,7 +59,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
     # Point Docker at a missing socket, so that no test can reach or start an engine.
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/no-engine.sock")
-    monkeypatch.setattr(host_engine, "own_environment", dict)
+    monkeypatch.setattr(host_engine, "local_engine_environment", dict)
     for function_name in ("install_packages", "_start"):
         monkeypatch.setattr(host_engine, function_name, _no_engine)
     # Disable fsync, which would take 5% of the unit tests' time. No test depends on real durability.

@@ -12,9 +12,9 @@ from swarmbook.model.phases import PHASES, Kind
 from swarmbook.model.record import Record
 from swarmbook.model.rundir import home
 from swarmbook.record.audit import audit
-from swarmbook.record.notebooks import read_executed
+from swarmbook.record.notebooks import read_executed_notebook
 from swarmbook.record.reader import read_record
-from swarmbook.record.runs import runs_in
+from swarmbook.record.runs import list_run_folders
 
 #: The notebooks of a complete build. A scheduled `verify` runs only two of them.
 BUILD_PHASES = {phase.number for phase in PHASES.values() if phase.kind is Kind.BUILD}
@@ -40,11 +40,11 @@ def newest_complete_runs(runs: Path) -> tuple[Path, ...]:
     Returns:
         Their folders, oldest first; empty if no complete build passes its audit.
     """
-    folders = [folder for cluster in runs.glob("[!.]*/") for folder in runs_in(cluster)]
+    folders = [folder for cluster in runs.glob("[!.]*/") for folder in list_run_folders(cluster)]
     for folder in sorted(folders, key=lambda folder: folder.name, reverse=True):
         if (covered := _completed_notebooks(read_record(folder))) >= BUILD_PHASES and _passes_audit(folder):
             shown = [folder]
-            for later in reversed([run for run in runs_in(folder.parent) if run.name > folder.name]):
+            for later in reversed([run for run in list_run_folders(folder.parent) if run.name > folder.name]):
                 if (additional := _completed_notebooks(read_record(later)) - covered) and _passes_audit(later):
                     shown.append(later)
                     covered |= additional
@@ -63,4 +63,4 @@ def _passes_audit(folder: Path) -> bool:
 
 def find_executed_notebook(runs: Sequence[Path], name: str) -> tuple[Path, Any] | None:
     """Return the first run that executed a notebook, and the saved notebook; None if no run did."""
-    return next(((run, saved) for run in runs if (saved := read_executed(run / name)) is not None), None)
+    return next(((run, saved) for run in runs if (saved := read_executed_notebook(run / name)) is not None), None)

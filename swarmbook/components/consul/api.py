@@ -12,7 +12,7 @@ from requests.adapters import BaseAdapter
 
 from swarmbook.base import secrets
 from swarmbook.base.errors import WorldError
-from swarmbook.base.sanitize import plain_data
+from swarmbook.base.sanitize import sanitize_data
 from swarmbook.base.secrets import Secret
 from swarmbook.base.translate import describe_error, is_external, translate_errors
 from swarmbook.base.wait import wait_for
@@ -106,7 +106,7 @@ class ConsulApi:
     def get(self, path: str, **query: str) -> Any:
         """Send a GET request and return its JSON response."""
         with understood(self.name):
-            return plain_data(self._checked_request("GET", path, None, **query).json())
+            return sanitize_data(self._checked_request("GET", path, None, **query).json())
 
     def get_if_allowed(self, path: str) -> Any:
         """Send a GET request and return its JSON response, or None if Consul denies access."""
@@ -114,12 +114,12 @@ class ConsulApi:
         if response.status_code < 500 and not response.ok:
             return None
         with understood(self.name):
-            return plain_data(self._raise_for_status(response, "GET", path).json())
+            return sanitize_data(self._raise_for_status(response, "GET", path).json())
 
     def put(self, path: str, body: Any = None, **query: str) -> Any:
         """Send a PUT request and return its JSON response."""
         with understood(self.name):
-            return plain_data(self._checked_request("PUT", path, body, **query).json())
+            return sanitize_data(self._checked_request("PUT", path, body, **query).json())
 
     def write(self, method: str, path: str, body: Any) -> None:
         """Send a request with any method, and discard a successful response."""

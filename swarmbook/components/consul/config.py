@@ -12,7 +12,7 @@ from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
 from swarmbook.components.ca_rotation import cas_in_rotation
 from swarmbook.components.consul.tokens import Token
-from swarmbook.components.consul.version import MODERN_SINCE
+from swarmbook.components.consul.version import TLS_STANZA_SINCE
 from swarmbook.components.swarm import stack
 from swarmbook.model.node import Node
 from swarmbook.params import Params
@@ -213,7 +213,9 @@ def desired_consul(
         role = "server" if name in managers else "client"
         agent = Token.of(book, f"agent-{name}", _agent_rules(name, role), f"consul-agent-{name}-token")
         leaf = book.leaf(Purpose.CONSUL, name, certificate_names(node, role, params.datacenter), KeyUsage.PEER)
-        configs[name] = agent_config(params, node, role, servers, nameservers.get(name, ()), version >= MODERN_SINCE)
+        configs[name] = agent_config(
+            params, node, role, servers, nameservers.get(name, ()), version >= TLS_STANZA_SINCE
+        )
         private[name] = {
             "tokens.json": json.dumps(
                 {"acl": {"tokens": {"agent": agent.secret.reveal(), dns_token_key: dns.secret.reveal()}}}

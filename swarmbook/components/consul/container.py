@@ -16,7 +16,7 @@ from swarmbook.base.secrets import Secret
 from swarmbook.components.consul.api import ConsulApi
 from swarmbook.components.consul.config import FOLDER
 from swarmbook.docker.api import Engine
-from swarmbook.docker.archive import tar_of
+from swarmbook.docker.archive import build_tar
 from swarmbook.docker.containers import Containers, ContainerSpec, Privileges
 from swarmbook.model.node import Endpoint
 
@@ -42,7 +42,7 @@ class ConsulContainer(BaseAdapter):
         self._id = self._containers.create(
             ContainerSpec(image, {}, {}, Privileges(), entrypoint=["sleep", str(_LIFETIME_S)], auto_remove=True)
         )
-        self._containers.put(self._id, "/", tar_of(files))
+        self._containers.put(self._id, "/", build_tar(files))
         self._containers.start(self._id)
 
     def run(self, script: str) -> str:

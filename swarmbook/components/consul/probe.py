@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from swarmbook.base.sanitize import plain_data
+from swarmbook.base.sanitize import sanitize_data
 from swarmbook.components.consul.config import FOLDER, PUBLIC_CA, STACK
 from swarmbook.components.host.resolver import RESOLV_CONF, nameservers
 from swarmbook.ssh.commands import sh
@@ -100,7 +100,7 @@ def node_probe(image: bool = False, label: str = "", drained: bool = False) -> P
         config = "".join(facts.get("config", ()))
         running = "".join(facts["running"]).strip()
         return NodeState(
-            config=plain_data(json.loads(base64.b64decode(config, validate=True))) if config else {},
+            config=sanitize_data(json.loads(base64.b64decode(config, validate=True))) if config else {},
             files=files,
             label=label,
             image=image,

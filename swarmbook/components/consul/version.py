@@ -15,7 +15,7 @@ from swarmbook.base.text import join_with_verb
 from swarmbook.model.checks import Check
 
 #: From this version on, TLS settings have their own stanza. Debian's Consul is older, and HashiCorp's is newer.
-MODERN_SINCE = (1, 12)
+TLS_STANZA_SINCE = (1, 12)
 _FIRST_FIXED_PATCH: Mapping[tuple[int, ...], int] = {(1, 8): 15, (1, 9): 9, (1, 10): 2}
 #: The most releases that one upgrade may advance, according to
 #: https://developer.hashicorp.com/consul/docs/upgrade/instructions
@@ -75,17 +75,17 @@ def refuse_version_change(version: tuple[int, ...], deployed: tuple[int, ...], r
     old, new = _format_version(deployed), _format_version(version)
     keep = (
         "set consul_source: debian and remove consul_version"
-        if deployed < MODERN_SINCE
+        if deployed < TLS_STANZA_SINCE
         else f"set consul_version: {old}"
     )
-    if version < MODERN_SINCE <= deployed:
+    if version < TLS_STANZA_SINCE <= deployed:
         keep += " and consul_source: hashicorp"
     alternative = "to start again and delete the databases' data: swarmbook rebuild PARAMS"
     if version < deployed:
         reason = "Consul does not support downgrades"
     elif _release_index(version) - _release_index(deployed) > _MAX_UPGRADE_RELEASES:
         reason = f"an upgrade may advance by at most {_MAX_UPGRADE_RELEASES} releases"
-        if deployed >= MODERN_SINCE:
+        if deployed >= TLS_STANZA_SINCE:
             alternative = f"to upgrade in steps, first set a 2.{_release_index(deployed) + _MAX_UPGRADE_RELEASES - _RELEASE_INDEX_OF_2_0}.x version"
     elif not requested:
         reason, alternative = "consul_version is not set", f"to upgrade, set consul_version: {new}"
@@ -127,7 +127,7 @@ def version_check(version: tuple[int, ...]) -> list[Check]:
     """Report the Consul version, and whether it gets security updates."""
     if not version:
         return []
-    old = version < MODERN_SINCE
+    old = version < TLS_STANZA_SINCE
     origin = " of Debian 11, which gets no security updates" if old else ", HashiCorp's signed release"
     return [Check("cluster", "Consul", "any", f"{_format_version(version)}{origin}", True)]
 

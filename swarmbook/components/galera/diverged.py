@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from swarmbook.agent.paths import EVICTED
+from swarmbook.agent.paths import EVICTED_MARKER
 from swarmbook.base.codes import Code
 from swarmbook.model.checks import Check
 from swarmbook.ssh.commands import sh
@@ -17,7 +17,7 @@ def diverged_datadirs_probe(folder: str) -> Probe[tuple[str, ...] | None]:
         """all=$(ls -1 @{folder} 2>/dev/null) || exit 0
 echo "$all" | grep -x -e 'forked-[A-Za-z0-9_.:-]*' -e @{evicted} | as forked""",
         folder=folder,
-        evicted=EVICTED.name,
+        evicted=EVICTED_MARKER.name,
     )
 
     def read(facts: Facts) -> tuple[str, ...] | None:
@@ -30,9 +30,9 @@ def diverged_datadir_checks(folder: str, by_node: Mapping[str, Sequence[str] | N
     """Check that no member has a diverged data directory, which may hold the only copy of acknowledged commits."""
     rows = []
     for node, traces in by_node.items():
-        datadirs = traces and [each for each in traces if each != EVICTED.name]
-        if traces and EVICTED.name in traces:
-            actual = f"recorded in {folder}/{EVICTED.name}"
+        datadirs = traces and [each for each in traces if each != EVICTED_MARKER.name]
+        if traces and EVICTED_MARKER.name in traces:
+            actual = f"recorded in {folder}/{EVICTED_MARKER.name}"
             rows.append(Check(node, "evictions by a schema change", "none", actual, False, Code.MEMBER_EVICTED))
         actual = (
             f"{folder} cannot be read"

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from swarmbook.base.text import gib
+from swarmbook.base.text import format_size
 from swarmbook.components.host import layouts
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.components.host.layouts import MOUNT_DROP_IN_FILE
@@ -184,7 +184,9 @@ def _choose_disk(parsed: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], c
     return replace(
         common,
         dispensable=dispensable,
-        candidates=tuple(sorted(f"{disk.device} ({gib(disk.size)}, {_describe(disk)})" for disk in parsed.values())),
+        candidates=tuple(
+            sorted(f"{disk.device} ({format_size(disk.size)}, {_describe(disk)})" for disk in parsed.values())
+        ),
     )
 
 
@@ -192,7 +194,7 @@ def _describe(disk: Disk) -> str:
     if disk.system:
         return "system disk"
     if not disk.content:
-        return "empty" if disk.size >= MIN_DISK_BYTES else f"empty, below {gib(MIN_DISK_BYTES)}"
+        return "empty" if disk.size >= MIN_DISK_BYTES else f"empty, below {format_size(MIN_DISK_BYTES)}"
     return describe_layers(disk.content, disk.unfinished)
 
 

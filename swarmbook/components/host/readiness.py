@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from swarmbook.base.catalog import recognise
+from swarmbook.base.catalog import code_for_message
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed
 from swarmbook.base.wait import wait_for
@@ -71,7 +71,7 @@ def run_package_command(host: Host, command: Script, timeout_s: float) -> None:
         try:
             host.run(command, timeout_s=timeout_s)
         except CommandFailed as error:
-            if recognise(error.seen or "") is not Code.PACKAGES_LOCKED:
+            if code_for_message(error.seen or "") is not Code.PACKAGES_LOCKED:
                 raise
             return False, error.seen or ""
         return True, ""

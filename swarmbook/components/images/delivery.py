@@ -23,7 +23,7 @@ from swarmbook.images.contents import image_sbom
 from swarmbook.images.pins import REQUIRED_IMAGES, current_tag, pin, pinned, recipe_of, with_deployed_version
 from swarmbook.model.deployed import Kind, Material, parse_deployed_software
 from swarmbook.ssh.commands import sh
-from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
+from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 from swarmbook.ssh.probe import Probe, number, word
 
 #: The tags of images that are sent in one archive, so that their shared layers are sent once.
@@ -60,7 +60,7 @@ def missing_images(engines: Mapping[str, Engine], required: Mapping[str, Iterabl
     def missing_on(name: str) -> tuple[str, ...]:
         return tuple(tag for tag in required[name] if not has_verified_image(engines[name], tag))
 
-    return fan_out(missing_on, {name: name for name in required}, HOSTS_AT_ONCE)
+    return fan_out(missing_on, {name: name for name in required}, MAX_CONCURRENT_HOSTS)
 
 
 def nodes_without_image(engines: Mapping[str, Engine], tag: str) -> list[str]:

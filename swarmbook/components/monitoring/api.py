@@ -11,7 +11,7 @@ from typing import Any
 import requests
 
 from swarmbook.base.errors import OutOfOrder, WorldError
-from swarmbook.base.sanitize import plain_data
+from swarmbook.base.sanitize import sanitize_data
 from swarmbook.base.translate import describe_error, is_external
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import monitoring_service
@@ -90,7 +90,7 @@ class Prometheus:
                 next="swarmbook run PARAMS --only 24",
             ) from None
         with understood(self.node):
-            found = plain_data(answer.json())
+            found = sanitize_data(answer.json())
             if found["status"] != "success":
                 raise ValueError(line(text))
             return found["data"]

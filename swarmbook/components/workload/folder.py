@@ -12,7 +12,7 @@ from typing import Any
 from swarmbook.base.errors import LockHeld, OutOfOrder
 from swarmbook.base.files import write_atomic
 from swarmbook.model.rundir import home
-from swarmbook.record.runs import new_folder
+from swarmbook.record.runs import create_run_folder
 
 FIGURES_FILE = "figures.json"
 _TABLES_REMOVED_FILE = "tables-removed"
@@ -24,7 +24,7 @@ def _cluster_folder(cluster: str) -> Path:
 
 def create_run_folder(cluster: str) -> Path:
     """Create the folder for a new workload run."""
-    return new_folder(_cluster_folder(cluster))
+    return create_run_folder(_cluster_folder(cluster))
 
 
 def last_run_folder(cluster: str) -> Path:

@@ -20,7 +20,7 @@ from swarmbook.components.workload.folder import create_run_folder, load_figures
 from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.render.load import draw_load, milliseconds
 from swarmbook.workload import accounts
-from swarmbook.workload.accounts import TOTAL
+from swarmbook.workload.accounts import TOTAL_BALANCE
 from swarmbook.workload.application import Application
 from swarmbook.workload.figures import Figures, figures, gaps, split_into_intervals, writer_changes
 from swarmbook.workload.journal import Journal, read_journals
@@ -158,7 +158,7 @@ def verify_journals(book: Book, folder: Path) -> CheckTable:
         equal(
             "application",
             "accounts together, in each read",
-            f"{TOTAL}",
+            f"{TOTAL_BALANCE}",
             _describe_totals(measured["reads"], measured["wrong"]),
         ),
     ]
@@ -168,7 +168,7 @@ def verify_journals(book: Book, folder: Path) -> CheckTable:
 
 
 def _describe_totals(reads: int, wrong: int) -> str:
-    return f"a different total in {wrong} of {many(reads, 'read')}" if wrong else f"{TOTAL}"
+    return f"a different total in {wrong} of {many(reads, 'read')}" if wrong else f"{TOTAL_BALANCE}"
 
 
 def _verify_member(connector: Connector, all_journals: Sequence[Journal]) -> Verdict | str:
@@ -197,7 +197,7 @@ def _member_checks(member: str, acknowledged: int, verdict: Verdict | str) -> li
             member, "commits of unknown outcome", "there or not",
             f"{unknown}: {verdict.unknown_present} present, {verdict.unknown_absent} absent", True
         ),
-        equal(member, "accounts together", TOTAL, verdict.total),
+        equal(member, "accounts together", TOTAL_BALANCE, verdict.total),
         equal(
             member, "accounts that hold what the transfers make of them", "all",
             "all but " + ", ".join(map(str, verdict.wrong_balances[:10])) if verdict.wrong_balances else "all",

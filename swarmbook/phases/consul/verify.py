@@ -16,7 +16,7 @@ from swarmbook.components.preconditions import require_consul, require_swarm
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.deployed import Kind, parse_deployed_software
 from swarmbook.model.health import Role
-from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
+from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 
 
 class _AgentReport(NamedTuple):
@@ -59,7 +59,7 @@ def prove(book: Book) -> CheckTable:
         )
 
     try:
-        answers = fan_out(query_agent, {name: name for name in consul}, HOSTS_AT_ONCE)
+        answers = fan_out(query_agent, {name: name for name in consul}, MAX_CONCURRENT_HOSTS)
     finally:
         first.request("DELETE", f"kv/{key}")
     book.transcript.record_materials(

@@ -250,7 +250,7 @@ for pass in 1 2; do sync -f @{folder}; LC_ALL=C cat /dev/urandom 2>&1 >> @{folde
         )
         self.run(node, script)
 
-    def forget_aside(self) -> None:
+    def remove_moved_data(self) -> None:
         """Remove the data that was moved aside. Call this only when all members serve again."""
         for node, path in self.copies:
             self.run(node, sh("rm -rf @{path}", path=path))

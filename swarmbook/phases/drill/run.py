@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from swarmbook.agent.evs_timeouts import PATIENT
+from swarmbook.agent.evs_timeouts import LONG_TIMEOUTS
 from swarmbook.base.errors import SwarmbookError, WaitTimeout
 from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.base.wait import wait_for
@@ -132,7 +132,7 @@ def _wait_for_normal_timeouts(book: Book) -> None:
             with contextlib.closing(connector), contextlib.closing(connector.open()) as session:
                 rows += session.query("SHOW GLOBAL VARIABLES LIKE 'wsrep_provider_evs_suspect_timeout'")
         # MariaDB 10.11 has no such variable.
-        return all(float(value) != PATIENT.suspect_s for _, value in rows), str(rows)
+        return all(float(value) != LONG_TIMEOUTS.suspect_s for _, value in rows), str(rows)
 
     with contextlib.suppress(WaitTimeout):
         wait_for(
@@ -261,7 +261,7 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
         unhealed = "not checked, because some members are not serving"
         if recovery_time(observed, started[0]) is not None:
             if not checks.failed:
-                lab.forget_aside()
+                lab.remove_moved_data()
             unhealed = _wait_for_recovery(book)
     wrong += [f"{item.host}, {item.name}: expected {item.wanted}, actual {item.seen}" for item in checks.failed]
     not_done = [f"{error.what}: {error.seen}" for error in failed]

@@ -124,7 +124,7 @@ def _commit_spans(commits: Sequence[Commit]) -> list[tuple[float, float]]:
     spans: list[tuple[float, float]] = []
     last = 0.0
     for commit in commits:
-        begun = commit.elapsed_s - commit.seconds
+        begun = commit.elapsed_s - commit.latency_s
         if spans and commit.elapsed_s - last <= _WRITER_TERM_GAP_S:
             spans[-1] = (spans[-1][0], max(begun, spans[-1][1]))
         else:

@@ -213,9 +213,9 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
         down = [name for name, engine in seen.items() if engine.drop_in and not engine.api.startswith("answers")]
         locked = [change.host for change in changes if change.action is Action.UNLOCK]
         if locked:
-            ahead.unknown = f"{join_with_verb(locked, 'is', 'are')} locked until notebook 03 has run (swarmbook run PARAMS --only 03)"
+            ahead.unplannable_reason = f"{join_with_verb(locked, 'is', 'are')} locked until notebook 03 has run (swarmbook run PARAMS --only 03)"
         if down:
-            ahead.unknown = (
+            ahead.unplannable_reason = (
                 f"Docker is unreachable on {', '.join(down)} until notebook 03 has run (swarmbook run PARAMS --only 03)"
             )
 

@@ -22,7 +22,7 @@ from swarmbook.components.firewall.nftables import (
 from swarmbook.components.firewall.ports import AllowedSources, Port
 from swarmbook.model.node import Node
 from swarmbook.ssh.commands import lines, sh
-from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
+from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
 
@@ -204,7 +204,7 @@ def require_connectivity(book: Book, ports: Sequence[Port], before: Mapping[str,
             host.close()
 
     try:
-        fan_out(log_in, {node.name: node for node in book.nodes}, HOSTS_AT_ONCE)
+        fan_out(log_in, {node.name: node for node in book.nodes}, MAX_CONCURRENT_HOSTS)
         lost = {source: blocked - before[source] for source, blocked in timed_out_ports(book, ports).items()}
         # Retry, so that a slow node is not mistaken for a closed port. Use at most half of the time before the
         # automatic rollback, which leaves the rest for confirming the rules.

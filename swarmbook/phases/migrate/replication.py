@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 
-from swarmbook.agent.external_source import CA_FILE, HOLD_LOCK, LOGIN_FILE, PREFIX
+from swarmbook.agent.external_source import CA_FILE, LOGIN_FILE, PREFIX, REPLICA_CONTROL_LOCK
 from swarmbook.agent.replica import CREATE_TABLE, highest_gtids
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
@@ -150,7 +150,7 @@ def compare_live(source: Source, target: Target) -> int:
     catch_up(target, source.server.value("SELECT @@gtid_binlog_pos"))
     wait_for_replica(target)
     # The agent restarts a stopped replica, but not while this session holds the lock.
-    server.rows("DO GET_LOCK(%s, 10)", HOLD_LOCK)
+    server.rows("DO GET_LOCK(%s, 10)", REPLICA_CONTROL_LOCK)
     server.rows("STOP SLAVE")
     # Make the source member catch up first, because the replica may have read from another member that is further
     # ahead.
@@ -162,7 +162,7 @@ def compare_live(source: Source, target: Target) -> int:
         server.rows("STOP SLAVE")
         server.rows("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
         server.rows("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY")
-        server.rows("DO RELEASE_LOCK(%s)", HOLD_LOCK)
+        server.rows("DO RELEASE_LOCK(%s)", REPLICA_CONTROL_LOCK)
         expected = checksums(tables)
     require_equal(expected, target, RESTART_HINT)
     server.rows("COMMIT")

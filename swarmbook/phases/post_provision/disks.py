@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, WaitTimeout, WorldError
-from swarmbook.base.text import gib
+from swarmbook.base.text import format_size
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
@@ -110,7 +110,7 @@ class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
             rows.append(
                 equal(
                     name,
-                    f"{layout.name} on {disk.device} ({gib(disk.size)})",
+                    f"{layout.name} on {disk.device} ({format_size(disk.size)})",
                     describe_layers(layout.layers_for(whole_disk)),
                     describe_layers(disk.content, disk.unfinished),
                 )

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import gib, many
+from swarmbook.base.text import format_size, many
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.firewall.outside import outside_checks
@@ -209,7 +209,7 @@ def _system_checks(node: Node, facts: NodeFacts) -> list[Check]:
             node,
             "free disk",
             "2 GiB or more on /",
-            gib(facts.free_bytes),
+            format_size(facts.free_bytes),
             facts.free_bytes >= _MIN_FREE_BYTES,
             "free some disk space",
         ),

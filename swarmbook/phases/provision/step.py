@@ -37,15 +37,15 @@ from swarmbook.providers import costs_money, provider_for
 from swarmbook.providers.base import Found, NetworkPlanner, Provider
 from swarmbook.providers.generic.keys import key_checks
 from swarmbook.ssh.commands import sh
-from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
+from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.keys import (
+    derive_public_key,
     find_public_key,
     fingerprint,
     generate_key,
     import_key,
     is_usable_key,
-    public_part,
     same_key,
 )
 from swarmbook.ssh.probe import Probe, line, word
@@ -96,13 +96,13 @@ class ProvideSshKey(Step[SshKeyState, str]):
         exists = file.exists()
         source = _key_to_import(book)
         if source is not None:
-            source_key = public_part(source)
-            if exists and not same_key(source_key, public_part(file)):
+            source_key = derive_public_key(source)
+            if exists and not same_key(source_key, derive_public_key(file)):
                 raise ForeignData(
                     "the cluster already has a different SSH key",
                     where=str(file),
                     wanted=f"the key of {source}, {fingerprint(source_key)}",
-                    seen=fingerprint(public_part(file)),
+                    seen=fingerprint(derive_public_key(file)),
                     next="leave ssh_key_file empty to use the existing key, which the nodes already accept",
                 )
         elif not exists and any(node.identity.own for node in book.cluster.nodes):
@@ -268,7 +268,7 @@ class ProvideMachines(Step[MachinesState, DesiredMachines]):
         first_order = not seen.reported and any(change.action in NEW_NODE for change in changes)
         pending = [] if first_order else [change.host for change in changes if change.action not in NEW_NODE]
         if pending:
-            ahead.unknown = (
+            ahead.unplannable_reason = (
                 f"{', '.join(pending)} cannot be inspected until notebook 01 has run (swarmbook run PARAMS --only 01)"
             )
 
@@ -342,7 +342,7 @@ def _verify_logins(book: Book, nodes: Sequence[Node]) -> None:
     fan_out(
         log_in if book.params.provider == "lab" else log_in_after_boot,
         {node.name: node for node in nodes},
-        HOSTS_AT_ONCE,
+        MAX_CONCURRENT_HOSTS,
     )
 
 

@@ -60,7 +60,7 @@ class ShrinkCluster(Step[Topology, Params]):
 
     def forecast(self, ahead: Forecast, seen: Topology, changes: list[Change]) -> None:
         if changes:
-            ahead.unknown = "the remaining nodes can be inspected only after the removal"
+            ahead.unplannable_reason = "the remaining nodes can be inspected only after the removal"
 
 
 shrink = ShrinkCluster()

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from swarmbook.agent.replica import ADD_HISTORY, CREATE_TABLE, highest_gtids
+from swarmbook.agent.replica import ADD_HISTORY_COLUMN, CREATE_TABLE, highest_gtids
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WorldError
 from swarmbook.base.text import shell_quoted
@@ -203,4 +203,4 @@ def write_source_row(book: Book, side: ClusterState, row: SourceRow) -> None:
         wanted=int(row.enabled),
         history=row.source_uuid,
     )
-    book.fleet[node].run(sql_command(side.agents[node].container, f"{_CREATE_SOURCE_TABLE}{ADD_HISTORY} {sql}"))
+    book.fleet[node].run(sql_command(side.agents[node].container, f"{_CREATE_SOURCE_TABLE}{ADD_HISTORY_COLUMN} {sql}"))

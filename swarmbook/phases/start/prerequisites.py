@@ -9,7 +9,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from swarmbook.base.text import gib
+from swarmbook.base.text import format_size
 from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
@@ -79,8 +79,16 @@ def _local_checks(root: Path) -> list[Check]:
             "writable" if os.access(root, os.W_OK) else f"{root}: not writable",
             os.access(root, os.W_OK),
         ),
-        Check("here", "free disk", f"{gib(_MIN_DISK_BYTES)} or more", gib(free), free >= _MIN_DISK_BYTES),
-        Check("here", "memory", f"{gib(_MIN_MEMORY_BYTES)} or more", gib(memory), memory >= _MIN_MEMORY_BYTES),
+        Check(
+            "here", "free disk", f"{format_size(_MIN_DISK_BYTES)} or more", format_size(free), free >= _MIN_DISK_BYTES
+        ),
+        Check(
+            "here",
+            "memory",
+            f"{format_size(_MIN_MEMORY_BYTES)} or more",
+            format_size(memory),
+            memory >= _MIN_MEMORY_BYTES,
+        ),
         # Only `swarmbook ssh` and `swarmbook scp` need the SSH client program.
         Check(
             "here",

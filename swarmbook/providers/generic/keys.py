@@ -8,8 +8,8 @@ from pathlib import Path
 from swarmbook.book.book import Book
 from swarmbook.model.checks import Check
 from swarmbook.ssh.identities import describe_identity
-from swarmbook.ssh.keys import fingerprint, public_part
-from swarmbook.ssh.routes import Route, RouteSettings, identities_of
+from swarmbook.ssh.keys import derive_public_key, fingerprint
+from swarmbook.ssh.routes import Route, RouteSettings, keys_to_try
 
 
 def host_routes(book: Book) -> dict[str, Route]:
@@ -36,10 +36,10 @@ def key_checks(book: Book) -> list[Check]:
     for name, route in host_routes(book).items():
         for hop_name, hop in _hops(name, route):
             keys = [
-                f"{hop.files[0].value}, {fingerprint(public_part(Path(hop.files[0].value)))}"
+                f"{hop.files[0].value}, {fingerprint(derive_public_key(Path(hop.files[0].value)))}"
                 if each.own
                 else describe_identity(each)
-                for each in identities_of(hop, hop_name)
+                for each in keys_to_try(hop, hop_name)
             ]
             names = hosts.setdefault("; or ".join(keys), [])
             if hop_name not in names:

@@ -26,13 +26,13 @@ from swarmbook.providers.base import Found, Offer, Provider
 from swarmbook.providers.generic.keys import host_routes, key_checks
 from swarmbook.render.progress import Progress
 from swarmbook.ssh.commands import sh
-from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
+from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.keys import scan_host_key
-from swarmbook.ssh.login_errors import NO_GREETING
+from swarmbook.ssh.login_errors import NO_BANNER_MESSAGE
 from swarmbook.ssh.logins import Login
 from swarmbook.ssh.probe import Facts, Probe, address
-from swarmbook.ssh.routes import Route, identities_of
+from swarmbook.ssh.routes import Route, keys_to_try
 
 _HOST_INFO_SCRIPT = sh(
     """cat /etc/machine-id 2>/dev/null | as id
@@ -115,7 +115,9 @@ class GenericProvider(Provider):
         routes = self._ssh_routes
         return list(
             fan_out(
-                check_host, {name: node for name, node in self._inventory().items() if name in routes}, HOSTS_AT_ONCE
+                check_host,
+                {name: node for name, node in self._inventory().items() if name in routes},
+                MAX_CONCURRENT_HOSTS,
             ).values()
         )
 
@@ -129,7 +131,7 @@ class GenericProvider(Provider):
             except OSError as error:
                 return f"your own host; {node.ssh} does not accept connections ({error.strerror or error})"
 
-        return fan_out(describe, self._inventory(), HOSTS_AT_ONCE)
+        return fan_out(describe, self._inventory(), MAX_CONCURRENT_HOSTS)
 
     def plan(self, names: Sequence[str], found: Sequence[Found]) -> list[Change]:
         machines = {machine.name: machine for machine in found}
@@ -167,7 +169,7 @@ class GenericProvider(Provider):
                         raise
                 return self._wait_for_host(name, None, progress)  # the host is still booting
 
-            return list(fan_out(wait_for_host, {name: name for name in names}, HOSTS_AT_ONCE).values())
+            return list(fan_out(wait_for_host, {name: name for name in names}, MAX_CONCURRENT_HOSTS).values())
 
     def _wait_for_host(self, name: str, known: Node | None, progress: Progress) -> Node:
         started = time.monotonic()
@@ -183,7 +185,7 @@ class GenericProvider(Provider):
             except HostUnreachable as error:
                 detail = error.seen or error.what
                 # After several refused logins, sshd may drop connections for a while (PerSourcePenalties).
-                if error.code is Code.LOGIN_NOT_YET and not (boot_errors and NO_GREETING in detail):
+                if error.code is Code.LOGIN_NOT_YET and not (boot_errors and NO_BANNER_MESSAGE in detail):
                     boot_errors[:] = [detail]
                 elif boot_errors:
                     detail = f"{boot_errors[0]}; now: {detail}"
@@ -232,7 +234,7 @@ class GenericProvider(Provider):
     @staticmethod
     def _identities(route: Route, name: str, known: Node | Jump | None) -> list[Identity]:
         """Return the keys to try, starting with the key that was accepted last time."""
-        found = identities_of(route, name)
+        found = keys_to_try(route, name)
         return sorted(found, key=lambda each: known is None or each != known.identity)
 
     @contextlib.contextmanager
@@ -360,7 +362,7 @@ class GenericProvider(Provider):
         try:
             installed = [
                 name
-                for name, is_installed in fan_out(has_cluster_files, self._inventory(), HOSTS_AT_ONCE).items()
+                for name, is_installed in fan_out(has_cluster_files, self._inventory(), MAX_CONCURRENT_HOSTS).items()
                 if is_installed
             ]
         except (HostUnreachable, WaitTimeout) as error:

@@ -15,8 +15,8 @@ from swarmbook.params import Params
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.providers.lab.requirements import require_lab_host
 from swarmbook.ssh.fleet import fan_out
-from swarmbook.ssh.keys import generate_key, public_part
-from swarmbook.ssh.logins import Login, logins_of
+from swarmbook.ssh.keys import derive_public_key, generate_key
+from swarmbook.ssh.logins import Login, parse_logins
 
 _SSH_PORT = 22
 #: Identifies an SSH key that was generated for the lab hosts.
@@ -37,7 +37,7 @@ def _logins(params: Params) -> Mapping[str, Login]:
             seen=f"provider: {params.provider}",
             next="swarmbook lab-hosts params/generic.yaml",
         )
-    logins = logins_of(params.hosts)
+    logins = parse_logins(params.hosts)
     for name, login in logins.items():
         if login.endpoint.host != "127.0.0.1":
             raise UsageError(
@@ -61,7 +61,7 @@ def create_hosts(params: Params, root: Path) -> list[str]:
     logins = _logins(params)
     key = root / Path(params.ssh_key_file).expanduser()
     generate_key(key, _KEY_COMMENT)
-    public = f"{public_part(key)} {_KEY_COMMENT}\n"
+    public = f"{derive_public_key(key)} {_KEY_COMMENT}\n"
     machines = _machines(params, root)
     require_lab_host(machines.engine)
     image, _ = ensure_image(machines.engine, Recipe("node", params.lab_base_image))

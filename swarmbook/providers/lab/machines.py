@@ -12,7 +12,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.docker.api import Engine
-from swarmbook.docker.archive import tar_of
+from swarmbook.docker.archive import build_tar
 from swarmbook.docker.containers import Containers, ContainerSpec, ExecResult
 from swarmbook.model.health import MachineState
 from swarmbook.model.node import Endpoint, Node
@@ -180,7 +180,7 @@ class Machines:
             runs_systemd=True,
             privileges=machine_privileges(),
         )
-        files = tar_of(login.files()) if isinstance(login, CloudGuest) else _authorized_keys_archive(login)
+        files = build_tar(login.files()) if isinstance(login, CloudGuest) else _authorized_keys_archive(login)
         try:
             self._create_on_free_ports(spec, files, second_address)
         except WorldError as error:
@@ -386,4 +386,4 @@ def _random_ports(count: int) -> list[int]:
 
 
 def _authorized_keys_archive(authorized_key: str) -> bytes:
-    return tar_of({"root/.ssh/authorized_keys": authorized_key}, mode=0o600)
+    return build_tar({"root/.ssh/authorized_keys": authorized_key}, mode=0o600)

@@ -9,7 +9,7 @@ from swarmbook.base.activity import doing
 from swarmbook.base.errors import WorldError
 from swarmbook.docker.containers import Containers, ContainerSpec
 from swarmbook.docker.images import commit_image
-from swarmbook.docker.transfer import archive_of
+from swarmbook.docker.transfer import export_images
 from swarmbook.images.labels import LABEL, PREFIX, RECIPE
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.providers.lab.privileges import machine_privileges
@@ -58,7 +58,7 @@ def preloaded_machine_image(machines: Machines, machine: str, images: Sequence[s
         )
         helper = containers.create(spec)
         try:
-            with archive_of(engine, images) as archive:
+            with export_images(engine, images) as archive:
                 containers.put(helper, _HELPER_FOLDER, archive)
             containers.start(helper)
             if containers.wait(helper, _PACK_TIMEOUT_S) != 0:

@@ -14,7 +14,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine, local_engine
 from swarmbook.docker.host_engine import check_engine_available, ensure_engine, running_engine
-from swarmbook.docker.local import own_environment
+from swarmbook.docker.local import local_engine_environment
 from swarmbook.images import Recipe, ensure_image, has_verified_image, node_image
 from swarmbook.images.pins import REQUIRED_IMAGES, pin, pinned, recipe_of, with_deployed_version
 from swarmbook.model.change import Action, Change
@@ -53,7 +53,7 @@ class LabProvider(Provider):
 
     def _machines_on(self, engine: Engine) -> Machines:
         info, recorded_id = engine.info(), self._engine_file.read_text().strip() if self._engine_file.exists() else ""
-        where = own_environment().get("DOCKER_HOST") or "the local Docker socket"
+        where = local_engine_environment().get("DOCKER_HOST") or "the local Docker socket"
         if recorded_id and info.id != recorded_id:
             raise WorldError(
                 "the lab's machines were created on a different Docker Engine; nothing was changed",
@@ -239,7 +239,7 @@ class LabProvider(Provider):
         if machines is None and (self._book.cluster.nodes or self._engine_file.exists()):
             raise EngineUnavailable(
                 "the lab's machines cannot be listed, because no Docker Engine responds; nothing was changed",
-                where=own_environment().get("DOCKER_HOST") or "this computer",
+                where=local_engine_environment().get("DOCKER_HOST") or "this computer",
                 wanted="the Docker Engine on which the machines were created",
                 next=(
                     "run systemctl start docker, or unset DOCKER_HOST; "

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from swarmbook.agent.evs_timeouts import (
     GROUP_STABLE_AFTER_S,
     LARGE_GROUP_TIMEOUTS,
+    LONG_TIMEOUTS,
     MAX_SMALL_GROUP_SIZE,
-    PATIENT,
     SHORT_TIMEOUTS,
     TIMEOUTS_AFTER_DISCONNECT,
     TimeoutPolicy,
@@ -64,7 +64,7 @@ def test_a_closed_connection_does_not_shorten_the_long_timeouts() -> None:
     assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S + 3, 3, False) == SHORT_TIMEOUTS["lan"], (
         "the connection is back"
     )
-    assert policy.next_timeouts("two", True, GROUP_STABLE_AFTER_S + 4, 2, False) == PATIENT
+    assert policy.next_timeouts("two", True, GROUP_STABLE_AFTER_S + 4, 2, False) == LONG_TIMEOUTS
 
 
 @given(st.lists(st.tuples(st.floats(0.05, 30.0), st.sampled_from("ab"), st.booleans()), max_size=60))
@@ -76,7 +76,7 @@ def test_timeouts_are_never_short_soon_after_a_change(steps: list[tuple[float, s
             view, changed = new, now
         if (next_timeouts := policy.next_timeouts(new, synced, now, 3)) is not None:
             policy.record_applied(next_timeouts)
-            is_short = next_timeouts != PATIENT
+            is_short = next_timeouts != LONG_TIMEOUTS
         assert is_short == (now - changed >= GROUP_STABLE_AFTER_S)
 
 
@@ -91,23 +91,23 @@ def test_a_large_group_gets_short_timeouts_only_after_it_shrinks(network: str) -
         ) is not None:
             policy.record_applied(next_timeouts)
             applied.append((now, next_timeouts))
-    assert applied == [(0, LARGE_GROUP_TIMEOUTS), (30, PATIENT), (40, SHORT_TIMEOUTS[network])]
+    assert applied == [(0, LARGE_GROUP_TIMEOUTS), (30, LONG_TIMEOUTS), (40, SHORT_TIMEOUTS[network])]
 
 
 def test_a_partition_of_a_large_group_keeps_its_timeouts_until_synced() -> None:
     policy = TimeoutPolicy("lan")
     policy.record_applied(LARGE_GROUP_TIMEOUTS)
     assert policy.next_timeouts("part", False, 0.0, 1) is None
-    assert policy.next_timeouts("part", True, 1.0, 1) == PATIENT
+    assert policy.next_timeouts("part", True, 1.0, 1) == LONG_TIMEOUTS
 
 
-ALL = [PATIENT, LARGE_GROUP_TIMEOUTS, *SHORT_TIMEOUTS.values()]
+ALL = [LONG_TIMEOUTS, LARGE_GROUP_TIMEOUTS, *SHORT_TIMEOUTS.values()]
 
 
 @pytest.mark.parametrize("short", [*SHORT_TIMEOUTS.values(), TIMEOUTS_AFTER_DISCONNECT])
 def test_the_short_inactive_timeout_outlasts_the_long_suspect_timeout(short: Timeouts) -> None:
     """A member with long timeouts may restart its timer. If its peer does not wait, the two split and lose quorum."""
-    assert short.inactive_s >= 3 * PATIENT.suspect_s
+    assert short.inactive_s >= 3 * LONG_TIMEOUTS.suspect_s
 
 
 @pytest.mark.parametrize("before", ALL)

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.agent.replica import (
-    ADD_HISTORY,
+    ADD_HISTORY_COLUMN,
     POLL_INTERVAL_S,
     RETRY_S,
     ReplicaControl,
@@ -64,7 +64,7 @@ class FakeServer:
         self.statements += statements
         if statements[0].startswith("SELECT 'pos'"):
             return [["pos", *self.pos], ["kept", "NULL"], ["own", "9"]]
-        if statements[0] == ADD_HISTORY:
+        if statements[0] == ADD_HISTORY_COLUMN:
             self.history = self.history or statements[1].split("'")[1]
         if statements[-1].startswith("SELECT 'history'"):
             return [["ERROR 1054 (42S22)"]] if self.history is None else [["history", self.history]]

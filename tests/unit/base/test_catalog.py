@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from swarmbook.base.catalog import CatalogEntry, catalog_entries, find_entry, recognise
+from swarmbook.base.catalog import CatalogEntry, catalog_entries, code_for_message, find_entry
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import (
     CommandFailed,
@@ -82,9 +82,12 @@ def test_catalogue_lookup_uses_the_error_code_and_ignores_swarmbooks_message_tex
 
 
 def test_engine_messages_are_mapped_to_codes() -> None:
-    assert recognise("ApplyLayer exit status 1: write /x: No space left on device") is Code.DISK_FULL
-    assert recognise("invalid pool request: Pool overlaps with other one on this address space") is Code.SUBNET_TAKEN
-    assert recognise("") is None and recognise("all is well") is None
+    assert code_for_message("ApplyLayer exit status 1: write /x: No space left on device") is Code.DISK_FULL
+    assert (
+        code_for_message("invalid pool request: Pool overlaps with other one on this address space")
+        is Code.SUBNET_TAKEN
+    )
+    assert code_for_message("") is None and code_for_message("all is well") is None
 
 
 def test_explain_prints_an_entry_and_suggests_a_close_name() -> None:

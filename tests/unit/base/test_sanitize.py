@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from swarmbook.base.errors import WorldError
 from swarmbook.base.markup import escape, tag
-from swarmbook.base.sanitize import plain, plain_data
+from swarmbook.base.sanitize import plain, sanitize_data
 from swarmbook.base.secrets import MASK, register
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.transcript import Transcript
@@ -62,7 +62,7 @@ def test_ordinary_unicode_is_kept_and_colours_are_removed() -> None:
     text = "grüße ✔ … 👩\u200d🔬\n\tdone"
     assert plain(text) == text
     assert plain("\x1b[1;31mred\x1b[0m\r\nnext") == "red\nnext", "colours are removed"
-    assert plain_data({"a\x07": ["b\x1b[2J", 1, None]}) == {"a\\x07": ["b\\x1b[2J", 1, None]}
+    assert sanitize_data({"a\x07": ["b\x1b[2J", 1, None]}) == {"a\\x07": ["b\\x1b[2J", 1, None]}
 
 
 @pytest.mark.parametrize("payload", PAYLOADS)

@@ -49,7 +49,7 @@ from swarmbook.docker import api, credentials, host_engine, images, transfer
 from swarmbook.docker.api import Engine
 from swarmbook.docker.containers import Containers, ContainerSpec, Network, Privileges
 from swarmbook.docker.images import Image
-from swarmbook.docker.local import own_environment
+from swarmbook.docker.local import local_engine_environment
 from swarmbook.images import releases
 from swarmbook.model.checks import Check
 from swarmbook.model.node import Endpoint
@@ -466,7 +466,7 @@ def _agent(error: Exception, patch: pytest.MonkeyPatch, _: Any) -> Any:
 def _reachable(error: Exception, patch: pytest.MonkeyPatch, _: Any) -> Any:
     patch.setattr("requests.head", Broken(error)._raise)
     slow = isinstance(error, releases.requests.ReadTimeout)  # a slow server counts as reachable
-    return releases.reachable("https://nowhere.example", 0.3) and not slow
+    return releases.is_reachable("https://nowhere.example", 0.3) and not slow
 
 
 def _log_in(error: Exception, patch: pytest.MonkeyPatch) -> Session:
@@ -684,7 +684,7 @@ def test_an_unusable_docker_host_is_named_in_the_error(
     command: list[str], docker_host: str, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("DOCKER_HOST", docker_host)
-    monkeypatch.setattr(host_engine, "own_environment", own_environment)
+    monkeypatch.setattr(host_engine, "local_engine_environment", local_engine_environment)
     for folder in ("notebooks", "params"):
         (home / folder).symlink_to(ROOT / folder)
     monkeypatch.chdir(home)

@@ -13,7 +13,7 @@ from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.cli import main
 from swarmbook.docker import host_engine
-from swarmbook.docker.local import own_environment
+from swarmbook.docker.local import local_engine_environment
 from swarmbook.params import Params, load_params
 from swarmbook.providers.lab import provider as lab
 from swarmbook.providers.lab.provider import LabProvider
@@ -29,13 +29,13 @@ NODE = {
 
 
 def test_variables_set_by_swarmbook_env_are_ignored() -> None:
-    assert own_environment({**NODE, "SWARMBOOK_NODE_ENGINE": NODE["DOCKER_HOST"], "SWARMBOOK_OWN_ENGINE": ""}).keys() == {
+    assert local_engine_environment({**NODE, "SWARMBOOK_NODE_ENGINE": NODE["DOCKER_HOST"], "SWARMBOOK_OWN_ENGINE": ""}).keys() == {
         "HOME", "SWARMBOOK_NODE_ENGINE", "SWARMBOOK_OWN_ENGINE",
     }  # fmt: skip
 
 
 def test_the_docker_host_from_before_swarmbook_env_is_restored() -> None:
-    before = own_environment(
+    before = local_engine_environment(
         {
             **NODE,
             "SWARMBOOK_NODE_ENGINE": NODE["DOCKER_HOST"],
@@ -49,7 +49,7 @@ def test_the_docker_host_from_before_swarmbook_env_is_restored() -> None:
     "other", [{}, {"SWARMBOOK_NODE_ENGINE": ""}, {"SWARMBOOK_NODE_ENGINE": "tcp://172.20.0.3:2376"}]
 )
 def test_a_docker_host_set_by_the_user_is_kept(other: dict[str, str]) -> None:
-    assert own_environment({**NODE, **other}) == {**NODE, **other}
+    assert local_engine_environment({**NODE, **other}) == {**NODE, **other}
 
 
 class Engine:

@@ -19,7 +19,7 @@ import pytest
 
 from swarmbook.images import releases
 from swarmbook.images.pins import download_notice, pin, recipe_of
-from swarmbook.images.releases import DEFAULT_VERSION, dockerfile_and_arguments, reachable
+from swarmbook.images.releases import DEFAULT_VERSION, dockerfile_and_arguments, is_reachable
 from swarmbook.params import Params
 
 VERSION = "1.22.5"
@@ -203,7 +203,9 @@ def test_the_pinned_key_is_hashicorps(root: Path) -> None:
 def test_the_consul_build_depends_on_source_version_and_connectivity(
     monkeypatch: pytest.MonkeyPatch, source: str, version: str, online: bool | None, release: str
 ) -> None:
-    monkeypatch.setattr(releases, "reachable", lambda _: pytest.fail("no probe needed") if online is None else online)
+    monkeypatch.setattr(
+        releases, "is_reachable", lambda _: pytest.fail("no probe needed") if online is None else online
+    )
     expected = ("Dockerfile", {"CONSUL_VERSION": release}) if release else ("Dockerfile.package", {})
     assert dockerfile_and_arguments("consul", source, version) == expected
     assert dockerfile_and_arguments("galera", "", "") == ("Dockerfile", {})
@@ -224,9 +226,9 @@ def test_the_consul_version_parameter_documents_the_default_version() -> None:
 def test_a_server_is_reachable_while_it_serves_releases(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     with serve(site) as address:
-        assert reachable(address, timeout_s=60)
-        assert not reachable(f"{address}/nowhere", timeout_s=60)
-    assert not reachable(address), "the server has stopped"
+        assert is_reachable(address, timeout_s=60)
+        assert not is_reachable(f"{address}/nowhere", timeout_s=60)
+    assert not is_reachable(address), "the server has stopped"
 
 
 @pytest.mark.parametrize(
@@ -253,7 +255,7 @@ def test_one_slow_response_does_not_cause_a_fallback_to_debians_consul(
 
     monkeypatch.setattr(releases.requests, "head", head)
     try:
-        assert reachable("http://127.0.0.1", timeout_s=1.5) is expected
+        assert is_reachable("http://127.0.0.1", timeout_s=1.5) is expected
     finally:
         finished.set()
 

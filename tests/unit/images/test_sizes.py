@@ -15,7 +15,7 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.docker.api import Engine
 from swarmbook.docker.images import export_files
 from swarmbook.images import remove_images
-from swarmbook.images.sizes import read_sizes, sizes_in
+from swarmbook.images.sizes import image_sizes, read_sizes
 
 MIB = 1 << 20
 READER = "0123456789ab"
@@ -46,7 +46,7 @@ def test_a_full_temporary_folder_is_reported_and_leaves_no_container(monkeypatch
     client.api.export.return_value = [bytes(MIB)] * 2
     monkeypatch.setattr(tempfile, "TemporaryFile", lambda: Path("/dev/full").open("wb"))  # noqa: SIM115
     with pytest.raises(SwarmbookError) as raised:
-        sizes_in(Engine(client, "here"), "image")
+        image_sizes(Engine(client, "here"), "image")
     assert (raised.value.code, raised.value.where) == (Code.NO_ROOM_HERE, tempfile.gettempdir())
     client.api.remove_container.assert_called_once_with(READER, v=True, force=True)
 

@@ -21,7 +21,7 @@ from swarmbook.components.ca_rotation import expiry_alert_days
 from swarmbook.components.monitoring.api import _alert, _series
 from swarmbook.components.monitoring.config import node_exporter_service_name, prometheus_yml, rules_yaml
 from swarmbook.components.monitoring.services import document
-from swarmbook.diagnosis.metrics import exposition, row_metrics
+from swarmbook.diagnosis.metrics import render_prometheus_text, row_metrics
 from swarmbook.diagnosis.status import NodeStatus
 from swarmbook.model.health import ClusterStatus, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.model.phases import PHASES
@@ -189,7 +189,7 @@ def test_prometheus_responses_are_sanitized_and_truncated() -> None:
 
 def test_the_agent_exports_its_status_as_metrics(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "ends").write_text('swarmbook_certificate_end_seconds{purpose="database"} 1800000000\n')
-    monkeypatch.setattr("swarmbook.agent.status.CERTIFICATES", str(tmp_path / "ends"))
+    monkeypatch.setattr("swarmbook.agent.status.CERTIFICATE_METRICS_FILE", str(tmp_path / "ends"))
     word = Status(writer=200, reader=200, read_only=False, primary=True, term=7)
 
     def read(text: str) -> dict[str, float]:
@@ -226,7 +226,7 @@ def test_the_prometheus_client_parses_the_status_metrics(tmp_path: Path) -> None
         NodeStatus("n3", 'no answer: "x"\\'),
         row("n4", writer_role="fenced"),
     ]
-    text = exposition(row_metrics(SHOP, rows), 'a"b\\c')
+    text = render_prometheus_text(row_metrics(SHOP, rows), 'a"b\\c')
     found = {
         (sample.name, sample.labels.get("node", "")): sample.value
         for family in text_string_to_metric_families(text)

@@ -86,7 +86,7 @@ def test_a_missing_prerequisite_is_accepted_only_if_an_earlier_step_has_changes(
 
 def test_steps_after_an_unknown_outcome_are_not_planned(book: PlannedBook) -> None:
     def make_unknown(ahead: Forecast, seen: Any, changes: list[Change]) -> None:
-        ahead.unknown = "sw2 is down"
+        ahead.unplannable_reason = "sw2 is down"
 
     plan_step(book, creating_step(forecast=make_unknown))
     plan_step(book, creating_step(observe=forbidden, plan=forbidden, assume=forbidden))

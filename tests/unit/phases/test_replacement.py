@@ -58,7 +58,7 @@ def test_scale_and_replace_count_as_destructive_phases() -> None:
     ]
     done = frozenset({"23", "01"})
     parent = Parent(Path("runs/lab/x"), "x", "lab", "failed", "", {}, ("23", "01", "02"), done)
-    assert parent.left() == ["01", "02"]
+    assert parent.notebooks_to_run() == ["01", "02"]
 
 
 def test_the_only_node_is_not_discarded(node: Callable[..., Node]) -> None:

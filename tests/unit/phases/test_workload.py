@@ -28,7 +28,7 @@ from swarmbook.model.phases import PHASES, Kind
 from swarmbook.params import Params
 from swarmbook.phases.workload.step import _member_and_tls
 from swarmbook.testing.errors import raises
-from swarmbook.workload.accounts import TOTAL
+from swarmbook.workload.accounts import TOTAL_BALANCE
 from swarmbook.workload.oracle import Verdict
 from swarmbook.workload.session import DatabaseError, Session
 from swarmbook.workload.tally import Commit, Counters, ReadResult
@@ -36,11 +36,11 @@ from swarmbook.workload.tally import Commit, Counters, ReadResult
 COUNTERS = Counters(
     10.0,
     tuple(Commit(at / 10, 0.02, at == 50) for at in [*range(20), *range(50, 100)]),
-    (ReadResult(1.0, True, TOTAL), ReadResult(2.0, False, TOTAL)),
+    (ReadResult(1.0, True, TOTAL_BALANCE), ReadResult(2.0, False, TOTAL_BALANCE)),
     ((0.0, "galera-sw1"), (5.0, "galera-sw2")),
     failed=4,
 )
-PASSING = Verdict(70, (), (), (), (), TOTAL, 1, 2)
+PASSING = Verdict(70, (), (), (), (), TOTAL_BALANCE, 1, 2)
 
 
 def test_the_workload_phase_runs_only_on_request() -> None:
@@ -87,12 +87,12 @@ def test_the_statistics_table_and_the_chart_show_the_same_outage() -> None:
 @pytest.mark.parametrize(
     ("verdict", "expected"),
     [
-        (Verdict(70, ((1, 7),), (), (), (), TOTAL, 0, 0), "1 missing: 7 of writer 1"),
-        (Verdict(70, (), ((2, 3),), (), (), TOTAL, 0, 0), "1 duplicated: 3 of writer 2"),
-        (Verdict(70, (), (), ((9, 1),), (), TOTAL, 0, 0), "1 of writer 9"),
-        (Verdict(70, tuple((1, n) for n in range(9)), (), (), (), TOTAL, 0, 0), "4 of writer 1, ..."),
-        (Verdict(70, (), (), (), (3, 4), TOTAL, 0, 0), "all but 3, 4"),
-        (Verdict(70, (), (), (), (3,), TOTAL - 5, 0, 0), str(TOTAL - 5)),
+        (Verdict(70, ((1, 7),), (), (), (), TOTAL_BALANCE, 0, 0), "1 missing: 7 of writer 1"),
+        (Verdict(70, (), ((2, 3),), (), (), TOTAL_BALANCE, 0, 0), "1 duplicated: 3 of writer 2"),
+        (Verdict(70, (), (), ((9, 1),), (), TOTAL_BALANCE, 0, 0), "1 of writer 9"),
+        (Verdict(70, tuple((1, n) for n in range(9)), (), (), (), TOTAL_BALANCE, 0, 0), "4 of writer 1, ..."),
+        (Verdict(70, (), (), (), (3, 4), TOTAL_BALANCE, 0, 0), "all but 3, 4"),
+        (Verdict(70, (), (), (), (3,), TOTAL_BALANCE - 5, 0, 0), str(TOTAL_BALANCE - 5)),
         ("Connection refused", "no answer: Connection refused"),
     ],
 )

@@ -152,7 +152,11 @@ def test_a_saved_run_can_be_compared(run: Path) -> None:
 def test_a_saved_run_can_be_resumed(run: Path) -> None:
     parent = read_run_to_resume(run)
     assert (parent.run, parent.cluster, parent.status) == (run.name, "lab", "failed")
-    assert (parent.chapters, parent.completed, parent.left()) == (("02", "03", "05"), {"02"}, ["02", "03", "05"])
+    assert (parent.chapters, parent.completed, parent.notebooks_to_run()) == (
+        ("02", "03", "05"),
+        {"02"},
+        ["02", "03", "05"],
+    )
     assert parent.head == json.loads((run / "manifest.json").read_text())["ledger"]["head"]
 
 

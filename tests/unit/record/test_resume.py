@@ -57,7 +57,7 @@ def test_a_killed_run_is_read(killed: Callable[..., Path]) -> None:
         ("01", "02", "03", "04"),
     )
     assert parent.completed == {"01", "02"}
-    assert parent.left() == ["01", "02", "03", "04"], "completed notebooks are verified again"
+    assert parent.notebooks_to_run() == ["01", "02", "03", "04"], "completed notebooks are verified again"
     assert parent.parameters == json.loads(json.dumps(PARAMETERS))
     assert parent.link() == Link("killed", "running", read_chain((folder / FILE).read_bytes()).head)
 
@@ -66,16 +66,16 @@ def test_a_finished_run_is_read(cluster: Cluster, recorded: Recorded) -> None:
     failed = read_run_to_resume(recorded(cluster, "two", status="failed"))
     assert (failed.status, failed.chapters, failed.completed) == ("failed", ("02", "05"), frozenset())
     done = read_run_to_resume(recorded(cluster))
-    assert (done.status, done.completed, done.left()) == ("completed", {"02", "05"}, ["02", "05"])
+    assert (done.status, done.completed, done.notebooks_to_run()) == ("completed", {"02", "05"}, ["02", "05"])
 
 
 def test_a_completed_teardown_is_not_repeated(killed: Callable[..., Path]) -> None:
     """Repeating a completed teardown would destroy what the run built afterwards."""
-    assert read_run_to_resume(killed(["90", "03", "04"], ["90", "03"], "a")).left() == ["03", "04"]
-    assert read_run_to_resume(killed(["90", "03", "04"], [], "b")).left() == ["90", "03", "04"]
+    assert read_run_to_resume(killed(["90", "03", "04"], ["90", "03"], "a")).notebooks_to_run() == ["03", "04"]
+    assert read_run_to_resume(killed(["90", "03", "04"], [], "b")).notebooks_to_run() == ["90", "03", "04"]
     for number in ("90", "91"):
         with raises(Code.USAGE, "runs/lab/c9", "swarmbook run"):
-            read_run_to_resume(killed([number], [number], f"c{number}")).left()
+            read_run_to_resume(killed([number], [number], f"c{number}")).notebooks_to_run()
 
 
 def test_an_invalid_run_cannot_be_resumed(killed: Callable[..., Path], home: Path) -> None:

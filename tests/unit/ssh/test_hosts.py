@@ -30,7 +30,7 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.ssh import hosts
 from swarmbook.ssh.channel import execute
 from swarmbook.ssh.commands import sh
-from swarmbook.ssh.fleet import HOSTS_AT_ONCE, Fleet, fan_out
+from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, Fleet, fan_out
 from swarmbook.ssh.hosts import Host, Output
 from swarmbook.ssh.keys import generate_key
 from swarmbook.state.cluster import Cluster
@@ -484,7 +484,7 @@ def test_fan_out_raises_a_single_error_unchanged() -> None:
     assert (caught.value.where, caught.value.seen) == ("n1", "one")
 
 
-@pytest.mark.parametrize("at_once", [16, HOSTS_AT_ONCE])
+@pytest.mark.parametrize("at_once", [16, MAX_CONCURRENT_HOSTS])
 def test_fan_out_limits_concurrency_and_keeps_the_order(at_once: int) -> None:
     running, peak, guard, full = 0, 0, threading.Lock(), threading.Barrier(at_once)
 

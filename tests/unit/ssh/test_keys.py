@@ -77,10 +77,10 @@ def test_the_key_step_imports_the_configured_key_once(tmp_path: Path, home: Path
     assert step(mine) == step("") == []
     with raises(Code.FOREIGN_DATA, "id_ed25519", "ssh_key_file") as caught:
         step(other)
-    assert keys.fingerprint(keys.public_part(mine)) in str(caught.value) and keys.fingerprint(
-        keys.public_part(other)
+    assert keys.fingerprint(keys.derive_public_key(mine)) in str(caught.value) and keys.fingerprint(
+        keys.derive_public_key(other)
     ) in str(caught.value)
-    assert keys.same_key(keys.public_part(cluster.key_file), keys.public_part(mine))
+    assert keys.same_key(keys.derive_public_key(cluster.key_file), keys.derive_public_key(mine))
 
 
 @pytest.fixture

@@ -24,8 +24,8 @@ from swarmbook.render.changes import sentence
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.identities import describe_identity, list_agent_keys, sha256_fingerprint
-from swarmbook.ssh.keys import find_public_key, public_part
-from swarmbook.ssh.routes import RouteSettings, identities_of
+from swarmbook.ssh.keys import derive_public_key, find_public_key
+from swarmbook.ssh.routes import RouteSettings, keys_to_try
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 from tests.unit.sshd import SSHD, Server
@@ -166,7 +166,7 @@ def test_each_host_uses_its_own_key_through_two_jump_hosts(
     (far.folder / "host_key.pub").unlink()
     changed = Server(far.folder)
     try:
-        changed.authorized.write_text(public_part(mine))
+        changed.authorized.write_text(derive_public_key(mine))
         (tmp_path / ".ssh" / "config").write_text(config.replace(f"Port {far.port}", f"Port {changed.port}"))
         cluster.known_hosts.write_text(cluster.known_hosts.read_text().replace(f":{far.port} ", f":{changed.port} "))
         inventory = cluster.file.read_text().replace(f'"port": {far.port}', f'"port": {changed.port}')
@@ -260,7 +260,7 @@ def test_a_missing_agent_or_key_is_reported(tmp_path: Path, monkeypatch: pytest.
         list_agent_keys("SSH_AUTH_SOCK")
     way = RouteSettings(tmp_path).route("a.example")
     with raises(Code.SSH_KEY_UNUSABLE, "n1"):
-        identities_of(way, "n1")
+        keys_to_try(way, "n1")
 
 
 @pytest.mark.parametrize(("kind", "form"), [("ed25519", "RFC4716"), ("rsa", "RFC4716"), ("ecdsa", "RFC4716"), ("rsa", "PEM")])  # fmt: skip

@@ -21,7 +21,7 @@ from swarmbook.workload.accounts import (
     INITIAL_BALANCE,
     TABLE_COMMENT,
     TABLES,
-    TOTAL,
+    TOTAL_BALANCE,
     Bank,
     Transfer,
     plan_transfer,
@@ -162,7 +162,7 @@ def test_no_acknowledged_transfer_is_lost_under_any_faults(
     all_journals, bank = run_writers(tmp_path_factory.mktemp("w"), FakeDatabase(statement_faults, commits), 10)
     verdict = compare_with_journals(all_journals, bank)
     assert verdict.passed, verdict
-    assert verdict.total == TOTAL
+    assert verdict.total == TOTAL_BALANCE
     known = sum(len(journal.acknowledged | journal.undone | journal.unknown) for journal in all_journals)
     assert known == 20, "each transfer has an outcome"
     assert len(bank.transfers) == verdict.acknowledged + verdict.unknown_present
@@ -222,7 +222,7 @@ def test_the_oracle_detects_a_changed_total(account: int, delta: int) -> None:
     balances = dict.fromkeys(range(ACCOUNT_COUNT), INITIAL_BALANCE)
     assert compare_with_journals([], Bank(balances, ())).passed
     verdict = compare_with_journals([], Bank({**balances, account: INITIAL_BALANCE + delta}, ()))
-    assert not verdict.passed and verdict.total == TOTAL + delta and verdict.wrong_balances == (account,)
+    assert not verdict.passed and verdict.total == TOTAL_BALANCE + delta and verdict.wrong_balances == (account,)
 
 
 def test_the_oracle_detects_a_lost_update_that_preserves_the_total(completed_run: tuple[list[Journal], Bank]) -> None:
@@ -230,7 +230,7 @@ def test_the_oracle_detects_a_lost_update_that_preserves_the_total(completed_run
     verdict = compare_with_journals(
         all_journals, Bank({**bank.balances, 0: bank.balances[0] + 5, 1: bank.balances[1] - 5}, bank.transfers)
     )
-    assert not verdict.passed and verdict.total == TOTAL and verdict.wrong_balances == (0, 1)
+    assert not verdict.passed and verdict.total == TOTAL_BALANCE and verdict.wrong_balances == (0, 1)
 
 
 def test_the_oracle_detects_a_missing_account(completed_run: tuple[list[Journal], Bank]) -> None:
@@ -325,7 +325,7 @@ def test_a_reader_counts_stale_reads_and_wrong_totals() -> None:
     database.balances[0] -= 1
     reader.read(1, 7)
     counters = tally.snapshot()
-    assert [(each.stale, each.total - TOTAL) for each in counters.reads] == [(False, 0), (True, 0), (False, -1)]
+    assert [(each.stale, each.total - TOTAL_BALANCE) for each in counters.reads] == [(False, 0), (True, 0), (False, -1)]
     result = figures(counters)
     assert (result.reads, result.stale, result.wrong) == (3, 1, 1)
 
@@ -402,7 +402,7 @@ def test_each_change_of_writer_is_listed() -> None:
         (5.0, "b"),
         (9.0, "a"),
     )
-    assert ReadResult(1.0, False, TOTAL).total == TOTAL
+    assert ReadResult(1.0, False, TOTAL_BALANCE).total == TOTAL_BALANCE
 
 
 def test_a_client_fails_over_to_the_next_connector_and_gives_up_when_stopping() -> None:

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 
-from benchmarks.rounds import PASSWORD, IdleScheduler, fill
+from benchmarks.rounds import PASSWORD, IdleScheduler, fill_repository
 from swarmbook.base.codes import Code
 from swarmbook.base.secrets import Secret
 from swarmbook.components.backup import scheduler, shards
@@ -38,7 +38,7 @@ def archiver(home, repository, monkeypatch):
 
 
 def test_a_full_repository_gets_a_new_shard_that_restores_can_read(home, repository, archiver):
-    fill(home / "db", 4, 4)
+    fill_repository(home / "db", 4, 4)
     archiver.run_round()
     archiver.run_round()
     (shard,) = home.glob("db/archive-*")
@@ -57,7 +57,7 @@ def test_a_full_repository_gets_a_new_shard_that_restores_can_read(home, reposit
 
 
 def test_archiving_continues_while_maintenance_locks_the_main_repository(home, repository, archiver, monkeypatch):
-    fill(home / "db", 8, 4)
+    fill_repository(home / "db", 8, 4)
     monkeypatch.setenv("RESTIC_PASSWORD", PASSWORD)
     monkeypatch.setattr(scheduler, "retry_delay_s", lambda *_: 0)
     # This command holds the exclusive lock while it waits for the new password.
@@ -74,7 +74,7 @@ def test_archiving_continues_while_maintenance_locks_the_main_repository(home, r
 
 
 def test_old_shards_are_skipped_and_expire(home, repository):
-    fill(home / "db", 12, 4, timedelta(hours=12))
+    fill_repository(home / "db", 12, 4, timedelta(hours=12))
     segments, now = repository.contents().segments, datetime.now(timezone.utc)
     assert repository.contents(now).segments == segments[:4] + segments[8:]
     assert repository.contents(segments[8].time).segments == segments, "its backup is older than the last shard"
@@ -95,7 +95,7 @@ def test_a_failed_backup_is_counted_and_not_repeated_at_once(home, repository, a
 
 
 def test_a_restore_lists_old_shards_only_if_its_target_needs_them(home, repository, open_book, monkeypatch):
-    fill(home / "db", 12, 4, timedelta(hours=12))
+    fill_repository(home / "db", 12, 4, timedelta(hours=12))
     monkeypatch.setenv("PASSWORD", PASSWORD)
     book = open_book("27", backup_repository="db", backup_password="env:PASSWORD")
     earlier = f"{datetime.now(timezone.utc) - timedelta(days=3):%F %T}"

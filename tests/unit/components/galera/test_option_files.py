@@ -11,7 +11,7 @@ from swarmbook.base.codes import Code
 from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.components.galera.settings import settings_of
 from swarmbook.params import Params
-from swarmbook.params.server_settings import as_entries
+from swarmbook.params.server_settings import to_setting_entries
 from swarmbook.testing.errors import raises
 
 READ = {
@@ -68,7 +68,7 @@ def test_socket_and_port_in_the_client_server_group_are_ignored(tmp_path: Path) 
 
 
 def test_a_setting_without_a_value_becomes_an_empty_string_or_a_flag() -> None:
-    params = Params(mariadb_settings=as_entries({"sql_mode": "", "slow_query_log": None}))
+    params = Params(mariadb_settings=to_setting_entries({"sql_mode": "", "slow_query_log": None}))
     assert settings_of(params).splitlines()[2:] == ["sql_mode=", "slow_query_log"]
 
 
