@@ -37,6 +37,7 @@ class DiskCheck:
         self._folder = folder
         self.full = False
         self.writing = False
+        self.finished_writes = 0
 
     def run(self) -> None:
         """Check the disk for as long as the process lives."""
@@ -44,6 +45,7 @@ class DiskCheck:
             self.writing = True
             self.full = not is_writable(self._folder)
             self.writing = False
+            self.finished_writes += 1
             time.sleep(_WRITE_INTERVAL_S)
 
 

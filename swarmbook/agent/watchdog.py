@@ -40,6 +40,7 @@ class Watchdog:
         self._status: Mapping[str, str] = {}  # the server's last answer; empty unless it was serving
         self._durations: dict[str, float] = {}
         self._last_round, self._wakeups = time.monotonic(), ""
+        self._finished_writes = 0
         self.disk = vitals.DiskCheck()
         self.flow_control = FlowControl(self._server)
         self.progress = Progress(name)
@@ -85,6 +86,9 @@ class Watchdog:
         hung = not answered and not vitals.server_is_busy()
         failed = before.fault not in ("", stalls.HUNG_SUPERVISOR) and (writable or not answered)
         unexplained = waiting and not blocker and not any(each.waits_for_lock for each in sessions)
+        if self._finished_writes != self.disk.finished_writes:  # a disk that finishes its writes is slow, not hung
+            self._finished_writes = self.disk.finished_writes
+            self._durations.pop(stalls.HUNG_DISK, None)
         durations = self._measure({
             "backlog": idle and (not answered or blocks_clients or status["local_recv_queue"] != "0"),
             "stall": idle and (blocks_clients or status["flow_control_requested"] == "true" or failed),
