@@ -848,7 +848,7 @@ snapshot-damaged:
 moment-outside:
   title: The point in time is outside the archive
   codes: [moment-outside]
-  means: No backup and archived binary logs cover the requested time, the time cannot be mapped to a GTID, or the cluster was a standby after the backup. See `docs/backup.md`. Nothing was changed.
+  means: The requested time is outside the archive, or cannot be mapped to a GTID. A restore also cannot replay a period in which the cluster was a standby. See `docs/backup.md`. Nothing was changed.
   fix: |
     The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. Take a new backup after every restore.
   test: tests/live/test_backup.py::test_an_unreachable_point_in_time_is_refused_without_changes

@@ -22,7 +22,7 @@ def _cluster_folder(cluster: str) -> Path:
     return home() / "use" / cluster
 
 
-def create_run_folder(cluster: str) -> Path:
+def create_workload_folder(cluster: str) -> Path:
     """Create the folder for a new workload run."""
     return create_run_folder(_cluster_folder(cluster))
 

@@ -16,7 +16,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import current_writer
 from swarmbook.components.galera.members import member_name
 from swarmbook.components.workload.connections import member_connectors, role_connectors
-from swarmbook.components.workload.folder import create_run_folder, load_figures, mark_tables_removed, save_figures
+from swarmbook.components.workload.folder import create_workload_folder, load_figures, mark_tables_removed, save_figures
 from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.render.load import draw_load, milliseconds
 from swarmbook.workload import accounts
@@ -89,7 +89,7 @@ def run_workload(
         OutOfOrder: The endpoint is not deployed.
     """
     current_writer(book)
-    folder = create_run_folder(book.cluster.name)
+    folder = create_workload_folder(book.cluster.name)
     application = Application(
         role_connectors(book, "writer"), role_connectors(book, "reader"), folder, book.params.use_connections
     )

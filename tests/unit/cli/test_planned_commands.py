@@ -34,7 +34,9 @@ def test_plan_for_a_command_uses_the_same_notebooks_and_parameters_as_the_comman
         raise SystemExit(0)
 
     monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
-    monkeypatch.setattr("swarmbook.api.functions.planned", lambda params, numbers, cluster: stop(params, numbers))
+    monkeypatch.setattr(
+        "swarmbook.api.functions.plan_with_progress", lambda params, numbers, cluster: stop(params, numbers)
+    )
     monkeypatch.setattr("swarmbook.api.session.Session.run", lambda session: stop(session.params, session.numbers))
     monkeypatch.setattr("swarmbook.phases.rotation.two_stages", lambda book: [])
     monkeypatch.setattr(Cluster, "exists", lambda cluster: True)

@@ -17,7 +17,7 @@ from swarmbook.cli import main
 from swarmbook.cli.workload import progress_line
 from swarmbook.components.workload.connections import DirectConnector, SshConnector, login_of, role_connectors
 from swarmbook.components.workload.folder import (
-    create_run_folder,
+    create_workload_folder,
     last_run_folder,
     mark_tables_removed,
     save_figures,
@@ -113,7 +113,7 @@ def test_only_one_workload_runs_at_a_time(home: Path) -> None:
 def test_the_last_completed_run_is_found(home: Path) -> None:
     with raises(Code.OUT_OF_ORDER, "swarmbook use PARAMS"):
         last_run_folder("lab")
-    first, second = create_run_folder("lab"), create_run_folder("lab")
+    first, second = create_workload_folder("lab"), create_workload_folder("lab")
     with raises(Code.OUT_OF_ORDER):
         last_run_folder("lab")
     save_figures(second, {})
