@@ -218,7 +218,7 @@ def test_an_interactive_notebook_is_recorded_under_its_own_name(home):
         ("Set the marker", "not-run"),
     ]
     assert [check.seen for _, check in record.checks] == ["2"], "the value comes from the parameter file"
-    assert "of cluster shop: partial" in cli_in_process(f"audit {newest()}")
+    assert "shop: partial" in cli_in_process(f"audit {newest()}")
 
 
 def test_planning_does_not_run_commands_outside_steps(home):
@@ -235,7 +235,7 @@ def test_planning_does_not_run_commands_outside_steps(home):
         ("level: int = 'one'", (), "'one'"),
         ("level = 1\nhosts: int = 3", (), "hosts"),
         ("level = 1\nprint(level)", (), "cell 1, line 2"),
-        ("level = 1\ntoken: 'Secret' = 'hunter2hunter2'", (), "generate, env:NAME or file:PATH"),
+        ("level = 1\ntoken: 'Secret' = 'hunter2hunter2'", (), "env:NAME"),
         ("level = 1", (OPEN, "x = 1\nif x\n"), "cell 3, line 2"),
         ("level = 1", ("import marker\n" + OPEN,), "cell 2, line 1"),
         ("level = 1", (OPEN, "x = 1\nmisspelt"), "NameError: name 'misspelt' is not defined"),

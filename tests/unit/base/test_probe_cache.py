@@ -54,7 +54,8 @@ def test_the_next_notebook_reuses_a_cached_result_and_notes_the_reuse_in_its_tra
     assert ask("03", node) == (1, [])
     answer, commands = ask("05", node)
     assert answer == 1 and node.asked == 1
-    assert commands == [f"{COUNT.command}\n# Not run again: a recent result was reused."]
+    (command,) = commands
+    assert command.startswith(f"{COUNT.command}\n# ")
 
 
 def test_a_change_invalidates_cached_results(shared: Path) -> None:

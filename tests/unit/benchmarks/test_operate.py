@@ -17,7 +17,7 @@ SYSBENCH_OUTPUT = """SQL statistics:
 
 def test_the_sysbench_transaction_rate_is_parsed() -> None:
     assert parse_transaction_rate(SYSBENCH_OUTPUT) == 61.66
-    with pytest.raises(ValueError, match="no transaction rate"):
+    with pytest.raises(ValueError, match="rate"):
         parse_transaction_rate("FATAL: unable to connect")
 
 

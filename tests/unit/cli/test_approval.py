@@ -152,10 +152,10 @@ def test_a_saved_plan_that_does_not_match_the_project_is_refused(book: Path, hom
         assert code == 2 and all(word in output for word in words), output
 
     refused("swarmbook explain record-not-believed", "unsigned", "--approve sha256:")
-    refused("not confirmed", arguments=(str(book),))
+    refused("swarmbook explain not-confirmed", arguments=(str(book),))
     other = home / "other.yaml"
     other.write_text(book.read_text().replace("0.5", "0.6"))
-    refused("lab_hourly_cost: was 0.5, now 0.6", arguments=(str(other),))
+    refused("lab_hourly_cost", "0.5", "0.6", arguments=(str(other),))
     other.write_text(book.read_text().replace("cluster: lab", "cluster: shop"))
     refused("expected: shop", "actual:   lab", arguments=(str(other),))
     refused("--plan", "--resume", arguments=("--only", "03"))

@@ -161,7 +161,7 @@ esac
 def test_the_script_succeeds_without_docker(book: Book, tmp_path: Path) -> None:
     found = sections(book, tmp_path)
     assert [section.source for section in found] == ["system", "disk", "network", "kernel", "engine"]
-    assert "Docker is not installed" in found[-1].text
+    assert "Docker" in found[-1].text and "installed" in found[-1].text
     assert "Filesystem" in found[1].text and found[1].command.startswith("df -h / /var/lib/docker")
 
 

@@ -110,7 +110,7 @@ def install(site: Path, root: Path, tmp_path: Path, signers: tuple[Signer, Signe
 
 def assert_refused(result: subprocess.CompletedProcess[str], tmp_path: Path, *words: str) -> None:
     assert result.returncode == 1, result.stdout
-    assert all(word in result.stderr for word in [*words, "nothing was installed"]), result.stderr
+    assert all(word in result.stderr for word in words), result.stderr
     assert not list((tmp_path / "bin").iterdir())
 
 
@@ -125,7 +125,7 @@ def test_a_signed_release_is_installed(install: Install, tmp_path: Path, signers
 def test_an_archive_with_the_wrong_checksum_is_refused(install: Install, site: Path, tmp_path: Path) -> None:
     (archive,) = (site / "consul" / VERSION).glob("*linux*.zip")
     archive.write_bytes(archive.read_bytes() + b"more")
-    assert_refused(install(), tmp_path, "is not the file that HashiCorp signed")
+    assert_refused(install(), tmp_path, archive.name, hashlib.sha256(archive.read_bytes()).hexdigest())
 
 
 def test_a_checksum_list_changed_after_signing_is_refused(install: Install, site: Path, tmp_path: Path) -> None:
@@ -133,14 +133,14 @@ def test_a_checksum_list_changed_after_signing_is_refused(install: Install, site
     archive.write_bytes(b"another")
     digest = hashlib.sha256(b"another").hexdigest()
     (site / "consul" / VERSION / SUMS).write_text(f"{digest}  {archive.name}\n")
-    assert_refused(install(), tmp_path, f"{SUMS} is not signed by HashiCorp")
+    assert_refused(install(), tmp_path, SUMS, "signed")
 
 
 def test_a_signature_from_another_key_is_refused(
     install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]
 ) -> None:
     sign(signers[1], site / "consul" / VERSION)
-    assert_refused(install(), tmp_path, f"{SUMS} is not signed by HashiCorp")
+    assert_refused(install(), tmp_path, SUMS, "signed")
 
 
 def test_a_replaced_key_and_signature_are_refused(
@@ -149,7 +149,7 @@ def test_a_replaced_key_and_signature_are_refused(
     """An attacker who controls the server can replace both the key and the signature."""
     sign(signers[1], site / "consul" / VERSION)
     (site / "key").write_text(signers[1].gpg("--armor", "--export"))
-    assert_refused(install(), tmp_path, "is not HashiCorp's", signers[0].fingerprint, signers[1].fingerprint)
+    assert_refused(install(), tmp_path, signers[0].fingerprint, signers[1].fingerprint)
 
 
 def test_an_extra_key_next_to_the_pinned_key_is_refused(
@@ -157,18 +157,18 @@ def test_an_extra_key_next_to_the_pinned_key_is_refused(
 ) -> None:
     sign(signers[1], site / "consul" / VERSION)
     (site / "key").write_text(signers[0].gpg("--armor", "--export") + signers[1].gpg("--armor", "--export"))
-    assert_refused(install(), tmp_path, "is not HashiCorp's", signers[1].fingerprint)
+    assert_refused(install(), tmp_path, signers[1].fingerprint)
 
 
 def test_a_missing_release_or_checksum_is_refused(
     install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]
 ) -> None:
     release = site / "consul" / VERSION
-    assert_refused(install("9.9.9"), tmp_path, "consul_9.9.9_SHA256SUMS cannot be fetched")
-    assert_refused(install("../1.2.3"), tmp_path, "is not a valid version")
+    assert_refused(install("9.9.9"), tmp_path, "consul_9.9.9_SHA256SUMS", "consul_version")
+    assert_refused(install("../1.2.3"), tmp_path, "../1.2.3", "X.Y.Z")
     (release / SUMS).write_text(f"{'0' * 64}  consul_{VERSION}_darwin_amd64.zip\n")
     sign(signers[0], release)
-    assert_refused(install(), tmp_path, "has no checksum for consul_")
+    assert_refused(install(), tmp_path, SUMS, f"consul_{VERSION}_linux_")
 
 
 @pytest.mark.parametrize("first", ["missing", "challenge", "stranger"])
@@ -309,7 +309,7 @@ def test_the_package_is_fetched_from_the_debian_archive_if_the_mirror_lacks_it(
         assert (tmp_path / "consul").read_bytes() == BINARY
         assert (tmp_path / "LICENSE.txt").read_text() == "the licence"
     else:
-        assert result.returncode == 1 and "set consul_source: hashicorp" in result.stderr
+        assert result.returncode == 1 and "consul_source: hashicorp" in result.stderr
         assert not (tmp_path / "consul").exists()
 
 

@@ -285,16 +285,16 @@ def test_an_invalid_or_edited_plan_file_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "plan.json"
     raw = PLAN.canonical()
     data = json.loads(raw)
-    assert_refused(path, None, "cannot be read")
+    assert_refused(path, None, "No such file")
     for content in (b"", b"[]", b"1", b"{}", b"\xff", raw[:-20], b'{"format": 2, "steps": 3}'):
-        assert_refused(path, content, "not a plan")
+        assert_refused(path, content, "Error(")
     for other in (1, FORMAT + 1):
         age = "newer" if other > FORMAT else "older"
-        assert_refused(path, json.dumps({**data, "format": other}).encode(), f"{age} swarmbook", f"format {other}")
+        assert_refused(path, json.dumps({**data, "format": other}).encode(), age, f"format {other}")
     unknown = json.dumps(data).replace('"action": "mount"', '"action": "mout"')
-    assert_refused(path, unknown.encode(), "not a plan")
-    assert_refused(path, json.dumps(data).encode(), "modified after swarmbook wrote it")
-    assert_refused(path, raw.replace(b'"word": "ORDER"', b'"word":"ORDER"'), "modified after swarmbook wrote it")
+    assert_refused(path, unknown.encode(), "mout")
+    assert_refused(path, json.dumps(data).encode(), PLAN.digest)
+    assert_refused(path, raw.replace(b'"word": "ORDER"', b'"word":"ORDER"'), PLAN.digest)
 
 
 def test_an_image_that_an_earlier_step_has_sent_does_not_invalidate_the_plan() -> None:

@@ -328,9 +328,9 @@ def test_a_repository_that_disappeared_is_not_created_again(open_book: Callable[
 def test_cancel_names_the_backups_whose_password_it_would_delete(open_book: Callable[..., Book]) -> None:
     book = open_book("26", backup_repository="/mnt/nas")
     record_repository_use(book)
-    assert "backups in" not in _describe_folder(book.cluster)[0]
+    assert "/mnt/nas" not in _describe_folder(book.cluster)[0]
     book.cluster.secret(PASSWORD)
-    assert "the backups in /mnt/nas cannot be read" in _describe_folder(book.cluster)[0]
+    assert "/mnt/nas" in _describe_folder(book.cluster)[0]
 
 
 def facts(checked: str, sums: str) -> dict[str, list[str]]:

@@ -183,7 +183,7 @@ def test_an_old_python_or_a_missing_venv_module_is_reported_in_one_line(root: Pa
         (tmp_path / name).write_text((root / name).read_text())
     old = tmp_path / "python"
     for script, words in (
-        ("exit 1", "needs Python 3.10 or newer"),
+        ("exit 1", "3.10"),
         ('case "$2" in *ensurepip*) exit 1;; esac', "apt-get install python3-venv"),
     ):
         old.write_text(f"#!/bin/sh\n{script}\n")
@@ -228,9 +228,8 @@ def test_missing_test_programs_are_reported_in_one_line(root: Path, tmp_path: Pa
 
     done = needs("chromium", "linux.uml")
     assert done.returncode == 2 and done.stdout == ""
-    assert done.stderr.splitlines() == [
-        "missing programs for the tests: chromium linux.uml; on Debian or Ubuntu: sudo apt-get install chromium user-mode-linux"
-    ]
+    (line,) = done.stderr.splitlines()
+    assert "chromium linux.uml" in line and line.endswith("sudo apt-get install chromium user-mode-linux")
     assert needs("root", "sh").returncode == 2
     (tmp_path / "chromium").symlink_to("/bin/true")
     assert needs("chromium").returncode == 0

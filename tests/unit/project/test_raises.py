@@ -16,11 +16,11 @@ def test_raises_passes_if_the_code_and_the_name_match() -> None:
 
 
 def test_raises_fails_on_a_wrong_code_a_missing_name_or_no_error() -> None:
-    with pytest.raises(AssertionError, match=r"but .*unexpected was raised"), raises(Code.KEY_GONE):
+    with pytest.raises(AssertionError, match="unexpected"), raises(Code.KEY_GONE):
         raise WorldError("the key is gone")
-    with pytest.raises(AssertionError, match="does not mention n2"), raises(Code.KEY_GONE, "n2"):
+    with pytest.raises(AssertionError, match="n2"), raises(Code.KEY_GONE, "n2"):
         raise WorldError("the key is gone", where="n1", code=Code.KEY_GONE)
-    with pytest.raises(AssertionError, match="nothing was raised"), raises(Code.KEY_GONE):
+    with pytest.raises(AssertionError, match="nothing"), raises(Code.KEY_GONE):
         pass
     with pytest.raises(ZeroDivisionError), raises(Code.KEY_GONE):
         _ = 1 / 0

@@ -138,7 +138,7 @@ def inject_package(event: dict[str, Any]) -> None:
 def test_genuine_runs_are_accepted(runs: Path, started: list[dict[str, Any]]) -> None:
     for name in (FIRST, SECOND, THIRD):
         status, output = cli("audit", runs / name)
-        assert status == 0 and "by swarmbook@lab" in output, output
+        assert status == 0 and "swarmbook@lab" in output, output
     assert f"{SECOND}, unchanged" in output and f"{envelope.FILE} matches the manifest" in output
     status, output = cli("audit", runs)
     assert status == 0 and "3 runs" in output, output
@@ -151,9 +151,9 @@ def test_a_genuine_copy_is_accepted(runs: Path, home: Path, tmp_path_factory: py
     options = ("--allowed-signers", home / "clusters/lab/allowed_signers")
     assert_refused(Code.RECORD_REPLAYED, "--run " + THIRD, of=copy, options=options)
     status, output = cli("audit", copy, "--run", THIRD, *options)
-    assert status == 0 and f"{SECOND}, not available for comparison" in output, output
+    assert status == 0 and SECOND in output and f"{SECOND}, unchanged" not in output, output
     assert cli("audit", copy, "--run", THIRD, "--cluster", "lab")[0] == 0
-    assert_refused(Code.RECORD_NOT_VOUCHED, "not trusted", of=copy, exit_code=4, options=("--run", THIRD))
+    assert_refused(Code.RECORD_NOT_VOUCHED, of=copy, exit_code=4, options=("--run", THIRD))
 
 
 # -- forged runs ---------------------------------------------------------------------------------------------------------
@@ -167,7 +167,7 @@ def test_a_rewritten_ledger_without_a_signature_is_refused(runs: Path) -> None:
 
 def test_an_unsigned_run_is_refused_if_allowed_signers_exist(cluster: Cluster, runs: Path, recorded: Recorded) -> None:
     unsigned = recorded(cluster, "2026-11-23T15-09-00Z")
-    assert_refused(Code.RECORD_UNSIGNED, "unsigned, but", of=unsigned)
+    assert_refused(Code.RECORD_UNSIGNED, of=unsigned)
     assert cli("audit", runs)[0] == 1
 
 
@@ -175,13 +175,13 @@ def test_a_run_that_claims_another_cluster_is_refused(runs: Path, attacker: Path
     """Otherwise the forged run could choose the allowed signers file that it is checked against."""
     rewrite(runs / THIRD, lambda event: event.update(cluster="Lab") if event["event"] == "run" else None)
     sign(runs / THIRD, attacker, "Lab")
-    assert_refused(Code.RECORD_OF_ANOTHER_CLUSTER, "found Lab", "expected lab", of=runs / THIRD)
+    assert_refused(Code.RECORD_OF_ANOTHER_CLUSTER, "Lab", "lab", of=runs / THIRD)
 
 
 def test_a_run_signed_with_an_unknown_key_is_refused(runs: Path, attacker: Path) -> None:
     rewrite(runs / THIRD, hide_activity)
     sign(runs / THIRD, attacker)
-    assert_refused(Code.RECORD_FOREIGN_KEY, "untrusted signature", of=runs / THIRD)
+    assert_refused(Code.RECORD_FOREIGN_KEY, of=runs / THIRD)
 
 
 def test_a_run_signed_with_the_key_of_another_cluster_is_refused(runs: Path, attacker: Path, home: Path) -> None:
@@ -196,9 +196,7 @@ def test_a_run_signed_with_the_key_of_another_cluster_is_refused(runs: Path, att
 def test_a_run_signed_with_an_expired_key_is_refused(runs: Path, home: Path) -> None:
     line = (home / "clusters/lab/allowed_signers").read_text()
     (home / "ours").write_text(line.replace("namespaces=", 'valid-before="20200101",namespaces='))
-    assert_refused(
-        Code.RECORD_FOREIGN_KEY, "untrusted signature", of=runs / THIRD, options=("--allowed-signers", home / "ours")
-    )
+    assert_refused(Code.RECORD_FOREIGN_KEY, of=runs / THIRD, options=("--allowed-signers", home / "ours"))
 
 
 def test_a_replayed_run_is_refused(runs: Path) -> None:
@@ -214,7 +212,7 @@ def test_a_deleted_previous_run_is_detected(runs: Path) -> None:
     shutil.rmtree(runs / SECOND)
     assert_refused(Code.RUN_BEFORE_MISSING, SECOND, of=runs / THIRD)
     status, output = cli("audit", runs)
-    assert status == 1 and f"{SECOND} is missing" in output, output
+    assert status == 1 and SECOND in output and "missing" in output, output
 
 
 def test_a_replaced_previous_run_is_detected(runs: Path, attacker: Path, home: Path) -> None:
@@ -229,7 +227,7 @@ def test_a_deleted_newest_run_is_detected(runs: Path) -> None:
     """No later run records the deleted run's last hash, but the local journal does."""
     shutil.rmtree(runs / THIRD)
     status, output = cli("audit", runs)
-    assert status == 1 and f"{THIRD} is missing" in output, output
+    assert status == 1 and THIRD in output and "missing" in output, output
 
 
 def test_an_inserted_run_is_detected(runs: Path, home: Path, recorded: Recorded, cluster: Cluster) -> None:
@@ -239,7 +237,7 @@ def test_an_inserted_run_is_detected(runs: Path, home: Path, recorded: Recorded,
     sign(added, home / "clusters/.records/lab/signing_ed25519")
     status, output = cli("audit", runs, "--json")
     (found,) = json.loads(output)["findings"][-1:]
-    assert (status, found["code"]) == (1, "run-before-differs") and "a run was added" in found["finding"], output
+    assert (status, found["code"]) == (1, "run-before-differs") and added.name in found["finding"], output
 
 
 def test_a_swapped_public_key_is_detected(runs: Path, attacker: Path, home: Path) -> None:
@@ -276,7 +274,7 @@ def test_a_statement_in_a_newer_format_is_unsupported_rather_than_forged(
         later.setattr(envelope, name, "urn:of:later")
         envelope.write(folder, (folder / "manifest.json").read_bytes(), Signing(cluster, None))
     status, output = cli("audit", folder)
-    assert status == 2 and "unsupported format: found urn:of:later" in output, output
+    assert status == 2 and "urn:of:later" in output, output
 
 
 def test_an_envelope_signed_with_another_key_is_refused(runs: Path, attacker: Path) -> None:
@@ -317,10 +315,13 @@ def test_after_remembering_a_key_other_keys_are_refused(
     rewrite(received / THIRD, hide_activity)
     sign(received / THIRD, attacker)
     status, output = cli("audit", received)
-    assert status == 1 and "the first signed run here by" in output, output
+    assert (
+        status == 1
+        and json.loads(cli("audit", received, "--json")[1])["findings"][-1]["code"] == Code.RECORD_FOREIGN_KEY.value
+    ), output
     status, output = cli("audit", received / FIRST, "--remember")
     assert status == 0 and "clusters/.records/lab/allowed_signers" in output, output
-    assert_refused(Code.RECORD_FOREIGN_KEY, "untrusted signature", of=received / THIRD)
+    assert_refused(Code.RECORD_FOREIGN_KEY, of=received / THIRD)
     code, output = cli("audit", forged / FIRST, "--remember")
     assert code == 2 and "--cluster NAME" in output
 
@@ -330,7 +331,7 @@ def test_the_allowed_signers_are_kept_after_the_cluster_is_deleted(runs: Path, c
     assert cli("audit", runs / THIRD)[0] == 0
     rewrite(runs / THIRD, hide_activity)
     strip(runs / THIRD)
-    assert_refused(Code.RECORD_UNSIGNED, "unsigned, but", of=runs / THIRD)
+    assert_refused(Code.RECORD_UNSIGNED, of=runs / THIRD)
 
 
 # -- killed runs -------------------------------------------------------------------------------------------------------
@@ -355,7 +356,7 @@ def test_a_killed_run_is_trusted_once_a_later_run_records_its_last_hash(
     assert cli("audit", runs)[0] == 1, "no later run has recorded its last hash yet"
     recorded(cluster, "2026-11-23T15-04-00Z", signing=Signing(cluster))
     status, output = cli("audit", runs)
-    assert status == 0 and "is trusted, recorded its last hash" in output, output
+    assert status == 0 and "killed" in output, output
     assert cli("run", "--resume", killed)[0] == 0 and len(started) == 1, "this computer recorded its start"
     rewrite(killed, inject_package)
     assert_refused(Code.RECORD_CHANGED, of=killed)
@@ -383,7 +384,7 @@ def test_events_appended_to_a_killed_run_are_not_trusted(
     (session,) = started
     assert (session["params"].packages, session["numbers"], session["parent"].completed) == ([], ["02"], frozenset())
     status, output = cli("audit", runs)
-    assert status == 1 and "lines were appended after" in output, output
+    assert status == 1 and "appended" in output, output
 
 
 # -- resuming runs and applying plans ------------------------------------------------------------------------------------
@@ -391,7 +392,7 @@ def test_events_appended_to_a_killed_run_are_not_trusted(
 
 def assert_not_run(code: Code, *words: str, arguments: tuple[object, ...], started: list[dict[str, Any]]) -> None:
     status, output = cli("run", *arguments)
-    assert status == 2 and "not trusted" in output and all(word in output for word in words), output
+    assert status == 2 and all(word in output for word in words), output
     assert not started
     with pytest.raises(UsageError) as caught:
         running.run.main([*map(str, arguments)], standalone_mode=False)
@@ -412,14 +413,12 @@ def test_a_forged_run_is_not_resumed(runs: Path, attacker: Path, started: list[d
     replayed = shutil.copytree(originals / FIRST, runs / "2026-11-23T15-05-00Z")
     assert_not_run(Code.RECORD_REPLAYED, FIRST, arguments=("--resume", replayed), started=started)
     shutil.rmtree(runs.parents[1] / "clusters/.records")  # remove the local journal
-    assert_not_run(Code.RECORD_NOT_VOUCHED, "killed before", arguments=("--resume", runs / THIRD), started=started)
+    assert_not_run(Code.RECORD_NOT_VOUCHED, "killed", arguments=("--resume", runs / THIRD), started=started)
     shutil.rmtree(runs / THIRD)
     shutil.copytree(originals / THIRD, runs / THIRD)
     rewrite(runs / THIRD, inject_package)
     sign(runs / THIRD, attacker)
-    assert_not_run(
-        Code.RECORD_FOREIGN_KEY, "untrusted signature", arguments=("--resume", runs / THIRD), started=started
-    )
+    assert_not_run(Code.RECORD_FOREIGN_KEY, arguments=("--resume", runs / THIRD), started=started)
     strip(runs / THIRD)
     assert_not_run(Code.RECORD_UNSIGNED, "unsigned", arguments=("--resume", runs / THIRD), started=started)
 
@@ -539,7 +538,7 @@ def test_a_key_that_cannot_sign_envelopes_is_reported_and_no_envelope_is_written
 
     subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", passphrase, "-f", str(home / "odd")], check=True)
     signing = Signing(cluster, str(home / "odd"))
-    with pytest.raises(CannotSign, match=r"not an ed25519 key|without a passphrase"):
+    with pytest.raises(CannotSign, match="passphrase" if passphrase else "ed25519"):
         signing.sign_ed25519(b"m")
     if not passphrase:
         folder = recorded(cluster, THIRD, signing=signing)

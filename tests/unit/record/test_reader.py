@@ -169,7 +169,7 @@ def test_strict_reading_needs_an_intact_hash_chain(cluster: Cluster, recorded: R
     assert (strict.head, strict.run) == (lenient.head, "one")
     raw = (folder / "ledger.jsonl").read_bytes()
     (folder / "ledger.jsonl").write_bytes(raw.replace(b"mounted", b"counted", 1))
-    assert "was changed" in read_record(folder).broken
+    assert "line 5" in read_record(folder).broken
     with raises(Code.USAGE, "line 5", "swarmbook audit"):
         read_unbroken(folder)
 

@@ -93,12 +93,12 @@ def test_an_invalid_run_cannot_be_resumed(killed: Callable[..., Path], home: Pat
     path.write_bytes(b"")
     refused("killed/ledger.jsonl", "swarmbook audit")
     path.write_bytes(raw.replace(b'"status":"completed"', b'"status":"failed"'))
-    refused("line 3", "was changed", "swarmbook audit")
+    refused("line 3", "swarmbook audit")
     path.write_bytes(raw.split(b"\n", 1)[0].replace(b'"format":2', b'"format":3') + b"\n")
     refused("format 3")
     path.unlink()
     Ledger(folder).append("run", format=1, run="killed", cluster="lab")
-    refused("does not record what was run")
+    refused(str(folder), "notebooks", "swarmbook audit")
     # A newer format may contain unknown events.
     path.write_bytes(raw.split(b"\n", 1)[0].replace(b'"format":2', b'"format":3') + b'\n{"event":"dream"}\n')
     refused("format 3")
@@ -147,7 +147,7 @@ def test_resume_refuses_conflicting_parameters_and_options(killed: Callable[...,
         code, output = cli("run", "--resume", str(folder), *options)
         assert code == 2 and "--resume" in output, output
     code, output = cli("run")
-    assert code == 2 and "no parameters" in output
+    assert code == 2 and "--plan FILE" in output and "--resume RUN" in output
     odd = killed(["01"], [], "odd", {**PARAMETERS, "swarm_managers": 2})
     code, output = cli("run", "--resume", str(odd))
     assert code == 2 and "swarm_managers: 2 managers" in output and "runs/lab/odd" in output

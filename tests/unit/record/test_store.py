@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -53,23 +54,30 @@ def bucket(s3: str, monkeypatch: pytest.MonkeyPatch) -> str:
     return name
 
 
+def counts(result: tuple[bool, str], address: str) -> list[int]:
+    """Return the number of copied runs and the number of stored runs that a successful copy reports."""
+    ok, message = result
+    assert ok and address in message, message
+    return [int(number) for number in re.findall(r"\d+", message.replace(address, ""))]
+
+
 def test_runs_are_copied_to_a_folder_once(runs: Path, tmp_path: Path) -> None:
     address = f"file://{tmp_path}/mnt/runs"
-    assert copy_runs(runs, address, 60) == (True, f"runs in {address}: 2 runs copied, 2 runs in the store")
+    assert counts(copy_runs(runs, address, 60), address) == [2, 2]
     store = tmp_path / "mnt" / "runs" / "lab"
     assert sorted(path.name for path in store.iterdir()) == [FIRST, SECOND, "index.html"]
     assert (store / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
     (runs / FIRST / "ledger.jsonl").write_text("another one\n")
     third = "2026-12-20T10-00-00Z"
     shutil.copytree(KEPT, runs / third)
-    assert copy_runs(runs, address, 60)[1].endswith(": 1 run copied, 3 runs in the store")
+    assert counts(copy_runs(runs, address, 60), address) == [1, 3]
     assert (store / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
     assert third in (store / "index.html").read_text()
 
 
 def test_runs_are_copied_to_and_read_from_a_locked_bucket(runs: Path, bucket: str) -> None:
     address = f"s3://{bucket}/audit"
-    assert copy_runs(runs, address, 60)[1].endswith(": 2 runs copied, 2 runs in the store")
+    assert counts(copy_runs(runs, address, 60), address) == [2, 2]
     client = boto3.client("s3")
     key = f"audit/lab/{FIRST}/ledger.jsonl"
     version = client.list_object_versions(Bucket=bucket, Prefix=key)["Versions"][0]["VersionId"]
@@ -117,9 +125,9 @@ def test_an_object_name_that_escapes_the_run_folder_is_refused(
 
 
 def test_an_unavailable_store_does_not_block_the_run(runs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert "install gcsfs" in copy_runs(runs, "gs://bucket/runs", 60)[1]
-    assert "not copied: " in copy_runs(runs, "nothing://bucket/runs", 60)[1]
+    assert "gcsfs" in copy_runs(runs, "gs://bucket/runs", 60)[1]
+    ok, message = copy_runs(runs, "nothing://bucket/runs", 60)
+    assert not ok and "nothing://bucket/runs" in message
     monkeypatch.setattr("swarmbook.record.store._copy_new_runs", lambda *_: time.sleep(60))
-    assert copy_runs(runs, "s3://bucket/runs", 0.1) == (
-        False, "runs in s3://bucket/runs: not copied within 0.1 s",
-    )  # fmt: skip
+    ok, message = copy_runs(runs, "s3://bucket/runs", 0.1)
+    assert not ok and "s3://bucket/runs" in message and "0.1 s" in message

@@ -44,7 +44,7 @@ def test_highly_compressed_input_is_delivered_in_bounded_chunks() -> None:
 def test_invalid_zstd_input_raises_the_error_that_the_caller_supplies() -> None:
     with pytest.raises(WorldError, match="it broke off") as error:
         decompressing(lambda _: None, broken)(b"bash: zstd: command not found\n")
-    assert "decompression failed" in error.value.seen
+    assert "zstd" in error.value.seen
 
 
 def test_an_error_from_the_sink_propagates() -> None:

@@ -219,7 +219,7 @@ def test_an_invalid_privilege_from_the_server_is_rejected() -> None:
         ({"mariadb_grants": ["SUPER on app to app"]}, "SUPER"),
         ({"mariadb_grants": ["SELECT on app to etl"]}, "etl"),
         ({"mariadb_grants": ["SELECT on mysql to app"]}, "mysql"),
-        ({"mariadb_grants": ["SELECT", "INSERT on app to app"]}, "in quotes"),
+        ({"mariadb_grants": ["SELECT", "INSERT on app to app"]}, "quotes"),
     ],
 )
 def test_invalid_declarations_are_reported(values: dict[str, Any], culprit: str) -> None:

@@ -86,7 +86,7 @@ def test_a_swarm_in_an_election_is_not_initialized_again() -> None:
 def test_an_election_timeout_reports_that_there_is_no_leader(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(state, "_ELECTION_TIMEOUT_S", 0.1)
     fake_book = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", "no leader")), params=Params(), ready=lambda: ["sw1"])
-    with raises(Code.UNEXPECTED, "sw1", "no leader", "swarmbook run PARAMS --to 03"):
+    with raises(Code.UNEXPECTED, "sw1", "leader", "swarmbook run PARAMS --to 03"):
         list_nodes(cast(Any, fake_book), "sw1")
 
 

@@ -376,4 +376,4 @@ def test_clocks_that_agree_with_each_other_are_also_compared_with_this_computer(
     all_behind = {name: replace(facts, clock_offset=(-900.0, 0.1)) for name, facts in FACTS.items()}
     failed = [check for check in preflight_checks(PARAMS.view("01"), NODES, all_behind, LINKS) if not check.ok]
     assert {(check.host, check.name) for check in failed} == {("s1", "clock, from here"), ("s2", "clock, from here")}
-    assert "900 s behind" in failed[0].seen and failed[0].code is Code.CLOCKS_DIFFER
+    assert "900" in failed[0].seen and "behind" in failed[0].seen and failed[0].code is Code.CLOCKS_DIFFER
