@@ -356,7 +356,7 @@ def test_a_killed_run_is_trusted_once_a_later_run_records_its_last_hash(
     assert cli("audit", runs)[0] == 1, "no later run has recorded its last hash yet"
     recorded(cluster, "2026-11-23T15-04-00Z", signing=Signing(cluster))
     status, output = cli("audit", runs)
-    assert status == 0 and "killed" in output, output
+    assert status == 0 and "killed" in output.replace(str(runs), ""), output
     assert cli("run", "--resume", killed)[0] == 0 and len(started) == 1, "this computer recorded its start"
     rewrite(killed, inject_package)
     assert_refused(Code.RECORD_CHANGED, of=killed)
@@ -384,7 +384,7 @@ def test_events_appended_to_a_killed_run_are_not_trusted(
     (session,) = started
     assert (session["params"].packages, session["numbers"], session["parent"].completed) == ([], ["02"], frozenset())
     status, output = cli("audit", runs)
-    assert status == 1 and "appended" in output, output
+    assert status == 1 and "appended" in output.replace(str(runs), ""), output
 
 
 # -- resuming runs and applying plans ------------------------------------------------------------------------------------
