@@ -457,7 +457,7 @@ port-held:
   codes: [port-held]
   means: Another program is using the port, or an earlier cluster was not removed. Nothing was installed.
   fix: |
-    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. Alternatively, change the port's parameter, if any.
+    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. Alternatively, if a parameter sets that port, choose another port.
   test: tests/live/test_preflight.py::test_a_port_in_use_is_reported_with_its_owner
 
 ports-closed:
