@@ -426,7 +426,7 @@ name-differs:
   means: Releases up to 0.2.0 required each hostname to match the name in `nodes`.
   fix: |
     Use this release, which accepts any hostname.
-  test: tests/unit/base/test_catalog.py::test_the_code_of_an_earlier_release_is_still_explained
+  test: tests/unit/base/test_catalog.py::test_an_error_code_from_an_earlier_release_is_still_explained
 
 security-group-closed:
   title: The security groups would block the cluster
@@ -803,7 +803,7 @@ standby-diverged:
     The standby may hold the only copy of the discarded transactions, so first save the data that you need.
 
     Then run `swarmbook backup SOURCE_PARAMS`, and restore that new backup on the standby, as `docs/standby.md` describes.
-  test: tests/unit/phases/test_standby.py::test_a_source_with_a_new_history_is_refused
+  test: tests/unit/phases/test_standby.py::test_a_standby_refuses_a_source_whose_cluster_uuid_has_changed
 
 standby-lags:
   title: The standby is too far behind, or its source still accepts writes

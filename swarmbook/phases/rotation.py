@@ -26,8 +26,8 @@ from swarmbook.state.pki import CertificateAuthority, Purpose, RotationStage
 __all__ = ["begin", "two_stages"]
 
 _USER_PASSWORD_PREFIX = "password of "  # noqa: S105 - the start of a name
-#: The credentials that were rotated, for each open book. The observation after `apply` reads this, so that they are not
-#: planned again.
+#: The credentials that were rotated, by open book. `observe` reads this mapping after `apply`, so that those
+#: credentials are not planned again.
 _ROTATED: WeakKeyDictionary[Book, set[str]] = WeakKeyDictionary()
 
 

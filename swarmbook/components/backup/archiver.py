@@ -38,7 +38,7 @@ _MAX_OUTPUT_CHARS = 2000
 _INDEX_OVERLAP_S = 60
 #: The size limit of one member's commit index. It is enough for more than 99 days with a commit in every second.
 _MAX_INDEX_BYTES = 1 << 30
-#: The recent segments are merged into one once there are this many.
+#: The number of recent segments at which the archiver merges them into one segment.
 _MERGE_COUNT = 60
 #: Ten or more recent segments are also merged once their total size reaches this many bytes.
 _MERGE_BYTES = 256 << 20

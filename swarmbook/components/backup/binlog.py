@@ -146,7 +146,7 @@ class Reader:
         self._selected = False
         #: The last GTID seen so far in each domain other than the cluster's own.
         self._other_domains: dict[int, str] = {}
-        #: The same, but only up to the end of the selected range.
+        #: The last GTID in each domain other than the cluster's own, up to the end of the selected range.
         self._replicated: dict[int, str] = {}
         self._buffer = bytearray()
         self._checksum = 0

@@ -81,7 +81,7 @@ _MISSING_REPOSITORY_PATTERN = re.compile(
 _GO_STACK_FRAME = re.compile(r"^\S+\n\t\S+\.(go|s):[0-9]+\n", re.M)
 #: The number of bytes to read from restic at a time.
 _CHUNK_BYTES = 1 << 20
-#: Seconds that restic gets to clean up before it is killed.
+#: Seconds to wait for restic to clean up before killing it.
 _STOP_GRACE_S = 10
 _MAX_OUTPUT_CHARS = 2000
 _IDS_PER_COMMAND = 1000

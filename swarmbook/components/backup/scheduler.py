@@ -214,7 +214,8 @@ class Scheduler:
     def run_round(self) -> None:
         """Read the repository, and do the work that is due."""
         schedule, now = self.schedule, datetime.now(timezone.utc)
-        # Check this before listing, because a backup that finishes during the listing may be missing from the result.
+        # Check for a running worker before listing the repository, because a backup that finishes during the listing
+        # may be missing from the result.
         busy = self._worker.is_alive()
         since = now - timedelta(days=schedule.archive_days)
         contents = self._listing.contents(since)

@@ -32,7 +32,7 @@ def responding_members(book: Book) -> dict[str, Member]:
         node: response for node, response in book.fleet.each(ask, book.ready(book.params.members())).items() if response
     }
     if not responses:
-        ask_agents(book, require_all=False)  # raises the more specific error if no member runs
+        ask_agents(book, require_all=False)  # Raises a more specific error if no member is running.
         raise _no_member_ready_error(", ".join(book.params.members()))
     writer = writer_among(book.params, {node: agent for node, (agent, _) in responses.items()})
     order = sorted(responses, key=lambda node: (responses[node][0].reader, node != writer))[::-1]

@@ -17,7 +17,7 @@ from swarmbook.model.checks import Check
 #: From this version on, TLS settings have their own stanza. Debian's Consul is older, and HashiCorp's is newer.
 TLS_STANZA_SINCE = (1, 12)
 _FIRST_FIXED_PATCH: Mapping[tuple[int, ...], int] = {(1, 8): 15, (1, 9): 9, (1, 10): 2}
-#: The most releases that one upgrade may advance, according to
+#: The maximum number of release series that one Consul upgrade may advance, according to
 #: https://developer.hashicorp.com/consul/docs/upgrade/instructions
 _MAX_UPGRADE_RELEASES = 2
 #: Consul 2.0 follows 1.22, so it counts as release 23.

@@ -161,7 +161,8 @@ Tasks = Mapping[str, str]
 
 
 def _parse_tasks(facts: Facts) -> Tasks:
-    # An image can set any labels. JSON keeps a multi-line label on one line, so that it fails validation as a name.
+    # The service name comes from a label, which an image can set to anything. JSON keeps a multi-line label on one
+    # line, so `name` rejects the label instead of reading it as several tasks.
     pairs = (json.loads(each) for each in facts["tasks"] if each)
     return {name(service): one_line(status) for service, status in pairs}
 

@@ -43,7 +43,8 @@ back @{folder}/settings @{settings} && back @{folder}/drop-in @{drop_in} && rm -
 RESTORE_SETTINGS = restore_settings()
 #: Deletes the saved copies, once the engine has started with the new settings.
 DISCARD_SAVED_SETTINGS = sh("rm -rf @{folder}", folder=ROLLBACK_FOLDER)
-#: Validates the settings without starting the engine. Engines before version 23 lack this option and always pass.
+#: Validates the settings without starting the engine. Engines before version 23 have no `--validate` option, so the
+#: script always succeeds on them.
 VALIDATE = sh(
     """dockerd --help 2>/dev/null | grep -q -e '--validate' || exit 0
 said=$(dockerd --validate --config-file @{settings} 2>&1) && exit 0

@@ -95,8 +95,8 @@ def rules_for(
                 for bridge in _BRIDGES
             ]
     accepted += [f"ip saddr @clients_{port} tcp dport {port} accept" for port in clients]
-    # Filter the ports that only containers use on the private address alone, because the user's own DNS server may
-    # listen on another address of the node.
+    # Ports that only containers use, such as DNS, are filtered only on the node's private address. The user's own DNS
+    # server may listen on another address of the node.
     local = [port.number for port in ports if port.users == AllowedSources.CONTAINERS]
     exempt = ", ".join(str(number) for number in sorted(set(local)))
     dropped = []

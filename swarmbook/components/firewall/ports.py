@@ -58,7 +58,7 @@ def cluster_ports(params: Params) -> list[Port]:
         Port("tcp", params.consul_https_port, "Consul's API", NODES_AND_CONTAINERS),
         *(
             Port(p, 53, "Consul's DNS", AllowedSources.CONTAINERS) for p in both
-        ),  # a container queries its own node's agent
+        ),  # Containers query only the Consul agent on their own node.
         *mariadb,
     ]
 

@@ -10,7 +10,7 @@ from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line
 
 _MAX_LISTED = 10
-#: Bits of ``access`` in mysql.global_priv.
+#: The bits for the EXECUTE and READ ONLY ADMIN privileges in the ``access`` field of mysql.global_priv.
 _EXECUTE, _READ_ONLY_ADMIN = 1 << 18, 1 << 33
 #: Statements that write or that run other statements. INSERT(), REPLACE() and TRUNCATE() are also functions.
 _WRITE_STATEMENT_PATTERN = (

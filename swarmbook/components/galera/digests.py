@@ -23,7 +23,8 @@ from swarmbook.ssh.probe import line, number, understood, word
 TIMED_OUT = "timed out"
 #: Seconds in which all members have to reach the barrier.
 _BARRIER_TIMEOUT_S = 60
-#: Above this number of tables, a retry reads all tables, because the names would not fit on a command line.
+#: The maximum number of tables that a retry selects by name. More names would not fit on a command line, so the retry
+#: then reads all tables.
 _MAX_SELECTED_TABLES = 200
 
 # Runs the client in a member's container. The client has its own timeout there, because it would keep running after
@@ -114,7 +115,7 @@ ROWS_DIGEST = f"""SELECT GROUP_CONCAT('IFNULL(MD5(', {QUOTED_IDENTIFIER.format("
     SET @digest = CONCAT('CONCAT(COUNT(*), '':'', IFNULL(SUM({_HASH_64.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))')"""  # noqa: S608 - constants
 
 _DEFINITIONS = " UNION ALL ".join(
-    # Only constants are interpolated.
+    # This SQL is safe from injection, because only constants are interpolated.
     f"SELECT CONCAT({kind}, ' ', CONCAT_WS('.', {schema}, {name})) COLLATE utf8mb3_bin AS object, "  # noqa: S608
     f"{_HASH_64.format(f'JSON_ARRAY({columns})')} AS hash FROM information_schema.{view} WHERE {_IS_USER_SCHEMA.format(schema)}\n"
     for view, kind, schema, name, columns in _DEFINITION_SOURCES

@@ -27,7 +27,7 @@ __all__ = ["Galera", "Member", "Position", "Wsrep", "member_probe", "no_serving_
 #: Log lines that show how and when a member got its data.
 _STARTUP_LOG_PATTERN = "galera: (bootstrapping|joining|copied the data|resuming|continuing|founding|got the data|going on)|mariabackup [SI]ST completed on joiner|Synchronized with group"
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-#: Output with more containers for one service is rejected as invalid.
+#: The maximum number of containers per service. Probe output that lists more is rejected as invalid.
 _MAX_CONTAINERS = 200
 
 

@@ -74,7 +74,7 @@ def _query_member(book: Book, host: Host, statement: str, args: Any, read_only: 
     ):  # fmt: skip
         connection.connect(stream)
         with contextlib.closing(connection), connection.cursor() as cursor:
-            # Root ignores read_only, so the session is restricted on a member that must not accept writes.
+            # Root ignores read_only, so make the session itself read-only on a member that must not accept writes.
             cursor.execute("SHOW STATUS LIKE 'wsrep_ready'")
             cursor.execute("SET SESSION wsrep_sync_wait = %s", (int(cursor.fetchall()[0][1] == "ON"),))
             cursor.execute("SELECT @@read_only NOT IN ('0', 'OFF')")

@@ -116,7 +116,8 @@ def build_stack(
         "consul_token": book.cluster.secret(f"{cluster}-consul-token", make=secrets.token).reveal().encode(),
         **source_secrets(book),
     }
-    # A database that version 0.1.0 created keeps its default character set. Its configs have shorter names.
+    # Detect a database that version 0.1.0 created by the shorter names of its Swarm configs. Such a database keeps its
+    # default character set.
     legacy = any(re.fullmatch(f"{cluster}-settings-[0-9a-f]{{10}}", name) for name in configs)
     all_settings: dict[str, str] = {}
     contents: dict[str, bytes] = {}
@@ -181,7 +182,7 @@ def _service(
         "GALERA_NETWORK": params.galera_network,
         "GALERA_GCACHE_MB": str(gcache_mb),
         "GALERA_FOUNDING": founding,
-        # A fixed value instead of wait_timeout, because changing the parameter would then restart every member.
+        # Do not derive this timeout from wait_timeout: changing that parameter would restart every member.
         "GALERA_JOIN_TIMEOUT": "300",
         "CONSUL_ADDR": f"{node.private_address}:{params.consul_https_port}",
     }

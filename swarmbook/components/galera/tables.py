@@ -10,11 +10,12 @@ from swarmbook.components.galera.members import query_probe
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line
 
-#: During a conversion, the InnoDB table and the original have these suffixes. The original keeps its suffix afterwards.
+#: The name suffixes of the new InnoDB table and of the original table during a conversion. The original table keeps its
+#: suffix afterwards.
 CONVERTED_SUFFIX, ORIGINAL_SUFFIX = "__swarmbook", "__unreplicated"
 #: Reported as the engine of a table whose conversion has not finished.
 CONVERTING = "conversion not finished"
-#: The maximum numbers of tables to read, and to list in a check.
+#: _MAX_TABLES limits the tables that the query returns. _MAX_LISTED limits the tables that a check names.
 _MAX_TABLES, _MAX_LISTED = 200, 10
 _QUERY = f"""SELECT JSON_ARRAY(t.TABLE_SCHEMA, t.TABLE_NAME, COALESCE(t.ENGINE, 'broken'), t.TABLE_TYPE = 'BASE TABLE' AND NOT EXISTS (
   SELECT 1 FROM information_schema.TRIGGERS WHERE BINARY TRIGGER_SCHEMA = t.TABLE_SCHEMA AND BINARY EVENT_OBJECT_TABLE = t.TABLE_NAME))

@@ -25,7 +25,8 @@ from swarmbook.ssh.probe import understood
 _MAX_FAILED_STARTS = 4
 #: Seconds after which the members are probed even if nothing has changed.
 _PROBE_INTERVAL_S = 10.0
-#: The interval is at least this multiple of the last probe's duration, to limit the load on a busy computer.
+#: The interval between probes is at least this multiple of the last probe's duration, to limit the load on a busy
+#: computer.
 _PROBE_COST_FACTOR = 5
 #: The longest pause between probes while Consul reports the members as healthy, in seconds.
 _MAX_BACKOFF_S = 3.0

@@ -285,7 +285,7 @@ def _device_content(output: _ProbeOutput, node: Mapping[str, Any]) -> _Content:
     values = output.signatures.get(name, {})
     if values.get("code") == "9":
         return ("cannot be read",), name, False
-    if values.get("code") == "8":  # blkid found several signatures
+    if values.get("code") == "8":  # blkid exits with 8 if it finds several signatures.
         return ("several signatures",), name, False
     kind = values.get("TYPE", "")
     if kind == "LVM2_member":

@@ -107,8 +107,8 @@ def matching_layouts(content: Sequence[str]) -> list[Layout]:
         return []
     layers = tuple(content)
     matches = [layout for layout in LAYOUTS.values() if layout.layers[: len(layers)] == layers]
-    # A btrfs without a partition table is either on a disk whose partitions the kernel ignores, or was created before
-    # version 0.1.
+    # Also accept btrfs without a partition table. swarmbook creates that layout if the kernel ignores the disk's
+    # partitions, and also did so before version 0.1.
     if layers == (BTRFS,):
         matches.append(LAYOUTS["btrfs"])
     return matches

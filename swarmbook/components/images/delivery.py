@@ -235,7 +235,7 @@ def _relay_through_manager(
     needed = dict.fromkeys(tag for archive in lacking.values() for tag in archive)
     if manager in lacking:
         _send(book, source, lacking[manager], [manager], engines, packed=True)
-    # The manager lacks the images that it does not need itself, so it cannot relay those.
+    # The manager receives only the images that it needs itself, so it cannot relay any other image.
     absent = set(missing_images(engines, {manager: needed})[manager])
     recipients = _group_by_archive({node: archive for node, archive in lacking.items() if node != manager})
     return {

@@ -21,7 +21,7 @@ SCOPES = {
     "restart": ['alertname=~"GaleraSizeBelowWanted|GaleraNotPrimary|GaleraFlowControl|TargetDown|SwarmManagersLost"'],
 }
 _FOLDER = "/etc/swarmbook/metrics"
-#: Seconds that Prometheus gets to notice the end of a restart.
+#: Seconds that a silence continues after a restart, so that Prometheus can scrape the recovered services.
 _SETTLE_S = 30
 
 

@@ -89,7 +89,8 @@ def columns_of(server: Server, table: SchemaObject) -> dict[str, Column]:
 def in_creation_order(definitions: Mapping[SchemaObject, Definition]) -> Sequence[SchemaObject]:
     """Order objects by kind, and each view after the views that it selects from."""
     views = {item: definition.sql for item, definition in definitions.items() if item.kind == "VIEW"}
-    # The server writes "from `db`.`name`" or "join `db`.`name`", without the database if it is the default.
+    # Find the views that each view selects from. In a view's definition, the server writes them as "from `db`.`name`"
+    # or "join `db`.`name`", and omits `db` for the default database.
     sources = {}
     for view, sql in views.items():
         words = [*names_in(sql), "", ""]

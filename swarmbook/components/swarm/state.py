@@ -30,7 +30,7 @@ RAFT_MEMBER_STATES = ("leader", "reachable")
 #: Timeout for a leader election, in seconds. Managers notice a lost leader after 10 to 20 s, and the new leader marks a
 #: node as down after two missed heartbeats.
 _ELECTION_TIMEOUT_S = 40
-#: In a swarm, joining a swarm, or in no swarm. Every other state is a fault.
+#: The normal states of a node: in a swarm, joining a swarm, or in no swarm. Every other state is a fault.
 _HEALTHY_STATES = (SwarmState.ACTIVE, SwarmState.PENDING, SwarmState.INACTIVE)
 
 
@@ -171,7 +171,7 @@ def list_nodes(book: Book, manager: str) -> tuple[SwarmNode, ...]:
         unknown = [node.name for node in found if node.state == "unknown" and node.name in book.ready()]
         return not unknown, f"no heartbeat yet from {', '.join(unknown)}"
 
-    # A node that stays unknown is not an error here. The caller sees its state.
+    # Ignore a timeout: a node whose state is still unknown is returned to the caller with that state.
     with contextlib.suppress(WaitTimeout):
         wait_for(
             "the swarm has a leader that reports the state of every node",

@@ -36,7 +36,8 @@ class PendingWork:
 
 
 def _is_applied(target: Target, item: ScriptStatement, entry: Mapping[str, Any], *, last: bool) -> bool:
-    # A file runs only once. A statement on the command line runs again if its table has changed since.
+    # A statement from `alter_file` runs only once. A schema change given on the command line can run again if its table
+    # has changed since the last run.
     if not entry or (entry["done"] and (target.book.params.alter_file or item.changes_rows or not last)):
         return bool(entry)
     now = fingerprint(named_definitions(target.server, [item]))

@@ -26,7 +26,8 @@ from swarmbook.phases.alter.trial import Trial, load_trial
 INSTANT, DIRECT, COPY = "instant", "direct", "pt-online-schema-change"
 #: A cautious rate at which a member rebuilds a table, in bytes per second. A trial replaces this estimate.
 _REBUILD_BYTES_PER_S = 10e6
-#: The longest table name that pt-online-schema-change can use without shortening the names of its copy and triggers.
+#: The longest table name for which pt-online-schema-change's tables `_NAME_new` and `_NAME_old` fit into MariaDB's
+#: limit of 64 characters.
 _MAX_COPY_TABLE_NAME_LENGTH = 59
 
 

@@ -157,7 +157,7 @@ class TakeBackup(Step[RepositoryState, Params]):
             changes.append(Change("here", Action.FORGET_BACKUPS, (wanted.backup_keep,)))
         if seen.superseded:
             changes.append(Change("here", Action.REMOVE_MERGED, (str(len(seen.superseded)),)))
-        # A killed run can leave incomplete backups.
+        # Remove the incomplete backups that a killed run may have left.
         incomplete = tuple(each.short_id for each in seen.own_backups if not each.complete)
         return changes + ([Change("here", Action.REMOVE_BROKEN, incomplete)] if incomplete else [])
 
@@ -263,7 +263,7 @@ def _size_and_speed(snapshot: Snapshot) -> str:
     return f"{snapshot.size / 1e6:,.1f} MB in {snapshot.seconds:.1f} s, {rate:,.0f} MB/s"
 
 
-#: Runs as the mysql user, which authenticates through the Unix socket.
+#: The mariadb-backup command. It logs in as the mysql user, which authenticates through the Unix socket.
 BACKUP = backup_command(sh("--defaults-file=/run/galera/my.cnf --user=mysql --target-dir=/var/lib/galera/tmp/backup"))
 
 

@@ -186,7 +186,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
     def apply(self, book: Book, wanted: DesiredConsul, seen: ConsulState, changes: list[Change]) -> None:
         manager = require_swarm(book)
         with Todo(changes) as todo:
-            todo.take(Action.REPLACE_AUTHORITY)  # Discard these changes, because `advance` rotates the CA in stages.
+            todo.take(Action.REPLACE_AUTHORITY)  # `advance` rotates the CA in stages, so skip these changes.
             ensure_images(book, {c.host: ["consul"] for c in todo.take(Action.IMAGES)})
             # No node had the image, so the configuration was rendered without a Consul version. Render it again.
             if not seen.image_version:
@@ -208,7 +208,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
                 # A killed run may have stopped after the leader election, but before it bootstrapped the ACLs.
                 bootstrap_acl(book, api_server)
                 _create_tokens(book, wanted, api_server, tokens)
-            if new_key:  # the running agents must have the key before any agent starts with it
+            if new_key:  # The running agents must have the gossip key before any agent starts with it.
                 gossip.install_key(book, api(book, api_server), wanted.gossip)
             labels = todo.take(Action.LABEL)
             if labels:
@@ -256,7 +256,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             *raft_check(seen.image_version, wanted.configs, wanted.raft_risk_accepted),
             Check("cluster", "raft leader", "one", seen.leader or "none", bool(seen.leader)),
             equal("cluster", "tokens and policies", len(wanted.tokens), len(known)),
-            # Consul does not list the keys while an agent is down.
+            # Consul does not list the gossip keys while an agent is down, so an unknown count passes the check.
             Check(
                 "cluster",
                 "gossip keys",
@@ -274,7 +274,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
         return {f"stack-{STACK}.yaml": stack.render_file(wanted.cluster, STACK, wanted.document)}
 
     def assume(self, ahead: Forecast, params: Params, seen: ConsulState | None) -> ConsulState:
-        # Notebook 03 will have sent the image to nodes that do not exist yet.
+        # Assume that new nodes have the Consul image, because notebook 03 sends it before this step runs.
         known = seen or ConsulState({})
         nodes = {name: known.nodes.get(name) or NodeState(image=True) for name in params.nodes}
         return replace(known, nodes=nodes, managers=tuple(sorted({*known.managers, *ahead.managers})))
@@ -282,7 +282,8 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
 
 deploy = DeployConsul()
 
-#: Settings that an agent reads only at its first start. Ignoring them keeps a new node from restarting the others.
+#: Settings that an agent reads only at its first start. They are ignored when configurations are compared, so that
+#: adding a node does not restart the other agents.
 _FIRST_START_SETTINGS = ("retry_join", "bootstrap_expect")
 
 

@@ -108,7 +108,8 @@ echo "$tasks" | as tasks""",
     return Probe(script, lambda facts: names(facts["tasks"]))
 
 
-#: The containers of the swarm's services on a node: the running ones, and all of them.
+#: Probes for the swarm's task containers on a node. _RUNNING_TASKS lists the running containers, and _ALL_TASKS also
+#: lists the stopped containers.
 _RUNNING_TASKS, _ALL_TASKS = _task_containers_probe(), _task_containers_probe("--all")
 #: Minimum timeout in seconds. It exceeds a member's stop grace period of 180 s, after which the engine kills the task.
 _STOP_TIMEOUT_S = 200
@@ -193,7 +194,8 @@ class DestroyCluster(Step[Mapping[str, Installation], None]):
         ]
 
     def forecast(self, ahead: Forecast, seen: Mapping[str, Installation], changes: list[Change]) -> None:
-        # Later steps in the plan find no swarmbook objects on these engines, as after notebook 02.
+        # Mark the nodes as absent, so that later steps plan for engines without swarmbook objects, as after notebook
+        # 02.
         ahead.absent |= set(seen)
 
 

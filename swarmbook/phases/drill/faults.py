@@ -10,7 +10,7 @@ from swarmbook.components.endpoint.switch import switch_writer
 from swarmbook.phases.drill import stalls
 from swarmbook.phases.drill.lab import DrillLab
 
-#: Seconds for which a single member, session or process may stop commits.
+#: The longest acceptable write pause, in seconds, that a fault in one member, session or process may cause.
 MAX_PAUSE_S = 15.0
 
 

@@ -131,7 +131,7 @@ def _wait_for_normal_timeouts(book: Book) -> None:
         for connector in member_connectors(book).values():
             with contextlib.closing(connector), contextlib.closing(connector.open()) as session:
                 rows += session.query("SHOW GLOBAL VARIABLES LIKE 'wsrep_provider_evs_suspect_timeout'")
-        # MariaDB 10.11 has no such variable.
+        # MariaDB 10.11 lacks this variable and returns no rows, so the check passes at once.
         return all(float(value) != LONG_TIMEOUTS.suspect_s for _, value in rows), str(rows)
 
     with contextlib.suppress(WaitTimeout):

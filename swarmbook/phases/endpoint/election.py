@@ -16,7 +16,7 @@ from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 
-#: Seconds that running members get to elect a new writer.
+#: Seconds to wait for the running members to elect a new writer.
 _ELECTION_TIMEOUT_S = 20
 #: The election table, which has one row. Only one member's claim can succeed for each term.
 _CREATE_ELECTION_TABLE = (

@@ -225,7 +225,7 @@ def _test_node(book: Book, host: Host, run: str) -> tuple[_Backend, _Backend, bo
         writer_backend = _identify_backend(cursor)
     with connect(book, host.name, endpoint="reader") as connection, connection.cursor() as cursor:
         reader_backend = _identify_backend(cursor)
-        cursor.execute("SET SESSION wsrep_sync_wait = 1")  # wait for all earlier commits
+        cursor.execute("SET SESSION wsrep_sync_wait = 1")  # Make the next read wait for all earlier commits.
         cursor.execute(f"SELECT COUNT(*) FROM {VERIFY_SCHEMA}.through WHERE run = %s", (run,))  # noqa: S608
         return writer_backend, reader_backend, int(cursor.fetchone()[0]) == 1
 

@@ -138,8 +138,8 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
             elif not engine.active:
                 host_changes.append(Change(name, Action.START))
             elif engine.swarm is SwarmState.LOCKED:
-                # The swarm is locked, for example after a reboot. An engine that this step starts is unlocked as part
-                # of the start.
+                # Unlock a running engine whose swarm is locked, for example after a reboot. An engine that this step
+                # starts needs no separate change, because starting it includes unlocking it.
                 host_changes.append(Change(name, Action.UNLOCK))
             changes += host_changes
         return changes
@@ -324,7 +324,7 @@ was=@{was}
 
 
 def _put_drop_in(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
-    # The start command of a newly installed engine has not been probed yet.
+    # Probe the start command now if the engine was not installed yet when it was observed.
     line = engine.start_line or host.ask(ENGINE).start_line
     host.run(save_settings())
     host.put(DROP_IN, _drop_in_text(desired.params, host.node, line))

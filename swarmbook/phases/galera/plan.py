@@ -16,7 +16,7 @@ from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change
 from swarmbook.params import Params
 
-#: Seconds that running members with data get to form a primary component again, such as after a node returns.
+#: Seconds to wait for running members with data to form a primary component again, for example after a node returns.
 RESUME_TIMEOUT_S = 60
 
 

@@ -103,7 +103,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
 
     def apply(self, book: Book, wanted: GaleraStack, seen: Galera, changes: list[Change]) -> Galera:
         with show_state_timeline(book), Todo(changes) as todo:
-            todo.take(Action.REPLACE_AUTHORITY)  # Discard these changes, because `advance` rotates the CA in stages.
+            todo.take(Action.REPLACE_AUTHORITY)  # `advance` rotates the CA in stages, so skip these changes.
             if images := {c.host: ["galera"] for c in todo.take(Action.IMAGES)}:
                 ensure_images(book, images)
                 # Recompute the desired stack, because an image's full tag is known only after the build.
@@ -142,7 +142,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             operations.update([c.host for c in todo.take(Action.UPDATE_MEMBER)])
             for change in todo.take(Action.REMOVE_SECRETS):
                 stack.remove_secrets(book, require_swarm(book), change.names)
-            if new_token:  # no member uses the old token any more
+            if new_token:  # Delete the old Consul token, which no member uses any more.
                 delete_replaced_tokens(book, api(book, wanted.params.nodes[0]), [_consul_token(book)])
         with book.asking():
             return self._observe(book, operations.synced)  # reuse the states of the members that were just awaited
@@ -198,7 +198,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
         return {f"stack-{cluster}.yaml": stack.render_file(wanted.cluster, cluster, document(wanted))}
 
     def assume(self, ahead: Forecast, params: Params, seen: Galera | None) -> Galera:
-        # Phase 03 will have sent the image to the new nodes.
+        # Assume that new nodes have the Galera image, because phase 03 sends it before this step runs.
         known = seen or Galera({})
         if ahead.restored:
             node, snapshot = ahead.restored

@@ -231,7 +231,7 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
     def poll() -> tuple[bool, list[str]]:
         names = [
             name
-            # Filtered transactions are in no binary log, but the replica's gtid_slave_pos includes them.
+            # Include gtid_slave_pos, because transactions that the replica filters out are in no binary log.
             for name, position in gtid_positions("CONCAT_WS(',', @@gtid_binlog_pos, @@gtid_slave_pos)").items()
             if any(position.get(domain, 0) < count for domain, count in target.items())
         ]

@@ -47,7 +47,8 @@ def set_source(target: Target, source: Source, position: str | None) -> None:
     If a position is given, also start replicating from the source after that position.
     """
     hosts = "" if position is None else " ".join(map(str, addresses_of(target.book)))
-    # The replica follows only the domains in its start position. Number 0 stands for a domain without transactions.
+    # The replica follows only the GTID domains in its start position, so always include the source's domain. Sequence
+    # number 0 stands for a domain without transactions.
     domain = source.variables["wsrep_gtid_domain_id" if source.is_galera else "gtid_domain_id"]
     start = highest_gtids(position or "", f"{domain}-0-0")
     known = {each.partition("-")[0]: each for each in target.server.value("SELECT @@gtid_binlog_pos").split(",")}

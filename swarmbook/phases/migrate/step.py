@@ -172,7 +172,8 @@ class Migrate(Step[MigrationState, Params]):
                 return MigrationState(progress if following else MigrationProgress())
             with open_source(book) as source:
                 name = f"{', '.join(source.databases)} from {' '.join(sorted(map(str, addresses_of(book))))}"
-                # Fewer addresses still identify the same source, because a Galera source may have lost a member.
+                # Keep the recorded name if the current addresses are a subset of the recorded addresses. A Galera
+                # source may have lost a member since the migration began.
                 if _matches_recorded_source(name, progress.source):
                     name = progress.source
                 if progress.source != name and following:

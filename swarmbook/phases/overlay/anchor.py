@@ -58,7 +58,7 @@ def desired_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
     service = {
         "image": image,
         "entrypoint": ["sh", "-c", _IDLE_COMMAND],
-        "user": "65534",  # The user nobody, which owns no files.
+        "user": "65534",  # Run as the user nobody, which owns no files.
         "networks": ["overlay"],
         "read_only": True,
         "cap_drop": ["ALL"],

@@ -25,7 +25,7 @@ class PingResult:
 #: The names of a ping's source node and target node.
 NodePair = tuple[str, str]
 
-# Runs in the background, so that all pings are concurrent.
+# The command for one ping. It runs in the background, so that all pings are concurrent.
 _PING_COMMAND = (
     """({ ping -q -c 1 @{wait} -M do -s @{size} @{address} >/dev/null 2>&1 && echo @{name} @{what}; } || true) &"""
 )

@@ -108,7 +108,7 @@ def _disk_tools(params: Params, host: str, disk: Disk) -> tuple[str, ...]:
     all_features: set[str] = set().union(*(layout.kernel_features for layout in layouts.LAYOUTS.values()))
     kernel = tuple(all_features) if disk.kernel is None else disk.kernel
     layout = layouts.choose(params.storage_layout, kernel, disk.content, disk.unfinished)
-    if layout is None:  # The kernel supports no layout. The disk step reports that error.
+    if layout is None:  # The kernel supports no disk layout. Ignore that here, because the disk step reports the error.
         return ()
     # Partitioning tools are not needed if the kernel cannot read partitions, or the disk already has its layout.
     return tuple(tool for tool in layout.tools if tool != "partitions" or not (disk.ignores_partitions or disk.content))

@@ -147,7 +147,7 @@ true""",
             test = LinkTest(name, protocol, number(port, 65535))
             if test in sent:
                 found[outcome].add(test)
-        # A connection that was rejected on the path ("barred") counts as unanswered.
+        # A connection that was rejected before it reached the target node ("barred") counts as unanswered.
         return RoundResults(*(frozenset(found[outcome]) for outcome in ("through", "refused", "split")))
 
     return Probe(sh("bash -c @{script} | as tries", script=script), read)

@@ -16,7 +16,7 @@ from swarmbook.phases.recovery.innodb import innodb_position_probe
 from swarmbook.phases.recovery.probe import member_state_probe
 from swarmbook.ssh.hosts import Host
 
-#: Seconds that members with data get to resume without help.
+#: Seconds to wait for members with data to form a primary component on their own.
 _AUTO_RESUME_TIMEOUT_S = 60
 #: Seconds after which a member without a container is assumed not to start. Swarm retries every 5 s.
 _CONTAINER_START_TIMEOUT_S = 20

@@ -25,7 +25,7 @@ from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, dec
 from swarmbook.phases.recovery.probe import known_positions, member_state_probe
 from swarmbook.ssh.commands import sh
 
-#: Seconds that a member gets to rejoin without help.
+#: Seconds to wait for a member to rejoin the cluster on its own.
 _REJOIN_GRACE_S = 20
 
 

@@ -15,7 +15,7 @@ from swarmbook.ssh.commands import sh
 STAGING_DIR = "restore.new"
 #: A file in the data folder that describes how far the binary logs were replayed.
 REPLAYED_TO_FILE = "restored.to"
-#: Restored data starts a new history, with a new UUID. The notebook explains why.
+#: Restored data starts a new Galera history with a new cluster UUID. Notebook 27 explains why.
 _GRASTATE = "# GALERA saved state\nversion: 2.1\nuuid:    {uuid}\nseqno:   0\nsafe_to_bootstrap: 1\n"
 
 

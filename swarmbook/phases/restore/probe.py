@@ -11,7 +11,7 @@ from swarmbook.phases.restore.install import REPLAYED_TO_FILE
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line, number, word
 
-#: Schemas beyond this number are counted instead of listed.
+#: The maximum number of schemas to list by name. Any further schemas are only counted.
 _MAX_SCHEMAS_SHOWN = 40
 _MAX_SCHEMAS = 10_000
 

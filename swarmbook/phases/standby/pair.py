@@ -193,7 +193,10 @@ def observe_pair(book: Book) -> ReplicationPair:
 
 
 def write_source_row(book: Book, side: ClusterState, row: SourceRow) -> None:
-    """Write a cluster's ``swarmbook.following`` row on a serving member. Its values must not contain quotes."""
+    """Write a cluster's ``swarmbook.following`` row on a serving member.
+
+    The fields of ``row`` must not contain quotes, because they are inserted into the SQL unescaped.
+    """
     node = next((name for name in side.members if name in side.agents), "")
     sql = _WRITE_SOURCE_ROW.format(
         source=row.source,

@@ -56,5 +56,5 @@ def test_other_lossy_column_changes_are_detected(old, new):
         ("ADD CHECK (id > 0)", TABLE, False, False),
     ],
 )
-def test_a_copy_is_used_only_if_it_keeps_every_row_and_value(clauses, after, loses, copied):
+def test_a_table_is_altered_through_a_copy_only_if_the_copy_keeps_every_row_and_value(clauses, after, loses, copied):
     assert (bool(losses(TABLE, after, clauses)), not obstacle_to_copy(TABLE, after, clauses)) == (loses, copied)

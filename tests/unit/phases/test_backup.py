@@ -117,7 +117,7 @@ def test_a_backup_stream_truncated_at_any_byte_is_rejected() -> None:
             read(STREAM[:length])
 
 
-def test_a_corrupted_byte_is_detected_or_harmless() -> None:
+def test_a_corrupted_byte_in_a_backup_stream_is_rejected_or_gives_no_wrong_position() -> None:
     rng = random.Random(7)
     for _ in range(400):
         at = rng.randrange(len(STREAM))
@@ -325,7 +325,7 @@ def test_a_repository_that_disappeared_is_not_created_again(open_book: Callable[
         contents_of(book)
 
 
-def test_cancel_names_the_backups_whose_password_it_would_delete(open_book: Callable[..., Book]) -> None:
+def test_cancel_lists_the_backup_repositories_whose_password_it_would_delete(open_book: Callable[..., Book]) -> None:
     book = open_book("26", backup_repository="/mnt/nas")
     record_repository_use(book)
     assert "/mnt/nas" not in _describe_folder(book.cluster)[0]
@@ -460,7 +460,7 @@ def test_logs_are_replayed_before_any_member_is_stopped() -> None:
         planned(replace(seen, directories={"sw1": small}), restore_to="7-7-15")
 
 
-def test_an_unreachable_target_is_refused_with_the_nearest_alternative() -> None:
+def test_an_unrestorable_target_is_refused_and_the_error_suggests_the_nearest_restorable_one() -> None:
     seen = RestoreState({"sw1": DATA}, snapshot(7), 1, repository="/b")
     gap = Refusal(Obstacle.GAP, "2030-01-02 00:00:00 UTC, GTID 7-7-12", "7-7-13 to 7-7-20")
     with raises(Code.MOMENT_BEHIND_GAP, "7-7-13 to 7-7-20", f"--to '{gap.nearest}'"):
@@ -502,7 +502,7 @@ def contents_in(repository: Restic) -> Contents:
     return found
 
 
-def test_a_snapshot_is_complete_only_after_its_commit_and_marker(repository: Restic) -> None:
+def test_a_snapshot_is_complete_only_once_its_stream_and_completion_marker_are_saved(repository: Restic) -> None:
     assert repository.contents() is None
     repository.initialize()
     assert repository.contents() == Contents([], [])
@@ -631,7 +631,9 @@ def test_an_unreadable_repository_is_not_mistaken_for_a_missing_one(
         assert repository.contents() is None
 
 
-def test_a_live_lock_blocks_the_check_but_a_stale_lock_does_not(repository: Restic, tmp_path: Path) -> None:
+def test_an_active_restic_lock_blocks_the_repository_check_but_a_stale_lock_does_not(
+    repository: Restic, tmp_path: Path
+) -> None:
     repository.initialize()
     (tmp_path / "password").write_text("a-Password-of-ours-1")
     arguments = [

@@ -57,7 +57,7 @@ def commands(action: Action, *things: str, remains: Installation = INSTALLED) ->
     return [str(command) for command in REMOVAL_COMMANDS[action](Change("sw1", action, things, Word.DESTROY), remains)]
 
 
-def test_every_action_of_a_plan_has_its_commands() -> None:
+def test_every_action_in_a_destroy_plan_has_commands_that_apply_it() -> None:
     planned = {change.action for change in plan_destroy({"sw1": INSTALLED})} - {Action.REMOVE_SERVICES}
     assert planned == set(REMOVAL_COMMANDS)
     assert all(change.word is Word.DESTROY for change in plan_destroy({"sw1": INSTALLED}))
@@ -81,7 +81,7 @@ def test_commands_name_only_the_approved_items() -> None:
     assert "/dev/sdb" in undone and "/dev/sda" not in undone
 
 
-def test_an_engine_with_foreign_data_is_not_emptied() -> None:
+def test_the_data_directory_is_kept_if_the_engine_holds_data_from_before_swarmbook() -> None:
     emptied = ("/var/lib/docker", "/var/lib/containerd", "/opt/containerd")
     absent = "\n".join(commands(Action.SET_BACK_ENGINE, "absent", *emptied))
     running = "\n".join(commands(Action.SET_BACK_ENGINE, "running"))
@@ -248,7 +248,7 @@ def test_an_unsupported_action_is_refused_before_any_command_runs(home: Path) ->
     assert fleet["sw1"].ran == []
 
 
-def test_a_layout_is_not_undone_if_something_else_is_mounted_in_its_place() -> None:
+def test_a_disk_layout_is_not_removed_if_another_file_system_uses_its_mount_point() -> None:
     refuse_foreign_mount("sw1", Disk("/dev/sdb"))
     with raises(Code.MOUNT_POINT_TAKEN, "sw1", "nfs files:/export", "undo_storage: false"):
         refuse_foreign_mount("sw1", Disk("/dev/sdb", foreign_mount="nfs files:/export"))

@@ -80,7 +80,7 @@ def commits_by(member: str, *times: float) -> list[Commit]:
     return [Commit(at, 0.01, member=member) for at in times]
 
 
-def test_concurrent_writers_count_as_an_overlap_but_a_handover_does_not() -> None:
+def test_writer_overlap_counts_simultaneous_writers_but_not_a_handover() -> None:
     old = commits_by("sw1", 0.1, 0.5, 1.2)
     assert longest_writer_overlap([*old, *commits_by("sw2", 1.6, 2.0, 2.4)]) == 0.0
     assert longest_writer_overlap([*commits_by("sw2", 0.9, 1.6, 2.0), *old]) == pytest.approx(0.29)

@@ -59,7 +59,7 @@ def test_haproxy_checks_each_members_agent_for_the_role() -> None:
     assert "lua.hold members any" in reader
 
 
-def test_sessions_are_closed_only_after_pending_connections_have_finished() -> None:
+def test_haproxy_waits_for_pending_connections_before_closing_a_failed_members_sessions() -> None:
     """HAProxy's on-marked-down closes sessions at once, and misses a connection that is still being established."""
     text = haproxy_cfg(SHOP, "writer")
     assert "on-marked-down" not in text and "lua-load /usr/local/share/swarmbook/cut.lua" in text
@@ -177,7 +177,7 @@ def test_a_cancelled_switchover_fails_at_once(monkeypatch: pytest.MonkeyPatch) -
         switch.switch_writer(cast("Book", book), "sw2")
 
 
-def test_an_older_agent_reports_no_switchover_target() -> None:
+def test_the_switchover_target_is_empty_if_an_older_agents_status_lacks_the_field() -> None:
     status = {
         "writer": True,
         "reader": True,

@@ -79,7 +79,7 @@ def test_adding_a_node_changes_the_rules_of_existing_nodes() -> None:
     assert rules_hash(before) != rules_hash(after) and "10.0.0.2" in after
 
 
-def test_this_computer_is_admitted_if_it_connects_without_ssh() -> None:
+def test_the_firewall_allows_the_control_hosts_address_if_it_connects_without_an_ssh_tunnel() -> None:
     near = rules_for("10.0.0.1", ["10.0.0.1"], ["10.0.0.254"], {}, cluster_ports(PARAMS.view("03")))
     assert "elements = { 10.0.0.1, 10.0.0.254 }" in near
 
@@ -111,7 +111,7 @@ def test_a_broken_firewall_is_reported(firewall: FirewallState, problem: str) ->
 OPEN = [Port("tcp", 2377, "swarm")]
 
 
-def test_open_ports_fail_only_after_the_firewall_is_installed() -> None:
+def test_publicly_open_ports_fail_the_check_only_after_the_firewall_is_installed() -> None:
     def row(params: Params, opened: list[Port], *, before: bool = False) -> tuple[bool, Code, str]:
         check = outside.evaluate_open_ports(params.view("05"), NODES[0], opened, before_wall=before)
         return check.ok, check.code, check.seen
@@ -154,7 +154,7 @@ def test_the_scan_distinguishes_open_and_closed_ports() -> None:
         ("192.168.1.2", "8.8.8.8", ["9.9.9.0/24"], True),
     ],
 )
-def test_a_source_in_the_client_networks_counts_as_a_client(
+def test_the_control_host_counts_as_a_database_client_if_its_address_is_in_a_client_network(
     source: str, public: str, networks: list[str], is_client: bool
 ) -> None:
     assert outside._is_client(source, machine(public=public), networks) is is_client

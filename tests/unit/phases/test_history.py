@@ -60,7 +60,9 @@ def test_a_modified_ledger_is_refused(run: Path, shown: list[str]) -> None:
     assert not shown
 
 
-def test_an_interactive_timeline_covers_only_the_notebook(home: Path, shown: list[str]) -> None:
+def test_the_timeline_in_an_interactive_notebook_shows_only_that_notebooks_commands(
+    home: Path, shown: list[str]
+) -> None:
     book = Book("08", Params(), cluster=Cluster("lab"))
     assert history.course(book).table.rows == [] and not shown, "nothing was done yet"
     book.transcript.record("sw3", "true", 0, 0.0)

@@ -135,7 +135,7 @@ def test_the_monitoring_account_has_no_privileges() -> None:
     assert "REVOKE ALL PRIVILEGES, GRANT OPTION FROM 'swarmbook_watch'@'%'" in text
 
 
-def test_the_account_is_changed_only_if_its_password_differs() -> None:
+def test_the_monitoring_account_is_changed_only_if_its_password_differs() -> None:
     wanted = DesiredAccess("*A", ())
     assert admit.plan(wanted, AccessState(AccountState("c", "*A"))) == []
     (change,) = admit.plan(wanted, AccessState(AccountState("c", "*B")))
@@ -157,7 +157,7 @@ def test_services_that_are_not_running_are_listed() -> None:
     ]
 
 
-def test_with_watch_adds_notebook_24_to_a_run() -> None:
+def test_enabling_monitoring_adds_notebook_24_to_a_run() -> None:
     assert selected_notebooks(Params(with_watch=True), None, None, None)[-2:] == ["08", "24"]
     assert selected_notebooks(Params(with_watch=True, with_endpoint=True), "07", None, None) == ["07", "08", "20", "24"]
     assert selected_notebooks(Params(), None, None, "24") == ["24"]

@@ -73,7 +73,7 @@ def test_the_state_of_nodes_that_do_not_exist_yet_is_assumed(book: PlannedBook) 
     assert book.ahead.steps[-1] == PlannedStep("02", "making", changes, ("sw1", "sw2"))
 
 
-def test_a_missing_prerequisite_is_accepted_only_if_an_earlier_step_has_changes(book: PlannedBook) -> None:
+def test_planning_tolerates_a_missing_prerequisite_only_if_an_earlier_step_plans_changes(book: PlannedBook) -> None:
     def missing_prerequisite(book: Book) -> Any:
         raise OutOfOrder("run 03 first")
 
@@ -84,7 +84,7 @@ def test_a_missing_prerequisite_is_accepted_only_if_an_earlier_step_has_changes(
     assert book.ahead.steps[-1].assumed == ("sw1", "sw2")
 
 
-def test_steps_after_an_unknown_outcome_are_not_planned(book: PlannedBook) -> None:
+def test_steps_are_not_planned_after_a_step_whose_result_cannot_be_predicted(book: PlannedBook) -> None:
     def make_unknown(ahead: Forecast, seen: Any, changes: list[Change]) -> None:
         ahead.unplannable_reason = "sw2 is down"
 
@@ -114,7 +114,7 @@ def test_a_step_refuses_changes_that_are_not_in_the_saved_plan(
     assert applied == [Change("sw1", MAKE)]
 
 
-def test_an_order_requires_its_confirmation_word(cluster: Cluster) -> None:
+def test_ordering_a_machine_requires_the_confirmation_word_order(cluster: Cluster) -> None:
     def order(wanted: Any, seen: Any) -> list[Change]:
         return [Change("sw1", Action.ORDER, ("a machine",), Word.ORDER)]
 
@@ -188,7 +188,9 @@ def test_paid_machines_require_the_order_confirmation(from_nothing: Callable[...
     assert "0.750" in plan_text(plan)
 
 
-def test_a_partial_plan_requires_the_earlier_notebooks(from_nothing: Callable[..., Plan]) -> None:
+def test_planning_a_later_notebook_fails_if_the_earlier_notebooks_have_not_run(
+    from_nothing: Callable[..., Plan],
+) -> None:
     with raises(Code.OUT_OF_ORDER, "01"):
         from_nothing(["03"])
     assert from_nothing(["91"]).changes == []

@@ -71,7 +71,7 @@ def _answer(agent: bytes = b"", members: str = "") -> str:
     return f"agent\n {base64.b64encode(agent).decode()}\nmembers\n {members}\n"
 
 
-def test_a_certificate_renewed_in_the_data_folder_counts_as_current(book: Book) -> None:
+def test_the_expiry_probe_prefers_a_renewed_certificate_in_the_data_folder(book: Book) -> None:
     probe = renewal._expiry_probe("")
     leaf = book.authority(Purpose.REPLICATION).sign("x", ["x"], KeyUsage.PEER, timedelta(days=9))
     assert probe.answer(_answer(), "sw1") == {}
@@ -89,7 +89,7 @@ def test_a_folder_outside_the_data_path_is_refused(folder: str) -> None:
         renewal._expiry_probe("/srv/db").answer(_answer(members=f"{folder} 1700000000 "), "sw1")
 
 
-def test_unrelated_files_are_ignored(tmp_path: Path) -> None:
+def test_the_expiry_probe_ignores_unrelated_files_in_the_data_path(tmp_path: Path) -> None:
     for name, content in {
         "galera": 'swarmbook_certificate_end_seconds{purpose="database"} 1700000000\n',
         "shop": "mine 1\n",

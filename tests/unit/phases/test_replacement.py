@@ -36,7 +36,7 @@ def test_excluding_a_manager_does_not_promote_a_worker() -> None:
     assert book.over(["sw2", "sw3", "sw4"]).params.managers() == ["sw2", "sw3"]
 
 
-def test_member_secrets_are_not_matched_by_name_prefix() -> None:
+def test_a_members_secrets_exclude_those_of_a_node_whose_name_has_the_same_prefix() -> None:
     name = "galera-sw1-b-key-pem-0123456789"
     assert secret_base(name) in member_secret_names(Params(), "sw1-b") and secret_base(name) not in member_secret_names(
         Params(), "sw1"
@@ -61,7 +61,7 @@ def test_scale_and_replace_count_as_destructive_phases() -> None:
     assert parent.notebooks_to_run() == ["01", "02"]
 
 
-def test_the_only_node_is_not_discarded(node: Callable[..., Node]) -> None:
+def test_replacing_the_only_node_of_a_cluster_is_refused(node: Callable[..., Node]) -> None:
     only = Others((("sw1", "machine sw1"),))
     with raises(Code.MEMBERS_NOT_SYNCED, "sw1"):
         discard.plan(Params(nodes=["sw1"], swarm_managers=1, replace=["sw1"]), only)
@@ -77,7 +77,7 @@ def test_a_book_can_cover_nodes_that_the_parameters_no_longer_list(node: Callabl
 
 
 @pytest.mark.parametrize(("synced", "size", "refused"), [(1, 2, True), (1, 1, False), (2, 4, True), (2, 3, False)])
-def test_the_remaining_members_must_keep_the_quorum(synced, size, refused):
+def test_replacing_a_node_is_refused_if_the_remaining_members_would_lose_quorum(synced, size, refused):
     nodes = ["sw1", "sw2", "sw3", "sw4"]
     member = Member(running=True, healthy=True, wsrep=Wsrep("Synced", "Primary", ready=True, size=size))
     others = Others((("sw4", "machine sw4"),), dict.fromkeys(nodes[:synced], member), {"sw1": True})

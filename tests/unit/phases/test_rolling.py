@@ -31,7 +31,7 @@ def reboot(answers: Any, timeout_s: float = 20) -> None:
     turn._reboot(book, Mock(ask=Mock(side_effect=answers)))
 
 
-def test_a_machine_that_stays_stopped_is_started_despite_a_provider_error(provider: Mock) -> None:
+def test_a_machine_that_stays_off_after_a_reboot_is_started_despite_a_transient_provider_error(provider: Mock) -> None:
     start = [Change("sw1", Action.START_MACHINE)]
     provider.machines.side_effect = [WorldError("docker exec failed", seen="is not running"), []]
     provider.plan.return_value = start
@@ -39,7 +39,7 @@ def test_a_machine_that_stays_stopped_is_started_despite_a_provider_error(provid
     provider.provision.assert_called_once_with(start)
 
 
-def test_a_machine_that_comes_back_by_itself_needs_no_provider(provider: Mock) -> None:
+def test_a_reboot_succeeds_during_a_provider_outage_if_the_machine_restarts_by_itself(provider: Mock) -> None:
     provider.machines.side_effect = PROVIDER_DOWN
     reboot(["this boot", DOWN, "the next boot", True])
     provider.provision.assert_not_called()

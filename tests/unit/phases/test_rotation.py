@@ -107,7 +107,7 @@ def test_a_password_rotates_in_two_stages(open_cluster: Callable[..., Book]) -> 
     assert book.cluster.secret("galera-password").reveal() == second and two_stages(book) == []
 
 
-def test_old_and_new_cas_overlap_except_for_the_engine_ca(open_cluster: Callable[..., Book]) -> None:
+def test_rotation_keeps_each_old_ca_trusted_except_the_engine_ca(open_cluster: Callable[..., Book]) -> None:
     book = open_cluster("engine", "consul", "replication", "database")
     assert [name for _, name in planned(book)] == ["engine", "consul", "replication", "database"]
     stages = {purpose: book.authority(purpose).stage for purpose in Purpose}
@@ -153,7 +153,7 @@ def test_an_unrotatable_credential_is_refused_if_named_and_otherwise_skipped(
     assert {due.name for due in begin.want(open_cluster("all", **params), frozenset())} == ROTATIONS.keys() - {name}
 
 
-def test_a_rotation_selects_the_notebooks_that_deploy_it(open_cluster: Callable[..., Book]) -> None:
+def test_a_rotation_runs_the_notebooks_that_deploy_the_rotated_credentials(open_cluster: Callable[..., Book]) -> None:
     assert rotation_phases(["join-tokens", "swarm"]) == ["29"]
     assert rotation_phases(["watch-password"]) == ["29", "24"]
     assert rotation_phases(["consul-tokens", "engine"]) == ["29", "03", "04", "07"]

@@ -88,7 +88,7 @@ def test_a_standby_that_is_not_a_copy_of_its_source_is_refused(state: Replicatio
         FollowSource().plan(desired(), state)
 
 
-def test_a_row_restored_from_the_sources_backup_is_ignored() -> None:
+def test_a_standby_ignores_replication_settings_restored_from_the_sources_backup() -> None:
     old = SourceRow("near/galera", enabled=False)
     assert start_position(pair(origin=f"{A}-{A}-5", row=old)).startswith(f"{A}-{A}-5")
 
@@ -141,7 +141,7 @@ def test_a_switchover_fences_a_reachable_source_and_requires_low_lag() -> None:
             TakeOver().plan(promotion("switch"), lagging)
 
 
-def test_a_source_with_a_new_history_is_refused() -> None:
+def test_a_standby_refuses_a_source_whose_cluster_uuid_has_changed() -> None:
     def with_histories(recorded: str, current: str) -> ReplicationPair:
         state = pair(row=replace(ROW, source_uuid=recorded))
         assert state.upstream is not None

@@ -96,7 +96,7 @@ def test_the_statistics_table_and_the_chart_show_the_same_outage() -> None:
         ("Connection refused", "no answer: Connection refused"),
     ],
 )
-def test_each_violation_gives_a_failing_check(verdict: Verdict | str, expected: str) -> None:
+def test_each_kind_of_consistency_violation_fails_a_workload_check(verdict: Verdict | str, expected: str) -> None:
     rows = _member_checks("galera-sw1", 70, verdict)
     assert [row for row in rows if not row.ok and expected in row.seen], rows
     assert all(row.ok for row in _member_checks("galera-sw1", 70, PASSING))

@@ -107,7 +107,7 @@ def test_a_binlog_stream_is_parsed_in_chunks_of_any_size(size: int) -> None:
     assert contents.first_excluded is None and contents.last_selected is not None and contents.last_selected[0] == 10
 
 
-def test_the_reader_stops_at_the_target_time_or_number() -> None:
+def test_the_binlog_reader_stops_at_the_target_time_or_sequence_number() -> None:
     def at(second: int, after: int = 0) -> tuple[Any, Any]:
         contents = parse(STREAM, after=after, before=datetime.fromtimestamp(second, timezone.utc))
         return contents.last_selected and contents.last_selected[
@@ -161,7 +161,7 @@ def test_the_commit_index_precedes_the_logs_in_a_segment() -> None:
         parse(index_file(b"1 2 3\n"))
 
 
-def test_the_reader_reports_gtids_received_as_a_standby() -> None:
+def test_the_binlog_reader_reports_gtids_replicated_from_another_cluster() -> None:
     stream = tar_of(binlog_000007=log(transaction(5), transaction(80, domain=9, server=9), transaction(6)))
     assert parse(stream, through=5).replicated_gtids == "" and parse(stream, through=6).replicated_gtids == "9-9-80"
     listed = event(163, struct.pack("<IIIQIIQ", 2, 7, 7, 5, 9, 9, 80))
@@ -174,7 +174,7 @@ def query(text: bytes, kind: int = 2, when: int = 0) -> bytes:
     return event(kind, struct.pack("<IIBHH", 1, 0, 3, 0, 2) + b"\0\0app\0" + text, when)
 
 
-def test_statements_are_read_from_every_kind_of_event() -> None:
+def test_sql_statements_are_read_from_every_kind_of_binlog_event() -> None:
     compressed = query(b"\x81\x0c" + zlib.compress(b"DROP TABLE b"), 165)
     events = (
         transaction(5),
@@ -282,7 +282,7 @@ SPANS = st.lists(st.tuples(st.integers(1, 40), st.integers(0, 8)).map(lambda eac
 
 
 @given(SPANS, st.integers(0, 50), st.integers(0, 50))
-def test_missing_spans_are_exactly_the_numbers_that_no_segment_covers(
+def test_archive_gaps_are_exactly_the_sequence_numbers_that_no_segment_covers(
     spans: list[Span], after: int, through: int
 ) -> None:
     archived = {number for first, last in spans for number in range(first, last + 1)}
@@ -329,7 +329,7 @@ def test_a_target_time_accepts_common_formats(text: str) -> None:
     assert parse_target(Params(restore_to=text).restore_to) == RecoveryTarget(NOW)
 
 
-def test_a_target_accepts_short_times_and_labelled_gtids() -> None:
+def test_a_restore_target_may_omit_the_seconds_or_have_a_gtid_prefix() -> None:
     assert parse_target("2030-01-02 03:04") == RecoveryTarget(at(-5))
     assert parse_target("GTID 7-7-8") == parse_target("2030-01-02 03:04:05 UTC, GTID 7-7-8") == gtid(8)
     assert str(parse_target("7-7-8@a2b41c1f")) == "7-7-8@a2b41c1f"
@@ -409,7 +409,7 @@ def test_a_target_outside_the_archive_is_refused_with_its_reason() -> None:
     assert obstacle(plan_to(50, [base(10, complete=False)], SEGMENTS)) is Obstacle.NO_BACKUP
 
 
-def test_a_target_after_a_gap_is_refused() -> None:
+def test_a_restore_target_after_a_gap_in_the_archive_is_refused() -> None:
     with_gap = [SEGMENTS[0], SEGMENTS[2], SEGMENTS[3]]
     for target in (50.0, gtid(15), gtid(25)):
         refused = plan_to(target, BASES, with_gap)
@@ -422,7 +422,7 @@ def test_a_target_after_a_gap_is_refused() -> None:
     )
 
 
-def test_sequence_numbers_reused_after_a_restore_resolve_to_the_right_history() -> None:
+def test_a_sequence_number_reused_after_a_restore_selects_the_newer_history() -> None:
     """Sequence number 12 occurs twice: in the history before the restore, and in the one after it."""
     restored = base(11, 200, position=f"{OTHER}:1")
     later = segment((12, 14), until=260, history=OTHER)
@@ -484,7 +484,7 @@ def test_a_restore_across_a_standby_period_is_refused_until_the_next_backup() ->
         _require_continuity(RestorePlan(bases[0], "7-7", ()), part, logs, None)
 
 
-def test_histories_with_sequence_numbers_reused_by_version_0_1_0_are_not_joined() -> None:
+def test_a_restore_does_not_mix_segments_from_before_and_after_a_restore_by_release_0_1_0() -> None:
     abandoned, real = segment((11, 33), 50), segment((24, 54), 500)
     assert obstacle(plan_to(gtid(30), [base(10), base(26, 200)], [abandoned])) is Obstacle.AFTER_THE_END
     plan = plan_to(gtid(30), [base(10), base(26, 200)], [abandoned, real])
@@ -508,7 +508,7 @@ def test_retention_keeps_the_backup_that_the_archive_starts_from() -> None:
     assert expired_by_policy(bases, segments, "other/galera", "1 last", at(DAY)) == ([], [])
 
 
-def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None:
+def test_retention_keeps_the_archive_period_restorable_without_accumulating_snapshots() -> None:
     bases: list[Snapshot] = []
     segments: list[Segment] = []
     for hour in range(1, 24 * 12):
@@ -531,7 +531,7 @@ def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None
     st.lists(st.integers(0, 60), min_size=1, max_size=4, unique=True),
     st.one_of(st.integers(0, 75), st.integers(0, 75).map(float)),
 )
-def test_every_plan_is_contiguous_and_no_restorable_target_is_refused(
+def test_restore_plans_have_no_gaps_and_no_restorable_target_is_refused(
     spans: list[tuple[int, int]], numbers: list[int], target: int | float
 ) -> None:
     """Transaction N commits at second N.

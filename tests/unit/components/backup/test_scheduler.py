@@ -52,7 +52,7 @@ def test_the_writers_scheduler_waits_longest_before_starting_a_backup():
     assert [first_round(node) for node in NODES] == [4, 2, 3]
 
 
-def test_a_single_member_backs_up_at_once():
+def test_the_scheduler_of_a_single_member_cluster_starts_a_backup_without_waiting():
     alone = replace(schedule("sw1"), services=["sw1"])
     assert backup_due(alone, 1, writable=True) and not backup_due(alone, 0, writable=True)
 

@@ -73,7 +73,7 @@ def test_archiving_continues_while_maintenance_locks_the_main_repository(home, r
     assert len(list(home.glob("db/archive-*"))) == 2
 
 
-def test_old_shards_are_skipped_and_expire(home, repository):
+def test_old_shards_are_omitted_from_listings_and_can_be_deleted_once_empty(home, repository):
     fill_repository(home / "db", 12, 4, timedelta(hours=12))
     segments, now = repository.contents().segments, datetime.now(timezone.utc)
     assert repository.contents(now).segments == segments[:4] + segments[8:]

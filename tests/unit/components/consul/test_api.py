@@ -86,7 +86,7 @@ def test_an_operation_is_repeated_from_the_start_if_consul_is_busy(
     assert calls == ["GET operator/keyring", "GET operator/keyring", "DELETE operator/keyring", "GET operator/keyring"]
 
 
-def test_a_timeout_reports_the_last_error_and_a_refusal_is_not_retried(
+def test_a_retry_timeout_reports_the_last_error_and_a_403_response_is_not_retried(
     consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     script_responses(monkeypatch, *[(500, BUSY)] * 20)
@@ -99,7 +99,9 @@ def test_a_timeout_reports_the_last_error_and_a_refusal_is_not_retried(
     assert len(calls) == 1 and not isinstance(refused.value, ConsulBusy)
 
 
-def test_a_read_is_retried_only_if_there_is_a_leader(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failed_read_is_retried_only_if_consul_has_a_leader(
+    consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
+) -> None:
     listed = b'[{"Description": "swarmbook one"}, {"Description": "another\'s"}]'
 
     def read_tokens() -> frozenset[str]:

@@ -22,5 +22,7 @@ CONFIG = {"ports": {"dns": 53, "https": 8501}, "addresses": {"dns": "10.0.0.5", 
         ("tcp LISTEN 0 128 10.0.0.9:8501 0.0.0.0:*", False),
     ],
 )
-def test_a_listener_conflicts_only_on_a_consul_address_and_port(line: str, expected: bool) -> None:
+def test_a_listener_is_a_conflict_only_if_it_uses_an_address_and_port_that_consul_needs(
+    line: str, expected: bool
+) -> None:
     assert Listener.parse(line).conflicts_with(CONFIG) is expected

@@ -24,7 +24,9 @@ WITH_CLIENT = {**SERVERS, "sw4": {"server": False}}
         ((1, 12, 0), False), ((1, 22, 5), False), ((1, 8), True), ((), False),
     ],
 )  # fmt: skip
-def test_vulnerable_versions_allow_clients_to_write_raft(version: tuple[int, ...], vulnerable: bool) -> None:
+def test_consul_versions_that_let_client_agents_write_to_raft_are_recognized(
+    version: tuple[int, ...], vulnerable: bool
+) -> None:
     assert clients_can_write_raft(version) is vulnerable
 
 
@@ -37,7 +39,7 @@ def test_vulnerable_versions_allow_clients_to_write_raft(version: tuple[int, ...
         ((1, 22, 5), WITH_CLIENT, False, True, False),
     ],
 )
-def test_the_raft_check_fails_for_clients_unless_the_risk_is_accepted(
+def test_the_raft_check_fails_if_client_agents_can_write_to_raft_unless_the_risk_is_accepted(
     version: tuple[int, ...], configs: dict[str, dict[str, bool]], accepted: bool, ok: bool, reports_client: bool
 ) -> None:
     (check,) = raft_check(version, configs, accepted)
@@ -86,7 +88,7 @@ def test_unsupported_version_changes_are_refused(
     assert all(each in message for each in words), message
 
 
-def test_the_deployed_version_comes_from_the_servers_image_on_any_node() -> None:
+def test_the_deployed_consul_version_is_read_from_any_node_that_has_the_server_image() -> None:
     tag = f"localhost:1/swarmbook/consul:0123456789ab-{'ab' * 6}"
     services = {"server": SimpleNamespace(labels={"com.docker.stack.image": tag})}
     engines: Any = {

@@ -46,7 +46,7 @@ def managed(node: MakeNode) -> dict[str, Any]:
     return settings_for(Params(datacenter="ams3").view("03"), node(), ("192.0.2.53",))
 
 
-def test_settings_follow_the_parameters(node: MakeNode) -> None:
+def test_daemon_json_settings_are_derived_from_the_parameters(node: MakeNode) -> None:
     params = Params(dns_primary="9.9.9.9", log_max_size="5m", storage_driver="btrfs").view("03")
     settings = settings_for(params, node(), ("192.0.2.53",))
     assert settings["dns"] == ["10.9.0.1", "9.9.9.9"]
@@ -118,7 +118,7 @@ def test_the_hosts_key_in_daemon_json_is_refused(managed: dict[str, Any]) -> Non
         merge_settings("sw1", '{"hosts": ["unix:///var/run/docker.sock"]}', managed)
 
 
-def test_the_drop_in_resets_exec_start_first() -> None:
+def test_the_systemd_drop_in_clears_exec_start_before_setting_it() -> None:
     text = drop_in_for("/usr/sbin/dockerd -H fd:// $DOCKER_OPTS", Endpoint("10.9.0.1", 2376))
     assert text.splitlines() == [
         "[Service]",

@@ -55,7 +55,7 @@ def find_owner(tmp_path: Path, listens: str, publishes: str, code: int = 0) -> s
     ],
     ids=["free", "a-server", "starts", "started", "a-container", "a-service", "by-name"],
 )
-def test_only_a_foreign_owner_of_the_port_is_reported(
+def test_a_port_is_reported_as_taken_only_if_another_service_listens_on_it(
     tmp_path: Path, listens: str, publishes: str, expected: str
 ) -> None:
     owner = find_owner(tmp_path, listens, publishes)

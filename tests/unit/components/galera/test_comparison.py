@@ -26,12 +26,12 @@ def failures(result: Comparison) -> dict[str, str]:
     return {node: check.seen for node in result.readings if not (check := result.check(node, "schema")).ok}
 
 
-def test_equal_members_pass_at_once_even_during_ddl() -> None:
+def test_identical_members_pass_the_first_comparison_even_during_ddl() -> None:
     result = Comparison().add(attempt({T: "a"}, {T: "a"}, ddl=(5, 9)))
     assert result.finished and not failures(result)
 
 
-def test_a_schema_difference_needs_two_attempts_and_names_the_minority() -> None:
+def test_a_schema_difference_is_confirmed_by_a_second_attempt_and_reported_for_the_minority() -> None:
     readings = attempt({T: "a", V: "x"}, {T: "b", "event app.e": "x"}, {T: "a", V: "x"})
     first = Comparison().add(readings)
     assert not first.finished
@@ -62,7 +62,7 @@ def test_a_table_is_read_again_if_concurrent_ddl_made_it_unreadable() -> None:
 @pytest.mark.parametrize(
     "other", [MemberDigests(error="ERROR 2002"), MemberDigests({}, 5, 5, 8)], ids=["error", "other position"]
 )
-def test_a_member_that_was_not_compared_does_not_pass(other: MemberDigests) -> None:
+def test_the_comparison_fails_for_a_member_that_could_not_be_compared(other: MemberDigests) -> None:
     result = Comparison().add({**attempt({}, at=7), "sw2": other})
     assert not result.finished and failures(result).keys() == {"sw1", "sw2"}
     assert other.error in failures(result)["sw1"]

@@ -86,7 +86,7 @@ def test_only_the_difference_is_granted_and_revoked(declare: Declare) -> None:
     assert failed(declare(), drifted) == {"grants of report": "SELECT on app; DROP on my_shop"}
 
 
-def test_undeclared_privilege_kinds_cause_a_reset_to_the_declared_grants(declare: Declare) -> None:
+def test_a_user_with_an_undeclared_role_is_reset_to_the_declared_grants(declare: Declare) -> None:
     drifted = replace(UP_TO_DATE, other_privileges={"report": frozenset({"roles"})})
     assert sql(declare(), drifted) == [
         "REVOKE ALL PRIVILEGES, GRANT OPTION FROM 'report'@'%';",
@@ -96,7 +96,7 @@ def test_undeclared_privilege_kinds_cause_a_reset_to_the_declared_grants(declare
     assert failed(declare(), drifted) == {"grants of report": "SELECT on my_shop; roles"}
 
 
-def test_a_changed_application_database_is_created_and_the_old_grants_stay(declare: Declare) -> None:
+def test_changing_the_application_database_creates_it_and_keeps_the_old_grants(declare: Declare) -> None:
     declared = declare(mariadb_database="next")
     catalog = replace(UP_TO_DATE, other_privileges={"app": frozenset({"global privileges"})})
     assert sql(declared, catalog) == ["CREATE DATABASE IF NOT EXISTS `next`;", "GRANT ALL ON `next`.* TO 'app'@'%';"]
@@ -163,7 +163,9 @@ def test_declared_accounts_are_not_applied_on_a_standby(
     ) * 3
 
 
-def test_a_plan_assumes_nothing_about_the_accounts_in_a_backup(open_book: Callable[..., Book]) -> None:
+def test_a_plan_made_before_a_restore_stays_valid_whichever_accounts_the_backup_has(
+    open_book: Callable[..., Book],
+) -> None:
     opened = open_book("07")
     with PlannedBook("07", Params(nodes=opened.params.nodes), opened.cluster) as book:
         book.ahead.restored = ("sw1", "1a2b3c4d")

@@ -18,7 +18,7 @@ esac; }
 """
 
 
-def test_a_member_that_syncs_during_the_probe_still_reports_its_transfer(tmp_path: Path) -> None:
+def test_the_probe_reports_the_state_transfer_of_a_member_that_becomes_synced_meanwhile(tmp_path: Path) -> None:
     probe = member_probe(Params(), "sw2", port=False)
     result = subprocess.run(
         ["sh", "-c", DOCKER + probe.command], cwd=tmp_path, capture_output=True, text=True, check=True

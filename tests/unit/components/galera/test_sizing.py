@@ -34,7 +34,9 @@ def test_sizes_follow_the_machines_memory_disk_and_cores(machine: Machine, nodes
 
 
 @given(st.integers(900, 4_000_000), st.integers(1, 256), st.integers(3000, 10**8), st.integers(1, 100))
-def test_the_sizes_fit_the_machine(memory: int, cores: int, disk: int, nodes: int) -> None:
+def test_the_automatic_sizes_use_a_limited_share_of_the_machines_memory_and_disk(
+    memory: int, cores: int, disk: int, nodes: int
+) -> None:
     dedicated = sizes_for(Machine(memory, cores, disk), nodes)
     assert dedicated.buffer_pool_mb <= memory * 0.75 and dedicated.redo_log_mb + dedicated.gcache_mb <= disk / 10
     lab = sizes_for(Machine(memory, cores, disk, shared=True), nodes)
@@ -45,7 +47,7 @@ def test_a_slightly_different_memory_size_gives_the_same_member_sizes() -> None:
     assert sizes_for(Machine(15_990, 4, 100_000), 3) == sizes_for(Machine(15_900, 4, 99_900), 3)
 
 
-def test_the_probe_reports_mebibytes() -> None:
+def test_the_machine_probe_reports_memory_and_disk_in_mebibytes() -> None:
     answer = "memory\n 2048000\ncores\n 2\ndisk\n 10240000\n"
     assert machine_probe(Params()).answer(answer, "sw1") == Machine(2000, 2, 10_000)
     assert machine_probe(Params()).answer(answer + "shared\n yes\n", "sw1").shared
@@ -83,7 +85,7 @@ def test_each_member_is_sized_from_its_own_node(open_book: Callable[..., Book]) 
     assert settings(galera_stack, "sw3")["innodb_buffer_pool_size"] == "45056M"
 
 
-def test_explicit_settings_take_precedence(open_book: Callable[..., Book]) -> None:
+def test_explicit_settings_override_the_automatic_sizes(open_book: Callable[..., Book]) -> None:
     explicit = {"mariadb_buffer_pool": "1G", "galera_gcache_mb": 64, "mariadb_settings": ["innodb_log_file_size=200M"]}
     values = settings(stack(open_book, mariadb_sizing="auto", **explicit), "sw1")
     assert [values[name] for name in ("innodb_buffer_pool_size", "gcache", "innodb_log_file_size")] == [

@@ -106,7 +106,7 @@ def test_no_timeline_is_drawn_without_samples(home: Path, shown: list[str]) -> N
     assert shown == []
 
 
-def test_a_removed_bootstrap_node_is_not_replaced_by_another_member() -> None:
+def test_no_other_node_becomes_the_bootstrap_node_after_it_is_removed_from_a_running_cluster() -> None:
     """A new bootstrap node would get a different service specification, and its member would restart unnecessarily."""
     serving = Member(data=True, running=True, healthy=True, spec="s", wsrep=Wsrep("Synced", "Primary", True, 2, "u"))
     down = Member(data=True, spec="s")

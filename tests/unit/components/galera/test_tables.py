@@ -42,6 +42,6 @@ def test_an_interrupted_conversion_fails_the_check():
 @pytest.mark.parametrize(
     "table", [Table("app", "audited", "MyISAM", convertible=False), Table("app", "t" * 51, "Aria")]
 )
-def test_nothing_is_converted_if_one_table_cannot_be(table):
+def test_no_table_is_converted_if_any_table_is_unconvertible(table):
     with raises(Code.TABLES_NOT_REPLICATED, table.name):
         convert.plan(Params(), PendingConversions({M.name: M, table.name: table}, "sw1"))

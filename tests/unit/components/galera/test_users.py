@@ -164,7 +164,7 @@ def test_a_former_admin_account_is_removed_unless_it_belongs_to_another_cluster(
     assert [check.seen for check in accounts.verify(desired, before) if not check.ok] == ["old"]
 
 
-def test_an_expiring_administrator_certificate_is_renewed_on_its_own(
+def test_an_expiring_administrator_certificate_is_renewed_even_if_no_account_changes(
     open_book: Callable[..., Book],
 ) -> None:
     book = open_book("07", mariadb_admin="dba")

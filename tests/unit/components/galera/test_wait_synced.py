@@ -81,7 +81,7 @@ def test_members_are_probed_if_consul_does_not_respond(cluster: FakeCluster) -> 
     assert sync_wait(cluster)._poll()[0]
 
 
-def test_a_failed_task_triggers_a_probe_that_detects_a_failed_bootstrap(cluster: FakeCluster) -> None:
+def test_a_failed_bootstrap_is_detected_once_swarm_reports_a_failed_task(cluster: FakeCluster) -> None:
     wait = sync_wait(cluster, founder="sw1")
     cluster.members = {"sw1": Member(exited_containers=frozenset({"c1"})), "sw2": Member(running=True)}
     assert not wait._poll()[0]
@@ -91,7 +91,7 @@ def test_a_failed_task_triggers_a_probe_that_detects_a_failed_bootstrap(cluster:
     assert failure.value.seen == "no space left on device"
 
 
-def test_a_joiner_fails_only_after_four_exits(cluster: FakeCluster) -> None:
+def test_a_join_fails_only_after_the_members_container_has_exited_four_times(cluster: FakeCluster) -> None:
     wait = sync_wait(cluster)
     cluster.failed = frozenset({"task"})
     cluster.members = {"sw1": Member(exited_containers=frozenset({"c1"})), "sw2": Member(running=True)}

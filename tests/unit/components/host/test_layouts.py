@@ -33,7 +33,7 @@ def test_only_the_approved_disk_is_written(action: Action, layout: layouts.Layou
     assert written.replace("/by-id/b", "/by-id/c") == other, "only the change determines the disk"
 
 
-def test_only_the_approved_layers_are_created() -> None:
+def test_only_the_approved_storage_layers_are_created_on_a_disk() -> None:
     target = DesiredDisk(XFS, False, XFS.layers)
     all_layers = commands(target, Action.LAY_OUT, "/dev/b", "lvm-xfs", *XFS.layers)
     assert all(tool in all_layers for tool in ("sfdisk", "pvcreate", "vgcreate", "lvcreate", "mkfs.xfs"))
@@ -58,7 +58,7 @@ def test_wiping_touches_only_the_given_disk() -> None:
             assert tool not in line or '"$disk"' in line or '"$part"' in line, line
 
 
-def test_mounting_never_formats() -> None:
+def test_the_mount_commands_never_format_the_disk() -> None:
     text = commands(DesiredDisk(BTRFS, False, ()), Action.MOUNT, "/dev/b", "/var/lib/docker")
     assert "mkfs" not in text and "wipefs" not in text and text.endswith("mount /var/lib/docker")
     assert "mount" not in commands(DesiredDisk(BTRFS, False, ()), Action.GUARD, "/dev/b").splitlines()[-1]

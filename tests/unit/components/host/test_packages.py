@@ -113,7 +113,7 @@ def test_only_newly_installed_packages_are_recorded(
     )
 
 
-def test_a_killed_installation_is_recorded_without_foreign_packages(
+def test_a_killed_installation_records_only_the_packages_that_swarmbook_installed(
     host: Callable[..., subprocess.CompletedProcess[str]], tmp_path: Path
 ) -> None:
     (tmp_path / "kill").touch()

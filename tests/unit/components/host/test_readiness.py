@@ -73,7 +73,7 @@ def test_the_command_is_retried_if_the_lock_is_taken_after_the_check() -> None:
 
 
 @pytest.mark.parametrize("make", [lambda: Host(["dpkg (process 500)"]), lambda: Host([""], [LOCKED])])
-def test_a_lock_timeout_names_the_process(make: Callable[[], Any]) -> None:
+def test_a_package_lock_timeout_names_the_process_that_holds_the_lock(make: Callable[[], Any]) -> None:
     with raises(Code.PACKAGES_LOCKED, "sw1", "process", "wait_timeout"):
         run_package_command(make(), INSTALL, 0.01)
 
@@ -85,7 +85,7 @@ def test_no_waiting_message_is_shown_while_the_package_command_itself_runs():
     assert shown == [[]]
 
 
-def test_other_failures_are_not_retried() -> None:
+def test_a_package_command_is_not_retried_if_its_failure_is_unrelated_to_the_lock() -> None:
     host: Any = Host([""], ["exit 100\nE: Unable to locate package jq"])
     with raises(Code.COMMAND_FAILED, "Unable to locate package"):
         run_package_command(host, INSTALL, 60)

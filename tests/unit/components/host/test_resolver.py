@@ -35,7 +35,7 @@ def read(text: str, resolved: str = "") -> tuple[str, ...]:
         ("search a b\noptions ndots:2\n\nnameserver 10.9.8.7", ("10.9.8.7",)),
     ],
 )  # fmt: skip
-def test_name_servers_are_parsed_like_the_resolver_does(text: str, found: tuple[str, ...]) -> None:
+def test_name_servers_are_parsed_as_glibc_parses_them(text: str, found: tuple[str, ...]) -> None:
     assert read(text) == found
 
 

@@ -72,7 +72,7 @@ def test_toggling_autolock_changes_no_other_setting(book: Book, swarm: Swarm) ->
     assert list(book.cluster.secrets_folder.iterdir()) == []
 
 
-def test_a_stale_key_is_detected_and_replaced(book: Book, swarm: Swarm) -> None:
+def test_an_outdated_saved_unlock_key_is_detected_and_replaced(book: Book, swarm: Swarm) -> None:
     """A rotation was killed before it saved the new key, or the user rotated the key manually."""
     autolock.configure_autolock(book, "sw1", True)
     swarm.key = NEW
@@ -119,5 +119,5 @@ def test_a_malformed_key_from_a_manager_is_refused(swarm: Swarm) -> None:
         unlock_key(Engine(SimpleNamespace(api=swarm), "sw1"))
 
 
-def test_the_key_is_masked_in_its_repr(swarm: Swarm) -> None:
+def test_the_unlock_key_is_masked_in_its_repr(swarm: Swarm) -> None:
     assert MASK in repr(unlock_key(Engine(SimpleNamespace(api=swarm), "sw1")))

@@ -50,7 +50,7 @@ def test_a_missing_container_is_distinguished_from_a_missing_leader(
         sql.address_of(book, "sw1")
 
 
-def test_a_network_is_found_once_the_election_has_ended(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_overlay_network_is_looked_up_again_after_a_swarm_leader_election(monkeypatch: pytest.MonkeyPatch) -> None:
     # The probes return, in order: no network, no leader error, and then the network.
     answers = iter([None, None, "the network"])
     book: Any = SimpleNamespace(fleet={"sw1": SimpleNamespace(ask=lambda *_, **__: next(answers))}, params=Params())
@@ -58,7 +58,7 @@ def test_a_network_is_found_once_the_election_has_ended(monkeypatch: pytest.Monk
     assert overlay.find_network(book, "sw1") is not None
 
 
-def test_the_health_gate_fails_without_a_leader() -> None:
+def test_the_service_health_probe_reports_a_problem_if_the_swarm_has_no_leader() -> None:
     assert Manager(leader=True).ask(_incomplete_services_probe("lab")) == []
     assert len(Manager(leader=False).ask(_incomplete_services_probe("lab"))) == 1
 

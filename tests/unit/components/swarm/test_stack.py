@@ -224,7 +224,7 @@ def test_a_string_that_docker_would_parse_as_a_number_is_quoted(text: str) -> No
 
 
 @given(st.text("0123456789abcdef", min_size=1, max_size=16))
-def test_a_hash_is_never_written_as_a_number(text: str) -> None:
+def test_a_hash_in_a_stack_file_is_never_written_as_a_yaml_number(text: str) -> None:
     (line,) = stack.render_file("lab", "x", {"spec": text}).splitlines()[1:]
     written = line.removeprefix("spec: ")
     assert yaml.safe_load(line) == {"spec": text}

@@ -55,7 +55,9 @@ def test_verification_names_a_stopped_engine_and_the_remedy() -> None:
         (NOT_INSTALLED, Code.OUT_OF_ORDER, "sw3"),
     ],
 )
-def test_observing_the_swarm_names_the_missing_engine(reason: str, code: Code, where: str) -> None:
+def test_observing_the_swarm_fails_with_the_reason_if_an_engine_is_unavailable(
+    reason: str, code: Code, where: str
+) -> None:
     with pytest.raises(OutOfOrder) as caught:
         observe(book(without_engine(reason)))
     assert (caught.value.code, caught.value.where) == (code, where)
@@ -132,7 +134,7 @@ def test_a_worker_that_claims_to_be_a_manager_receives_no_secret(reachable: list
         require_swarm(fake_book)
 
 
-def test_a_new_machine_does_not_join_a_swarm_whose_manager_should_be_a_worker() -> None:
+def test_a_swarm_is_refused_if_its_only_manager_is_a_worker_according_to_the_parameters() -> None:
     impostor = LocalSwarmState(SwarmState.ACTIVE, "id-sw2", manager=True, swarm="s" * 25)
     fleet = Fleet(sw2=Host("sw2", (node("sw2"),)))
     fake_book: Any = SimpleNamespace(fleet=fleet, params=Params(nodes=["sw1", "sw2"], swarm_managers=1), ready=list)

@@ -26,7 +26,7 @@ DEPLOYED = AnchorState(DESIRED.spec, frozenset(NODES))
         (replace(DEPLOYED, spec="of another image"), [], True),
     ],
 )
-def test_the_plan_adds_missing_labels_and_deployment(
+def test_the_plan_labels_unlabelled_nodes_and_deploys_the_anchor_if_needed(
     observed: AnchorState, labelled: list[str], deployed: bool
 ) -> None:
     changes = anchor.plan(DESIRED, observed)

@@ -64,7 +64,9 @@ SERVERS = [f"10.0.0.{n}" for n in range(1, 6)]
         (5, "", False),
     ],
 )
-def test_a_dns_answer_passes_with_all_servers_or_any_three(servers: int, answer: str, ok: bool) -> None:
+def test_the_dns_check_passes_if_the_answer_lists_all_consul_servers_or_any_three(
+    servers: int, answer: str, ok: bool
+) -> None:
     assert servers_found("sw1", SERVERS[:servers], answer.split()).ok is ok
 
 

@@ -130,7 +130,7 @@ def test_successful_connections_are_reported_as_reachable() -> None:
     assert (results.closed_ports, results.full_size_arrived, results.ports_tested) == ({}, {"sw2": True}, {"sw2": 2})
 
 
-def test_rounds_continue_while_they_make_progress() -> None:
+def test_connection_tests_are_repeated_until_two_rounds_make_no_progress() -> None:
     found = links()
     found.record_round({"sw1": RoundResults()}, {})
     assert not found.finished, "a single round without an answer proves nothing"
@@ -193,7 +193,7 @@ def test_nodes_that_share_a_kernel_are_tested_in_groups() -> None:
 
 
 @pytest.mark.parametrize("used", [(), ("sw2",)])
-def test_links_are_checked_across_a_fleet(node: MakeNode, used: tuple[str, ...]) -> None:
+def test_connections_between_two_nodes_are_tested_in_both_directions(node: MakeNode, used: tuple[str, ...]) -> None:
     folder = "/run/swarmbook-preflight-abcdef"
     from_sw2 = RoundResults(frozenset({LinkTest("sw1", "tcp", 3306), LinkTest("sw1", "full")}))
     from_sw1 = RoundResults(frozenset({TCP, FULL}))

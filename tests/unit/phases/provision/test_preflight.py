@@ -45,7 +45,7 @@ def run_checks(links: Any = LINKS, params: Params = PARAMS, **changes: Any) -> l
     return preflight_checks(params.view("01"), NODES, {**FACTS, "s1": replace(FACTS["s1"], **changes)}, links)
 
 
-def test_healthy_nodes_pass() -> None:
+def test_healthy_nodes_pass_the_preflight_checks() -> None:
     assert [check for check in run_checks() if not check.ok] == []
     assert {check.host for check in run_checks()} == {"s1", "s2"}
 
@@ -145,7 +145,7 @@ HARMLESS_CASES: dict[str, dict[str, Any]] = {
 
 
 @pytest.mark.parametrize("changes", HARMLESS_CASES.values(), ids=HARMLESS_CASES)
-def test_harmless_differences_pass(changes: dict[str, Any]) -> None:
+def test_unusual_but_harmless_node_configurations_pass_the_preflight_checks(changes: dict[str, Any]) -> None:
     assert [check for check in run_checks(**changes) if not check.ok] == []
 
 
@@ -362,7 +362,7 @@ def test_a_client_network_inside_the_overlay_subnet_is_a_conflict():
     assert {(check.name, check.code) for check in checks if not check.ok} == {("overlay_subnet", Code.SUBNET_TAKEN)}
 
 
-def test_a_single_node_passes() -> None:
+def test_a_single_node_cluster_passes_the_preflight_checks() -> None:
     only = [NODES[0]]
     assert [
         check

@@ -168,7 +168,7 @@ INCIDENTS = [
 @pytest.mark.parametrize(
     ("members", "known", "chosen"), [case[1:] for case in INCIDENTS], ids=[case[0] for case in INCIDENTS]
 )
-def test_incidents_from_other_projects_are_decided_safely(
+def test_recovery_chooses_safely_in_outages_reported_by_other_projects(
     members: Mapping[str, MemberState], known: Mapping[str, Position], chosen: str
 ) -> None:
     verdict = decide(members, known)
@@ -205,7 +205,7 @@ def test_the_loss_is_unknown_if_a_member_has_only_a_recorded_position(other: Mem
 @given(
     st.lists(st.sampled_from(list(every_member())), min_size=1, max_size=4), st.sampled_from(KNOWN), st.integers(0, 3)
 )
-def test_a_forced_choice_never_bootstraps_unsafely_or_understates_the_loss(
+def test_forcing_recovery_from_a_member_requires_usable_data_and_reports_any_loss(
     states: list[MemberState], known: Mapping[str, Position], at: int
 ) -> None:
     members = {f"sw{number + 1}": each for number, each in enumerate(states)}
@@ -277,7 +277,7 @@ def test_a_refusal_lists_the_positions_and_the_operators_options() -> None:
         assert detail in message, message
 
 
-def test_the_checks_pass_once_every_member_serves() -> None:
+def test_the_recovery_checks_pass_once_every_member_serves() -> None:
     members = {"sw1": replace(crashed(9), serves=True), "sw2": replace(crashed(9), serves=True)}
     assert [check.ok for check in Recover().verify(Verdict(), Outage(members))] == [True, True, True]
     members["sw2"] = crashed(7)
