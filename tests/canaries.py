@@ -32,7 +32,7 @@ def encodings(value: str) -> list[str]:
 
 
 def search(canaries: Iterable[str], places: Mapping[str, bytes]) -> set[tuple[str, str]]:
-    """Search the content of each place for each secret test value, and return a (value, place) pair for every match."""
+    """Search named contents, such as files, for the secret test values. Return the value and name of each match."""
     forms = [(canary, form.encode()) for canary in canaries for form in encodings(canary)]
     return {(canary, place) for place, content in places.items() for canary, form in forms if form in content}
 

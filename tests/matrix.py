@@ -44,7 +44,7 @@ GROUPS: dict[str, list[Row]] = {
     ],
 }  # fmt: skip
 
-#: Example values for strings and lists. The default comes first.
+#: Example values for the string and list parameters. Each parameter's default comes first.
 EXAMPLES: dict[str, list[Any]] = {
     "cluster": ["lab", "a1", "a-cluster-of-thirty-two-letters0"],
     "lab_base_image": ["debian:trixie-slim", "registry.example:5000/debian/base@sha256:" + "0" * 64],

@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterator
 
 __all__ = ["doing", "now"]
 
-#: The place and description of each activity, in start order. Unique keys allow identical concurrent activities.
+#: The host and description of each activity, in start order. Each key is a unique object, so that two identical
+#: activities can run at the same time.
 _activities: dict[object, tuple[str, str]] = {}
 _lock = threading.Lock()
 

@@ -81,7 +81,7 @@ def _sync_folder(folder: Path) -> None:
     """Call fsync on a folder. Without this call, a power cut can undo a recent rename or file creation."""
     try:
         handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    except PermissionError:  # the folder is writable but not readable
+    except PermissionError:  # skip the sync if the folder cannot be opened for reading
         return
     try:
         os.fsync(handle)

@@ -50,7 +50,8 @@ def invalidate() -> None:
         try:
             _write(folder / _LAST_CHANGE_FILE, {"asked": time.monotonic()})
         except OSError:
-            # Remove the cache folder instead, which works even on a full disk and disables the cache.
+            # The time of the change cannot be written, so disable the cache by removing its folder. Removal works even
+            # on a full disk.
             shutil.rmtree(folder, ignore_errors=True)
 
 

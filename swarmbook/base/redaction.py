@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterator
 from urllib.parse import quote, quote_plus
 
 MASK = "********"
-_MIN_LENGTH = 6  # masking a shorter string would also mask ordinary words
+_MIN_LENGTH = 6  # shorter strings are not masked, because they could match ordinary words
 _FRAGMENT_LENGTH = 16
 _PEM_PRIVATE_KEY = re.compile(
     r"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----(.*?)-----END [A-Z0-9 ]*PRIVATE KEY-----", re.DOTALL
@@ -106,7 +106,7 @@ def pem_fragments(text: str) -> set[str]:
 
 
 def _strip_public_key(body: str) -> str:
-    """Return the body of a key without its public half."""
+    """Return the body of a private key without the public key that it embeds."""
     try:
         at = base64.b64decode(body, validate=True).find(_PUBLIC_KEY_PREFIX)
     except ValueError:
@@ -152,7 +152,7 @@ class SecretFinder:
         self._needles.update(new)
         self.max_match_length = max(self.max_match_length, *map(len, new), 0) if new else self.max_match_length
         probes: list[str] = []
-        # May_contain_secret() need not search for a string that contains a shorter registered string.
+        # Skip strings that contain a shorter one, because may_contain_secret() already finds the shorter string.
         for needle in new:
             if not any(probe in needle for probe in probes):
                 probes.append(needle)

@@ -20,7 +20,7 @@ _UNPRINTABLE = re.compile(
 
 
 def plain(text: str) -> str:
-    r"""Remove colour sequences, convert CRLF to LF, and escape all other control characters.
+    r"""Remove colour sequences, convert CRLF to LF, and escape control characters other than tab and newline.
 
     Example:
         >>> plain("\x1b[31mred\x1b[0m, and \x1b]0;a title\x07\r\n")

@@ -57,7 +57,8 @@ _finder, _values_in_finder = SecretFinder(), set[str]()
 _watched: dict[Path, dict[str, tuple[int, int]]] = {}
 _folder_mtimes: dict[Path, int] = {}
 _lock = threading.RLock()
-_RECENT_CHANGE_NS = 100_000_000  # a folder that changed this recently may change again within the same mtime
+#: A folder that changed within this time is scanned again, because another change may leave its mtime the same.
+_RECENT_CHANGE_NS = 100_000_000
 
 
 class Secret:
@@ -95,7 +96,7 @@ def register(value: str) -> None:
     For a PEM private key, fragments of the key are masked too.
     """
     for form in (value, value.strip()):  # some programs strip whitespace from a secret before printing it
-        if len(form) >= 6:  # masking a shorter value would also mask ordinary words
+        if len(form) >= 6:  # short values are not masked, because they could match ordinary words
             with _lock:
                 _registered_secrets.add(form)
 
@@ -138,7 +139,7 @@ def _scan_watched_folders() -> None:
             if _folder_mtimes.get(folder) == changed:
                 continue
             for entry in os.scandir(folder):
-                if folder.name == "pki" and entry.is_dir():  # each purpose has its own CA folder
+                if folder.name == "pki" and entry.is_dir():  # include subfolders, because each CA has its own
                     if (below := Path(entry.path)) not in _watched:
                         _watched[below] = {}
                         folders.append(below)
@@ -354,5 +355,5 @@ def _token_problem(value: str) -> str:
     return "it is not a Consul token (a UUID, as printed by `uuidgen`)"
 
 
-#: The function that validates the format of each kind of secret, keyed by the function that generates that kind.
+#: Maps each secret generator to the function that checks the format of a user-supplied value for that secret.
 _FORMAT_CHECKS: dict[Callable[[], str], Callable[[str], str]] = {gossip_key: _gossip_key_problem, token: _token_problem}

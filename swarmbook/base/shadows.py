@@ -13,7 +13,7 @@ def shadowing_files() -> list[str]:
     for entry in sys.path:
         folder = os.path.realpath(entry or os.curdir)
         if folder == stdlib:
-            break  # later entries of sys.path cannot shadow the standard library
+            break  # entries after the standard library in sys.path cannot shadow it
         try:
             names = sorted(os.listdir(folder))
         except OSError:  # not a folder, for example the standard library's zip file

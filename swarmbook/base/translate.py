@@ -122,7 +122,7 @@ def is_external(error: BaseException) -> bool:
 def describe_error(error: BaseException) -> str:
     """Describe an exception, without secrets and without quoting any input that failed to parse."""
     name = type(error).__name__
-    if isinstance(error, UnicodeError):  # the undecodable text may be a secret
+    if isinstance(error, UnicodeError):  # omit the undecodable text, which may be a secret
         reason, at = getattr(error, "reason", "") or name, getattr(error, "start", None)
         return f"{reason} at position {at}, {getattr(error, 'encoding', 'codec')}" if at is not None else str(reason)
     if (mark := getattr(error, "problem_mark", None)) is not None:
@@ -130,7 +130,8 @@ def describe_error(error: BaseException) -> str:
     if type(error).__module__.partition(".")[0] in ("pydantic", "pydantic_core"):
         return f"{name}: {getattr(error, 'title', '')}"
     if isinstance(error, OSError) and error.errno in _DISK_FULL:
-        # Use the errno name, because the error catalogue would mistake the usual message for a full disk on a node.
+        # Use the errno name instead of the system's message. The error catalogue would match that message, and wrongly
+        # report a full disk on a node.
         return errno.errorcode[error.errno]
     if isinstance(error, OSError) and error.strerror:
         return mask(str(error.strerror))[:_MAX_MESSAGE_LENGTH]

@@ -68,7 +68,7 @@ def wait_for(
         slowest_s: The longest pause, in seconds. After the first 20 s, a slower probe is followed by a rest as long
             as the probe took.
         rest_s: The longest such rest, in seconds. Use 0 for a probe that limits its own load.
-        works: The probe also does the work once it can, so the progress line shows no wait while it runs.
+        works: The probe performs the awaited action itself, so the progress line shows no wait during a probe.
         progress: Describes the work that has advanced since its last call, or returns an empty string. It is called
             every 10 s, and each advance restarts the timeout.
 

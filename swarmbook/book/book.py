@@ -78,8 +78,8 @@ class Book:
         self._tunnel_lock = threading.Lock()
         self._services_lock = threading.Lock()
         self._granted: set[tuple[str, tuple[str, ...]]] = set()
-        #: The Galera member states that a step observed while waiting. Each sample is the Unix time, the member and its
-        #: state.
+        #: The states of the Galera members, as a step observed them while waiting. Each sample is the Unix time, the
+        #: member and its state.
         self.samples: list[tuple[float, str, str]] = []
 
     def turn_to(self, phase: str) -> None:

@@ -1,7 +1,7 @@
 """Plan steps in order without applying them.
 
-Steps do not know that they are only being planned. A :class:`PlannedBook` provides placeholders for nodes that do not
-exist yet. Each step states what it assumes about those nodes, and how its changes affect later steps.
+A step runs the same code whether it is planned or executed. A :class:`PlannedBook` provides placeholders for nodes that
+do not exist yet. Each step states what it assumes about those nodes, and how its changes affect later steps.
 """
 
 from __future__ import annotations

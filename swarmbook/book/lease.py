@@ -34,8 +34,8 @@ def lock_nodes(book: Book, what: str) -> Iterator[None]:
     """Lock the nodes that a step has probed, for as long as the step changes them.
 
     A node may still be locked by an earlier run from this folder that lost its connection. That run has ended, because
-    this run holds the folder's lock, so wait until the node's lock expires. ``what`` is the description that blocked
-    runs display.
+    this run holds the folder's lock, so wait until the node's lock expires. ``what`` describes this run to any other
+    run that finds a node locked.
 
     Raises:
         LockHeld: Another run holds a node's lock. The error names the run and its start time.

@@ -184,7 +184,7 @@ class Step(ABC, Generic[Seen, Wanted]):
         return _uncalled_step_output(self.name)
 
     def _lock_nodes(self, book: Book, what: str) -> contextlib.AbstractContextManager[None]:
-        """Lock the nodes, unless this phase creates or removes the machines that would hold the locks."""
+        """Lock the nodes. Do nothing in a phase that creates or deletes machines, because the locks live on them."""
         if any(phase_of(number).orders_machines for number in (book.phase, *phase_of(book.phase).undoes)):
             return contextlib.nullcontext()
         return lock_nodes(book, what)
@@ -245,7 +245,7 @@ class Look:
         execution = _Execution(book)
         with execution, book.looking():
             found: Any = self.work(book)
-        if hasattr(found, "itertuples"):  # a DataFrame
+        if hasattr(found, "itertuples"):  # convert a pandas DataFrame to a Table
             found = Table([str(column) for column in found.columns], found.itertuples(index=False))
         table = found if isinstance(found, Table) else CheckTable(_require_list_of(Check, found, self.work.__name__))
         return execution.result((), table, self.hosts(book), looked=True, traces=self.traces, said=self.sentence)
@@ -281,7 +281,7 @@ def look(
 
 
 def changes_of(step: Step[Seen, Wanted], wanted: Wanted, seen: Seen) -> list[Change]:
-    """Plan a step, and check the type of the result."""
+    """Call a step's ``plan`` method, and check that it returns a list of changes."""
     return _require_list_of(Change, step.plan(wanted, seen), f"plan of the step {step.name}")
 
 
@@ -372,7 +372,7 @@ class _Execution:
                     f"fix the cause, then: swarmbook run PARAMS --only {shell_quoted(book.phase)}" if book.phase else ""
                 )
             notebook = phase.file.removesuffix(".ipynb")
-            # If the notebook only checks, do not suggest repeating it, because the result would be the same.
+            # Do not suggest repeating a read-only notebook, because the same checks would fail again.
             shown.raise_for_failures(
                 f"swarmbook run PARAMS, which fixes what it can; {notebook} only checks"
                 if phase.only_verifies

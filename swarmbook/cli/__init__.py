@@ -129,7 +129,7 @@ class _MainGroup(click.Group):
             # SIGTERM and SIGHUP end a command as Ctrl-C does, so that its cleanup runs.
             with handle_signals():
                 return super().invoke(ctx)
-        except (KeyboardInterrupt, click.Abort):  # click raises Abort at a prompt
+        except (KeyboardInterrupt, click.Abort):  # click raises Abort for Ctrl-C at a prompt
             say("interrupted", err=True)
             ctx.exit(130)
         except BrokenPipeError:  # the reader has closed the pipe; click exits silently

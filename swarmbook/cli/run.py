@@ -263,7 +263,7 @@ def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_jso
     made = read_plan(file)
     signing = Signing(Cluster(made.cluster), signing_key)
     key = ""
-    with contextlib.suppress(CannotSign):  # sign_approval reports an unusable key
+    with contextlib.suppress(CannotSign):  # sign_approval reports this error later
         key = signing.fingerprint() if signing.personal else ""
     code = sources_to_review(made, home(), key, whole=source)
     say("\n\n".join([*code, describe_inputs(made), plan_text(made, terminal_width())]), err=as_json)
@@ -324,7 +324,7 @@ def _verify_production(params: Params, quiet: bool, as_json: bool, options: dict
     require_machines(params, "verify")
     with contextlib.redirect_stdout(sys.stderr):
         verified = api.verify(params, quiet=quiet or as_json, **options)
-    if verified.exit_code >= 128:  # interrupted
+    if verified.exit_code >= 128:  # the verification was interrupted by a signal
         return verified.exit_code
     with open_book(params.model_copy(update={"backup_timeout": params.wait_timeout})) as book, book.cluster.read_only():
         findings = assess(Facts(book, verified.ok))

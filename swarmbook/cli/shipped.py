@@ -21,7 +21,7 @@ from swarmbook.base.text import shell_quoted
 
 #: The file in a project that records its swarmbook version and each file's original hash.
 VERSION_FILE = ".swarmbook.json"
-#: Holds a copy of each file that an upgrade replaced or removed.
+#: The folder that holds a copy of each file that an upgrade replaced or removed.
 _BACKUP_FOLDER = ".swarmbook-backup"
 _SHIPPED_PATTERNS = (
     "examples/*.ipynb",

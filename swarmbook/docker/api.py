@@ -267,7 +267,7 @@ def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeou
         # _negotiate_api_version replaces this initial API version below.
         client = docker.DockerClient(base_url=f"tcp://{endpoint}", tls=tls, timeout=timeout_s, version="1.44")
         client.api.mount("https://", NamedAdapter(context))
-        client.api.trust_env = False  # REQUESTS_CA_BUNDLE in the environment would replace our CA
+        client.api.trust_env = False  # otherwise REQUESTS_CA_BUNDLE would replace the cluster's CA
         limit_responses(client.api)
         _record_calls(client, name)
         _negotiate_api_version(client)

@@ -190,7 +190,7 @@ class Containers:
             with self._engine.request(f"docker start {name}"):
                 self._api.start(name)
         except WorldError as error:
-            if "apply caps" in (error.seen or ""):  # this text comes from runc
+            if "apply caps" in (error.seen or ""):  # match runc's error message
                 error.code = Code.CAPABILITIES_REFUSED
             raise
 

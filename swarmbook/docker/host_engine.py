@@ -193,7 +193,7 @@ def stop_own_engine(timeout_s: float = 30) -> bool:
 
 
 def _has_exited(pid: int) -> bool:
-    # Waitpid fails if another process started the engine, because the engine is then not our child.
+    # os.waitpid() fails if another process started the engine, because the engine is then not our child.
     with contextlib.suppress(ChildProcessError):
         os.waitpid(pid, os.WNOHANG)
     return not Path(f"/proc/{pid}").exists()

@@ -21,7 +21,7 @@ from swarmbook.docker.containers import Containers
 from swarmbook.docker.types import labels
 
 _LOG_TAIL_LINES = 8
-#: The maximum size in bytes of a file's archive in :func:`read_files`.
+#: The maximum size in bytes of the tar archive that :func:`read_files` returns for one path.
 _MAX_FILE_BYTES = 16 << 20
 #: The label of a container that exists only to read an image's files.
 _READER_LABEL = "swarmbook.image-reader"
@@ -77,7 +77,7 @@ def tag_image(engine: Engine, image: str, tag: str) -> None:
 
 
 def untag_image(engine: Engine, tag: str) -> None:
-    """Remove one tag from an image that has others."""
+    """Remove one tag from an image that has several tags."""
     with engine.request(f"docker rmi {tag}"):
         engine.client.api.remove_image(tag, noprune=True)
 

@@ -67,7 +67,7 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
                     raise TimeoutError(
                         f"the engine received the image, but did not finish loading it within {_LOAD_TIMEOUT_S} s"
                     )
-        except Exception as error:  # catch everything, or the sender would block on a full queue
+        except Exception as error:  # catch any error, so that the queue is drained and the sender cannot block
             failures[name] = describe_error(error)
         for _ in chunks:  # drain the queue; this does nothing if the iterator is exhausted
             pass

@@ -27,7 +27,7 @@ _CHUNK_BYTES = 65536
 #: The maximum number of bytes that the login shell may print, such as a banner, before the engine's response.
 _MAX_BANNER_BYTES = 1 << 20
 _OPEN_TIMEOUT_S = 15
-#: The maximum length of a socket path in bytes. macOS allows three bytes less than Linux.
+#: The maximum length of a socket path in bytes. This is the limit on macOS, which is lower than on Linux.
 _MAX_PATH_BYTES = 104
 
 

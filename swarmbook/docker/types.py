@@ -117,7 +117,7 @@ class SwarmNode:
     def from_json(cls, entry: Mapping[str, Any]) -> SwarmNode:
         """Parse a node from ``docker node inspect`` or the engine's API."""
         status, spec = entry.get("ManagerStatus") or {}, entry["Spec"]
-        description = entry.get("Description") or {}  # missing while the node is joining
+        description = entry.get("Description") or {}  # a joining node has no description yet
         hostname = str(description.get("Hostname") or "")
         return cls(
             node_id(entry["ID"]),

@@ -106,7 +106,7 @@ class _Inventory:
             groups = set(host.groups) - {"all", "ungrouped"} or {"ungrouped"}
             if groups & selected or fnmatch.fnmatchcase(name, only or "*"):
                 matching.append((name, host, groups))
-        # The caller refuses a selection of this size, so skip resolving the hosts' variables.
+        # Too many hosts are selected and the caller will refuse them, so skip resolving their variables.
         if len(matching) > MAX_NODES:
             return HostSelection([InventoryHost(name, host.line) for name, host, _ in matching])
         hosts = []

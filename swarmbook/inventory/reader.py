@@ -120,7 +120,7 @@ def _read_selection(path: Path, text: str, format: str, only: str) -> tuple[str,
         if name != "outputs"
     ):
         return format, read_outputs(root, only)
-    # The output of `ansible-inventory --list` already contains group_vars and host_vars.
+    # Unlike an inventory file, the output of `ansible-inventory --list` already includes group_vars and host_vars.
     return "list" if "_meta" in top else "ansible-yaml", read_yaml(root, only)
 
 
@@ -129,7 +129,7 @@ def _read_ssh(path: Path, only: str) -> HostSelection:
     lines = read_host_config(path, "-").host_lines
     require_count_within_limit(len(lines), 0)
     names = fnmatch.filter(lines, only or "*")
-    # This exceeds the limit even if half of the entries are jump hosts.
+    # Refuse early: this many entries exceed the host limit even if half of them are jump hosts.
     if len(names) > 2 * MAX_NODES:
         return HostSelection([InventoryHost(name, lines[name]) for name in names])
     configured = [read_host_config(path, name) for name in names]

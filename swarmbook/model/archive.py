@@ -16,7 +16,7 @@ from typing import Any
 
 from swarmbook.model.snapshots import Snapshot, snapshots_with_tag
 
-#: The tag of every segment.
+#: The restic tag that marks a snapshot as a segment of the archive.
 SEGMENT_TAG = "swarmbook-binlog"
 #: The first and last value of a range.
 Span = tuple[int, int]

@@ -61,7 +61,7 @@ class Action(str, Enum):
     START_ENGINE_HERE = "start-engine-here"
     CREATE = "create", "*details"  # details: the price, if any
     ADOPT = "adopt"
-    ORDER = "order", "name *details"  # name is the kind of machine; details hold its price
+    ORDER = "order", "name *details"  # `name` is the machine type, and `details` is its price
     AWAIT_MACHINE = "await-machine"
     START_MACHINE = "start-machine"
     PUT_KEY = "put-key"
@@ -92,7 +92,7 @@ class Action(str, Enum):
     REPLACE_AUTHORITY = "replace-authority", "name"  # the CA's purpose
     RENEW_IN_PLACE = "renew-in-place", "name"  # the certificate's owner
     SETTINGS = "settings", "path"
-    # Records of early versions omit the kind of address from `addresses`.
+    # In records of early versions, `addresses` does not include the address type.
     LISTEN = "listen", "*addresses port"
     ENABLE = "enable"
     START = "start"
@@ -143,7 +143,7 @@ class Action(str, Enum):
     MARK_LOGIN = "mark-login", "user"
     GRANT = "grant", "user database *privileges"
     REVOKE = "revoke", "user database *privileges"
-    # The privileges are the kinds that the user holds but the parameters do not declare.
+    # `privileges` lists the types of privilege that the user holds although the parameters do not declare them.
     RESET_GRANTS = "reset-grants", "user *privileges"
     LOCK_LOGIN = "lock-login", "user"
     DROP_USER = "drop-user", "user"
@@ -208,7 +208,7 @@ class Action(str, Enum):
         return self._value_
 
 
-#: Actions that add a node.
+#: The actions that add a node to the cluster.
 NEW_NODE = frozenset({Action.CREATE, Action.ADOPT, Action.ORDER})
 #: Actions that change nothing, and only wait for something that is already in progress.
 WAITS = frozenset(

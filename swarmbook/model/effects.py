@@ -30,7 +30,7 @@ def _defines_step(node: ast.AST) -> bool:
 
 
 def classify_definitions(trees: Iterable[ast.Module]) -> dict[str, bool]:
-    """Map the name of each top-level function and step class to whether it is a step."""
+    """Map each top-level function or step class, by name, to True for a step and False for a plain function."""
     statements = (node for tree in trees for node in tree.body)
     return {
         node.name: _defines_step(node)
@@ -48,7 +48,7 @@ def has_known_effects(node: ast.AST, defined: Mapping[str, bool]) -> bool:
     """
     children: Iterable[ast.AST] = ast.iter_child_nodes(node)
     match node:
-        case ast.FunctionDef() | ast.AsyncFunctionDef():  # the body runs only when the function is called
+        case ast.FunctionDef() | ast.AsyncFunctionDef():  # skip the function's body, which runs only when it is called
             children = [*node.decorator_list, node.args]
         case ast.Call(ast.Call() as inner, [ast.Lambda()]) if _dotted_name(inner.func) == "look":
             children = [inner]

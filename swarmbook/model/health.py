@@ -42,7 +42,7 @@ class MachineState(_ReportedState):
     HALTED = "halted"
     UNRESPONSIVE = "no answer"
     ABSENT = "absent"
-    # The remaining states are those of a lab machine's container.
+    # The states below apply only to lab machines, which are containers.
     CREATED = "created"
     RESTARTING = "restarting"
     REMOVING = "removing"

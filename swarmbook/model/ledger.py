@@ -3,7 +3,7 @@
 The runner and every kernel append to the ledger, each from several threads. A line is written to the operating system
 before :meth:`Ledger.append` returns, so a killed process loses at most the line that it was writing. The file is synced
 after every event, except that frequent events, such as commands, checks and steps, are synced at most once a second. A
-crash of the computer can lose those.
+crash of the computer can lose the unsynced events.
 
 A torn (unfinished) line is left in place. The next append starts a new line, which reports the torn line and holds its
 hash.
@@ -74,7 +74,7 @@ class Ledger:
     def __init__(self, folder: Path) -> None:
         self.path = folder / FILE
         self._lock = threading.Lock()
-        self._cached_end = (-1, 0, INITIAL_HASH)  # file size, next sequence number, last line's hash
+        self._cached_end = (-1, 0, INITIAL_HASH)  # the file size, the next sequence number and the last line's hash
         self._synced = 0.0
 
     @classmethod
@@ -246,7 +246,7 @@ def read_chain(data: bytes) -> Chain:
             except BrokenChain:
                 if not (unfinished and index == len(lines) - 1):
                     raise
-                skipped = 1  # the final write was interrupted
+                skipped = 1  # the last line is incomplete, because its write was interrupted
         raw = b"\n".join(lines[index : index + max(1, skipped)])
         torn += range(index + 1, index + 1 + skipped)
         previous_hash, index = _hash(raw), index + max(1, skipped)

@@ -54,7 +54,7 @@ class RecoveryTarget:
 
     @property
     def slug(self) -> str:
-        """The target without spaces."""
+        """The target as a string without spaces."""
         return str(self).removesuffix(" UTC").replace(" ", "T").replace("@", "~")
 
 
@@ -76,7 +76,7 @@ def parse_target(text: str) -> RecoveryTarget:
     Raises:
         ValueError: The text is neither.
     """
-    if re.fullmatch("[0-9]{4}-[0-9]{2}-[0-9]{2}", text):  # a date would otherwise be parsed as a GTID
+    if re.fullmatch("[0-9]{4}-[0-9]{2}-[0-9]{2}", text):  # do not parse a date, such as 2026-11-28, as a GTID
         raise ValueError("a date needs a time of day")
     if found := re.fullmatch(f"(?:{_TIME}, )?{_GTID}", text):
         source, number, history = found.groups("")[-3:]
@@ -120,7 +120,7 @@ class RestorePlan:
 
     @property
     def size(self) -> int:
-        """Bytes to download in addition to the backup."""
+        """The size in bytes of the segments to download, excluding the backup."""
         return sum(part.segment.size for part in self.ranges)
 
 

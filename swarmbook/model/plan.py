@@ -72,8 +72,8 @@ class PlannedStep:
     def unpredictable_hosts(self) -> set[str]:
         """The hosts whose changes cannot be predicted exactly.
 
-        These are the assumed hosts and, if there are any, ``cluster``, because cluster-wide changes depend on the
-        changes to those hosts.
+        These are the hosts in ``assumed``. If there are any, the name ``cluster`` is included too, because cluster-wide
+        changes depend on the changes to those hosts.
         """
         return {*self.assumed, "cluster"} if self.assumed else set()
 

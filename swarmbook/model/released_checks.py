@@ -16,7 +16,8 @@ def titles() -> dict[Section, dict[str, str]]:
     """Return the contents of ``released_checks.yaml``."""
     import yaml
 
-    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # every kernel reads the file, and the C loader is faster
+    # Prefer the faster C loader, because every kernel reads this file.
+    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     return dict(yaml.load(Path(__file__).with_name("released_checks.yaml").read_bytes(), loader))  # noqa: S506
 
 

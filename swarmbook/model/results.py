@@ -71,7 +71,8 @@ class NotebookJob:
         """Return the job for a user's notebook."""
         stem = notebook.path.stem
         number, _, name = stem.partition("_") if notebook.reference.isdigit() else (stem, "", "")
-        # Such a file name would be mistaken for a phase number or a temporary file.
+        # Add a prefix to a name that is all digits or starts with a dot. Otherwise it would be mistaken for a phase
+        # number or a temporary file.
         if not name and (stem.isdigit() or stem.startswith(".")):
             number = f"notebook-{stem}"
         return cls(notebook.path, parameters, number, name, own=notebook)
@@ -79,7 +80,7 @@ class NotebookJob:
     @property
     def notebook(self) -> str:
         """File name of the executed notebook in the run's folder."""
-        # The HTML page of a notebook named "report" would overwrite the run's report.html.
+        # Rename a notebook called "report", because its HTML page would overwrite the run's report.html.
         if self.number.lower() == "report":
             return f"notebook-{self.number}.ipynb"
         return f"{self.number}_{self.name}.ipynb" if self.name else f"{self.number}.ipynb"

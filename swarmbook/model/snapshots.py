@@ -15,7 +15,7 @@ from typing import Any
 
 from swarmbook.base.sanitize import plain
 
-#: The tag of every backup and completion marker.
+#: The restic tag that marks a snapshot as a backup or as its completion marker.
 BACKUP_TAG = "swarmbook-backup"
 #: The tag of backups from version 0.1.0. Later backups use another tag, because version 0.1.0 does not recognize
 #: completion markers, and would delete the later backups as incomplete.

@@ -9,8 +9,8 @@ from ipaddress import IPv4Network
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 
-#: The ranges to search for a free subnet. They avoid the rest of 172.16.0.0/12 and all of 192.168.0.0/16, which Docker
-#: uses for its bridges.
+#: The ranges to search for a free subnet. They exclude the ranges that Docker uses for its bridges: most of
+#: 172.16.0.0/12 and all of 192.168.0.0/16.
 _CANDIDATE_RANGES = ("10.200.0.0/13", "172.16.0.0/16", "198.18.0.0/15", "100.64.0.0/10")
 _SUBNET_PARAMETERS = ("overlay_subnet", "swarm_address_pool")
 

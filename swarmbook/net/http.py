@@ -1,7 +1,7 @@
 """Read HTTP responses with limits on size and time.
 
 ``requests`` reads a response to its end, and its timeout applies only between reads. A server that sends an occasional
-byte could therefore block it forever.
+byte could therefore block the caller forever.
 """
 
 from __future__ import annotations
@@ -44,4 +44,4 @@ def limit_responses(
         response._content = bytes(body)  # requests caches the body in this private attribute
 
     session.hooks["response"].append(read)
-    session.max_redirects = 0  # a redirect could send the API token to another server
+    session.max_redirects = 0  # follow no redirects, which could send the API token to another server

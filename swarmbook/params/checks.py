@@ -43,7 +43,7 @@ _RESERVED_SCHEMAS = (
 )
 
 
-#: The ports that are fixed on every node.
+#: The ports that every node uses and that no parameter can change.
 _FIXED_PORTS = {
     22: "SSH", 53: "Consul's DNS", 2377: "the swarm's managers", 4789: "the overlay (VXLAN)", 7946: "the swarm's gossip", 8300: "Consul's servers",
     8301: "Consul's gossip", 8302: "Consul's gossip between datacenters",
@@ -133,7 +133,7 @@ def cross_checks(p: Params, invalid: set[str]) -> Iterator[Mistake]:
             "the btrfs driver requires a btrfs file system, but the layout is lvm-xfs",
             "set storage_driver: overlay2, or storage_layout: lvm-btrfs",
         )
-    if p.without:  # skipping nodes may leave an even number of managers
+    if p.without:  # allow an even number of managers while nodes are skipped
         pass
     elif p.swarm_managers not in (1, 3, 5, 7):
         lower = max(n for n in (1, 3, 5, 7) if n <= max(p.swarm_managers, 1))
@@ -388,8 +388,8 @@ def _check_service_names(p: Params, invalid: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0, "galera_nodes" if p.galera_nodes else "nodes", f"the member on {node} would have the same name as the endpoint, {p.mariadb_cluster_name}-{node}", "rename the node"
         )  # fmt: skip
-    # A node with one of these names would be ambiguous. Members are identified by the suffix of their service name, and
-    # the monitoring services have these suffixes.
+    # Refuse a node that is named like a monitoring service. A member's service name ends in its node's name, so the
+    # monitoring service would be mistaken for a member.
     monitoring_services = ("prometheus", "node-exporter", "mysqld-exporter")
     for node in [name for name in dict.fromkeys(p.nodes) if name in monitoring_services and "nodes" not in invalid]:
         yield Mistake(0, "nodes", f"{node} is reserved for a monitoring service", "rename the node")

@@ -80,7 +80,7 @@ def _invisible_character(text: str, last: int) -> list[Mistake]:
 
 
 class _DecimalOnlyLoader(yaml.SafeLoader):
-    """Refuses the numbers that YAML 1.1 does not read as decimal, such as 0600 (384) and +10:00 (600)."""
+    """Refuses numbers that YAML 1.1 reads as octal or base 60, such as 0600 (384) and +10:00 (600)."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
         if node.tag.endswith(":timestamp"):  # dates are text, as in papermill

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from swarmbook.params.schema import Params
 
-#: The prefixes of the names in each topic. All other parameters belong to "Cluster".
+#: Maps each topic to the prefixes of its parameters' names. All other parameters belong to "Cluster".
 _TOPICS = {
     "General": ("cluster", "nodes", "hosts", "ssh_", "wait_timeout", "with_notebooks", "on_", "runs_store", "confirm"),
     "Cluster": (),

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from pydantic import BaseModel
 
-#: The parameter that each method of ``Params`` reads.
+#: Maps each method of ``Params`` to the parameter that the method reads.
 _PARAMETER_BY_METHOD = {
     "managers": "swarm_managers",
     "members": "galera_nodes",

@@ -21,7 +21,7 @@ DESCRIPTIONS: dict[str, str] = {}
 
 
 def string_constraints(pattern: str, description: str, max_length: int = 255) -> Any:
-    """Return the constraints for a kind of string.
+    """Return the pydantic constraints for a type of string parameter.
 
     Args:
         pattern: A pattern for the whole value, from ``^`` to ``$``.
@@ -296,7 +296,7 @@ Grant = Annotated[
 MariadbSeries = Annotated[
     Literal["11.8", "10.11"], BeforeValidator(lambda value: str(value) if isinstance(value, float) else value)
 ]
-#: The items that can be rotated; see :data:`swarmbook.model.phases.ROTATIONS`.
+#: The credentials that can be rotated; see :data:`swarmbook.model.phases.ROTATIONS`.
 RotationItem = Literal[
     "all",
     "engine",

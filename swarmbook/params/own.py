@@ -1,7 +1,8 @@
 """The parameters of the user's own notebooks.
 
-A notebook receives only the values that the user gave, never a built-in default. Plans and records store its values
-among the built-in parameters. Where that would be ambiguous, the value is stored as ``notebook.NAME``.
+A notebook receives only the values that the user gave, never a built-in default. Plans and records store a notebook's
+parameters in the same mapping as the built-in parameters. A value is stored under the key ``notebook.NAME`` if it could
+be mistaken for a built-in parameter or for a built-in default.
 """
 
 from __future__ import annotations
@@ -165,7 +166,7 @@ def declared_parameter_errors(
         if name in texts and declaration.type is Any:
             values[name] = parse_papermill_value(values[name], declaration.default)
         elif name in texts and not isinstance(declaration.default, str):
-            with contextlib.suppress(Exception):  # a text that cannot be parsed is reported below
+            with contextlib.suppress(Exception):  # the validation below reports unparsable text
                 values[name] = yaml.safe_load(values[name])
         if problem := _validation_error(declaration, values[name]):
             yield Mistake(0, name, problem, f"the notebook declares {name}: {declaration.type_name}")

@@ -99,7 +99,7 @@ class Params(BaseModel):
     ssh_agent: LocalPath = _param(
         "", "00 01", "SSH agent for your own hosts: SSH_AUTH_SOCK or a socket path; empty: no agent"
     )
-    # Cloud provider parameters, one per line.
+    # The parameters of the cloud providers.
     # fmt: off
     sl_endpoint: SoftLayerEndpoint = _param("", "00 01 21 22 23 91", "URL of the SoftLayer API, or the word rehearsal to use a local simulator; empty: the URL in ~/.softlayer, or the public API")
     sl_domain: CloudDomain = _param("", "01 21 22 23 91", "domain of the instances, such as example.com")

@@ -106,7 +106,7 @@ class Comparison:
         return {"before": self.before, "after": self.after, "counts": counts, "differences": differences}
 
     def describe_counts(self, kind: str) -> str:
-        """Describe the counts of one kind, as in ``4 same, 0 changed, ...``."""
+        """Describe the counts for either checks or parameters, as in ``4 same, 0 changed, ...``."""
         return ", ".join(f"{number} {state}" for state, number in self.counts[kind].items())
 
     def to_text(self) -> str:
@@ -161,7 +161,7 @@ def compare(before: Record, after: Record, numbers: Collection[str] | None = Non
     return Comparison(earlier, later, counts, tuple(differences))
 
 
-_Key = tuple[str, str, str, str]  # chapter, step, host, name
+_Key = tuple[str, str, str, str]  # identifies a check: notebook, step, host and check name
 
 
 def _change_kind(old: Check | str | None, new: Check | str | None) -> ChangeKind:
@@ -186,7 +186,7 @@ def _value_text(values: Mapping[_Key, Any], key: _Key) -> str:
 
 
 def _sorted_keys(new: Iterable[_Key], old: Iterable[_Key]) -> list[_Key]:
-    return sorted(dict.fromkeys([*new, *old]), key=lambda key: key[0])  # by notebook, then in original order
+    return sorted(dict.fromkeys([*new, *old]), key=lambda key: key[0])  # a stable sort by notebook
 
 
 def _parameters_by_key(record: Record) -> dict[_Key, str]:

@@ -118,7 +118,7 @@ def write(folder: Path, raw: bytes, signing: Signing) -> None:
     """Write the envelope for the manifest's bytes ``raw``, signed with the same key as the manifest.
 
     Raises:
-        Unsigned: The key cannot sign an envelope, so none was written.
+        CannotSign: The key cannot sign an envelope, so none was written.
     """
     chain = read_chain((folder / ledger.FILE).read_bytes())
     document = build_statement(raw, chain, from_chain(folder, chain).materials)

@@ -151,7 +151,7 @@ class Evidence:
         try:
             nodes = self.cluster.nodes if self.cluster else []
             if self.cluster:
-                self.cluster.register_secrets()  # so that newly generated secrets are redacted
+                self.cluster.register_secrets()  # mask the secrets that were generated since the last call
         except (SwarmbookError, OSError):
             return {}
         current = {

@@ -97,7 +97,7 @@ def read_history(
         for folder, problem in _expected_runs(root, name)
         if since <= folder.name and folder.name[: len(until)] <= until
     ]
-    with ThreadPoolExecutor(4) as pool:  # an audit mostly waits for ssh-keygen
+    with ThreadPoolExecutor(4) as pool:  # threads help, because an audit mostly waits for ssh-keygen
         entries = list(pool.map(lambda run: _audited_entry(run[0], run[1], root, signers), runs))
     return sorted(entries, key=lambda entry: (run_order(entry.folder.name), entry.started))
 
@@ -110,7 +110,7 @@ def _check_date(text: str) -> None:
 
 
 def _expected_runs(root: Path, cluster: str) -> Iterator[tuple[Path, str]]:
-    """Yield every run that should exist, with any error in its order.
+    """Yield every run that should exist, each with an error if it is out of order.
 
     These are the runs on disk, and the runs that the journal or another run refers to.
     """

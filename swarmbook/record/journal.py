@@ -1,7 +1,7 @@
 """A local journal of recorded runs and signing keys, stored outside the run folders.
 
 The journal is in ``clusters/``, which is as private as the nodes' keys, and it outlives the cluster. It distinguishes a
-run that was killed on this computer from a planted one, and reveals the deletion of the latest run.
+run that was killed on this computer from a forged run folder, and reveals the deletion of the latest run.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class Journal:
         except OSError:
             return heads
         for line in lines:
-            with contextlib.suppress(ValueError, KeyError, TypeError):  # a truncated line
+            with contextlib.suppress(ValueError, KeyError, TypeError):  # skip a truncated line
                 entry = json.loads(line)
                 heads[str(entry["run"])] = str(entry["head"])
         return heads

@@ -36,7 +36,8 @@ def _output_html(output: Mapping[str, Any]) -> Markup:
         # This HTML is safe to embed, because swarmbook's steps generate it and escape all host output.
         return tag("div", Markup(_joined_text(data["text/html"])), class_="output")
     text = _joined_text(data.get("text/plain", ""))
-    return tag("pre", text) if text.strip() else Markup("")  # a progress line is blank once its step ends
+    # Skip blank output, such as the progress line of a finished step.
+    return tag("pre", text) if text.strip() else Markup("")
 
 
 def _joined_text(value: str | Sequence[str]) -> str:

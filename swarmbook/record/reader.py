@@ -290,7 +290,7 @@ class _RecordBuilder:
     def _handle_command(self, event: Event) -> None:
         seconds = float(event.get("seconds") or 0)
         host, text, tail = (str(event.get(key) or "") for key in ("host", "text", "tail"))
-        began = _parse_time(event.get("time")) - seconds  # the event is written when the command has ended
+        began = _parse_time(event.get("time")) - seconds  # the event's time is the command's end
         command = Command(host, text.strip(), int(event.get("exit") or 0), seconds, tail, began)
         self._commands.append(command)
         if self._current_step is not None:

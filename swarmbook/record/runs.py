@@ -60,7 +60,7 @@ def create_run_folder(parent: Path) -> Path:
         folder = parent / f"{stamp}{suffix}"
         try:
             folder.mkdir(parents=True)
-        except FileExistsError:  # another run began in the same second
+        except FileExistsError:  # another run began in the same second, so try the next suffix
             continue
         return folder
     raise FileExistsError(parent / stamp)

@@ -122,7 +122,7 @@ def comparison_section(record: Record, before: Record | None) -> Markup:
         d for d in comparison.differences if d.kind == "check" and d.state not in (ChangeKind.NEW, ChangeKind.GONE)
     ]
     flipped = [d for d in changed if d.state is not ChangeKind.CHANGED]
-    # These checks have a different value but the same result. They are measurements, such as free space or latency.
+    # A check whose value changed but whose pass or fail result did not is a measurement, such as free space.
     measured = [d for d in changed if d.state is ChangeKind.CHANGED]
     # Different notebooks declare different parameters, so compare only those that both runs have.
     changed_parameters = [d for d in comparison.differences if d.kind == "parameter" and d.state is ChangeKind.CHANGED]

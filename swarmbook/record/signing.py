@@ -145,7 +145,7 @@ class Signing:
 
         The key is stored next to the journal, because runs are also signed before the cluster exists.
         """
-        earlier = self.cluster.folder / "signing_ed25519"  # older versions stored the key here
+        earlier = self.cluster.folder / "signing_ed25519"  # the key's location in older versions
         return earlier if earlier.exists() else Journal(self.cluster.root, self.cluster.name).folder / earlier.name
 
     def _load_own_key(self) -> bool:
@@ -176,7 +176,7 @@ class Signing:
         """Return the public key, and create the cluster's own key if it is needed and missing.
 
         Raises:
-            Unsigned: No key is available.
+            CannotSign: No key is available.
         """
         if self._public:
             return self._public
@@ -215,7 +215,7 @@ class Signing:
         With ``trust``, signing a record or a plan also adds the key to the cluster's allowed signers.
 
         Raises:
-            Unsigned: The key or the agent failed to sign.
+            CannotSign: The key or the agent failed to sign.
         """
         self.public()
         with tempfile.TemporaryDirectory(prefix="swarmbook-") as folder:
@@ -235,7 +235,7 @@ class Signing:
         """Return a raw Ed25519 signature, without the SSH wrapping, as DSSE requires.
 
         Raises:
-            Unsigned: The key is of another type, has a passphrase, or is only in an agent.
+            CannotSign: The key is of another type, has a passphrase, or is only in an agent.
         """
         try:
             secret = self._private or (self._path.read_bytes() if self._path is not None else b"")
@@ -366,7 +366,7 @@ def verify(
     elsewhere = ""
     for file in signers:
         principals = b""
-        with contextlib.suppress(WorldError):  # the key is not listed
+        with contextlib.suppress(WorldError):  # this allowed_signers file does not list the key
             principals = _ssh_keygen("-Y", "find-principals", *time_option, "-s", str(signature), "-f", str(file))
         for who in filter(None, (line.strip() for line in principals.decode("utf-8", "replace").split("\n"))):
             if cluster and who.startswith(CLUSTER_PRINCIPAL_PREFIX) and who != CLUSTER_PRINCIPAL_PREFIX + cluster:

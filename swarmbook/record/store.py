@@ -48,7 +48,7 @@ def copy_runs(parent: Path, address: str, limit_s: float) -> tuple[bool, str]:
             result = True, _copy_new_runs(parent, address)
         except UsageError as error:
             result = False, f"not copied: {error.seen}; {error.next}"
-        except Exception as error:  # each kind of store has its own exceptions
+        except Exception as error:  # each fsspec backend raises its own exception types
             result = False, f"not copied: {describe_error(error)}"
 
     thread = threading.Thread(target=work, daemon=True)
@@ -67,7 +67,7 @@ def _copy_new_runs(parent: Path, address: str) -> str:
             (path for path in folder.rglob("*") if path.is_file()), key=lambda path: path.name == _COMPLETION_MARKER
         )
         targets = [f"{root}/{folder.name}/{path.relative_to(folder).as_posix()}" for path in files]
-        if not getattr(fs, "async_impl", False):  # object stores have no folders
+        if not getattr(fs, "async_impl", False):  # create folders, except in object stores, which have none
             for directory in {target.rpartition("/")[0] for target in targets}:
                 fs.makedirs(directory, exist_ok=True)
         fs.put([str(path) for path in files[:-1]], targets[:-1])
@@ -123,7 +123,7 @@ def downloaded_runs(address: str) -> Iterator[Path]:
             fs.get(root, str(folder), recursive=True)
         except UsageError:
             raise
-        except Exception as error:  # each kind of store has its own exceptions
+        except Exception as error:  # each fsspec backend raises its own exception types
             raise UsageError(
                 "no run can be read from this address", where=address, seen=describe_error(error),
                 next="use the address of a run directory, or of a cluster's runs directory"

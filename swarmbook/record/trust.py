@@ -127,7 +127,7 @@ def sign_plan(file: Path, signing: Signing) -> str:
     """Write a signature next to a plan's file, and return one line that describes it.
 
     Raises:
-        Unsigned: The key or the agent failed to sign.
+        CannotSign: The key or the agent failed to sign.
     """
     write_atomic(file.with_name(file.name + SIGNATURE_SUFFIX), signing.sign(file.read_bytes()))
     return f"signed by {signing.fingerprint()} ({signing.source})"

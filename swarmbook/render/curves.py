@@ -69,7 +69,7 @@ def curves(
                 runs[-1].append(f"{x(at):.1f} {y(value):.1f}")
             else:
                 runs.append([])
-        # A single point would be an invisible line, so give it a length.
+        # Draw a single point as a short line, because a line of length zero would be invisible.
         path = " ".join("M" + " L".join(run) + (" h3" if len(run) == 1 else "") for run in runs if run)
         values = [value for _, value in curve.points if math.isfinite(value)]
         if not values:

@@ -185,7 +185,7 @@ def _legend(kinds: Sequence[str]) -> list[Markup]:
     elements: list[Markup] = []
     right = _PAGE_WIDTH - 16.0
     for kind in reversed(kinds):
-        # The label's width is an estimate.
+        # Estimate the label's width at 6.5 pixels per character.
         right -= 6.5 * len(_LEGEND[kind]) + 16
         elements.append(tag("rect", class_=kind, x=f"{right:.0f}", y=16, width=11, height=11))
         elements.append(text_at("faint", f"{right + 16:.0f}", 26, _LEGEND[kind]))

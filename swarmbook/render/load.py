@@ -152,7 +152,7 @@ def _writer_marks(places: Sequence[tuple[float, str]]) -> list[Markup]:
         )
         for text in (f"{truncate(name, 24)} is the writer", truncate(name, 18)):
             wide = _CHAR_WIDTH * len(text)
-            begin = min(x, _PLOT_RIGHT - wide)  # the last label may start left of its line
+            begin = min(x, _PLOT_RIGHT - wide)  # shift the label left if it would leave the chart
             if begin + wide <= room:
                 elements.append(text_at("ink aside", f"{begin:.1f}", _RATE_TOP - 8, text))
                 room = begin - _CHAR_WIDTH
@@ -172,7 +172,7 @@ def _latency_y(seconds: float) -> float:
 
 
 def _round_up(value: float) -> float:
-    """Return the next round number: 10, 20, 50, 100, ..."""
+    """Round a value up to the next of 10, 20, 50, 100 and so on."""
     step = 10.0 ** max(1, math.floor(math.log10(value)) if value > 0 else 1)
     return next((step * each for each in (1, 2, 5, 10) if step * each >= value), step * 10)
 

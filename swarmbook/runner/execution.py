@@ -340,7 +340,7 @@ class Execution:
         await self.kernel.interrupt()
         await asyncio.wait({task}, timeout=self.grace)
         if not task.done():
-            self.kernel_stuck = True  # this kernel must be killed
+            self.kernel_stuck = True  # the cell ignored the interrupt, so the kernel must be killed
             task.cancel()
         await asyncio.gather(task, return_exceptions=True)
 
@@ -378,19 +378,19 @@ class Execution:
         """Record the final statuses, save the notebook, and release the kernel, whatever the outcome."""
         for index, cell in enumerate(self.nb.cells):
             if index == self.current_index:
-                # The current cell has no final status yet only after a failed save or an internal error.
+                # A failed save or an internal error has left the current cell without a final status, so set it.
                 self.set_status(cell, status, since)
             elif cell.metadata.papermill["status"] == PENDING:
                 cell.metadata.papermill["status"] = NOT_RUN
         self.set_status(self.nb, status, since)
         if self.kernel is not None and self.client.widget_state:
-            with contextlib.suppress(Exception):  # widget state is optional
+            with contextlib.suppress(Exception):  # the notebook is still valid without its widget state
                 self.client.set_widgets_metadata()
                 self.nb.metadata.widgets = nbformat.from_dict(mask_data(self.nb.metadata.widgets))
         if status == COMPLETED:
             self.nb.metadata.papermill["exception"] = None  # papermill also stores None here after a success
         try:
-            self.save()  # save first: the shutdown may be slow, and a second signal may be SIGKILL
+            self.save()  # save before the kernel's shutdown, during which this process may be killed
         finally:
             if self.kernel is not None:
                 clean = status in (COMPLETED, FAILED) and self.current_index is None

@@ -27,5 +27,5 @@ class ForkProvisioner(LocalProvisioner):
         fork = self.server.request_kernel(cmd[3:], kwargs["env"], str(self.cwd), self.log_path)
         await fork.wait_until_forked()
         self.process = cast(Any, fork)
-        self.pid = self.pgid = fork.pid  # the kernel is a session leader
+        self.pid = self.pgid = fork.pid  # the kernel leads its own process group
         return self.connection_info

@@ -189,7 +189,7 @@ def _post_webhook(hook: Hook, report: Mapping[str, Any], timeout_s: float) -> st
 
     def attempt() -> tuple[bool, str]:
         try:
-            # Following a redirect could leak the summary to another host.
+            # Do not follow redirects, because they could leak the summary to another host.
             answer = session.post(hook.url, json=report, timeout=_HTTP_TIMEOUTS_S, allow_redirects=False)
         except requests.RequestException as error:
             return not isinstance(error, (requests.ConnectionError, requests.Timeout)), type(error).__name__

@@ -33,8 +33,8 @@ log = logging.getLogger("swarmbook.runner")
 # Without a handler, Python prints the warnings of nbclient and jupyter_client to the terminal.
 log.addHandler(logging.NullHandler())
 
-# The code that warms a kernel up. It defines no names, so that a notebook cannot depend on whether its kernel was
-# warmed.
+# The code that preloads modules in a new kernel. It defines no names, so that a notebook behaves the same whether or
+# not this code has run.
 WARM_UP_SCRIPT = "try:\n    __import__('swarmbook.notebook')\nexcept Exception:\n    pass"
 
 # The maximum length of the socket folder's path. A socket path is limited to 108 bytes on Linux and 104 on macOS, which
@@ -101,7 +101,7 @@ class Kernel:
         self.started = time.monotonic()
         self.km = AsyncKernelManager(
             kernel_name=name,
-            transport="ipc",  # needs no TCP ports, and other users cannot connect
+            transport="ipc",  # Unix sockets need no TCP ports, and other users cannot connect to them
             ip=str(folder / "k"),
             connection_file=str(folder / "k.json"),
             log=log,

@@ -23,7 +23,7 @@ from swarmbook.runner.stop import StopSignals
 
 def register() -> None:
     """Register ``engine_name="swarmbook"`` with papermill, even if the entry point is not installed."""
-    with blocked_imports("boto3"):  # papermill imports it for notebooks in S3, which takes 0.1 s of CPU time
+    with blocked_imports("boto3"):  # saves 0.1 s of CPU time; papermill needs boto3 only for notebooks in S3
         from papermill.engines import papermill_engines
 
     papermill_engines.register("swarmbook", SwarmbookEngine)

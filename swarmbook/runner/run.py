@@ -49,7 +49,8 @@ from swarmbook.runner.kernels import DEFAULT_KERNEL, WARM_UP_SCRIPT, KernelPool,
 from swarmbook.runner.papermill_engine import register
 from swarmbook.runner.stop import StopSignals
 
-#: After these errors no other notebook could log in either, and sshd penalizes further attempts (PerSourcePenalties).
+#: The errors that always stop a run. Later notebooks could not log in either, and sshd penalizes further attempts
+#: (PerSourcePenalties).
 _LOGIN_ERRORS = frozenset(code.value for code in (Code.LOGIN_REFUSED, Code.HOST_KEY_CHANGED, Code.KEY_GONE))
 
 
@@ -202,7 +203,7 @@ def run_notebooks(
 def seal_run(result: RunResult, evidence: Evidence, console: Console) -> None:
     """Write the run's summary and report, and seal its folder."""
     write_summary(result, console)
-    _write_reports(result.folder, console)  # before sealing, because the report is part of the record
+    _write_reports(result.folder, console)  # write the reports before sealing, so that the signature covers them
     console.run_finished(result)
     console.line(f"record: {evidence.ended(result)}", even_if_quiet=evidence.trouble is not None)
 
@@ -341,7 +342,7 @@ def _complete_from_notebook(record: NotebookRecord, path: Path, since: float) ->
         if path.stat().st_mtime < since - 2:
             return record
         nb = nbformat.reads(path.read_text("utf-8"), as_version=4)
-    except (OSError, ValueError):  # nothing was saved
+    except (OSError, ValueError):  # the notebook was not saved, or is unreadable
         return replace(record, notebook="")
     done = nb.metadata.get("papermill", {})
     spans = [(cell, float(cell.metadata.papermill.get("duration") or 0.0)) for cell in nb.cells]

@@ -37,10 +37,10 @@ _SUPPORTED_KEYWORDS = frozenset(
         "canonicalizehostname",
     ]
 )
-#: These two settings exclude each other: whichever appears first in the configuration applies.
+#: ProxyJump and ProxyCommand exclude each other: whichever appears first in the configuration applies.
 _PROXY_KEYWORDS = ("proxyjump", "proxycommand")
 _MAX_INCLUDE_DEPTH = 16  # OpenSSH's own limit for nested includes
-#: Limits for a configuration together with the files that it includes.
+#: The maximum total size and number of files of a configuration, counting its included files.
 _MAX_BYTES, _MAX_FILES = 1 << 20, 1000
 _QUOTED = r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*["]"""
 _WORD = re.compile(rf"""#.*|(?P<word>(?:{_QUOTED}|\\['"\\ ]|[^\s'"])+)|(?P<open>['"])""")
@@ -225,7 +225,7 @@ def _evaluate_match(entry: HostConfig, arguments: list[str], where: str) -> tupl
             fold = str.lower if "host" in criterion else str  # unlike Host, Match ignores the case of host names
             holds = _matches_patterns(fold(facts[criterion]), fold(patterns).split(","))
         elif criterion in ("final", "canonical"):
-            # These conditions apply in OpenSSH's second pass over the file, which is not implemented.
+            # OpenSSH evaluates these conditions in a second pass over the file. This parser makes only one pass.
             unknown = f"Match {' '.join(arguments)}"
             continue
         else:

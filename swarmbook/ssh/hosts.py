@@ -52,13 +52,14 @@ _server_limits: defaultdict[Endpoint, threading.Semaphore] = defaultdict(
     lambda: threading.Semaphore(_LOGINS_PER_SERVER)
 )
 _server_limits_lock = threading.Lock()
-#: The maximum number of concurrent logins overall. Each login takes about 10 ms of local CPU time, so without a limit,
-#: logins could time out while they wait for the CPU.
+#: Limits the number of concurrent logins to all servers together. Each login takes about 10 ms of local CPU time, so
+#: without a limit, logins could time out while they wait for the CPU.
 login_limit = threading.BoundedSemaphore(32)
 
 T = TypeVar("T")
 _CONNECT_TIMEOUT_S = 10
-#: Extra seconds for the remote `timeout` to end a command before the channel is closed.
+#: Extra seconds to wait after a command's timeout, so that timeout(1) on the node can end the command before the
+#: channel is closed.
 KILL_GRACE_S = 5.0
 #: The default command timeout in seconds. A book uses its ``wait_timeout`` if that is longer.
 DEFAULT_TIMEOUT_S = 60.0

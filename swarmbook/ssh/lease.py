@@ -19,7 +19,7 @@ from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line
 
-_FOLDER = "/run"  # a reboot clears /run, and also ends every process that holds a lease
+_FOLDER = "/run"  # a reboot removes the lease files here, and also ends the processes that held them
 _HEARTBEAT_S = 20.0
 #: The node releases the lease after this many seconds without a heartbeat.
 LEASE_TIMEOUT_S = 90

@@ -185,7 +185,7 @@ def name(text: str) -> str:
 
 
 def names(lines: Iterable[str]) -> tuple[str, ...]:
-    """Parse one name per line."""
+    """Validate a list of names, given one per line."""
     return tuple(name(line) for line in lines if line)
 
 

@@ -85,7 +85,7 @@ class RouteSettings:
             depth: The position in a chain of jump hosts: 0 for the target, 1 for its jump host, and so on.
         """
         match = _LOGIN.fullmatch(login)
-        assert match is not None, login  # the schema or the caller has validated the login
+        assert match is not None, login  # the schema or the caller has already validated the login
         user, host, port = match["user"] or "", match["six"] or match["host"], match["port"]
         if depth == 0 and jump is None and self.jump:
             jump = self.jump

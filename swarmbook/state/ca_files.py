@@ -11,8 +11,8 @@ from swarmbook.base.errors import UsageError
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 
-#: The number is limited, because the backup schedulers receive the certificates in an environment variable, which Linux
-#: limits to 128 KiB.
+#: The number of certificates in a CA file is limited, because the backup schedulers receive the certificates in an
+#: environment variable, which Linux limits to 128 KiB.
 _MAX_CERTIFICATES = 20
 
 

@@ -147,7 +147,7 @@ class Cluster:
         """
         file = self.folder / "ssh_config"
         content = render_ssh_config(self.nodes, self.identity_file, self.known_hosts)
-        with contextlib.suppress(OSError):  # the folder may be read-only
+        with contextlib.suppress(OSError):  # ignore the error, because the folder may be read-only
             if content and (not file.exists() or file.read_text(encoding="utf-8") != content):
                 write_private(file, content)
         return file
@@ -210,7 +210,7 @@ class Cluster:
             return Path(identity.file)
         file = self.folder / "agent-keys" / f"{hashlib.sha256(identity.public.encode()).hexdigest()[:16]}.pub"
         if not file.exists():
-            with contextlib.suppress(OSError):  # the folder may be read-only
+            with contextlib.suppress(OSError):  # ignore the error, because the folder may be read-only
                 write_atomic(file, identity.public + "\n")
         return file
 

@@ -65,7 +65,7 @@ class Kit:
         return dict(json.loads(json.dumps(self.parameters).replace(_FOLDER_PLACEHOLDER, folder)))
 
     def unpack(self, cluster: Cluster) -> None:
-        """Write the files. Existing notebooks are kept."""
+        """Write the kit's files into the project. Existing notebooks are not overwritten."""
         # Write the inventory last. Until it exists the cluster does not count as imported, so an interrupted import can
         # be repeated.
         for path in sorted(self.files, key=lambda each: each == "cluster/cluster.json"):

@@ -30,12 +30,12 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic, write_private
 
-# This is also the maximum of certificate_days, because no certificate may outlive its CA.
+# A CA's lifetime in days. It is also the maximum of certificate_days, because no certificate may outlive its CA.
 _CA_DAYS = 1825
 _STATE_FILE = "authority.json"
 _OPERATOR_NAME = "operator"
-_OPERATOR_VALIDITY = timedelta(hours=12)  # longer than any run or a working day
-_BACKDATE = timedelta(minutes=5)  # allows for clock skew between nodes
+_OPERATOR_VALIDITY = timedelta(hours=12)  # long enough for any run, or for a working day
+_BACKDATE = timedelta(minutes=5)  # certificates are valid from this long ago, to allow for clock skew
 
 
 class Purpose(str, Enum):

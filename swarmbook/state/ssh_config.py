@@ -20,7 +20,7 @@ def render_ssh_config(nodes: Iterable[Node], key_of: Callable[[Identity], Path],
 
 
 def _host_and_jump_blocks(name: str, target: Node | Jump, key_of: Callable[[Identity], Path], known_hosts: Path) -> str:
-    jump_alias = f"{name}.jump"  # a node's name has no dot
+    jump_alias = f"{name}.jump"  # cannot collide with a node's name, which has no dot
     jump_blocks = _host_and_jump_blocks(jump_alias, target.jump, key_of, known_hosts) if target.jump is not None else ""
     extra = {"IdentityFile": _quoted(key_of(target.identity)), "UserKnownHostsFile": _quoted(known_hosts)}
     if agent := target.identity.agent:

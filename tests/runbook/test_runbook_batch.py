@@ -56,7 +56,7 @@ def test_a_failed_cluster_does_not_stop_the_others(home: Path) -> None:
     bad, good = json.loads(out)
     assert (bad["cluster"], bad["status"], good["cluster"], good["status"]) == ("bad", "failed", "good", "completed")
     assert "this one is broken" in bad["result"]["chapters"][0]["error"]["evalue"]
-    for result in (bad["result"], good["result"]):  # each cluster has its own run
+    for result in (bad["result"], good["result"]):  # each cluster gets its own run record
         assert audit(Path(result["folder"]), home).run == Path(result["folder"]).name
     assert "bad: started" in err and "good: completed" in err
 

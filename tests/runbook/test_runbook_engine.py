@@ -98,7 +98,7 @@ get_ipython().kernel.shell_handlers["execute_request"] = lost
 
 
 @pytest.mark.parametrize("what", LOSSES)
-def test_a_lost_request_or_reply_fails_the_cell(
+def test_a_cell_fails_if_the_request_to_its_kernel_or_the_reply_is_lost(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, what: str
 ) -> None:
     """Observed in kill tests: an interrupt between two cells made the kernel drop a request, and the run hung."""
@@ -251,7 +251,7 @@ def test_saving_a_notebook_to_a_named_pipe_writes_to_it_instead_of_replacing_it(
         os.close(reader)
 
 
-def test_autosave_works_and_listener_errors_are_ignored(
+def test_a_running_notebook_is_autosaved_even_if_its_listener_raises_errors(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(execution, "AUTOSAVE_S", 0.0)
@@ -304,7 +304,7 @@ def test_a_kernel_starts_even_if_tmpdir_is_too_long_for_a_socket_path(
     assert list(far.iterdir()) == []
 
 
-def test_warm_kernels_share_no_state(book: Any, tmp_path: Path, gone: Any) -> None:
+def test_kernels_that_are_started_in_advance_share_no_state(book: Any, tmp_path: Path, gone: Any) -> None:
     cell = "import os\nprint(os.getpid(), 'left' in dir(), 'swarmbook' in dir(), os.environ['MARK'])\nleft = 1"
     path = book.notebook("a", cell, traced=False)
     pids = []
@@ -353,7 +353,7 @@ def test_the_engine_works_as_a_papermill_entry_point(book: Any, tmp_path: Path) 
     assert ours == ["completed", "kernel-died", "not-run"]  # papermill puts its own note above the failed cell
 
 
-def test_a_checkout_in_the_working_directory_is_not_imported(book: Any, tmp_path: Path) -> None:
+def test_a_kernel_does_not_import_another_swarmbook_from_its_working_directory(book: Any, tmp_path: Path) -> None:
     (tmp_path / "home" / "swarmbook").mkdir(parents=True)
     (tmp_path / "home" / "swarmbook" / "__init__.py").write_text("raise ImportError('of another version')\n")
     path = book.notebook("a", "import os, swarmbook.notebook\nprint(os.getcwd(), swarmbook.__file__)")

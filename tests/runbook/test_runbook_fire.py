@@ -33,7 +33,7 @@ def test_the_kill_points_cover_every_notebook_cell_and_kill_method(seed: int) ->
     found = fire.kills(seed)
     assert found == fire.kills(seed) and found != fire.kills(seed + 1)
     assert len(found) >= 100
-    for path in sorted(fire.NOTEBOOKS.glob("[0-9]*.ipynb"))[1:]:  # no run includes notebook 00
+    for path in sorted(fire.NOTEBOOKS.glob("[0-9]*.ipynb"))[1:]:  # notebook 00 is not part of any run
         if PHASES[path.name[:2]].kind is Kind.MAINTENANCE:
             continue
         mine = [kill for kill in found if kill.notebook == path.name[:2]]
@@ -105,7 +105,7 @@ def ran(tmp_path_factory: pytest.TempPathFactory) -> TracedRun:
     return TracedRun(tmp_path_factory.mktemp("home"))
 
 
-def test_an_accurate_record_has_no_findings(ran: TracedRun) -> None:
+def test_the_record_checker_reports_nothing_for_an_accurate_record(ran: TracedRun) -> None:
     assert ran.code == 3 and ran.false_claims() == [] and leftovers(ran.folder) == []
     assert [(line.word, line.place) for line in ran.trace.lines()] == [
         ("begin", "01:0"), ("end", "01:0"), ("begin", "01:1"), ("end", "01:1"), ("begin", "02:0"), ("end", "02:0"), ("begin", "02:1"),
@@ -131,7 +131,7 @@ def test_a_cell_recorded_as_completed_but_missing_from_the_trace_is_detected(ran
         assert part in said, said
 
 
-def test_a_false_exit_code_is_detected(ran: TracedRun) -> None:
+def test_the_record_checker_detects_a_recorded_exit_code_that_differs_from_the_real_one(ran: TracedRun) -> None:
     reported = "\n".join(ran.false_claims(exit_code=0))
     for part in (
         "summary.json: exit code 3, and it was 0", "ledger: its end says exit code 3, and it was 0", "the exit code is 0 and summary.json says failed",

@@ -63,7 +63,7 @@ def test_a_hanging_fork_server_times_out(book: Any, monkeypatch: pytest.MonkeyPa
         pool.run(pool.take(DEFAULT_KERNEL))
 
 
-def test_a_kernel_that_closes_its_pipe_does_not_block_others(book: Any, gone: Any) -> None:
+def test_a_kernel_that_closes_its_pipe_does_not_block_the_fork_server(book: Any, gone: Any) -> None:
     with KernelPool(env=book.env, notebooks=2) as pool:
         first: Any = pool.run(pool.take(DEFAULT_KERNEL))
         # Close the pipe through which the server detects the kernel's exit.

@@ -99,7 +99,9 @@ asyncio.run(main())
 """
 
 
-def test_a_kernel_exits_if_its_runner_dies_before_ipykernel_watches_it(book: Any, tmp_path: Path, gone: Any) -> None:
+def test_a_kernel_exits_if_its_runner_dies_before_ipykernel_starts_watching_the_runner(
+    book: Any, tmp_path: Path, gone: Any
+) -> None:
     folder = Path("/tmp") / f"swbt-{os.getpid()}-k{tmp_path.name[-3:]}"
     folder.mkdir()
     pid = tmp_path / "pid"

@@ -178,7 +178,7 @@ def test_a_notebook_is_run_and_resumed_by_its_path(home):
     cli_in_process("audit runs/shop")
 
 
-def test_batch_runs_a_user_notebook_after_approval(home):
+def test_the_batch_command_runs_a_user_notebook_after_approval(home):
     (home / "marker").write_text("2")
     cli("batch params/shop.yaml --only 40 -p level=0 --yes --reason OPS-9")
     assert not (home / "marker").exists() and read_record(newest()).reason == "OPS-9"

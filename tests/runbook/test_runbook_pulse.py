@@ -47,7 +47,7 @@ async def answer_while_sending(folder: str, polling: bool) -> Any:
         context.term()
 
 
-def test_polling_receives_a_reply_whose_notification_was_lost() -> None:
+def test_polling_receives_a_kernels_reply_even_if_the_wake_up_signal_was_lost() -> None:
     with tempfile.TemporaryDirectory(prefix="swbt-") as folder:  # a path short enough for a unix socket
         assert asyncio.run(answer_while_sending(folder, polling=False)) is None, (
             "the lost wake-up no longer occurs, so polling may be unnecessary"
@@ -56,7 +56,7 @@ def test_polling_receives_a_reply_whose_notification_was_lost() -> None:
     assert message["msg_type"] == "execute_reply"
 
 
-def test_polling_respects_the_timeout() -> None:
+def test_polling_for_a_kernels_reply_stops_at_the_timeout() -> None:
     class EmptyChannel:
         async def get_msg(self, timeout: float | None = None) -> Any:
             assert timeout is not None

@@ -201,7 +201,7 @@ def test_identical_changes_on_several_hosts_share_one_row(tmp_path: Path) -> Non
     assert page.count("66 GiB (ok") == 1 and '<td data-c="hosts">sw1, sw2, sw3</td>' in page
 
 
-def test_a_long_value_wraps_at_its_separators() -> None:
+def test_a_long_value_in_a_report_may_wrap_after_its_separators() -> None:
     assert code("rw,noatime,discard=async") == "<code>rw,<wbr>noatime,<wbr>discard=<wbr>async</code>"
     assert code("10.200.0.0/24 <b>") == "<code>10.200.0.0/24 &lt;b&gt;</code>", "a short value needs no breaks"
 
@@ -317,7 +317,7 @@ def test_the_report_command_writes_the_report_and_the_index(tmp_path: Path) -> N
     assert reported.exit_code == 0 and (folder / "report.html").exists() and (tmp_path / "lab" / "index.html").exists()
 
 
-def test_a_run_writes_its_report_and_survives_a_report_failure(
+def test_a_run_writes_its_report_and_does_not_fail_if_the_report_cannot_be_written(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     chapter = NotebookJob(book.notebook("a", "# A", "## Step", "1"), {}, "01", "a")

@@ -1,4 +1,4 @@
-"""Signals to the runner process."""
+"""How a run ends when the runner process receives a signal."""
 
 from __future__ import annotations
 

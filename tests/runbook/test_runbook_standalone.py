@@ -114,7 +114,7 @@ def test_notebook_parameters_with_built_in_names_keep_their_values_through_plan_
     assert Path("values").read_text() == planned
 
 
-def test_verifying_a_notebook_with_unknown_effects_records_them_and_needs_approval():
+def test_verifying_a_notebook_with_unknown_effects_flags_the_record_and_needs_a_second_approver():
     cli("verify report.ipynb -p month=1999-01")
     record = last("report")
     assert Path("log").read_text() == "1999-01" and record.parameters == {"month": "1999-01"}
@@ -192,7 +192,7 @@ def test_a_project_can_require_a_second_approver(keys):
 
 
 @pytest.mark.long
-def test_a_required_approver_also_applies_to_built_in_notebooks_and_papermill(keys):
+def test_a_second_approver_is_also_required_for_built_in_notebooks_and_under_papermill(keys):
     shutil.copy("signers", "required_approvers")
     Path("shop.yaml").write_text("cluster: shop")
     write("notebooks/00_start_here", "", "open('log', 'w').close()")
@@ -209,7 +209,7 @@ def test_a_required_approver_also_applies_to_built_in_notebooks_and_papermill(ke
 
 
 @pytest.mark.parametrize("shown", [{"source": ["pass"]}, {"values": {"month": "'2000-01'"}}, {"unknown_cells": []}])
-def test_a_plan_that_misrepresents_its_notebook_is_refused(shown):
+def test_a_plan_is_refused_if_its_review_text_differs_from_the_notebook(shown):
     plan = swarmbook.plan("report.ipynb")
     with pytest.raises(swarmbook.SwarmbookError) as caught:
         swarmbook.run(plan=replace(plan, reviews={"report.ipynb": replace(plan.reviews["report.ipynb"], **shown)}))
@@ -235,7 +235,7 @@ def test_git_ignores_the_keys_of_an_existing_project():
     assert b"ed25519" not in subprocess.check_output(["git", "add", "-n", "."])
 
 
-def test_a_runbook_project_gets_no_cluster_notebooks_and_can_report_expiring_certificates(home):
+def test_init_with_runbooks_omits_cluster_notebooks_and_its_example_reports_expiring_certificates(home):
     cli("init . --runbooks")
     cli("init --upgrade")
     cli("init --diff")

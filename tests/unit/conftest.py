@@ -102,7 +102,7 @@ def old_project(tmp_path: Path) -> Callable[[str], Path]:
         archive = subprocess.run(["git", "archive", commit, *parts], cwd=ROOT, stdout=subprocess.PIPE, check=True)
         subprocess.run(["tar", "-x"], cwd=source, input=archive.stdout, check=True)
         init = [sys.executable, "-c", "from swarmbook.cli import main; main()", "init", str(project)]
-        subprocess.run(init, cwd=source, check=True)  # -c imports from the working directory first
+        subprocess.run(init, cwd=source, check=True)  # `python -c` imports the old version from the working directory
         assert json.loads((project / ".swarmbook.json").read_text())["version"] == "0.1.0"
         return project
 

@@ -39,7 +39,7 @@ def imports(path: Path) -> str:
 
 
 @pytest.mark.parametrize("style", STYLES)
-def test_an_old_path_imports_the_current_module(style: str) -> None:
+def test_the_old_import_path_of_a_moved_module_imports_the_current_module(style: str) -> None:
     """Each import style runs in a new process, so that the import hook is used instead of the module cache."""
     lines = ["import importlib, sys"]
     for old, current in sorted(MOVED.items(), reverse=True):  # import each module before its parent package
@@ -74,7 +74,7 @@ def test_the_released_notebooks_import_and_call_existing_steps(old_project: Call
             inspect.signature(step).bind(*call.args, **{str(each.arg): each.value for each in call.keywords})
 
 
-def test_every_older_notebook_suggests_an_upgrade_and_its_imports_work_afterwards(
+def test_every_outdated_notebook_suggests_init_upgrade_and_its_imports_work_after_the_upgrade(
     old_project: Callable[[str], Path],
 ) -> None:
     project = old_project("b696059")

@@ -1,4 +1,4 @@
-"""The call log for profiling."""
+"""The profiling log records the target and duration of each call to a host."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def test_a_failed_call_is_logged_without_its_error_message(log_file: Path) -> No
     assert "hunter2" not in log_file.read_text()
 
 
-def test_an_unwritable_log_is_ignored(log_file: Path) -> None:
+def test_an_unwritable_call_log_causes_no_error(log_file: Path) -> None:
     log_file.mkdir()
     log_call(CallKind.SSH, "sw1", 0.1)
 

@@ -37,7 +37,9 @@ def test_the_catalogue_has_at_least_25_well_formed_entries() -> None:
 
 
 @pytest.mark.parametrize("failure", catalog_entries(), ids=FAILURES)
-def test_each_entry_names_a_test_that_expects_its_explain_command(failure: CatalogEntry, root: Path) -> None:
+def test_each_catalogue_entry_names_a_test_that_mentions_the_entrys_explain_command(
+    failure: CatalogEntry, root: Path
+) -> None:
     path, _, name = failure.test.partition("::")
     source = (root / path).read_text()
     function = next(node for node in ast.parse(source).body if isinstance(node, ast.FunctionDef) and node.name == name)
@@ -54,7 +56,7 @@ def test_an_error_message_includes_its_catalogue_entry() -> None:
     assert "means" not in str(WorldError("the moon is in the way"))
 
 
-def test_no_code_belongs_to_two_entries() -> None:
+def test_no_error_code_belongs_to_two_catalogue_entries() -> None:
     codes = [code for failure in catalog_entries() for code in failure.codes]
     assert len(codes) == len(set(codes)) and all(isinstance(code, Code) for code in codes)
 
@@ -74,14 +76,14 @@ def test_no_code_belongs_to_two_entries() -> None:
         (WorldError("our own sentence: no space left on device"), ""),
     ],
 )
-def test_catalogue_lookup_uses_the_error_code_and_ignores_swarmbooks_message_text(
+def test_a_catalogue_entry_is_found_by_error_code_and_not_by_the_text_of_a_swarmbook_error(
     error: SwarmbookError, name: str
 ) -> None:
     found = find_entry(error.code, error.seen)
     assert (found.name if found else "") == name
 
 
-def test_engine_messages_are_mapped_to_codes() -> None:
+def test_docker_engine_messages_are_mapped_to_error_codes() -> None:
     assert code_for_message("ApplyLayer exit status 1: write /x: No space left on device") is Code.DISK_FULL
     assert (
         code_for_message("invalid pool request: Pool overlaps with other one on this address space")
@@ -100,6 +102,6 @@ def test_explain_prints_an_entry_and_suggests_a_close_name() -> None:
     assert done.exit_code == UsageError.exit_code and "disk-not-empty" in done.output
 
 
-def test_the_code_of_an_earlier_release_is_still_explained():
+def test_an_error_code_from_an_earlier_release_is_still_explained():
     done = CliRunner().invoke(main, "swarmbook explain name-differs".split()[1:])  # noqa: SIM905
     assert done.exit_code == 0 and FAILURES["name-differs"].title in done.output

@@ -28,7 +28,7 @@ def modules(root: Path) -> Iterator[tuple[Path, ast.Module]]:
 
 # Only the records of earlier releases contain NAME_DIFFERS.
 @pytest.mark.parametrize("code", [code for code in Code if code is not Code.NAME_DIFFERS])
-def test_every_code_is_used(root: Path, code: Code) -> None:
+def test_every_error_code_is_used_in_the_source(root: Path, code: Code) -> None:
     classes = [
         value for value in vars(errors).values() if isinstance(value, type) and issubclass(value, SwarmbookError)
     ]

@@ -64,14 +64,14 @@ def test_each_class_has_a_unique_code_and_unknown_codes_are_rejected() -> None:
         CommandFailed("what", code="disk-ful")  # type: ignore[arg-type]
 
 
-def test_the_message_lists_the_fields_with_labels() -> None:
+def test_an_error_message_lists_the_errors_fields_with_labels() -> None:
     error = CommandFailed("it failed", where="sw1", seen="exit 1\nno space\n", next="look")
     assert str(error) == "it failed\n  where:    sw1\n  actual:   exit 1\n            no space\n  next:     look"
     assert str(CommandFailed("it failed")) == "it failed"
     assert isinstance(error, RuntimeError)
 
 
-def test_a_notebook_shows_no_traceback(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_notebook_shows_a_swarmbook_error_without_a_traceback(monkeypatch: pytest.MonkeyPatch) -> None:
     error = CommandFailed("it failed", where="sw1")
     assert error._render_traceback_() == ["CommandFailed: it failed", "  where:    sw1"]
     monkeypatch.setenv("SWARMBOOK_DEBUG", "1")

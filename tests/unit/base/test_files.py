@@ -29,7 +29,7 @@ def test_write_private_restricts_the_file_and_its_folder(tmp_path: Path) -> None
     assert file.parent.stat().st_mode & 0o777 == 0o700
 
 
-def test_write_private_tightens_an_existing_mode(tmp_path: Path) -> None:
+def test_write_private_restricts_the_permissions_of_an_existing_file(tmp_path: Path) -> None:
     file = tmp_path / "key"
     file.write_text("old")
     file.chmod(0o644)

@@ -20,7 +20,7 @@ COUNT = Probe(sh("nproc | as cores"), lambda facts: number(facts["cores"][0]))
 
 
 class Node:
-    """A node that counts its probes."""
+    """A fake node that counts how often it is probed."""
 
     name = "sw1"
 

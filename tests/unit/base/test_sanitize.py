@@ -98,7 +98,7 @@ def test_all_terminal_output_goes_through_say(root: Path) -> None:
     for file in sorted((root / "swarmbook").rglob("*.py")):
         if file in (root / "swarmbook" / "base" / "terminal.py", root / "swarmbook" / "__main__.py"):
             continue  # __main__ reports import errors, so it cannot import `say`
-        if file.parent.name == "agent":  # it runs in a member's container, where there is no command line
+        if file.parent.name == "agent":  # this module runs in a member's container, without the swarmbook CLI
             continue
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
             called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""

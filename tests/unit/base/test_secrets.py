@@ -164,7 +164,7 @@ def test_a_secret_written_within_the_same_mtime_tick_is_masked(home: Path, monke
     mask("anything")
     scandir = os.scandir
 
-    def once(path: Any = ".") -> Any:  # since Python 3.13, pathlib also calls this for other folders
+    def once(path: Any = ".") -> Any:  # since Python 3.13, pathlib also calls the patched function for other folders
         assert Path(path) != folder, f"{path} was read again"
         return scandir(path)
 
@@ -387,7 +387,7 @@ def test_the_locale_does_not_change_a_secret(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "value", [b"not\xffUTF-8", b"two\nlines-of-it", b"with a\ttab in it", b"a return\rin it", b"an escape \x1b[31m"]
 )
-def test_control_characters_and_invalid_utf8_are_refused_without_being_quoted(
+def test_a_secret_with_control_characters_or_invalid_utf8_is_refused_and_not_shown(
     value: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(os.environb, b"MY_PW", value)
@@ -438,7 +438,7 @@ def test_a_malformed_gossip_key_or_token_is_refused(tmp_path: Path, monkeypatch:
 
 
 @pytest.mark.parametrize("word", ["galera", "bootstrap_galera", "completed", "provision", "database-1", "consul"])
-def test_built_in_names_are_not_masked_even_if_an_old_secret_equals_them(word: str) -> None:
+def test_a_built_in_name_is_not_masked_even_if_it_equals_a_secret_from_an_earlier_version(word: str) -> None:
     register(word)
     exempt_names_from_masking(["database-1"])
     for phase in PHASES.values():
@@ -448,7 +448,7 @@ def test_built_in_names_are_not_masked_even_if_an_old_secret_equals_them(word: s
     assert MASK in mask(f"my-{word}-and-more")
 
 
-def test_a_secret_next_to_an_exempt_name_is_still_masked() -> None:
+def test_a_secret_is_masked_even_next_to_a_name_that_is_exempt_from_masking() -> None:
     register("Vo4ieghu8eeNgei")
     exempt_names_from_masking(["Vo4ieghu8eeNgei-2"])
     assert mask("07_bootstrap_galera.ipynb Vo4ieghu8eeNgei 08") == f"07_bootstrap_galera.ipynb {MASK} 08"

@@ -16,7 +16,7 @@ def test_the_verb_agrees_with_the_number_of_names() -> None:
     assert join_with_verb(iter(["sw2", "sw3"]), "is", "are") == "sw2, sw3 are"
 
 
-def test_many_uses_the_singular_or_plural_noun_for_the_count() -> None:
+def test_a_count_is_followed_by_the_matching_singular_or_plural_noun() -> None:
     assert [many(n, "host") for n in (0, 1, 2, 1200)] == ["0 hosts", "1 host", "2 hosts", "1,200 hosts"]
     assert many(2, "entry", "entries") == "2 entries"
 

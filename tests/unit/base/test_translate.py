@@ -489,7 +489,7 @@ TRIALS = dict(_trials())
 
 
 @pytest.mark.parametrize("name", TRIALS)
-def test_an_adapter_converts_every_library_exception(
+def test_an_adapter_converts_every_library_exception_to_a_swarmbook_error(
     name: str, open_book: Callable[..., Book], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     book = open_book("08")
@@ -515,7 +515,7 @@ def test_an_adapter_converts_every_library_exception(
     assert named or name.rpartition(".")[2] in TOLERANT
 
 
-def test_a_bug_in_swarmbook_is_not_converted() -> None:
+def test_an_exception_from_a_bug_in_swarmbook_is_not_converted_to_a_swarmbook_error() -> None:
     for fault in (KeyError("x"), TypeError("x"), AttributeError("x"), ZeroDivisionError("x"), AssertionError("x")):
         with pytest.raises(type(fault)), translate_errors("asked"):
             raise fault

@@ -34,7 +34,7 @@ def test_a_condition_that_already_holds_needs_no_pause() -> None:
     assert clock.pauses == []
 
 
-def test_pauses_grow_to_their_limit() -> None:
+def test_pauses_between_polls_grow_up_to_the_maximum() -> None:
     clock = Clock()
     wait_for("x", after(clock, 200), timeout_s=600, clock=lambda: clock.now, sleep=clock.sleep)
     assert clock.pauses[:3] == pytest.approx([0.05, 0.075, 0.1125])
@@ -43,7 +43,7 @@ def test_pauses_grow_to_their_limit() -> None:
 
 
 @given(st.floats(0, 50))
-def test_a_met_condition_is_noticed_promptly(ready_at: float) -> None:
+def test_a_wait_ends_soon_after_its_condition_becomes_true(ready_at: float) -> None:
     clock = Clock()
     wait_for("x", after(clock, ready_at), timeout_s=60, clock=lambda: clock.now, sleep=clock.sleep)
     assert clock.now - ready_at <= max(0.2, 0.01 * clock.now) + 1e-9

@@ -73,7 +73,7 @@ def test_changes_are_applied_and_the_state_is_observed_again(book: Book) -> None
     assert [command.text for command in result.commands] == ["count"]
 
 
-def test_a_repeated_step_observes_once_and_changes_nothing(book: Book) -> None:
+def test_a_step_that_is_already_complete_observes_once_and_changes_nothing(book: Book) -> None:
     CountingStep(book, at=0).step()
     phase = CountingStep(book, at=3)
     result = phase.step()
@@ -126,7 +126,7 @@ def test_a_read_only_step_returns_its_table_or_fails_its_checks(book: Book) -> N
     ],
 )
 def test_a_failed_read_only_notebook_does_not_suggest_running_it_again(number: str, next: str) -> None:
-    """Repeating notebook 05 would only find the same paused node again."""
+    """The notebook changes nothing, so a second run would fail the same check."""
     book = Book(number, Params())
     with contextlib.closing(book), pytest.raises(CheckFailed) as caught:
         look()(lambda book: [equal("sw3", "state", "ready, active", "ready, pause")])(book)

@@ -24,7 +24,7 @@ def test_every_command_has_a_json_option(name: str) -> None:
     assert "--json" in {option for each in main.commands[name].params for option in each.opts}
 
 
-def test_a_steps_result_line_fits_a_narrow_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_result_line_of_a_step_fits_a_narrow_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "60")
     stream = io.StringIO()
     step = StepRecord(

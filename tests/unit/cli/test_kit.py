@@ -39,7 +39,7 @@ def move_to(tmp_path, monkeypatch):
 
 @pytest.fixture
 def kit(tmp_path, monkeypatch, move_to):
-    """A kit for an SSH key and an age key."""
+    """A recovery kit that is encrypted for an SSH key and an age key."""
     for name in ("alice", "stranger"):
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / name], check=True)
     made = subprocess.run(["age-keygen", "-o", tmp_path / "bob"], check=True, capture_output=True, text=True)
@@ -93,7 +93,7 @@ def test_a_kit_that_cannot_be_written_does_not_count_as_exported(kit, monkeypatc
 
 
 @pytest.mark.parametrize(("who", "cut"), [("stranger", 0), ("alice", 20)])
-def test_a_wrong_key_or_a_truncated_kit_writes_nothing(kit, move_to, who, cut):
+def test_importing_a_truncated_kit_or_using_a_wrong_key_writes_nothing(kit, move_to, who, cut):
     kit.write_bytes(kit.read_bytes()[: -cut or None])
     move_to("colleague")
     result = swarmbook("import-kit", kit, "-i", kit.parent / who)
@@ -106,7 +106,7 @@ def test_an_existing_cluster_is_not_overwritten(kit):
     assert Cluster("prod").secret("galera-password").reveal() == "a-newer-password"
 
 
-def test_a_cluster_restored_from_a_kit_keeps_the_passwords_but_not_the_machines_or_heartbeat(kit):
+def test_a_new_cluster_inherits_the_passwords_from_a_kit_but_not_the_hosts_or_alert_heartbeat(kit):
     new = read_kit(kit, kit.parent / "alice").for_new_cluster("prod2")
     assert not {"hosts", "alert_heartbeat"} & set(new.parameters)
     assert [path for path in new.files if path.startswith("cluster/") and "/kit/" not in path] == [
@@ -123,7 +123,7 @@ def test_restore_kit_requires_a_new_cluster_name_and_new_hosts(kit, move_to):
 
 
 @pytest.mark.parametrize(("kind", "separator"), [("ecdsa", "\n"), ("ed25519", "")])
-def test_a_kit_that_would_omit_a_recipient_is_refused(kit, monkeypatch, kind, separator):
+def test_exporting_a_kit_fails_if_it_cannot_be_encrypted_for_every_recipient(kit, monkeypatch, kind, separator):
     monkeypatch.setenv("KIT_PASSWORD", PASSWORD)
     subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", "", "-f", "carol"], check=True)
     Path("team").write_text((kit.parent / "alice.pub").read_text().strip() + separator + Path("carol.pub").read_text())

@@ -24,7 +24,7 @@ BUILD = "01 02 03 04 05 06 07 08"
         ("rotate consul engine", "rotate=[consul, engine]", "29 03 04 24"),
     ],
 )
-def test_plan_for_a_command_uses_the_same_notebooks_and_parameters_as_the_command(
+def test_planning_a_command_selects_the_same_notebooks_and_parameters_as_running_it(
     line, override, notebooks, tmp_path, monkeypatch
 ):
     selections = []
@@ -57,7 +57,7 @@ def test_plan_for_a_command_uses_the_same_notebooks_and_parameters_as_the_comman
     assert run[1] == notebooks
 
 
-def test_rotating_everything_updates_monitoring_only_if_it_was_deployed(tmp_path, monkeypatch):
+def test_rotating_all_credentials_updates_monitoring_only_if_monitoring_was_deployed(tmp_path, monkeypatch):
     monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
     assert for_command("rotate", Params(rotate=["all"]))[1] == ["29", "03", "04", "07"]
 

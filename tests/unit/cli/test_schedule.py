@@ -78,7 +78,7 @@ def test_systemd_units_escape_special_characters() -> None:
     assert "OnUnitInactiveSec=15min\n" in timer and "WantedBy=timers.target" in timer
 
 
-def test_archive_and_backup_get_their_own_units() -> None:
+def test_the_archive_and_backup_jobs_get_separate_systemd_units() -> None:
     service, timer = units(replace(make_schedule("1m"), what="archive")).values()
     assert "swarmbook archive " in service and "--on-change" not in service
     assert "OnUnitInactiveSec=40s\nAccuracySec=1s\n" in timer, "the pause plus the run time should be about a minute"
@@ -105,7 +105,7 @@ def test_the_command_writes_units_and_prints_how_to_enable_them(home: Path, clus
     assert "# swarmbook-archive-lab.timer" in shown and "OnUnitInactiveSec=40s" in shown
 
 
-def test_a_secret_from_the_environment_is_refused(home: Path, cluster: Cluster) -> None:
+def test_scheduling_is_refused_if_a_secret_comes_from_an_environment_variable(home: Path, cluster: Cluster) -> None:
     file = params(home, "mariadb_password: env:PASSWORD\n")
     done = CliRunner().invoke(main, ["schedule", str(file)])
     assert done.exit_code == 2 and "mariadb_password" in done.output and "file:PATH" in done.output
@@ -140,7 +140,7 @@ def test_a_cron_job_gets_the_credentials_and_finds_restic(
     assert done.stdout == "made up\n"
 
 
-def test_an_ssh_agent_from_the_environment_is_refused(home: Path, cluster: Cluster) -> None:
+def test_scheduling_is_refused_if_the_ssh_agent_comes_from_the_environment(home: Path, cluster: Cluster) -> None:
     file = params(
         home,
         "provider: generic\nhosts: [sw1=root@10.0.0.1, sw2=root@10.0.0.2]\nssh_agent: SSH_AUTH_SOCK\nconsul_source: debian\n",
@@ -189,13 +189,17 @@ def test_a_failing_first_run_is_reported(cluster: Cluster, recorded: Callable[..
     assert outcome_changed(recorded(cluster, "2026-01-01T00-00-00Z", checks=[BAD]))
 
 
-def test_an_error_without_a_failed_check_is_reported_once(cluster: Cluster, recorded: Callable[..., Path]) -> None:
+def test_a_recurring_run_failure_is_reported_only_once_even_if_no_check_failed(
+    cluster: Cluster, recorded: Callable[..., Path]
+) -> None:
     recorded(cluster, "2026-01-01T00-00-00Z", checks=[GOOD])
     assert outcome_changed(recorded(cluster, "2026-01-02T00-00-00Z", checks=[GOOD], status="failed"))
     assert not outcome_changed(recorded(cluster, "2026-01-03T00-00-00Z", checks=[GOOD], status="failed"))
 
 
-def test_interrupted_and_unreadable_runs_are_skipped(cluster: Cluster, recorded: Callable[..., Path]) -> None:
+def test_interrupted_and_unreadable_runs_are_skipped_when_comparing_with_the_previous_run(
+    cluster: Cluster, recorded: Callable[..., Path]
+) -> None:
     recorded(cluster, "2026-01-01T00-00-00Z", checks=[BAD])
     recorded(cluster, "2026-01-02T00-00-00Z", checks=[GOOD], status="interrupted")
     broken = recorded(cluster, "2026-01-03T00-00-00Z", checks=[GOOD])

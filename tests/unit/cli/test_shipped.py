@@ -46,7 +46,7 @@ def change(path: Path, old: str, new: str) -> None:
     path.write_text(text.replace(old, new, 1))
 
 
-def test_a_new_project_equals_the_shipped_files(tmp_path: Path) -> None:
+def test_a_new_project_contains_exactly_the_shipped_files(tmp_path: Path) -> None:
     written = copy_to(tmp_path / "mine")
     assert "params/lab.yaml" in written and "notebooks/08_verify_galera.ipynb" in written
     assert all(
@@ -84,7 +84,7 @@ def test_an_interrupted_copy_is_completed_and_nothing_is_overwritten(tmp_path: P
     assert copy_to(mine) == [] and "cluster: shop" in (mine / "params" / "lab.yaml").read_text()
 
 
-def test_a_difference_states_whether_the_user_or_swarmbook_changed_the_file(tmp_path: Path, newer: Path) -> None:
+def test_the_project_diff_states_whether_the_user_or_swarmbook_changed_a_file(tmp_path: Path, newer: Path) -> None:
     mine = tmp_path / "mine"
     copy_to(mine)
     change(mine / "params" / "lab.yaml", "cluster: lab", "cluster: shop")

@@ -148,7 +148,7 @@ def test_an_image_is_inspected_and_a_missing_image_is_reported(make: Make) -> No
     assert caught.value.code is Code.NOT_FOUND
 
 
-def test_secrets_are_sent_in_the_body_and_engine_errors_get_codes(make: Make) -> None:
+def test_secrets_are_sent_in_the_request_body_and_engine_errors_get_error_codes(make: Make) -> None:
     engine, daemon = make(
         {
             "POST /secrets/create": (201, {"ID": "x"}),
@@ -167,7 +167,7 @@ def test_secrets_are_sent_in_the_body_and_engine_errors_get_codes(make: Make) ->
     assert "SWMTKN" not in str(part.value)
 
 
-def test_reaches_leader_fails_on_an_error_or_a_timeout(make: Make) -> None:
+def test_the_check_that_a_manager_reaches_the_leader_fails_on_an_error_or_a_timeout(make: Make) -> None:
     assert not make({"GET /swarm": (503, {"message": "no leader"})})[0].reaches_leader(10)
     engine, daemon = make({"GET /swarm": (200, {})})
     assert engine.reaches_leader(10)
@@ -186,7 +186,7 @@ def test_an_unreachable_engine_is_reported_as_unavailable(make: Make) -> None:
         assert caught.value.code is Code.ENGINE_UNAVAILABLE
 
 
-def test_images_are_read_once_and_each_failing_engine_is_named(make: Make) -> None:
+def test_sending_images_exports_them_once_and_names_each_engine_that_rejects_them(make: Make) -> None:
     source, from_daemon = make({"GET /images/get": (200, b"x" * 3_000_000)})
     good, good_daemon = make({"POST /images/load": (200, {"stream": "loaded"})})
     full, _ = make({"POST /images/load": (200, {"error": "no space left on device", "errorDetail": {}})})

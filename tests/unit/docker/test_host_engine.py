@@ -47,7 +47,7 @@ def test_an_apt_lock_timeout_names_the_process_that_holds_the_lock(apt: Path) ->
     assert caught.value.code is Code.PACKAGES_LOCKED and "process 7 (unattended-upgr)" in str(caught.value.seen)
 
 
-def test_other_apt_failures_are_not_retried(apt: Path) -> None:
+def test_apt_failures_other_than_a_held_lock_are_not_retried(apt: Path) -> None:
     (apt / "says").write_text("E: Unable to locate package docker.io")
     with raises(Code.ENGINE_UNAVAILABLE, "docker.io", "apt-get update") as caught:
         install_packages(["docker.io"])

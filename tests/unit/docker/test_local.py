@@ -34,7 +34,7 @@ def test_variables_set_by_swarmbook_env_are_ignored() -> None:
     }  # fmt: skip
 
 
-def test_the_docker_host_from_before_swarmbook_env_is_restored() -> None:
+def test_the_docker_host_that_swarmbook_env_replaced_is_restored() -> None:
     before = local_engine_environment(
         {
             **NODE,

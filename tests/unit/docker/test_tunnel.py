@@ -31,7 +31,7 @@ def path(monkeypatch: pytest.MonkeyPatch) -> Any:
         yield socket_path("lab", "sw1")
 
 
-def test_a_stale_socket_is_removed_and_a_live_one_is_refused(path: Path) -> None:
+def test_a_stale_socket_is_removed_and_a_socket_in_use_causes_an_error(path: Path) -> None:
     with socket.socket(socket.AF_UNIX) as left:
         left.bind(str(path))
     tunnel._prepare_socket_path(path)
@@ -44,7 +44,7 @@ def test_a_stale_socket_is_removed_and_a_live_one_is_refused(path: Path) -> None
     assert path.exists()
 
 
-def test_a_folder_that_others_may_write_to_is_refused(path: Path) -> None:
+def test_a_socket_folder_that_other_users_may_write_to_is_refused(path: Path) -> None:
     path.parent.chmod(0o777)
     with raises(Code.UNEXPECTED, "0777", "XDG_RUNTIME_DIR"):
         tunnel._prepare_socket_path(path)

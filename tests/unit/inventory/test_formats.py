@@ -63,7 +63,7 @@ def test_each_format_gives_the_expected_hosts(tmp_path: Path, case: str) -> None
 
 @pytest.mark.long
 @pytest.mark.parametrize("case", ANSIBLE)
-def test_ansible_resolves_the_same_hosts(tmp_path: Path, case: str) -> None:
+def test_ansible_and_swarmbook_read_the_same_hosts_from_an_inventory(tmp_path: Path, case: str) -> None:
     name, text, only, expected = ANSIBLE[case]
     (tmp_path / name).write_text(text)
     done = subprocess.run(

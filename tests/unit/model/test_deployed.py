@@ -37,7 +37,7 @@ from tests.unit.steps import make_step
 DIGEST = "sha256:" + "ab" * 32
 
 
-def test_a_material_has_a_package_url_and_survives_json() -> None:
+def test_deployed_software_has_a_package_url_and_survives_a_json_round_trip() -> None:
     for material, uri in (
         (parse_deployed_software("sw1", Kind.SERVER, "consul", "1.20.6"), "pkg:generic/consul@1.20.6"),
         (
@@ -129,7 +129,7 @@ def folder(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
-def test_a_step_records_its_materials_only_if_its_checks_pass(
+def test_a_step_records_its_deployed_software_only_if_its_checks_pass(
     cluster: Cluster, folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     evidence = Evidence(folder, cluster, Signing(cluster))
@@ -173,7 +173,7 @@ def test_a_step_records_its_materials_only_if_its_checks_pass(
     assert any(thing.get("uri", "").startswith("pkg:pypi/papermill@") for thing in dependencies)
 
 
-def test_materials_are_ignored_outside_a_run() -> None:
+def test_deployed_software_is_not_recorded_outside_a_run() -> None:
     transcript = Transcript()
     assert not transcript.has_ledger
     transcript.record_materials([parse_deployed_software("sw1", Kind.SERVER, "docker", "26")])

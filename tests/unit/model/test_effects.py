@@ -25,7 +25,7 @@ DEFINITIONS = ast.parse("class Publish(Step): ...\n@look()\ndef prices(book): ..
         ("sorted(files, key=lambda file: file.unlink())", False),
     ],
 )
-def test_only_definitions_and_step_calls_have_known_effects(code, declared):
+def test_a_cell_has_known_effects_only_if_it_just_defines_names_or_calls_steps(code, declared):
     assert has_known_effects(ast.parse(code), classify_definitions([DEFINITIONS])) is declared
 
 
@@ -38,5 +38,5 @@ def test_only_definitions_and_step_calls_have_known_effects(code, declared):
         ("for step in (Publish(), prices): step(book)", []),
     ],
 )
-def test_a_step_may_be_called_in_a_later_cell(code, uncalled):
+def test_a_step_is_reported_as_uncalled_unless_a_later_cell_calls_it(code, uncalled):
     assert uncalled_steps({1: DEFINITIONS, 2: ast.parse(code)}).get(1, []) == uncalled

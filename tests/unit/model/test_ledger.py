@@ -30,7 +30,7 @@ def write(folder: Path, count: int = 5) -> Path:
     return folder / FILE
 
 
-def test_a_line_is_canonical_and_holds_the_previous_lines_hash(tmp_path: Path) -> None:
+def test_a_ledger_line_is_canonical_json_and_contains_the_hash_of_the_previous_line(tmp_path: Path) -> None:
     lines = write(tmp_path).read_bytes().split(b"\n")
     first, second = json.loads(lines[0]), json.loads(lines[1])
     assert lines[-1] == b"" and len(lines) == 6
@@ -151,7 +151,9 @@ def test_appending_works_after_a_line_longer_than_the_read_buffer(tmp_path: Path
 
 
 @given(st.data())
-def test_a_torn_line_is_kept_and_reported(tmp_path_factory: pytest.TempPathFactory, data: st.DataObject) -> None:
+def test_a_partly_written_ledger_line_is_kept_and_reported(
+    tmp_path_factory: pytest.TempPathFactory, data: st.DataObject
+) -> None:
     folder = tmp_path_factory.mktemp("run")
     path = write(folder, 4)
     whole = path.read_bytes()
@@ -168,7 +170,7 @@ def test_a_torn_line_is_kept_and_reported(tmp_path_factory: pytest.TempPathFacto
 
 
 @given(st.data())
-def test_the_chain_survives_if_the_event_that_reports_a_torn_line_is_also_torn(
+def test_the_hash_chain_stays_valid_after_two_interrupted_writes_in_a_row(
     tmp_path_factory: pytest.TempPathFactory, data: st.DataObject
 ) -> None:
     folder = tmp_path_factory.mktemp("run")
@@ -184,7 +186,7 @@ def test_the_chain_survives_if_the_event_that_reports_a_torn_line_is_also_torn(
     assert chain.events[-1]["event"] == "end" and TORN in {e.get("what") for e in chain.events}
 
 
-def test_an_incomplete_line_that_no_later_event_reports_breaks_the_chain(tmp_path: Path) -> None:
+def test_an_incomplete_line_breaks_the_hash_chain_unless_a_later_event_reports_it(tmp_path: Path) -> None:
     path = write(tmp_path)
     lines = path.read_bytes().split(b"\n")
     lines[2] = lines[2][:-7]

@@ -71,7 +71,7 @@ def test_the_digest_is_the_hash_of_the_canonical_file(tmp_path: Path) -> None:
     ],
     ids=lambda other: next(iter(other)),
 )
-def test_every_field_affects_the_digest(other: dict[str, Any]) -> None:
+def test_every_field_of_a_plan_affects_its_digest(other: dict[str, Any]) -> None:
     assert replace(PLAN, **other).digest != PLAN.digest
 
 
@@ -100,8 +100,8 @@ def test_a_partial_plan_covers_only_the_steps_that_need_approval() -> None:
         )
 
 
-def test_an_approval_covers_fewer_changes_but_never_more() -> None:
-    """Observed in kill tests: containers that were stopping when a destroy was killed had gone when it was resumed."""
+def test_an_approval_allows_a_subset_of_the_approved_changes_but_no_extra_change() -> None:
+    """In kill tests, a resumed destroy found fewer containers than approved, because some had stopped meanwhile."""
     gone = (
         Change("sw1", Action.REMOVE_CONTAINERS, ("a", "b"), Word.DESTROY),
         Change("sw1", Action.REMOVE_VOLUMES, ("data",), Word.DESTROY),
@@ -123,7 +123,7 @@ def test_an_approval_covers_fewer_changes_but_never_more() -> None:
             enforce(part, "90", "destroy", [*gone, more])
 
 
-def test_approval_compares_items_exactly_and_ignores_the_reason() -> None:
+def test_an_approval_compares_the_items_of_a_change_exactly_and_ignores_its_reason() -> None:
     approved = Change("sw1", Action.REMOVE_DATA, ("/srv/a b",), Word.DESTROY)
     plan = Plan("lab", {}, {}, (PlannedStep("90", "destroy", (approved,)),)).approved_part()
     for other in (("/srv/a",), ("/srv/a", "b"), ("/srv/a  b",), ("b",)):
@@ -132,7 +132,7 @@ def test_approval_compares_items_exactly_and_ignores_the_reason() -> None:
     enforce(plan, "90", "destroy", [replace(approved, because="another reason")])
 
 
-def test_changes_on_observed_hosts_must_match_exactly() -> None:
+def test_a_host_that_was_probed_during_planning_must_get_exactly_the_planned_changes() -> None:
     enforce(PLAN, "02", "second disk", [replace(change, because="x") for change in reversed(OBSERVED.changes)])
     elsewhere = Change("sw1", Action.MOUNT, ("/dev/b", "/elsewhere"))
     with pytest.raises(PlanMismatch) as caught:
@@ -154,7 +154,7 @@ def test_changes_on_observed_hosts_must_match_exactly() -> None:
             enforce(PLAN, "02", "second disk", changes)
 
 
-def test_changes_on_assumed_hosts_may_be_fewer_but_not_more() -> None:
+def test_a_host_that_was_not_probed_during_planning_may_get_fewer_changes_but_no_extra_ones() -> None:
     enforce(PLAN, "03", "swarm", ASSUMED.changes[1:])
     enforce(
         PLAN, "03", "swarm", [Change("sw2", Action.JOIN_SWARM, ("manager",)), Change("cluster", Action.SECRET, ("b",))]
@@ -171,7 +171,7 @@ def test_changes_on_assumed_hosts_may_be_fewer_but_not_more() -> None:
             enforce(PLAN, "03", "swarm", [*ASSUMED.changes, change])
 
 
-def test_an_unknown_or_unlisted_step_may_change_nothing() -> None:
+def test_a_step_that_is_unplannable_or_missing_from_the_plan_must_not_make_changes() -> None:
     enforce(PLAN, "04", "Consul", [])
     enforce(PLAN, "07", "Galera", [])
     with raises(Code.PLAN_MISMATCH) as caught:
@@ -197,7 +197,7 @@ def test_every_action_has_a_description_for_display() -> None:
     assert set(_SENTENCES) == set(Action)
 
 
-def test_todo_raises_if_a_planned_change_is_left_unapplied() -> None:
+def test_leaving_a_planned_change_unapplied_raises_an_error() -> None:
     changes = [Change("sw1", Action.MOUNT, ("/dev/b", "/data")), Change("sw2", Action.GUARD, ("/dev/b",))]
     with pytest.raises(AssertionError, match=r"guard$"), Todo(changes) as todo:
         assert todo.take(Action.MOUNT) == changes[:1] and todo.take(Action.MOUNT) == []

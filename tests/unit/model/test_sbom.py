@@ -25,7 +25,7 @@ def faults(text: str) -> Any:
     return JsonStrictValidator(SchemaVersion.V1_6).validate_str(text)
 
 
-def test_an_images_sbom_is_valid() -> None:
+def test_the_sbom_of_an_image_is_valid() -> None:
     labels = {PACKAGES: encode_packages(PURLS), BASE: "debian@sha256:" + "0" * 64}
     text = image_sbom("swarmbook/consul:0123456789ab-abababababab", "ab" * 32, labels)
     assert faults(text) is None

@@ -107,14 +107,14 @@ def test_all_fields_are_masked() -> None:
     assert "s3cr3t" not in json.dumps(bundle(table))
 
 
-def test_format_1_is_read_as_counts() -> None:
+def test_step_output_in_format_1_is_read_with_only_its_counts() -> None:
     old = {"data": {STEP_MIME: {"hosts": 3, "changes": 2, "checks": 4, "failed": 1}}}
     assert read_outputs([old]) == StepOutput(counts=Counts(3, 2, 4, 1))
     assert read_outputs([old, {"name": "stdout"}, old]).counts == Counts(6, 4, 8, 2)
 
 
 @pytest.mark.parametrize("data", [{"format": 99, "hosts": 3}, {"format": "x"}, {}])
-def test_unsupported_data_gives_an_empty_output(data: dict[str, Any]) -> None:
+def test_step_data_in_an_unsupported_format_is_read_as_empty(data: dict[str, Any]) -> None:
     assert read_outputs([{"data": {STEP_MIME: data}}]) == StepOutput()
     assert read_outputs([]) == read_outputs([{"data": {STEP_MIME: "text"}}]) == StepOutput()
 

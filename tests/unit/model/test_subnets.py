@@ -33,7 +33,7 @@ def test_route_conflicts_with_the_overlay_subnet_are_detected(route, conflict):
     assert read_routes({"routes": [json.dumps([route])]}).conflict("10.200.0.0/24") == conflict
 
 
-def test_a_refusal_names_the_node_and_a_free_subnet():
+def test_the_error_for_a_subnet_conflict_names_the_node_and_suggests_a_free_subnet():
     networks = {"sw1": Networks(("10.200.1.0/24",)), "sw2": Networks(("10.200.0.0/24",))}
     with raises(Code.SUBNET_TAKEN, "sw2", "overlay_subnet: 10.200.2.0/24"):
         refuse_conflict("overlay_subnet", SUBNETS, networks)

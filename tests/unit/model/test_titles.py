@@ -55,7 +55,7 @@ def test_the_registry_matches_the_notebook_headings_and_step_names(root: Path, n
 
 
 @pytest.mark.parametrize("section", ["check", "value"])
-def test_every_title_entry_is_used_and_distinct(section: Section) -> None:
+def test_every_display_title_is_used_and_distinct(section: Section) -> None:
     entries = titles()[section]
     assert len(set(entries.values())) == len(entries)
     for id, title in entries.items():
@@ -85,7 +85,7 @@ def test_a_table_displays_titles_and_keeps_ids_for_programs() -> None:
         table.raise_for_failures("swarmbook status PARAMS")
 
 
-def test_diff_and_report_display_titles(tmp_path: Path) -> None:
+def test_the_diff_and_the_report_show_titles_instead_of_ids(tmp_path: Path) -> None:
     def run(second: Check) -> Record:
         step = StepRecord("03", "build_swarm", "Put up the walls", "completed", checked=(WALL, second))
         return Record(tmp_path, chapters=(NotebookRecord("03", "build_swarm", "completed", steps=(step,)),))
@@ -100,6 +100,6 @@ def test_diff_and_report_display_titles(tmp_path: Path) -> None:
         assert "missing (FAILED, expected active)" in text
 
 
-def test_a_merged_row_shows_display_titles_for_its_values() -> None:
+def test_a_row_that_merges_several_hosts_shows_their_values_in_the_display_wording() -> None:
     table = CheckTable(Check(f"n{n}", "clock", "close", f"{n} s apart at most", True) for n in range(5))
     assert ", ".join(f"n{n}: at most {n} s apart" for n in range(5)) in table.to_html()

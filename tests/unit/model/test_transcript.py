@@ -63,7 +63,7 @@ def test_commands_are_masked_and_only_failures_keep_their_output() -> None:
     assert len(transcript.since(1)) == 1
 
 
-def test_commands_are_written_to_the_runs_ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_commands_are_written_to_the_ledger_of_the_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     register("s3cr3t-value")
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(tmp_path))
     Transcript().record("sw1", "x s3cr3t-value\ny", 1, 0.1, "s3cr3t-value")

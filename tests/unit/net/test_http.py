@@ -88,7 +88,7 @@ def test_a_response_that_arrives_too_slowly_times_out(serve: Serve, session: req
         session.get(serve(trickle), timeout=30)
 
 
-def test_a_streamed_response_is_not_limited(serve: Serve, session: requests.Session) -> None:
+def test_a_streamed_response_is_exempt_from_the_size_and_time_limits(serve: Serve, session: requests.Session) -> None:
     with session.get(serve(endless), timeout=30, stream=True) as response:
         assert len(next(response.iter_content(1 << 16))) > 0
 

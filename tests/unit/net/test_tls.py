@@ -88,7 +88,7 @@ def get(port: int, name: str, authority: CertificateAuthority, leaf: Leaf | None
 def test_the_certificate_must_name_the_node(
     serve: Serve, authorities: dict[Purpose, CertificateAuthority], leaves: dict[Purpose, Leaf]
 ) -> None:
-    """All nodes appear at 127.0.0.1 through tunnels and published ports."""
+    """The address cannot identify a node, because tunnels and published ports put every node at 127.0.0.1."""
     consul = authorities[Purpose.CONSUL]
     with serve(leaves[Purpose.CONSUL]) as port:
         assert get(port, "sw1", consul) == "ok"
@@ -101,7 +101,8 @@ def test_the_certificate_must_name_the_node(
             context = NamedContext.of(name, consul.bundle)
             with socket.create_connection(("127.0.0.1", port)) as raw:
                 if fits:
-                    context.wrap_socket(raw, server_hostname="127.0.0.1").close()  # as pymysql does
+                    # Pass the address as the server name, as PyMySQL does.
+                    context.wrap_socket(raw, server_hostname="127.0.0.1").close()
                 else:
                     with pytest.raises(ssl.SSLCertVerificationError, match="sw2"):
                         context.wrap_socket(raw, server_hostname="127.0.0.1")
@@ -114,7 +115,7 @@ def test_public_cas_are_not_trusted(authorities: dict[Purpose, CertificateAuthor
 
 
 @pytest.mark.parametrize("shown", list(USES), ids=lambda purpose: purpose.value)
-def test_no_node_certificate_authenticates_to_an_engine(
+def test_a_docker_engine_rejects_every_node_certificate_as_a_client_certificate(
     shown: Purpose, serve: Serve, authorities: dict[Purpose, CertificateAuthority], leaves: dict[Purpose, Leaf]
 ) -> None:
     """Even an engine's own certificate is rejected as a client certificate, because it is valid only for servers."""
@@ -140,7 +141,7 @@ def test_a_certificate_is_rejected_for_another_purpose(
 
 
 @pytest.mark.parametrize(("offered", "used"), [(b"1.45", "1.45"), (b"1.52", "1.51"), (b"1.100", "1.51")])
-def test_the_engines_api_version_is_negotiated(serve, authorities, leaves, offered, used):
+def test_the_api_version_is_negotiated_with_the_docker_engine(serve, authorities, leaves, offered, used):
     authority = authorities[Purpose.ENGINE]
     with serve(leaves[Purpose.ENGINE], headers=b"Api-Version: %b\r\n" % offered) as port:
         engine = connect("sw1", Endpoint("127.0.0.1", port), authority.file, issue_operator_certificate(authority))

@@ -39,7 +39,7 @@ def test_lab_names_are_replaced_only_in_example_commands(written: str, expected:
 
 
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem[:2])
-def test_no_notebook_command_keeps_a_lab_name_after_replacement(path: Path) -> None:
+def test_notebook_commands_contain_no_lab_names_after_they_are_adapted_to_a_cluster(path: Path) -> None:
     for cell in json.loads(path.read_text("utf-8"))["cells"]:
         if cell["cell_type"] == "markdown":
             text = "".join(cell["source"])

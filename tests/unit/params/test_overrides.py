@@ -34,7 +34,7 @@ def cli(*arguments: str) -> tuple[int, str]:
     return result.exit_code, result.output
 
 
-def test_an_override_is_parsed_as_its_parameters_type(file: Path) -> None:
+def test_an_override_is_converted_to_the_type_of_its_parameter(file: Path) -> None:
     given = {
         "wait_timeout=90": ("wait_timeout", 90),
         "lab_hourly_cost=0.5": ("lab_hourly_cost", 0.5),
@@ -96,7 +96,7 @@ def test_a_plan_requires_the_overrides_that_it_was_made_with(file: Path, home: P
     assert code == 2 and "-p wait_timeout" in output and "swarmbook run params/lab.yaml -p" in output
 
 
-def test_the_runs_option_conflicts_with_a_runs_store_override(file: Path) -> None:
+def test_combining_the_runs_option_with_an_override_of_runs_store_is_refused(file: Path) -> None:
     code, output = cli("run", str(file), "--runs", "s3://one", "-p", "runs_store=s3://two")
     assert code == 2 and "-p runs_store:" in output
 

@@ -161,7 +161,7 @@ def test_an_invalid_node_name_is_refused_with_a_valid_suggestion(
     assert f"fix: {near};" in message and given in message and "^[" not in message
 
 
-def test_a_conflict_with_a_default_is_reported_at_line_one(tmp_path: Path) -> None:
+def test_an_error_about_a_parameter_that_the_file_omits_is_reported_at_line_one(tmp_path: Path) -> None:
     assert "line 1: certificate_renew_days" in error_for(tmp_path, "\n\ncertificate_days: 20")
 
 
@@ -203,7 +203,7 @@ def test_all_mistakes_are_reported_at_once_in_order(tmp_path: Path) -> None:
     assert message.count("fix:") == 7
 
 
-def test_a_mistake_causes_no_follow_up_errors(tmp_path: Path) -> None:
+def test_one_invalid_parameter_causes_no_follow_up_errors(tmp_path: Path) -> None:
     message = error_for(tmp_path, "nodes: sw1 sw2 sw3 sw4 sw5\nswarm_managers: 5\ngalera_nodes: [sw4, sw5]\n")
     assert "1 mistake " in message, message
 
@@ -270,7 +270,8 @@ def test_any_values_either_validate_or_raise_a_parameter_error(tmp_path: Path, v
         return
     for name, value in values.items():
         intended = ("", []) if value is None else (False, "no") if value is False else (value,)
-        assert name == "hosts" or getattr(params, name) in intended  # a bare address gets a name
+        # A host that is listed only by its address gets a generated name.
+        assert name == "hosts" or getattr(params, name) in intended
     file.write_text(yaml.safe_dump(params.model_dump()))
     assert load_params(file) == params
 
@@ -306,7 +307,7 @@ def test_a_phase_cannot_read_values_derived_from_undeclared_parameters(phase: st
         getattr(Params().view(phase), method)()
 
 
-def test_managers_and_members_follow_the_node_lists() -> None:
+def test_swarm_managers_and_galera_members_are_derived_from_the_node_parameters() -> None:
     params = Params(nodes=["a1", "b1", "c1", "d1"], swarm_managers=3, galera_nodes=["d1", "b1"])
     assert (params.managers(), params.members()) == (["a1", "b1", "c1"], ["d1", "b1"])
     assert Params().members() == ["sw1", "sw2", "sw3"]
@@ -345,7 +346,7 @@ def test_every_parameter_has_help_and_phases() -> None:
         assert set(field.json_schema_extra["phases"]) <= set(PHASES), name  # type: ignore[index,arg-type,call-overload]
 
 
-def test_no_default_is_a_secret() -> None:
+def test_no_parameter_has_a_literal_secret_as_its_default() -> None:
     assert all(Params.model_fields[name].default == "generate" for name in SECRETS)
 
 

@@ -107,7 +107,7 @@ def test_utf8mb4_is_the_default_unless_the_operator_chooses_a_character_set():
     assert "utf8mb4" not in settings_of(Params(mariadb_settings=["collation-server=latin1_bin"]), utf8mb4=True)
 
 
-def test_the_later_setting_wins_regardless_of_spelling(tmp_path: Path) -> None:
+def test_a_later_setting_overrides_an_earlier_one_even_if_its_name_is_spelled_differently(tmp_path: Path) -> None:
     (tmp_path / "my.cnf").write_text("[mysqld]\nmax-connections=500\n")
     file = f"file:{tmp_path}/my.cnf"
     assert settings_of(Params(mariadb_settings=[file, "max_connections=77"])).splitlines()[2:] == ["max_connections=77"]

@@ -24,7 +24,7 @@ def test_the_dev_container_uses_a_supported_python(root: Path, definition: Any) 
     assert version in SpecifierSet(required)
 
 
-def test_the_dev_container_installs_the_environment_that_is_on_its_path(root: Path, definition: Any) -> None:
+def test_the_dev_container_has_its_installed_python_environment_on_its_path(root: Path, definition: Any) -> None:
     program, *targets = shlex.split(definition["postCreateCommand"])
     recipe = subprocess.run([program, "-nB", *targets], cwd=root, capture_output=True, text=True, check=True).stdout
     (environment,) = re.findall(r"^\$\{containerWorkspaceFolder\}/(\S+?)/bin:", definition["remoteEnv"]["PATH"])

@@ -21,7 +21,7 @@ def _contracts(root: Path) -> dict[str, dict[str, object]]:
     return {contract["id"]: contract for contract in settings["contracts"]}
 
 
-def test_imports_satisfy_the_contracts(root: Path, monkeypatch: object) -> None:
+def test_imports_satisfy_the_layer_rules_in_pyproject_toml(root: Path, monkeypatch: object) -> None:
     assert importlinter.lint_imports(config_filename=str(root / "pyproject.toml"), no_cache=True) == 0
 
 

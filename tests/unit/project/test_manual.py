@@ -23,7 +23,7 @@ def test_yaml_examples_use_existing_parameters() -> None:
     assert "standby_of" in names and names - set(Params.model_fields) == set()
 
 
-def test_every_decision_that_the_code_cites_has_a_heading() -> None:
+def test_every_design_decision_that_the_code_cites_has_a_heading_in_the_manual() -> None:
     pages = "\n".join(page.read_text() for page in (ROOT / "docs" / "decisions").glob("*.md"))
     headings = re.findall(r"^## (\d{4}) ", pages, re.MULTILINE)
     sources = [path for pattern in ("*.py", "*.yaml") for path in (ROOT / "swarmbook").rglob(pattern)]

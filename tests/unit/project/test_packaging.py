@@ -72,7 +72,9 @@ def test_the_conda_environment_installs_the_lock_files(
 
 
 @pytest.mark.parametrize("name", LOCKS)
-def test_every_requirement_is_locked_within_its_bounds(root: Path, project: dict[str, Any], name: str) -> None:
+def test_the_locked_version_of_every_requirement_is_within_its_declared_range(
+    root: Path, project: dict[str, Any], name: str
+) -> None:
     pinned = locked(root, name)
     backend = tomllib.loads((root / "pyproject.toml").read_text())["build-system"]["requires"]
     extras = [line for extra in LOCKS[name] for line in project["optional-dependencies"][extra]]
@@ -85,7 +87,7 @@ def test_every_requirement_is_locked_within_its_bounds(root: Path, project: dict
 
 
 @pytest.mark.parametrize("version", ["3.10", "3.11", "3.12", "3.13"])
-def test_one_version_is_locked_on_each_python_and_in_each_environment(
+def test_all_lock_files_pin_the_same_version_of_each_package_per_python(
     root: Path, project: dict[str, Any], version: str
 ) -> None:
     marker_values = {"python_version": version, "python_full_version": f"{version}.7", "sys_platform": "linux", "os_name": "posix", "platform_python_implementation": "CPython", "implementation_name": "cpython"}  # fmt: skip

@@ -105,7 +105,7 @@ def next_commands() -> Iterator[tuple[str, str]]:
                 yield source, command
 
 
-def test_the_next_command_of_every_error_and_alert_parses() -> None:
+def test_the_command_that_each_error_or_alert_suggests_can_be_parsed() -> None:
     found, wrong = sorted(set(next_commands())), []
     for source, line in found:
         name, *rest = (VALUES.get(word, word) for word in shlex.split(line))

@@ -9,13 +9,13 @@ from swarmbook.base.errors import WorldError
 from swarmbook.testing.errors import raises
 
 
-def test_raises_passes_if_the_code_and_the_name_match() -> None:
+def test_the_raises_helper_passes_if_the_error_has_the_expected_code_and_name() -> None:
     with raises(Code.KEY_GONE, "n1") as caught:
         raise WorldError("the key is gone", where="n1", code=Code.KEY_GONE)
     assert caught.value.where == "n1"
 
 
-def test_raises_fails_on_a_wrong_code_a_missing_name_or_no_error() -> None:
+def test_the_raises_helper_fails_on_a_wrong_code_a_missing_name_or_no_error() -> None:
     with pytest.raises(AssertionError, match="unexpected"), raises(Code.KEY_GONE):
         raise WorldError("the key is gone")
     with pytest.raises(AssertionError, match="n2"), raises(Code.KEY_GONE, "n2"):

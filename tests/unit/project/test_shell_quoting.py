@@ -65,7 +65,7 @@ def _resolved_config(config: Path, name: str) -> dict[str, str]:
 
 
 @pytest.mark.skipif(shutil.which("ssh") is None, reason="no OpenSSH client on this computer")
-def test_openssh_reads_the_files_of_a_folder_with_any_name(odd: Cluster) -> None:
+def test_openssh_reads_a_clusters_files_even_if_the_folder_name_has_special_characters(odd: Cluster) -> None:
     for name in ("sw1", "sw2", "sw2.jump"):
         result = _resolved_config(odd.ssh_config, name)
         # `ssh -G` prints the path without expanding its % tokens.

@@ -183,13 +183,13 @@ def _sign(run: Path, key: Path) -> None:
     (run / "manifest.json.sig").write_bytes(done.stdout)
 
 
-def test_a_signature_on_an_unsigned_manifest_is_detected(unsigned: Path, home: Path) -> None:
+def test_a_signature_is_reported_if_the_manifest_names_no_signer(unsigned: Path, home: Path) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / "foreign")], check=True)
     _sign(unsigned, home / "foreign")
     assert_finding(unsigned, "SHA256:", "unsigned", error=Code.RECORD_FOREIGN_KEY)
 
 
-def test_a_public_key_that_did_not_sign_is_detected(run: Path, home: Path) -> None:
+def test_a_stored_public_key_that_does_not_match_the_signature_is_detected(run: Path, home: Path) -> None:
     """There is no allowed signers file, and signer.pub is not the key that made the signature."""
     for name in SIGNER_FILES:
         (home / name).unlink()
@@ -203,7 +203,7 @@ def test_a_public_key_that_did_not_sign_is_detected(run: Path, home: Path) -> No
     assert_finding(run, "signer.pub", error=Code.RECORD_FOREIGN_KEY)
 
 
-def test_missing_foreign_and_truncated_signatures_are_detected(run: Path, home: Path) -> None:
+def test_a_signature_that_is_missing_truncated_or_made_with_another_key_is_detected(run: Path, home: Path) -> None:
     signature = (run / "manifest.json.sig").read_bytes()
     (run / "manifest.json.sig").unlink()
     assert_finding(run, "manifest.json.sig", "missing", "SHA256:")

@@ -24,19 +24,22 @@ def entities(folder: Path) -> dict[str, dict[str, Any]]:
     return {entity["@id"]: entity for entity in json.loads((folder / crate.FILE).read_text())["@graph"]}
 
 
-def test_the_crate_describes_the_run(cluster: Cluster, recorded: Recorded) -> None:
+def test_the_ro_crate_metadata_describes_the_run(cluster: Cluster, recorded: Recorded) -> None:
     folder = recorded(cluster, status="failed")
     known = entities(folder)
     run, notebook = known["#run"], known["#notebook-02"]
     assert run["actionStatus"] == notebook["actionStatus"] == "http://schema.org/FailedActionStatus"
     assert "one of two" in notebook["error"]
-    assert notebook["result"] == {"@id": "02_post_provision.ipynb"} and "#notebook-05" not in known  # not reached
+    # Notebook 05 is missing from the crate, because the run did not reach it.
+    assert notebook["result"] == {"@id": "02_post_provision.ipynb"} and "#notebook-05" not in known
     assert notebook["startTime"] >= run["startTime"] and run["description"].startswith("1 step, 1 change, ")
     assert known["#parameter-nodes"]["value"] == '["sw1", "sw2"]'
     assert known["#parameter-mariadb_password"]["value"] == "generate"
 
 
-def test_the_crate_lists_the_files_and_is_covered_by_the_manifest(cluster: Cluster, recorded: Recorded) -> None:
+def test_the_ro_crate_metadata_lists_the_files_and_is_covered_by_the_manifest(
+    cluster: Cluster, recorded: Recorded
+) -> None:
     folder = recorded(cluster)
     parts = {part["@id"] for part in entities(folder)["./"]["hasPart"]}
     covered = {entry["path"] for entry in json.loads((folder / "manifest.json").read_text())["files"]}
@@ -61,7 +64,7 @@ def command_blocks(root: Path) -> list[str]:
 
 
 def run_blocks(root: Path, folder: Path) -> list[subprocess.CompletedProcess[str]]:
-    """Run the page's blocks in a run's folder. `make check-crate` runs the one that needs the validator."""
+    """Run the documented commands in a run's folder. The validator's block is left to `make check-crate`."""
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
     return [
         subprocess.run(
@@ -86,7 +89,9 @@ def test_the_documented_commands_verify_a_run(cluster: Cluster, recorded: Record
     assert files.stdout == statement.stdout == ""
 
 
-def test_the_documented_commands_detect_changes(cluster: Cluster, recorded: Recorded, root: Path) -> None:
+def test_the_documented_verification_commands_detect_a_modified_run(
+    cluster: Cluster, recorded: Recorded, root: Path
+) -> None:
     folder = recorded(cluster, signing=Signing(cluster))
     (folder / "summary.json").write_text("{}")
     _, signature, files, statement = run_blocks(root, folder)

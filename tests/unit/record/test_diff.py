@@ -94,7 +94,7 @@ CHECKS = st.lists(
 )
 
 
-@settings(max_examples=15)  # each example writes and signs two runs
+@settings(max_examples=15)  # few examples, because each one writes and signs two runs
 @given(CHECKS, CHECKS)
 def test_the_diff_counts_every_check_of_both_runs(
     tmp_path_factory: pytest.TempPathFactory, recorded: Recorded, old: list[Check], new: list[Check]

@@ -146,7 +146,9 @@ def test_genuine_runs_are_accepted(runs: Path, started: list[dict[str, Any]]) ->
     assert cli("run", "--resume", runs / THIRD)[0] == 0 and started[0]["params"].packages == []
 
 
-def test_a_genuine_copy_is_accepted(runs: Path, home: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_an_unmodified_copy_of_a_run_passes_the_audit_if_its_run_id_is_given(
+    runs: Path, home: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
     copy = shutil.copytree(runs / THIRD, tmp_path_factory.mktemp("auditor") / "what-ana-sent")
     options = ("--allowed-signers", home / "clusters/lab/allowed_signers")
     assert_refused(Code.RECORD_REPLAYED, "--run " + THIRD, of=copy, options=options)
@@ -199,8 +201,8 @@ def test_a_run_signed_with_an_expired_key_is_refused(runs: Path, home: Path) -> 
     assert_refused(Code.RECORD_FOREIGN_KEY, of=runs / THIRD, options=("--allowed-signers", home / "ours"))
 
 
-def test_a_replayed_run_is_refused(runs: Path) -> None:
-    """The record of a successful run could otherwise replace that of a failed one."""
+def test_an_old_run_copied_under_a_new_run_id_is_refused(runs: Path) -> None:
+    """Otherwise an attacker could replace the record of a failed run with a copy of a successful one."""
     replayed = shutil.copytree(runs / FIRST, runs / "2026-11-23T15-05-00Z")
     assert_refused(Code.RECORD_REPLAYED, f"found {FIRST}", "expected 2026-11-23T15-05-00Z", of=replayed)
     shutil.rmtree(runs / THIRD)
@@ -230,7 +232,9 @@ def test_a_deleted_newest_run_is_detected(runs: Path) -> None:
     assert status == 1 and THIRD in output and "missing" in output, output
 
 
-def test_an_inserted_run_is_detected(runs: Path, home: Path, recorded: Recorded, cluster: Cluster) -> None:
+def test_a_run_inserted_between_two_recorded_runs_is_detected(
+    runs: Path, home: Path, recorded: Recorded, cluster: Cluster
+) -> None:
     added = runs / "2026-11-23T15-01-30Z"
     shutil.copytree(runs / SECOND, added)
     rewrite(added, lambda event: event.update(run=added.name) if event["event"] == "run" else None)
@@ -266,7 +270,7 @@ def test_the_envelope_of_another_run_is_refused(runs: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["_STATEMENT_TYPE", "_PREDICATE_TYPE", "_BUILD_TYPE"])
-def test_a_statement_in_a_newer_format_is_unsupported_rather_than_forged(
+def test_an_in_toto_statement_in_a_newer_format_is_reported_as_unsupported_not_as_forged(
     runs: Path, cluster: Cluster, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     folder = runs / THIRD
@@ -302,7 +306,7 @@ def test_an_unsigned_run_without_allowed_signers_is_not_trusted(home: Path, reco
     assert code == 2 and "signer.pub" in output
 
 
-def test_after_remembering_a_key_other_keys_are_refused(
+def test_once_the_auditor_trusts_a_key_runs_signed_with_other_keys_are_refused(
     runs: Path, attacker: Path, monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     """An auditor without an allowed signers file trusts no run until a key is remembered."""

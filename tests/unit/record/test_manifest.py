@@ -154,7 +154,7 @@ def test_the_run_that_destroys_the_cluster_can_be_signed(cluster: Cluster, home:
     assert not cluster.folder.exists()
 
 
-def test_a_run_that_fails_before_there_is_a_cluster_is_signed(home: Path, recorded: Recorded) -> None:
+def test_a_run_is_signed_even_if_it_fails_before_the_cluster_exists(home: Path, recorded: Recorded) -> None:
     """Once allowed signers exist, an unsigned run would look as if its signature had been removed."""
     fresh = Cluster("fresh", home)
     folder = recorded(fresh, status="failed", signing=Signing(fresh))
@@ -185,7 +185,9 @@ def test_a_key_at_the_legacy_location_is_used(cluster: Cluster) -> None:
     assert Signing(cluster).fingerprint() == fingerprint(public)
 
 
-def test_an_explicit_key_takes_precedence(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_explicitly_given_signing_key_takes_precedence(
+    cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     a, b = key(home / "a"), key(home / "b")
     assert Signing(cluster, str(home / "a")).fingerprint() == fingerprint(a)
     monkeypatch.setenv("SWARMBOOK_SIGNING_KEY", str(home / "b"))

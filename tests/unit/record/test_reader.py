@@ -50,7 +50,7 @@ def record(folder: Path, *events: Event) -> Record:
     return from_chain(folder, read_chain((folder / "ledger.jsonl").read_bytes()))
 
 
-def test_events_between_start_and_end_belong_to_the_step(tmp_path: Path) -> None:
+def test_events_between_the_start_and_end_of_a_step_are_assigned_to_that_step(tmp_path: Path) -> None:
     plan = {"step": "disk", "changes": [{"host": "sw1", "action": "wipe-disk", "things": ["/dev/vdb"], "detail": "wiped", "word": "DESTROY"}]}  # fmt: skip
     found = record(
         tmp_path,
@@ -135,7 +135,7 @@ def test_the_plan_and_its_approvals_are_read(tmp_path: Path) -> None:
     )
 
 
-def test_error_codes_the_resumed_run_and_the_note_are_read(tmp_path: Path) -> None:
+def test_a_record_includes_its_error_codes_its_note_and_the_run_that_it_resumes(tmp_path: Path) -> None:
     Ledger(tmp_path).append("run", format=1, parent={"run": "p", "status": "failed", "head": "h"}, note="a rehearsal")
     Ledger(tmp_path).extend(
         [step("One"), ("check", {**PASSED, "code": "disk-full"}), ("check", {**PASSED, "code": "of-a-later-swarmbook"})]
@@ -162,7 +162,7 @@ def test_unknown_events_are_skipped(tmp_path: Path) -> None:
     assert found.run == "r" and found.broken.startswith("line 1")
 
 
-def test_strict_reading_needs_an_intact_hash_chain(cluster: Cluster, recorded: Recorded) -> None:
+def test_read_unbroken_refuses_a_ledger_with_a_broken_hash_chain(cluster: Cluster, recorded: Recorded) -> None:
     folder = recorded(cluster)
     strict, lenient = read_unbroken(folder), read_record(folder)
     assert strict.checks and [c for _, c in strict.checks] == [c for _, c in lenient.checks]

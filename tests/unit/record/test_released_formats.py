@@ -160,7 +160,9 @@ def test_a_saved_run_can_be_resumed(run: Path) -> None:
     assert parent.head == json.loads((run / "manifest.json").read_text())["ledger"]["head"]
 
 
-def test_the_serialization_is_unchanged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rewriting_the_events_of_a_saved_run_gives_identical_bytes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Rewriting the events of a saved run in the current format gives identical bytes."""
     kept = KEPT / f"run-format-{ledgers.FORMAT}"
     raw = (kept / "ledger.jsonl").read_bytes()

@@ -153,7 +153,9 @@ def test_resume_refuses_conflicting_parameters_and_options(killed: Callable[...,
     assert code == 2 and "swarm_managers: 2 managers" in output and "runs/lab/odd" in output
 
 
-def test_the_new_run_links_to_the_resumed_one(killed: Callable[..., Path], cluster: Cluster, home: Path) -> None:
+def test_a_resuming_run_stores_a_link_to_the_run_that_it_resumes(
+    killed: Callable[..., Path], cluster: Cluster, home: Path
+) -> None:
     parent = read_run_to_resume(killed(["01", "02"], ["01"]))
     folder = home / "runs" / "lab" / "again"
     folder.mkdir()

@@ -57,7 +57,7 @@ def test_a_key_is_looked_up_in_every_allowed_signers_file(cluster: Cluster, sign
     assert verdict.key == Signing(cluster).fingerprint()
 
 
-def test_validity_is_checked_at_signing_time(utc: None, home: Path) -> None:
+def test_a_keys_validity_period_is_checked_against_the_signing_time(utc: None, home: Path) -> None:
     """The saved run was signed before its key expired."""
     line = (KEPT / "run-format-1.allowed_signers").read_text()
     signers = home / "signers"
@@ -158,7 +158,7 @@ def test_verification_fails_without_ssh_keygen(
         verify(b"m", signature, [])
 
 
-def test_validity_is_checked_with_timezone_aware_times(cluster: Cluster, signature: Path) -> None:
+def test_a_keys_validity_period_is_checked_with_timezone_aware_times(cluster: Cluster, signature: Path) -> None:
     allowed = cluster.folder / "allowed_signers"
     allowed.write_text(allowed.read_text().replace("namespaces=", 'valid-after="20200601",namespaces='))
     assert verify(b"m", signature, [allowed], datetime(2020, 6, 3, tzinfo=timezone.utc)).principal

@@ -108,13 +108,13 @@ def test_spans_closer_than_a_pixel_are_merged_into_one_bar() -> None:
     assert timeline(work).count('class="work"') == 2
 
 
-def test_overlapping_spans_count_once() -> None:
+def test_overlapping_time_spans_count_once_in_the_total_duration() -> None:
     assert total_duration([(0, 2), (1, 3), (5, 6)]) == 4 and total_duration([]) == 0
     assert "sw1 4.0 s, of 6.0 s" in timeline([("sw1", 0, 2), ("sw1", 1, 3), ("sw1", 5, 6)])
 
 
 def test_the_timeline_has_a_separate_row_for_work_on_the_control_host() -> None:
-    """Building images takes half of a first run, and no host runs a command during that time."""
+    """Without this row, the local image builds would appear as a gap that lasts half of a first run."""
     work = with_control_host([(0, 5), (7, 9)], [("sw10", 2, 3), ("sw9", 2.5, 4)])
     assert work[:3] == [("this computer", 0, 2), ("this computer", 4, 5), ("this computer", 7, 9)]
     assert "this computer 5.0 s, sw9 1.5 s, sw10 1.0 s" in timeline(work)

@@ -75,7 +75,7 @@ def interactive(cell: Cell, monkeypatch: pytest.MonkeyPatch) -> Cell:
     return cell
 
 
-def test_a_steps_activity_is_updated_and_then_cleared(interactive: Cell) -> None:
+def test_the_progress_line_of_a_step_is_updated_and_then_cleared(interactive: Cell) -> None:
     """There is always exactly one output, so that the saved notebook does not depend on the step's duration."""
     secrets.register("swordfish-swordfish")
     with (
@@ -91,14 +91,16 @@ def test_a_steps_activity_is_updated_and_then_cleared(interactive: Cell) -> None
     assert interactive.lines == [""]
 
 
-def test_a_steps_activity_is_also_cleared_after_an_error(interactive: Cell) -> None:
+def test_the_progress_line_of_a_step_is_also_cleared_after_an_error(interactive: Cell) -> None:
     with pytest.raises(ZeroDivisionError), ActivityLine(every_s=0.01):
         until(lambda: interactive.lines[-1].endswith(" s · working"))
         _ = 1 / 0
     assert interactive.lines[-1] == ""
 
 
-def test_a_run_writes_the_activity_to_its_folder(cell: Cell, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_a_run_writes_its_current_activity_to_a_file_in_its_folder(
+    cell: Cell, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     monkeypatch.setattr(IPython, "get_ipython", lambda: SimpleNamespace(kernel=object()))
     with ActivityLine(every_s=60):
         assert cell.lines == [""], "an interactive kernel shows the line"
@@ -122,7 +124,7 @@ def test_a_wait_reports_its_last_observed_state(interactive: Cell) -> None:
     assert progress_line(0) == "0 s · working", "a finished wait is not shown"
 
 
-def test_a_long_activity_is_truncated(interactive: Cell) -> None:
+def test_a_long_activity_description_is_truncated_in_the_progress_line(interactive: Cell) -> None:
     with doing("sw1", "x" * 500):
         assert len(progress_line(1)) < 160 and progress_line(1).endswith("…")
 

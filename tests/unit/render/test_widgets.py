@@ -19,7 +19,7 @@ from swarmbook.testing.errors import raises
 from tests.unit.steps import make_step
 
 
-def test_only_the_exact_word_confirms() -> None:
+def test_the_confirmation_prompt_accepts_only_the_exact_word() -> None:
     confirmations: list[int] = []
     box = confirm_box("DESTROY", ["sw1: <everything>"], lambda: confirmations.append(1))
     assert box.button.disabled and "&lt;everything&gt;" in box.children[0].value
@@ -70,5 +70,5 @@ def test_a_confirmation_is_valid_once_and_only_for_the_listed_changes(shown: lis
         step(book, ["data"], done)
 
 
-def test_a_test_process_is_not_interactive() -> None:
+def test_a_pytest_process_is_not_treated_as_an_interactive_kernel() -> None:
     assert not is_interactive_kernel()

@@ -125,7 +125,7 @@ def test_transient_http_errors_are_retried(home: Path, listener: Listener) -> No
     assert len(listener.bodies) == 4
 
 
-def test_an_endless_response_counts_as_a_failure(home: Path, listener: Listener) -> None:
+def test_an_endless_webhook_response_counts_as_a_failure(home: Path, listener: Listener) -> None:
     listener.endless, listener.answers = True, [200]
     lines = call_hooks(resolve_hooks(Params(on_finish=listener.url), home), result(home), "lab", "run", 0.2)
     assert lines == ["on_finish: ConnectionError"]
@@ -170,7 +170,7 @@ def test_a_failing_or_hanging_program_is_reported_and_killed(home: Path) -> None
     "error",
     [requests.exceptions.InvalidURL("x"), urllib3.exceptions.LocationParseError("x"), OSError(7, "too long"), UnicodeError("x"), ValueError("embedded null byte")],
 )  # fmt: skip
-def test_a_hooks_exception_is_reported_in_one_line(
+def test_an_exception_in_a_hook_is_reported_in_one_line(
     home: Path, monkeypatch: pytest.MonkeyPatch, error: Exception
 ) -> None:
     def fails(*_: Any, **__: Any) -> Any:

@@ -85,7 +85,7 @@ def test_every_template_is_a_string_literal() -> None:
     assert not violations, "\n".join(violations)
 
 
-def test_only_known_modules_construct_scripts() -> None:
+def test_only_the_allowed_modules_construct_script_objects_directly() -> None:
     places = {str(file.relative_to(ROOT)) for file, _, _ in _calls("Script")}
     # Two modules may construct a Script besides commands.py: probe.py adds its prologue to a script, and logs.py loads
     # the packaged logs.sh.

@@ -108,7 +108,7 @@ def settings_for(file: Path) -> RouteSettings:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_the_result_matches_ssh_dash_g(config: Path, name: str) -> None:
+def test_the_parsed_ssh_configuration_matches_what_openssh_resolves(config: Path, name: str) -> None:
     if shutil.which("ssh") is None:
         pytest.skip("no ssh on this computer (apt-get install openssh-client)")
     result = subprocess.run(

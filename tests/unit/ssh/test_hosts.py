@@ -117,7 +117,7 @@ def test_a_timeout_kills_the_remote_command(fleet: Callable[..., Fleet], tmp_pat
     assert host.run("echo again").stdout == "again\n"
 
 
-def test_unlimited_output_is_cut_off(fleet: Callable[..., Fleet]) -> None:
+def test_endless_command_output_is_cut_off_at_the_size_limit(fleet: Callable[..., Fleet]) -> None:
     """Without the limit, 650 MiB were buffered in 8 s."""
     host = fleet()["sw1"]
     for flood in ("yes", "yes >&2", "yes & yes >&2"):
@@ -128,7 +128,7 @@ def test_unlimited_output_is_cut_off(fleet: Callable[..., Fleet]) -> None:
 
 
 def test_the_deadline_applies_while_output_keeps_arriving(fleet: Callable[..., Fleet]) -> None:
-    """A host may ignore the remote `timeout` command."""
+    """The deadline is also enforced locally, because a host may ignore the remote `timeout` command."""
     connection = fleet()["sw1"].connection()
     began = time.monotonic()
     with pytest.raises(TimeoutError):
@@ -226,7 +226,7 @@ def test_a_command_uses_the_hosts_default_timeout(fleet: Callable[..., Fleet]) -
 def test_a_truncated_upload_does_not_replace_the_file(
     fleet: Callable[..., Fleet], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A lost connection looks like end of file on the node."""
+    """The node must check the size, because it cannot tell a lost connection from the end of the file."""
     host, target = fleet()["sw1"], tmp_path / "settings"
     target.write_text("before")
     cut = hosts.execute
@@ -272,7 +272,7 @@ def test_forward_relays_data_until_the_context_exits(fleet: Callable[..., Fleet]
             pass
 
 
-def test_a_forward_to_a_closed_port_closes_the_connection(fleet: Callable[..., Fleet]) -> None:
+def test_forwarding_to_a_closed_port_closes_the_local_connection(fleet: Callable[..., Fleet]) -> None:
     host = fleet()["sw1"]
     with (
         host.forward("127.0.0.1", free_port()) as port,
@@ -354,11 +354,13 @@ def test_the_operators_ssh_config_is_ignored(fleet: Callable[..., Fleet], operat
     assert not (operator / "was-used").exists()
 
 
-def test_the_operators_keys_are_not_offered(fleet: Callable[..., Fleet], server: Server, operator: Path) -> None:
+def test_the_personal_ssh_keys_of_the_operator_are_not_offered_to_a_node(
+    fleet: Callable[..., Fleet], server: Server, operator: Path
+) -> None:
     assert_operator_key_is_not_offered(fleet(), server, operator)
 
 
-def test_the_operators_agent_is_not_used(
+def test_the_ssh_agent_of_the_operator_is_not_used(
     fleet: Callable[..., Fleet], server: Server, operator: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Pytest's folder is too long, because a socket path is limited to 107 characters.
@@ -414,7 +416,7 @@ def test_a_server_without_a_banner_times_out(fleet: Callable[..., Fleet], monkey
 def test_a_lost_connection_is_reported_and_then_reopened(fleet: Callable[..., Fleet]) -> None:
     host = fleet()["sw1"]
     host.run("true")
-    host.connection().transport.sock.shutdown(socket.SHUT_RDWR)  # as when a cable is pulled
+    host.connection().transport.sock.shutdown(socket.SHUT_RDWR)  # simulate a pulled network cable
     with raises(Code.CONNECTION_BROKE, "sw1"):
         host.run("true")
     assert host.run("echo back").stdout == "back\n"
@@ -441,7 +443,7 @@ def test_a_fleet_runs_on_all_hosts_and_names_each_failure(fleet: Callable[..., F
 def test_logins_use_the_configured_users_of_the_node_and_the_jump_host(
     node: MakeNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """fabric would default to the local user."""
+    """Unless a user is passed explicitly, fabric logs in as the local user."""
     asked: list[tuple[str, str, int]] = []
 
     class Connection:
@@ -504,12 +506,12 @@ def test_fan_out_limits_concurrency_and_keeps_the_order(at_once: int) -> None:
     assert fan_out(work, {}) == {}
 
 
-def test_fan_out_propagates_other_exceptions() -> None:
+def test_fan_out_propagates_an_exception_that_is_not_a_swarmbook_error() -> None:
     with pytest.raises(ZeroDivisionError):
         fan_out(lambda n: 1 // n, {"a": 0, "b": 1})
 
 
-def test_fan_out_propagates_the_first_of_several_other_exceptions() -> None:
+def test_fan_out_propagates_the_first_of_several_exceptions_that_are_not_swarmbook_errors() -> None:
     with pytest.raises(ZeroDivisionError):
         fan_out(lambda n: 1 // n, {"a": 0, "b": 0})
 

@@ -45,7 +45,7 @@ def test_an_imported_key_is_readable_by_openssh(tmp_path: Path, kind: str, form:
     assert f"MD5:{keys.fingerprint(public)} " in listed
 
 
-def test_unusable_keys_are_refused_without_being_quoted(tmp_path: Path) -> None:
+def test_an_unusable_key_is_refused_without_showing_its_contents(tmp_path: Path) -> None:
     locked, public = (
         create_key(tmp_path / "locked", "ed25519", "secret words"),
         create_key(tmp_path / "open", "ed25519").with_suffix(".pub"),

@@ -68,7 +68,7 @@ def test_a_lease_has_one_holder_at_a_time(take: Callable[..., Lease]) -> None:
 
 def test_a_lease_is_released_when_its_session_ends(take: Callable[..., Lease]) -> None:
     first = take("killed")
-    first._channel.get_transport().close()  # as when the process is killed
+    first._channel.get_transport().close()  # end the session without a release, as a killed process would
     assert acquire_when_free(take).holder is None
 
 
@@ -167,8 +167,10 @@ def test_waiting_for_a_stale_lease_times_out(
         pass
 
 
-def test_a_holder_that_is_just_exiting_does_not_block_a_run(take: Callable[..., Lease], tmp_path: Path) -> None:
-    """The file with the holder's description is a pipe, so that the holder exits exactly when the new run reads it."""
+def test_a_run_acquires_the_lease_if_the_previous_holder_exits_during_the_attempt(
+    take: Callable[..., Lease], tmp_path: Path
+) -> None:
+    """The holder file is a named pipe, so the test can release the lock exactly when the new run reads that file."""
     note = tmp_path / "swarmbook-lab.lease.holder"
     os.mkfifo(note)
     with (tmp_path / "swarmbook-lab.lease").open("w") as lock, ThreadPoolExecutor() as pool:

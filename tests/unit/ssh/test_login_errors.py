@@ -98,7 +98,7 @@ echo good-bye; echo bye >&2
 exit $code"""
 
 
-def test_login_noise_is_removed_from_the_output(login: Callable[..., Host], tmp_path: Path) -> None:
+def test_text_printed_by_the_login_shell_is_removed_from_the_output(login: Callable[..., Host], tmp_path: Path) -> None:
     host = login(NOISY)
     result = host.run("echo out; echo err >&2; exit 3", check=False)
     assert (
@@ -113,7 +113,7 @@ def test_login_noise_is_removed_from_the_output(login: Callable[..., Host], tmp_
     assert (tmp_path / "file").read_bytes() == b"\x00 whole \xff"
 
 
-def test_login_noise_is_skipped_for_leases_and_engine_tunnels(
+def test_leases_and_engine_tunnels_skip_text_printed_by_the_login_shell(
     login: Callable[..., Host], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(lease, "_FOLDER", str(tmp_path))
@@ -158,11 +158,13 @@ def test_login_noise_is_skipped_for_leases_and_engine_tunnels(
         ("m-in\nm-root\nm-root\nm-end\nm-end\n", "", LoginStage.ROOT, ("m-root\nm-end\n", "")),
     ],
 )
-def test_a_frame_extracts_the_commands_own_output(out: str, err: str, stage: LoginStage, own: tuple[str, str]) -> None:
+def test_the_output_of_a_command_is_extracted_from_between_its_markers(
+    out: str, err: str, stage: LoginStage, own: tuple[str, str]
+) -> None:
     assert Frame("m").extract(Output(1, out, err)) == (stage, Output(1, *own))
 
 
-def test_frame_markers_are_unique() -> None:
+def test_the_markers_around_each_commands_output_are_unique() -> None:
     assert len({Frame().mark for _ in range(50)}) == 50
 
 
@@ -221,7 +223,9 @@ def test_a_user_denied_by_sshd_is_explained(login: Callable[..., Host]) -> None:
         login(DenyUsers=getpass.getuser()).run("true")
 
 
-def test_no_common_algorithms_is_explained(login: Callable[..., Host]) -> None:
+def test_a_server_that_shares_no_algorithm_with_the_client_gets_an_explanatory_error(
+    login: Callable[..., Host],
+) -> None:
     with raises(Code.LOGIN_RUNS_NOTHING, "sw1", "KexAlgorithms"):
         login(KexAlgorithms="diffie-hellman-group18-sha512").run("true")
 

@@ -24,7 +24,7 @@ def run_probe(probe: Probe[object]) -> object:
 
 
 @given(st.lists(st.text(st.characters(codec="ascii", exclude_categories=["Cc"]), max_size=20), max_size=6))
-def test_file_content_cannot_forge_another_fact(content: list[str]) -> None:
+def test_file_content_in_probe_output_cannot_be_parsed_as_a_separate_fact(content: list[str]) -> None:
     text = "\n".join(content) + "\n"
     probe: Probe[object] = Probe(
         sh("printf %s @{text} | as one; echo x | as two", text=text), lambda facts: (facts["one"], facts["two"])
@@ -50,7 +50,7 @@ def test_a_container_that_stops_during_a_probe_gives_no_answer():
     assert agent_status_probe(Params(), "sw1").answer(f"container\n {'a' * 12}\nsays\n{error}", "sw1") is None
 
 
-def test_a_line_outside_any_fact_is_refused() -> None:
+def test_a_line_of_probe_output_that_belongs_to_no_fact_is_refused() -> None:
     with pytest.raises(Refused) as caught:
         Probe(sh("true"), lambda facts: facts).answer(" *** Welcome to sw1 ***", "sw1")
     assert "sw1" in str(caught.value) and caught.value.next

@@ -238,7 +238,7 @@ def test_a_passphrase_protected_key_is_used_through_the_agent(
         assert not provision.key(named._book).changes, "the key is not imported"
 
 
-def test_the_key_step_shows_which_key_logs_in(
+def test_the_ssh_key_step_shows_which_key_is_used_to_log_in(
     tmp_path: Path, agent: Agent, provider: Callable[..., GenericProvider]
 ) -> None:
     agent.add(create_key(tmp_path / "mine"))

@@ -12,7 +12,7 @@ from swarmbook.ssh.upload import put_all
 
 
 class Shell:
-    """Runs a node's script locally, and truncates its input after a number of bytes."""
+    """Runs a node's script locally, and can cut off the script's input to simulate a lost connection."""
 
     def __init__(self, most: int = 1 << 20) -> None:
         self._most = most

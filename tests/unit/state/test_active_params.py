@@ -34,7 +34,9 @@ def cell(root: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
     return {name: getattr(shipped, name) for name in phase_params("08")}
 
 
-def test_the_active_file_is_chosen_by_precedence(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_parameter_file_is_chosen_by_cluster_name_then_environment_then_last_save(
+    root: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     lab, two = (root / "params" / f"{name}.yaml" for name in ("lab", "two"))
     assert active_params(root, "lab", "lab") == lab
     set_active_params(root, two)
@@ -48,7 +50,7 @@ def test_the_active_file_is_chosen_by_precedence(root: Path, monkeypatch: pytest
     assert active_params(root, "lab", "lab") == lab, "the saved file was deleted"
 
 
-def test_an_interactive_notebook_uses_the_active_file(
+def test_an_interactive_notebook_uses_the_active_parameter_file(
     root: Path, cell: dict[str, Any], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     shown: list[str] = []
@@ -73,7 +75,7 @@ def test_an_interactive_notebook_uses_the_active_file(
         notebook.open_book("08", cell)
 
 
-def test_a_confirmation_applies_only_to_the_cluster_in_its_cell(
+def test_a_confirmation_is_refused_if_the_cell_and_the_parameter_file_name_different_clusters(
     root: Path, cell: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise a DESTROY that was typed for the lab would destroy whichever cluster is active."""
@@ -89,7 +91,7 @@ def test_a_confirmation_applies_only_to_the_cluster_in_its_cell(
     )
 
 
-def test_a_headless_run_ignores_the_active_file(
+def test_a_headless_run_ignores_the_active_parameter_file(
     root: Path, cell: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("JPY_SESSION_NAME")

@@ -1,4 +1,4 @@
-"""The parameters that name a private CA."""
+"""Reading and validating the private CA files that parameters refer to."""
 
 import ssl
 

@@ -109,7 +109,7 @@ def test_parameters_that_omit_a_provisioned_node_are_refused(node: MakeNode) -> 
     assert [n.name for n in cluster.require_nodes(["sw3", "sw2", "sw1"], "02")] == ["sw3", "sw2", "sw1"]
 
 
-def test_a_lock_held_by_another_process_is_refused(holder: subprocess.Popen[str]) -> None:
+def test_locking_a_cluster_fails_if_another_process_holds_the_lock(holder: subprocess.Popen[str]) -> None:
     with pytest.raises(LockHeld) as caught, Cluster("lab").lock("mine"):
         pytest.fail("two at once")
     message = str(caught.value)
@@ -167,7 +167,7 @@ def test_a_kernel_shares_the_cluster_lock_of_its_run(root: Path) -> None:
         assert "LockHeld" in other.stderr
 
 
-def test_a_stale_owner_variable_does_not_bypass_the_lock(
+def test_a_stale_lock_owner_in_the_environment_does_not_bypass_the_cluster_lock(
     monkeypatch: pytest.MonkeyPatch, holder: subprocess.Popen[str]
 ) -> None:
     monkeypatch.setenv("SWARMBOOK_LOCK_OWNER", "lab:999999999")
@@ -209,7 +209,7 @@ def test_the_project_directory_is_found_from_the_environment_or_a_subfolder(
 
 
 def test_host_keys_are_pinned_in_known_hosts_format(tmp_path: Path) -> None:
-    """SSH clients look up port 22 without brackets."""
+    """A host on port 22 must be listed as HOST, not as [HOST]:22, or SSH clients do not find it."""
     import paramiko
 
     key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJm5hn7tLcyTyPHwZ1cWu9oTqGQ2nXm3Qd0p0r3m1cPZ"
@@ -224,7 +224,7 @@ def test_host_keys_are_pinned_in_known_hosts_format(tmp_path: Path) -> None:
     assert known.lookup("192.0.2.1") and known.lookup("[127.0.0.1]:2201")
 
 
-def test_a_unique_node_name_selects_its_cluster(node: MakeNode) -> None:
+def test_a_node_name_that_only_one_cluster_has_selects_that_cluster(node: MakeNode) -> None:
     Cluster("lab").save_nodes([node("sw1"), node("sw2")], "lab")
     assert select_cluster(None).name == "lab"
     Cluster("away").save_nodes([node("sw2"), node("sw3")], "lab")

@@ -128,7 +128,7 @@ def test_a_leaf_is_reused_until_it_needs_renewal(authority: CertificateAuthority
         )
 
 
-def test_reason_to_renew_names_each_cause(authority: CertificateAuthority, tmp_path: Path) -> None:
+def test_each_reason_to_renew_a_certificate_is_reported(authority: CertificateAuthority, tmp_path: Path) -> None:
     leaf = leaf_of(authority, "a", NAMES, days=10, renew_days=0).certificate
     other = CertificateAuthority(tmp_path / "other", "swarmbook lab CA")
     assert reason(leaf, authority.certificate, NAMES, 5) is None
@@ -244,7 +244,8 @@ def test_openssl_accepts_the_chain_for_mutual_tls(authority: CertificateAuthorit
         contexts[name].load_cert_chain(authority.folder / f"{name}.pem", authority.folder / f"{name}.key")
     contexts["server"].verify_mode = ssl.CERT_REQUIRED
     if hasattr(ssl, "VERIFY_X509_STRICT"):
-        contexts["client"].verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
+        # Strict verification is the default from Python 3.13 on.
+        contexts["client"].verify_flags |= ssl.VERIFY_X509_STRICT
     import socket
 
     one, other = socket.socketpair()
@@ -295,7 +296,7 @@ def test_a_ca_is_rotated_in_stages(authority: CertificateAuthority) -> None:
     assert (authority.stage, authority.bundle, authority.advance()) == (RotationStage.STEADY, first, False)
 
     authority.replace()
-    authority.replace()  # does nothing during a rotation
+    authority.replace()  # a second call during a rotation does nothing
     introduced = CertificateAuthority(authority.folder, "x")
     assert introduced.stage is RotationStage.INTRODUCED and introduced.certificate == first
     assert introduced.bundle.startswith(first) and introduced.bundle.count(b"BEGIN CERT") == 2
@@ -317,7 +318,7 @@ def test_a_ca_is_rotated_in_stages(authority: CertificateAuthority) -> None:
     assert not steady.advance()
 
 
-def test_a_rotation_without_overlap_is_immediate(
+def test_a_ca_rotation_without_overlap_replaces_the_old_ca_immediately(
     authority: CertificateAuthority,
 ) -> None:
     first = authority.certificate
@@ -327,7 +328,7 @@ def test_a_rotation_without_overlap_is_immediate(
     assert {file.name for file in authority.folder.glob("ca*")} == {"ca.pem", "ca-2.pem", "ca-2.key"}
 
 
-def test_a_legacy_single_ca_is_migrated(tmp_path: Path) -> None:
+def test_the_single_ca_of_an_earlier_version_is_migrated(tmp_path: Path) -> None:
     """The old CA stays trusted until every node has the new one."""
     old = CertificateAuthority(tmp_path / "old", "swarmbook lab CA")
     (tmp_path / "ca.pem").write_bytes(old.certificate)
@@ -340,7 +341,7 @@ def test_a_legacy_single_ca_is_migrated(tmp_path: Path) -> None:
     )
 
 
-def test_the_legacy_ca_is_removed_once_each_purpose_has_its_own(tmp_path: Path) -> None:
+def test_the_legacy_ca_is_removed_once_there_is_a_separate_ca_for_each_purpose(tmp_path: Path) -> None:
     old = CertificateAuthority(tmp_path / "old", "swarmbook lab CA")
     for name, content in (
         ("ca.pem", old.certificate),
