@@ -288,7 +288,7 @@ def _write(out: Path, changes: Sequence[ChangeResult], routes: Mapping[str, Sequ
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Run the benchmark and print the results. Return 1 if a check or a command failed."""
+    """Run the benchmark and print the results. Return a nonzero exit code if it fails or is interrupted."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.operate", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--repeat", type=int, default=5, metavar="N", help="runs per scenario (default: 5)")
     parser.add_argument(

@@ -322,7 +322,7 @@ def _check_spelling(cells: Iterable[Cell]) -> Findings:
 
 def _check_page(path: Path) -> Findings:
     cell = Cell(1, "markdown", path.read_text(encoding="utf-8"), ())
-    # The documentation also uses these names in lowercase, as names of commands and providers.
+    # Allow lowercase product names, which the documentation uses as the names of commands and providers.
     yield from ((number, what) for number, what in _check_spelling([cell]) if not what.split()[0].islower())
     yield from _check_links(path, [cell])
 

@@ -37,7 +37,8 @@ _NUMBER_FIELDS = {
     "local_index": "wsrep_local_index",
 }
 _PAUSED_VARIABLE = "wsrep_flow_control_paused_ns"
-#: SHOW works without a quorum, unlike SELECT. With wsrep_sync_wait, a member that lags would not answer.
+#: Use SHOW, which works without a quorum, unlike SELECT. Turn wsrep_sync_wait off, or a lagging member would not
+#: answer.
 _QUERY = (
     "SET SESSION wsrep_sync_wait = 0; SHOW GLOBAL STATUS LIKE 'wsrep%'; "
     "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('wsrep_node_name', 'version')"

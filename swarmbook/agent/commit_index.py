@@ -31,7 +31,7 @@ FOLDER = Path("/var/lib/galera/commit-index")
 #: A marker file that is touched while the server runs with binary logging off. The binary logs then lack transactions,
 #: although they look continuous.
 UNLOGGED_FILE = "unlogged"
-#: How far into each second a sample begins. The rest of the second is the time that the server has to answer.
+#: Each sample is taken this many seconds after a full second. The server must answer before the next full second.
 _SAMPLE_OFFSET_S = 0.8
 #: The query timeout, in seconds. It exceeds Galera's own timeout for a causal read, so that waiting reads do not pile
 #: up.

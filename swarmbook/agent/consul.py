@@ -30,7 +30,7 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
-#: Read for each connection, so that Consul's CA can be replaced without restarting the member.
+#: These files are read for each new connection, so that Consul's CA can be replaced without restarting the member.
 _CA_FILE, _TOKEN_FILE = Path("/etc/swarmbook/consul-ca/consul-ca.pem"), Path("/run/secrets/consul_token")
 #: Describes the startup step that must finish before the member serves.
 _STARTING_FILE = Path("/run/galera/starting")
@@ -231,7 +231,7 @@ def log(text: str) -> None:
 def _fetch_status(cluster: str) -> dict[str, Any]:
     """Return the status of the member's agent, or an empty dictionary if the response is missing or incomplete."""
     with contextlib.suppress(OSError, ValueError), socket.create_connection(_AGENT_ADDRESS, timeout=1) as connection:
-        # With this header, the agent delays an unchanged answer.
+        # The X-Galera-Cluster header requests a long poll: the agent delays its response while the status is unchanged.
         connection.sendall(f"GET / HTTP/1.0\r\nX-Galera-Cluster: {cluster}\r\n\r\n".encode())
         with connection.makefile("rb") as response:
             report = json.loads(response.read().partition(b"\r\n\r\n")[2])

@@ -148,7 +148,7 @@ class ElectionClient:
         """Start the next term with the writer ``to``, unless the term has changed since ``row`` was read."""
         text = why.replace("\\", "").replace("'", "")[:120]
         rows = self._server.query(
-            # Member names and UUIDs cannot contain quotes.
+            # Member names and UUIDs cannot contain quotes, so they need no escaping.
             f"UPDATE swarmbook.writer SET term = term + 1, uuid = '{to.uuid}', name = '{to.name}', asked = '', why = '{text}', "  # noqa: S608
             f"since = UTC_TIMESTAMP(3) WHERE id = 1 AND term = {row.term}{condition};"
         )

@@ -21,7 +21,7 @@ _CLIENT_SESSIONS = (
 #: the read lock is waiting for, and that deadlock would last until LOCK_TIMEOUT_S. Committing sessions are not killed,
 #: because their clients could not know the outcome.
 _BLOCKED_SESSIONS = f"{_CLIENT_SESSIONS} AND STATE = 'Waiting for backup lock' AND INFO NOT LIKE 'COMMIT%'"
-#: Seconds between attempts to kill those sessions while the fence waits for its lock.
+#: Seconds between attempts to kill the _BLOCKED_SESSIONS while the fence waits for its lock.
 KILL_INTERVAL_S = 0.1
 
 #: Selects the other accounts' sessions that hold a lock which conflicts with the fence, oldest statement first.

@@ -40,8 +40,9 @@ class FlowControl:
                 new.write_text(f"{limit} {appliers}")
                 new.replace(self._saved)
                 log("this member holds up all commits; its flow control is suspended until it has caught up")
-            # wsrep_desync cannot be used, because it waits for flow control too. Galera applies a new limit only when
-            # an applier takes a write set from the queue, and all existing appliers are blocked.
+            # Raise the limit, because wsrep_desync would itself wait for flow control. Also add one applier: Galera
+            # uses a new limit only when an applier takes a write set from the queue, and the existing appliers are
+            # blocked.
             self._set(_SUSPENDED_QUEUE_LIMIT, self._original()[1] + 1)
 
     def restore(self, queue: int) -> None:

@@ -88,7 +88,7 @@ def _validated_uuid(text: str) -> str:
 
 
 def _require_match(pattern: str, text: str) -> str:
-    """Return ``text`` if it matches the pattern, or raise ValueError. It is written to the server's files unquoted."""
+    """Return ``text`` if it matches the pattern, or raise ValueError. The text goes unquoted into server files."""
     if not re.fullmatch(pattern, text):
         raise ValueError(text)
     return text

@@ -88,7 +88,7 @@ class Publisher:
                 "reads": reads == 200, "full": status.full, "changing": status.changing, "standby": status.standby() if status.follows else None,
                 "blocked_by": status.blocked_by, "component": status.component, "history": status.history, "forks": report.pop("forks", []), "startup": report,
                 "progress": vars(self._progress()), "clock": time.time(),
-                # Members of release 0.1.0 ignore the forks in a response that lacks this key.
+                # Keep this key: without it, members of release 0.1.0 ignore the response's "forks".
                 "view": None,
             }  # fmt: skip
             return 200, json.dumps(body)

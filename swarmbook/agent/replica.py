@@ -23,7 +23,7 @@ CREATE_TABLE = (
     "source VARCHAR(200) NOT NULL, hosts VARCHAR(1000) NOT NULL, login VARCHAR(80) NOT NULL, start VARCHAR(1000) NOT NULL, "
     "wanted TINYINT NOT NULL, since DATETIME(3) NOT NULL) ENGINE=InnoDB"
 )
-#: Runs on every poll. A server without this table is not a standby.
+#: Reads the replication source on every poll. A server without the table ``swarmbook.following`` is not a standby.
 SOURCE_QUERY = "SELECT 'following', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1;"
 #: The column for the source's cluster UUID, which tables from version 0.1.0 lack.
 ADD_HISTORY_COLUMN = "ALTER TABLE swarmbook.following ADD COLUMN IF NOT EXISTS history VARCHAR(36) NOT NULL DEFAULT '';"

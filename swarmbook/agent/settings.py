@@ -236,7 +236,7 @@ def read_settings(environment: Mapping[str, str], tls: Path) -> Settings:
 
 
 def write_private(path: Path, text: str) -> None:
-    """Replace a file with one that only root can write, and that the server can read."""
+    """Replace a file's content. Only root can write the new file, and the server can read it."""
     new = path.with_name(f"{path.name}.new")
     with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o640), "w", encoding="utf-8") as file:
         os.fchown(file.fileno(), 0, grp.getgrnam("mysql").gr_gid)

@@ -50,7 +50,7 @@ class Session:
 
     @property
     def waits_for_lock(self) -> bool:
-        # The server also reports this state for a wait on LOCK TABLES.
+        # The server reports this state also when an applier is waiting for a session that ran LOCK TABLES.
         if self.is_applier and self.state == "Waiting to execute in isolation":
             return True
         return self.state.startswith("Waiting for") and self.state.endswith((" lock", " flush"))

@@ -191,7 +191,8 @@ def _join(me: Report, serving: tuple[Report, ...]) -> Decision:
 def _decide_after_outage(me: Report, others: Mapping[str, Report | None], orders: Orders) -> Decision:
     usable, unsafe = me.data.condition is not Condition.NONE, me.data.condition is Condition.UNSAFE
     if usable and (position := orders.chosen) is not None and position == me.data.position:
-        # Drop the forks beyond this member's position. It may have copied them from the cluster when it began to join.
+        # Drop the forks beyond this member's position. The member may have copied those forks from the cluster when it
+        # began to join.
         forks = tuple(
             takewhile(lambda fork: fork[0].uuid != position.uuid or fork[0].seqno < position.seqno, me.data.forks)
         )
@@ -217,8 +218,8 @@ def _decide_after_outage(me: Report, others: Mapping[str, Report | None], orders
     if orders.created_database and usable:
         return Decision(Action.BOOTSTRAP, f"the database is new, and {choice.obstacles[0]}", _GRACE_S)
     if choice.missing:
-        # Name the absent members first. A member whose server is still running stops its server only once they are
-        # back.
+        # If some members sent no report, name only those. The other missing members still run a server, which they stop
+        # only after the absent members return.
         return _wait_for(tuple(name for name in choice.missing if others[name] is None) or choice.missing)
     return Decision(why="; ".join(choice.obstacles), waits_for=(OPERATOR,))
 

@@ -35,7 +35,7 @@ class Status:
     why: str = ""
     follows: str = ""
     replica: Replica | None = None
-    reads: int = 503  # the response to HAProxy's reader check
+    reads: int = 503  # the HTTP status code for HAProxy's reader check
     full: bool = False  # whether max_connections is reached
     blocked_by: str = ""  # the session that blocked the last handover
 

@@ -27,11 +27,13 @@ from swarmbook.agent.processes import (
 from swarmbook.agent.settings import Settings, read_settings, write_private
 from swarmbook.agent.startup import Action, Decision, Report, State, data_when_joining, decide
 
-#: Seconds before a member that stopped cleanly makes itself visible in DNS. It usually finds the cluster sooner.
+#: Seconds before a member that stopped cleanly makes itself visible in DNS. Such a member usually finds the cluster
+#: before this delay ends.
 _DNS_DELAY_S = 3.0
 #: Seconds after which a waiting member polls the others less often.
 _FAST_POLL_PERIOD_S = 30.0
-#: Consecutive timeouts after which the agent is restarted. Counting them, instead of seconds, ignores a frozen container.
+#: The number of consecutive timeouts after which the agent is restarted. A limit in seconds would also count the time
+#: for which the whole container was frozen.
 MAX_AGENT_TIMEOUTS = 3
 _DISK_FULL_MESSAGE = "No space left on the data disk, or the disk is read-only"
 
@@ -80,7 +82,8 @@ class Supervisor:
         try:
             self._supervise()
         except (StopRequested, StartFailed):
-            # Kill a resuming server, because it may ignore SIGTERM. It has not opened any data yet.
+            # Kill a resuming server, because it may ignore SIGTERM. That is safe: the server has not opened any data
+            # yet.
             if self._report.state is State.RESUMING:
                 processes.stop_server(signal.SIGKILL)
             raise
@@ -167,7 +170,7 @@ class Supervisor:
         """Return the agent's report. Kill a hung agent, because HAProxy sends no clients to its member."""
         started = time.monotonic()
         report = next(iter(peers.reports(["127.0.0.1"])), None)
-        # An agent that is still starting refuses the connection at once.
+        # Only a slow failure counts as a timeout. An agent that is still starting refuses the connection at once.
         timed_out = report is None and time.monotonic() - started >= peers.TIMEOUT_S
         self._agent_timeouts = self._agent_timeouts + 1 if timed_out else 0
         if self._agent_timeouts == MAX_AGENT_TIMEOUTS:
@@ -282,7 +285,7 @@ class Supervisor:
         VISIBLE_IN_DNS.touch()
         READY_MARKER.unlink(missing_ok=True)
         self._publish(state=State.UNKNOWN)
-        # A server that has not finished initializing ignores SIGTERM.
+        # A server that has not finished initializing ignores SIGTERM, so it needs SIGKILL.
         stop_signal = signal.SIGTERM if state is State.NON_PRIMARY else signal.SIGKILL
         self._processes.stop_server(stop_signal, self._settings.timeout_s)
         # Kill any state transfer script, and the agent, so that it restarts without state from the old server.

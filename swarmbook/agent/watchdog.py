@@ -79,7 +79,7 @@ class Watchdog:
             return []
         position, writable = int(status["last_committed"]), status["read_only"] in ("0", "OFF")
         idle, waiting = position == before.position, writable and any(each.waits_to_commit for each in sessions)
-        # Under another member's flow control, waiting clients are not this member's fault.
+        # If another member triggered flow control, this member is not the cause of the waiting clients.
         blocks_clients = waiting and status["flow_control_active"] != "true"
         blocker = stalls.blocking_session(sessions, self._lock_holders(sessions))
         previous_wakeups, self._wakeups = self._wakeups, vitals.supervisor_wakeups()

@@ -62,7 +62,7 @@ secret-unfit:
   means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Words that swarmbook prints, such as `galera` or a node name, are also refused, because the surrounding text would reveal the masked word. Nothing was changed.
   fix: |
     Choose a different value, or set the parameter to `generate`.
-  test: tests/live/test_no_lab.py::test_an_unsuitable_secret_is_refused
+  test: tests/live/test_no_lab.py::test_an_unsuitable_database_password_is_refused_without_being_printed
 
 init-scripts-not-there:
   title: The directory of initialization scripts does not exist
@@ -236,7 +236,7 @@ nobody-serves:
   means: swarmbook did not bootstrap the cluster, because starting from the wrong member's data would lose transactions.
   fix: |
     Start all machines (in a lab, with `swarmbook run PARAMS --only 01`). If the cluster does not then resume (`swarmbook status PARAMS`), run `swarmbook recover PARAMS` to bootstrap from the most advanced member. If no member has any data, check that the data disks are mounted.
-  test: tests/live/test_recovery.py::test_recover_continues_without_loss_and_can_be_repeated_after_a_kill
+  test: tests/live/test_recovery.py::test_a_killed_recover_command_can_be_run_again_and_loses_no_data
 
 recovery-undecided:
   title: Recovery cannot safely choose a member to bootstrap from

@@ -210,7 +210,7 @@ def collect(
     fresh: datetime | None = None,
     stopped: Callable[[], bool] = lambda: False,
 ) -> CollectedLogs:
-    """Collect logs from all nodes concurrently, and write a file for each node, even an unresponsive one.
+    """Collect logs from all nodes concurrently, and write a file for each node, even if the node is unresponsive.
 
     Args:
         book: The open book. Its connections are not used, because they may be broken.

@@ -86,7 +86,7 @@ class SharedPoll:
 
     def _read(self) -> RenderedPage | None:
         try:
-            # In a shared folder, another user could have written the file, whose content is displayed as HTML.
+            # Use the file only in a private folder. Its content is displayed as HTML, so no other user may write it.
             if not is_private(self._file.parent):
                 return None
             return RenderedPage(**json.loads(self._file.read_text(encoding="utf-8")))

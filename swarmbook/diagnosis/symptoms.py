@@ -119,7 +119,7 @@ def pick_relevant_lines(
                 key = _VARIABLE_PARTS.sub("#", text)
                 if section.source == "swarm" and reported.setdefault(key, node) != node:
                     continue
-                # The same line can appear in a log and in its saved copy.
+                # The same line can appear in a log and in the log's saved copy, so report it from one section only.
                 if first_section.setdefault((section.source, key), section.name) != section.name:
                     continue
                 group = groups.setdefault((weight, section.source, section.name), {})

@@ -131,7 +131,8 @@ def check(book: Book) -> CheckTable:
     lab = Lab(book, _current_attempt(book))
     service = lab.service_checks()
     found = lab.order_ids_by_member(service)
-    attempt = _current_attempt(book)  # a hint may have been shown in the meantime
+    # Reload the attempt, because the learner may have asked for a hint during the checks.
+    attempt = _current_attempt(book)
     result = result_checks(attempt, service, found, time.time())
     attempt.save(book.cluster.folder)
     advice = "if a member is still rejoining, check again; for a hint: swarmbook challenge PARAMS --hint"

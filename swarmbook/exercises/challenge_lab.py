@@ -140,7 +140,7 @@ class Lab:
                     self.wait("the lab is prepared", partial(self.try_script, host, step["until"]))
                 else:
                     self.run(host, step["run"])
-        # A TCP connection that was opened before an MTU change can stall.
+        # Close the SSH connections, because a connection that was opened before an MTU change can stall.
         self.book.fleet.close()
 
     def create_table(self) -> None:

@@ -17,7 +17,8 @@ def require_lab(book: Book) -> None:
         ChangeRefused: The notebook is being planned or verified.
     """
     params, provider = book.params, str(book.params.provider)
-    if provider == "lab" and book.cluster.nodes:  # a notebook without a parameter file has the default provider
+    # Without a parameter file the provider defaults to lab, so read the real provider from the inventory.
+    if provider == "lab" and book.cluster.nodes:
         provider = json.loads(book.cluster.file.read_text("utf-8")).get("provider")
     if provider != "lab" or len(params.members()) < 3:
         raise UsageError(

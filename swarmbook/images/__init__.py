@@ -111,7 +111,7 @@ def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
     Returns:
         The tag, and whether the image had to be built.
     """
-    # None matches the images other than Consul's, which have no version label.
+    # Include None, because only Consul images have a version label.
     versions = (
         None,
         *consul_versions(recipe.source, recipe.version or recipe.current_version),
@@ -165,7 +165,7 @@ def remove_images(engine: Engine) -> list[str]:
 
 def _build_and_tag(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -> str:
     """Build an image, label it with its packages, and tag it with its content hash."""
-    # The random suffix keeps concurrent builds apart.
+    # The random suffix gives each concurrent build its own temporary tag.
     temporary_tag = f"{PREFIX}{recipe.name}:building-{secrets.token_hex(4)}"
     labels = {LABEL: recipe.name, RECIPE: recipe.hash, BASE: base.reference}
     if recipe.architecture:

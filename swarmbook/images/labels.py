@@ -7,7 +7,7 @@ from __future__ import annotations
 #: where anyone could publish an image of that name. Only root can bind port 1 on the node, and nothing listens there.
 PREFIX = "localhost:1/swarmbook/"
 
-#: The label for the kind of image. Its value is the name of the image's folder.
+#: The label that identifies an image by the name of its source folder, such as ``consul``.
 LABEL = "swarmbook.image"
 RECIPE = "swarmbook.recipe"
 #: The label for the base image, which is given by digest if it came from a registry.

@@ -59,7 +59,7 @@ def prepare(session: Session) -> None:
 
 
 def drop(session: Session) -> None:
-    """Drop the workload's tables, or raise ForeignData and drop none if one was not created by the workload."""
+    """Drop the workload's tables. If the workload did not create all of them, raise ForeignData and drop nothing."""
     rows = session.query(
         "SELECT TABLE_NAME, TABLE_COMMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME IN (%s, %s)",
         *TABLES,
@@ -112,7 +112,7 @@ def begin_transfer(session: Session, writer: int, number: int, one: int, other: 
 def transfer_exists(session: Session, writer: int, number: int) -> bool:
     """Tell whether a transfer is in the database."""
     rows = session.query(f"SELECT 1 FROM {_TRANSFER_TABLE} WHERE writer = %s AND number = %s", writer, number)  # noqa: S608
-    # End the snapshot. Within it, locking a row that another session has since changed fails with error 1020.
+    # End the snapshot. Otherwise, locking a row that another session has changed since would fail with error 1020.
     session.commit()
     return bool(rows)
 

@@ -85,7 +85,7 @@ def gaps(commits: Iterable[Commit], seconds: float, longer_s: float = MIN_GAP_S)
 
 
 def writer_changes(connections: Iterable[tuple[float, str]]) -> tuple[tuple[float, str], ...]:
-    """Given the (time, member) of each new writer connection, keep the first and those where the member changed."""
+    """Filter the (time, member) pairs of the writer connections: keep the first pair and each change of member."""
     changes: list[tuple[float, str]] = []
     for at, member in sorted(connections):
         if not changes or changes[-1][1] != member:

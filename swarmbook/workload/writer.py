@@ -43,7 +43,7 @@ class Writer:
             self._client.sleep(started + self._every_s - self._tally.now())
 
     def transfer(self, number: int) -> None:
-        """Make one transfer and record its outcome. Its primary key is the writer's number and ``number``."""
+        """Make one transfer and record its outcome. The transfer's primary key is (this writer's ID, ``number``)."""
         one, other = self._random.sample(range(ACCOUNT_COUNT), 2)
         amount, started = self._random.randint(1, _MAX_AMOUNT), self._tally.now()
         unknown, why = False, ""

@@ -125,7 +125,8 @@ def program(name: str) -> list[str]:
 BOUND_S = 300.0
 #: Timeout for a command, in seconds. On a new machine, the first command also builds the images.
 COMMAND_S = 900.0
-#: Seconds within which the kernels of a killed run must exit. They check for their parent once a second.
+#: Seconds within which the Jupyter kernels of a killed run must exit. Each kernel checks once a second whether its
+#: parent process still exists.
 SOON_S = 60.0
 
 

@@ -184,7 +184,7 @@ class Fire:
             arguments = (*arguments, "--cell-timeout", "4" if works else "2")
         # Put the output on the same file system as the record, like `swarmbook run ... > runs/log`.
         running, trace, fifo = self.start(gate, verb, *arguments, log=self.runs / "log" if kill.way == DISK else None)
-        # These kills do not end the paused cell, so it must be released.
+        # Some kills do not end the cell that the tracer has paused, so the test must let that cell continue.
         must_release = kill.victim == HELPER or kill.way == DISK or (kill.victim == KERNEL and kill.way != LIMIT)
         ballast = None
         try:

@@ -16,7 +16,7 @@ from .conftest import until
 from .uml import all_registers
 
 PACKAGES = "user-mode-linux,systemd-sysv,udev,dbus,systemd-resolved,openssh-server,sudo,apparmor,ca-certificates"
-#: Run inside the image.
+#: The shell script that customizes the guest's system. It runs inside the image.
 CUSTOMIZE = """
 useradd --create-home --shell /bin/bash --password '*' admin
 echo 'admin ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/admin

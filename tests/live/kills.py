@@ -103,7 +103,7 @@ def _boundary_kill_point(border: int, cells: list[int], rng: random.Random) -> t
 
 
 def kills(seed: int) -> list[Kill]:
-    """Return kills of every kind for every notebook, spread over all its cells and cell boundaries."""
+    """Return a kill for each notebook and each entry of KINDS, with enough repeats to hit every cell and boundary."""
     rng, found = random.Random(seed), []
     for notebook, cells in _cells_by_notebook().items():
         steps = [(cell, "inside", None) for cell in cells[1:]]
@@ -112,8 +112,8 @@ def kills(seed: int) -> list[Kill]:
         helpers = [kind for kind in KINDS if kind[0] == HELPER]
         others = [kind for kind in KINDS if kind[0] != HELPER]
         rng.shuffle(others)
-        # Helper processes exist only while a step is running, so their kills go inside step cells. The other kinds of
-        # kill get the remaining places, and no place is repeated until all have been used.
+        # Helper processes exist only while a step is running, so their kills go inside step cells. The other victims
+        # get the remaining kill points, and use each of them once before repeating any.
         taken = [steps[i % len(steps)] for i in range(len(helpers))]
         left: list[tuple[int, str, int | None]] = [
             *borders,
@@ -126,12 +126,13 @@ def kills(seed: int) -> list[Kill]:
         ]
         rng.shuffle(left)
         rng.shuffle(repeats)
-        others += others[: max(len(left) - len(others), 0)]  # repeat some kinds if there are more places than kinds
+        # Repeat some (victim, way) pairs if needed, so that every kill point in `left` is used.
+        others += others[: max(len(left) - len(others), 0)]
         for (victim, way), (cell, moment, border) in zip([*helpers, *others], [*taken, *left, *repeats]):
-            # A time limit and a full disk both last longer than the gap between two cells.
+            # A time limit and a full disk both outlast the gap between two cells, so apply them after a cell.
             if moment == "between" and way in (LIMIT, DISK):
                 moment = "after"
-            # The tracer ignores SIGINT after a cell has finished.
+            # The tracer ignores SIGINT after a cell has finished, so send the signal between two cells instead.
             if moment == "after" and (victim, way) == (KERNEL, "SIGINT"):
                 moment = "between"
             found.append((notebook, cell, moment, border, round(rng.uniform(0.05, 0.95), 2), victim, way))

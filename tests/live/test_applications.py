@@ -159,7 +159,7 @@ class Django:
         self.shell(f"User.objects.create(username='{name}', first_name='🦭', date_joined='2026-07-01T23:00Z')")
 
     def search(self):
-        # 23:00 UTC is the next day in Berlin.
+        # The user joined on 1 July at 23:00 UTC, which is 2 July in Berlin.
         return self.shell("print(*User.objects.filter(first_name='🦭', date_joined__day=2))")
 
 

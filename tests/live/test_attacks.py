@@ -140,7 +140,7 @@ def test_reordering_the_members_changes_nothing(lab: Lab) -> None:
 def test_an_image_that_does_not_match_its_tag_is_replaced(lab: Lab) -> None:
     """A tag contains a hash of the content, so the next run detects a different image under that tag."""
     expected = json.loads((lab.folder / "images.json").read_text())["images"]
-    # The command from docs/security.md.
+    # Compute the image's content hash with the command that docs/security.md gives.
     content = f"""docker image inspect -f '{{{{join .RootFS.Layers "\\n"}}}}' {expected["consul"]} | head -c -1 | sha256sum | cut -c 1-12"""
     right = expected["consul"].rpartition("-")[2]
     assert lab.machine("a3").sh(content) == right

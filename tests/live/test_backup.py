@@ -401,7 +401,7 @@ def test_sample_databases_are_restored_to_the_point_before_a_mistake(lab: Lab, t
     into = "docker exec -i $(docker ps -q --filter name=galera_b1) mariadb --default-character-set=latin1"
     for name, sql in public_tables(tmp_path).items():
         lab.ssh("b1", into, input=f"CREATE DATABASE {name}; USE {name};\n{sql}").expect(0)
-    # This table has no primary key, so notebook 08 would fail.
+    # Drop this table, because it has no primary key and would make notebook 08 fail.
     on_member(lab, "b1", "DROP TABLE tpch.time_statistics")
     listed = "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE table_schema IN ('world', 'tpch')"
     names = sorted(on_member(lab, "b1", listed).split())

@@ -230,7 +230,8 @@ def test_no_secret_appears_in_any_output_file_or_process(lab: Lab, watched: Watc
             "cat /proc/[0-9]*/environ /proc/[0-9]*/cmdline 2>/dev/null; true"
         ).encode()
     assert min(len(content) for place, content in places.items() if "inspect" in place) > 1000
-    # Add the processes seen during the run. They include those of the machines, if these share this kernel.
+    # Also search the processes that were seen during the run. If the machines share this computer's kernel, their
+    # processes are included.
     if watched.seen and os.geteuid() == 0:
         assert any(b"mariadbd" in process for process in watched.seen), "no processes were recorded during the run"
     for process in watched.seen:
@@ -513,7 +514,7 @@ def test_writes_over_tls_replicate_to_all_members(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("statement", ["SELECT 1", "UPDATE contested SET number = 9 WHERE id = 2", "COMMIT"])
-def test_the_loser_of_a_conflict_gets_the_error_at_its_next_statement(lab: Lab, statement: str) -> None:
+def test_the_transaction_that_loses_a_write_conflict_fails_at_its_next_statement(lab: Lab, statement: str) -> None:
     """Notebook 07 claims that the error appears at the next statement, whatever kind of statement that is."""
     lab.ensure_built()
     as_app: dict[str, Any] = {"user": "app", "database": "app"}
@@ -612,7 +613,7 @@ def test_a_killed_member_rejoins_without_a_bootstrap(lab: Lab) -> None:
     _, before = lab.machine("sw1").try_sh(read_markers)
     machine, label = lab.machine("sw1"), "com.docker.swarm.service.name=galera_sw1"
     old = machine.sh(f"docker ps -q --filter label={label}")
-    # Swarm keeps the containers of earlier starts. They must not count as failures of the next start.
+    # Swarm keeps the containers of earlier starts. Those containers must not count as failures of the next start.
     image = machine.sh(f"docker inspect --format '{{{{.Config.Image}}}}' {old}")
     machine.sh(
         f"for i in 1 2 3 4 5; do docker run --name ended$i --label {label} --entrypoint false {image}; done; true"

@@ -20,7 +20,7 @@ from .browser import Notebook, browser_page, jupyter_server, read, skip_reason
 from .conftest import COMMAND_S, ROOT, Lab, until
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(skip_reason()), reason=skip_reason() or "-")]
-#: These notebooks are slow, and one needs a typed confirmation. They have a test of their own.
+#: These notebooks run in a separate test, because they are slow and the restore needs a typed confirmation.
 SLOW = ("26", "27", "28", "30")
 #: These notebooks need a repository server or a backup, so test_production.py runs them.
 PRODUCTION = ("11", "12", "13")
@@ -112,7 +112,7 @@ def test_editing_a_parameter_cell_takes_effect(lab: Lab, address: str, page: Any
 
 @pytest.mark.parametrize(
     "name",
-    # Mark the operating notebooks after 20 as long.
+    # Notebooks with a number above 20 run only with the long tests.
     [pytest.param(name, marks=[pytest.mark.long] if name[:2] > "20" else []) for name in NOTEBOOKS],
 )
 def test_every_notebook_runs_to_its_end_in_jupyterlab(lab: Lab, address: str, page: Any, name: str) -> None:

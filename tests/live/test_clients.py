@@ -234,7 +234,7 @@ print(json.dumps({"done": len(done), "twice": len(twice), "there": len(there & d
 
 
 def test_pt_table_checksum_finds_a_member_that_differs(lab: Lab, tmp_path: Path) -> None:
-    """It logs in with an administrator's certificate. Its checksum statements replicate, and run on each member."""
+    """The tool logs in with an administrator's certificate. Replication runs its checksum statements on each member."""
     lab.ensure_built()
     lab.book("run", "--only", "07", mariadb_admin="checker").expect(0)
     endpoint, pki = endpoint_details(lab, "writer"), lab.folder / "pki" / "database"

@@ -87,7 +87,7 @@ def test_a_copy_that_differs_from_the_backup_is_not_reported_as_complete(lab):
         "EXECUTE IMMEDIATE 'BEGIN NOT ATOMIC SET sql_log_bin = 0; DROP DATABASE unlogged; END'",
     ],
 )
-def test_a_replicated_change_is_logged_despite_sql_log_bin(lab, statements):
+def test_a_replicated_change_reaches_the_binary_log_even_with_sql_log_bin_off(lab, statements):
     before = root(lab, "SELECT WSREP_LAST_SEEN_GTID()")
     root(lab, f"USE app; {statements}")
     replicated, logged = root(lab, "SELECT WSREP_LAST_SEEN_GTID(), @@gtid_binlog_pos").split()

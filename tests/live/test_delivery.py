@@ -23,7 +23,8 @@ NODES = [f"d{number}" for number in range(1, 10)]
 #: Traffic above this size means that an image was uploaded. Scripts, certificates and API calls are far smaller, and
 #: the smallest image is far larger.
 NO_IMAGE_MB = 2
-#: The control host sends everything through SSH. The manager distributes the images on another port.
+#: Counts the bytes that a host receives over SSH, which carries all uploads from the control host. Images that the
+#: manager relays use another port, and are not counted.
 COUNT = """nft 'add table inet counted; delete table inet counted
 table inet counted { chain ssh { type filter hook input priority -200; tcp dport 22 counter; }; }'"""
 
@@ -56,7 +57,7 @@ def remove_images(lab: Lab) -> None:
         lab.host(node).sh("! systemctl is-active -q docker || docker image prune -af")
 
 
-def test_images_are_uploaded_to_the_manager_which_serves_new_hosts(lab: Lab) -> None:
+def test_images_are_uploaded_to_the_manager_which_relays_them_to_new_hosts(lab: Lab) -> None:
     assert sent_images(lab, 3) == ["d1"]
     assert sent_images(lab, 9) == []
 

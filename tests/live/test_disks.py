@@ -125,7 +125,7 @@ LAYOUTS = [
 
 @pytest.mark.long
 @pytest.mark.parametrize(("layout", "kind", "options"), LAYOUTS, ids=[each[0] for each in LAYOUTS])
-def test_a_layout_survives_a_reboot_and_can_be_removed(
+def test_a_disk_layout_survives_a_reboot_and_can_be_removed(
     machine: uml.Machine, tmp_path: Path, layout: str, kind: str, options: set[str]
 ) -> None:
     first = lay_out(machine, tmp_path, layout)
@@ -211,7 +211,7 @@ def test_an_interrupted_disk_layout_resumes_after_each_command(machine: uml.Mach
 
 
 @pytest.mark.long
-def test_a_layout_is_completed_after_a_power_cut(machine: uml.Machine, tmp_path: Path) -> None:
+def test_a_disk_layout_interrupted_by_a_power_cut_is_completed(machine: uml.Machine, tmp_path: Path) -> None:
     """The power fails after the volumes are created, before anything has been reported as written."""
 
     def before(command: str) -> None:
@@ -228,7 +228,7 @@ def test_a_layout_is_completed_after_a_power_cut(machine: uml.Machine, tmp_path:
 
 
 @pytest.mark.long
-def test_completed_changes_survive_a_power_cut(machine: uml.Machine, tmp_path: Path) -> None:
+def test_completed_disk_changes_survive_a_power_cut(machine: uml.Machine, tmp_path: Path) -> None:
     """Covers the fstab entry and uploaded files, such as an engine's key. One file is replaced, and another is new."""
     remove_layout(machine, tmp_path)
     machine.sh("echo old > /root/renewed; sync")
@@ -264,7 +264,7 @@ def test_docker_does_not_start_without_its_disk(machine: uml.Machine, tmp_path: 
 
 
 @pytest.mark.long
-def test_the_notebooks_manual_commands_create_the_layout(machine: uml.Machine, tmp_path: Path) -> None:
+def test_the_manual_commands_in_the_notebook_create_the_disk_layout(machine: uml.Machine, tmp_path: Path) -> None:
     """After the notebook's commands for a real machine have been run by hand, the step only has to mount the disk."""
     cells = json.loads((Path(__file__).parents[2] / "notebooks" / "02_post_provision.ipynb").read_text())["cells"]
     text = next(cell["source"] for cell in cells if cell["id"] == "02-step2-text")

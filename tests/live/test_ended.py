@@ -87,7 +87,7 @@ def assert_renewed(lab: Lab) -> None:
     assert lab.summary()["changes"] == 0
 
 
-def test_members_keep_running_and_status_reports_the_expiry(
+def test_members_keep_running_with_expired_certificates_and_status_reports_the_expiry(
     lab: Lab, expire_certificates: Callable[[], pymysql.Connection[Any]]
 ) -> None:
     with contextlib.closing(expire_certificates()) as opened, opened.cursor() as cursor:

@@ -34,7 +34,7 @@ def predict(notebook: Session, prediction: str) -> None:
 
 
 @pytest.mark.parametrize("name", EXPERIMENTS)
-def test_an_experiment_checks_the_prediction(lab: Lab, name: str) -> None:
+def test_an_experiment_reports_whether_the_learners_prediction_was_right(lab: Lab, name: str) -> None:
     right, wrong, explanation, shown, plots = EXPERIMENTS[name]
     with opened(lab, f"exercises/experiment_{name}.ipynb") as notebook:
         notebook.run("parameters").passed()

@@ -83,7 +83,7 @@ def force_new_view(lab: Lab, meanwhile: str = "true") -> None:
     lab.machine(NODES[2]).sh(f"docker kill $(docker ps -q --filter name=galera_) && {meanwhile}")
     until(lambda: cluster_size(lab) == 2)
     until(lambda: cluster_size(lab) == 3)
-    # A joiner counts toward the size as soon as it requests a state transfer.
+    # A joiner counts toward the cluster size as soon as it requests a state transfer, so also wait for Synced.
     synced = "docker exec $(docker ps -q --filter name=galera_) mariadb -N -e \"SHOW STATUS LIKE 'wsrep_local_state_comment'\""
     until(lambda: "Synced" in lab.machine(NODES[2]).try_sh(synced)[1])
     time.sleep(1)  # wait out the unsafe window that docs/limits.md documents
@@ -104,7 +104,7 @@ def test_newly_loaded_images_survive_a_power_cut(lab: Lab) -> None:
     """Docker syncs its list of layers, but not the files in them."""
     create_machines(lab)
     lab.book("run", "--to", "03").expect(0)
-    # A lab machine's preloaded images are not on this disk.
+    # Remove the preloaded images, which are not on the disk under test, so that phase 03 loads them again.
     lab.machine(NODES[2]).sh("docker rmi $(docker images -q)")
     lab.book("run", "--only", "03").expect(0)
     assert_files_survive_power_cut(lab, NODES[2], f"{DISK}/overlay2")

@@ -102,7 +102,7 @@ done
 """
 
 
-def test_a_slow_copy_of_the_new_database_is_consistent(lab: Lab) -> None:
+def test_members_start_from_a_consistent_copy_of_the_new_database_even_if_cp_is_slow(lab: Lab) -> None:
     """With binary logs, the first member queries InnoDB for its position.
 
     That writes data, so it must not overlap the copy.

@@ -46,7 +46,7 @@ def eventually(notebook: Session, task: str, advice: str = "") -> None:
     until(checked, timeout=150, pause=1, why=lambda: errors[-1] or "the check passed")
 
 
-def test_preparing_again_changes_nothing(notebook: Session) -> None:
+def test_running_the_prepare_cell_again_changes_nothing(notebook: Session) -> None:
     assert [step["changes"] for step in notebook.run("prepare").passed().steps] == [[], [], []]
 
 

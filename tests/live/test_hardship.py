@@ -673,7 +673,7 @@ def test_a_rebuild_follows_an_approved_plan(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_rebuild_that_was_killed_does_not_destroy_twice(lab: Lab) -> None:
+def test_resuming_a_killed_rebuild_does_not_repeat_the_destroy_phase(lab: Lab) -> None:
     run_up_to(lab, "08")
     runs = len(lab.runs)
     run = lab.start("rebuild", "--yes")

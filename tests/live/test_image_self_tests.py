@@ -64,7 +64,7 @@ def test_an_unexpected_consul_response_stops_the_run_before_ordering(release, ma
 
 
 @pytest.mark.long
-def test_a_working_consul_passes_and_the_result_is_cached(release, docker_engine, monkeypatch):
+def test_a_working_consul_image_passes_its_self_test_and_is_not_tested_again(release, docker_engine, monkeypatch):
     _, tag = release("/nothing", "a", "b")
     ensure_tested(ensure_engine(), tag, 120)
     monkeypatch.delattr("swarmbook.components.consul.self_test.ConsulContainer")

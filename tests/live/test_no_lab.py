@@ -107,7 +107,7 @@ def test_an_unresolved_secret_reference_is_reported(lab: Any) -> None:
 
 
 @pytest.mark.parametrize("value", ["galera", "Galera-2026!", "bootstrap_galera", "7 chars", "two\nlines of it"])
-def test_an_unsuitable_secret_is_refused(lab: Any, value: str) -> None:
+def test_an_unsuitable_database_password_is_refused_without_being_printed(lab: Any, value: str) -> None:
     done = lab.swarmbook("run", lab.file(mariadb_password="env:MY_PW"), env={"MY_PW": value})
     done.refused(2, "mariadb_password", "environment variable MY_PW", "swarmbook explain secret-unfit")
     assert value not in done.output or value == "galera", (

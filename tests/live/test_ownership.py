@@ -70,7 +70,7 @@ def test_destroy_keeps_a_swarm_that_the_host_owner_created_after_ours(lab):
     assert host.sh(LIST_OWNERS_OBJECTS) == before
 
 
-def test_the_owners_settings_survive_a_destroy_that_was_interrupted(lab):
+def test_repeating_an_interrupted_destroy_keeps_the_host_owners_docker_settings(lab):
     """The interrupted destroy has already restored the settings, but has not removed the ownership record."""
     host = lab.host("h1")
     host.sh("mkdir /etc/swarmbook && echo running > /etc/swarmbook/engine-before")

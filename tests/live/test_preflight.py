@@ -108,7 +108,7 @@ systemd-run -q --unit=left systemd-socket-activate -l 0.0.0.0:2377 /bin/sleep in
 until ss -Hltn 'sport = :2377' | grep -q .; do sleep 0.1; done
 systemctl show -p MainPID --value left > $dir/pids"""
     )
-    # The listener has its own process group, like the real ones.
+    # The simulated listener must have its own process group, like the preflight's real listeners.
     assert p2.sh("ps -o pgid= -p $(cat /run/swarmbook-preflight-*/pids)").strip() == p2.sh(
         "cat /run/swarmbook-preflight-*/pids"
     )

@@ -121,7 +121,7 @@ def test_an_alert_is_still_sent_when_the_alertmanager_node_is_lost(lab, outside)
     until(lambda: {alert["name"] for alert in lab.book("alerts", "--json").json} <= {"BackupAge"}, pause=2)
 
 
-def test_a_lost_node_sends_an_alert_and_a_lost_cluster_is_recovered(lab, outside, tmp_path, make_lab):
+def test_losing_a_node_raises_an_alert_and_a_lost_cluster_can_be_recovered(lab, outside, tmp_path, make_lab):
     lab.ensure_built()
     kit, key = str(tmp_path / "kit"), str(outside.folder / "colleague")
     lab.book("export-kit", "--to", f"{key}.pub", "--out", kit).expect(0)

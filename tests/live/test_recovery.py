@@ -17,7 +17,7 @@ from .conftest import Lab, Machine, until
 from .writer import SQL, Writer, ask
 
 NODES = ["r1", "r2", "r3"]
-#: Seconds allowed for restarted machines to serve again. It is generous, so that slow computers pass.
+#: Seconds allowed for restarted machines to serve again. The limit is generous, so that slow computers pass.
 RESUME_TIMEOUT_S = 300
 MEMBER = "$(docker ps -q --filter name=galera_r)"
 SUSPECT_TIMEOUT = "SHOW VARIABLES LIKE 'wsrep_provider_evs_suspect_timeout'"
@@ -119,7 +119,7 @@ def start_state_transfer(lab: Lab) -> str:
 
 
 @pytest.mark.long
-def test_a_power_cut_in_the_middle_of_a_state_transfer_heals_by_itself(lab: Lab) -> None:
+def test_the_cluster_recovers_automatically_from_a_power_cut_during_a_state_transfer(lab: Lab) -> None:
     lab.ensure_built()
     before = count_rows(lab)
     start_state_transfer(lab)
@@ -151,7 +151,7 @@ def test_a_member_failure_with_unequal_suspect_timeouts_does_not_stop_the_cluste
 
 
 @pytest.mark.long
-def test_donor_and_joiner_killed_at_once_heal_by_themselves(lab: Lab) -> None:
+def test_a_donor_and_a_joiner_that_are_killed_together_recover_automatically(lab: Lab) -> None:
     """The third member loses quorum and waits. The joiner has no data, but still belongs to the component."""
     lab.ensure_built()
     before = count_rows(lab)
@@ -241,7 +241,7 @@ def remove_diverged_data(lab: Lab) -> list[str]:
     return [node for node in NODES if lab.machine(node).try_sh(f"test -d {aside}/mysql && rm -r {aside}")[0] == 0]
 
 
-def test_a_staggered_outage_loses_nothing(lab: Lab) -> None:
+def test_no_commit_is_lost_when_the_member_with_the_latest_commits_restarts_last(lab: Lab) -> None:
     """Only r1 has applied ten acknowledged commits. The others formed the last primary component, and come back first."""
     lab.ensure_built()
     before = cluster_uuid(lab, "r1")
@@ -347,7 +347,7 @@ def test_a_saved_view_becomes_primary_only_when_all_its_servers_have_started(lab
 
 
 @pytest.mark.long
-def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: Lab) -> None:
+def test_a_killed_recover_command_can_be_run_again_and_loses_no_data(lab: Lab) -> None:
     lab.ensure_built()
     before, uuid = count_rows(lab), cluster_uuid(lab, "r1")
     stop_and_hold(lab)
@@ -464,7 +464,7 @@ def test_recover_reads_the_position_of_a_member_whose_container_cannot_start(lab
 
 @pytest.mark.long
 def test_a_member_evicted_by_galera_is_restarted(lab: Lab) -> None:
-    """This can follow an IST that missed a write set, even before the member has ever served (MDEV-36621)."""
+    """An eviction can follow an IST that missed a write set, even before the member has ever served (MDEV-36621)."""
     lab.ensure_built()
     machine, find_member = lab.machine("r2"), "docker ps -q --filter name=galera_r2"
     member = machine.sh(find_member).strip()
@@ -491,7 +491,7 @@ def test_recovery_from_a_surviving_member_works_without_a_swarm_leader(lab: Lab)
 
 
 @pytest.mark.long
-def test_a_second_node_loss_behaves_as_notebook_08_describes(lab: Lab) -> None:
+def test_the_last_member_serves_after_two_clean_stops_but_not_after_two_power_cuts(lab: Lab) -> None:
     """The last member serves after two clean stops. After two power cuts, it needs both other nodes back."""
     lab.ensure_built()
 

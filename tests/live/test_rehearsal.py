@@ -71,7 +71,7 @@ def test_a_refused_request_shows_the_error_message_from_softlayer(lab: Lab) -> N
 
 
 @pytest.mark.long
-def test_a_failure_after_the_order_states_the_cost(lab: Lab) -> None:
+def test_a_run_that_fails_after_ordering_machines_shows_their_price(lab: Lab) -> None:
     lab.book("run", "--yes", docker_disk="/dev/absent", wait_timeout=120).refused(3, "0.180", "swarmbook cancel PARAMS")
     assert lab.summary()["chapters"][0]["status"] == "completed"
 

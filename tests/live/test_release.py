@@ -16,7 +16,7 @@ import pytest
 from swarmbook.docker.api import Engine
 from swarmbook.images.bases import find_base
 
-#: Installs from the package index twice, and creates a virtual environment in the clone.
+#: The test is slow: it installs from the package index twice, and creates a virtual environment in the clone.
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
@@ -82,7 +82,7 @@ def test_make_release_builds_signed_artifacts_and_a_working_ci_image(tmp_path: P
     with zipfile.ZipFile(dist / wheel) as archive:
         assert any(name.endswith("share/man/man1/swarmbook-run.1") for name in archive.namelist())
 
-    # The checks that CONTRIBUTING.md describes:
+    # Run the checks that CONTRIBUTING.md describes for a release.
     check_ci_image(dist, tmp_path, docker_engine)
 
     (tmp_path / "signers").write_text(f"maker {key.with_suffix('.pub').read_text()}")

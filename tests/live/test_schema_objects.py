@@ -138,7 +138,7 @@ def test_an_interrupted_conversion_continues_and_a_failed_one_changes_nothing(la
     app(lab, "DROP TABLE half, half__unreplicated, odd")
 
 
-def test_tables_without_a_primary_key_stay_equal_with_one_writer(lab):
+def test_a_table_without_a_primary_key_stays_identical_on_all_members_with_one_writer(lab):
     app(lab, "CREATE TABLE keyless (a INT, b INT)")
     for _ in range(2):
         app(
@@ -164,7 +164,7 @@ def runs_only_on(lab, node):
     )
 
 
-def test_events_follow_the_writer_and_the_schema_survives_a_restore(lab):
+def test_scheduled_events_run_only_on_the_writer_and_schema_objects_survive_a_restore(lab):
     lab.book("backup").expect(0)
     app(
         lab,

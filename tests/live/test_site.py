@@ -89,7 +89,7 @@ def test_the_background_is_dark_in_dark_mode_and_white_in_print(site: Path, page
     page.emulate_media(color_scheme="light", media="screen")
 
 
-def test_the_search_finds_a_word(site: Path, page: Any) -> None:
+def test_the_site_search_finds_a_word(site: Path, page: Any) -> None:
     page.set_viewport_size({"width": 1440, "height": 900})
     page.goto((site / "search.html").as_uri() + "?q=quorum")
     page.locator("#search-results li a").first.wait_for()

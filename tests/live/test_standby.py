@@ -15,7 +15,7 @@ from .test_by_hand import run_inspection_cells
 from .test_watch import alerts_named, wait_until_cleared
 from .writer import SQL, ask
 
-#: Takes 18 minutes: there are six machines, and each change must reach the other cluster.
+#: These tests take 18 minutes: there are six machines, and each change must reach the other cluster.
 pytestmark = pytest.mark.long
 FIRST, SECOND = ["o1", "o2", "o3"], ["s1", "s2", "s3"]
 
@@ -159,7 +159,7 @@ def test_standby_is_refused_without_a_usable_source_or_backup(two: LabPair) -> N
     assert len(takes_writes(two.second)) == 1, "a refused command must not fence the writer"
 
 
-def test_the_notebooks_command_shows_the_replica_status(two: LabPair) -> None:
+def test_the_inspection_cell_of_notebook_28_shows_the_replica_status(two: LabPair) -> None:
     ensure_replicating(two)
     (result,) = run_inspection_cells(two.second, "28")
     result.passed("Slave_IO_Running: Yes", "Seconds_Behind_Master: ")

@@ -14,7 +14,8 @@ from .conftest import free_ports
 pytestmark = pytest.mark.systems
 HOSTS = ["h1", "h2"]
 APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold"
-#: Ignore the index's expiry date, because a mirror may serve an old snapshot of Debian testing.
+#: A setup script for Debian testing. It ignores the package index's expiry date, because a mirror may serve an old
+#: snapshot.
 TESTING = f"""
 mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -v security | head -n 1)
 echo "deb [check-valid-until=no] $mirror testing main" > /etc/apt/sources.list.d/testing.list

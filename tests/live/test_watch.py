@@ -146,7 +146,7 @@ def test_monitoring_works_end_to_end(lab: Lab) -> None:
         numbers["swarmbook_members_wanted", ""] == sum(numbers["swarmbook_member_synced", node] for node in NODES) == 3
     )
 
-    # A member is killed.
+    # Kill a member that is not the writer.
     other = next(node for node in NODES if node != writer(lab))
     with fires(lab, "GaleraSizeBelowWanted"):
         kill_member(lab, other)

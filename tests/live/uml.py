@@ -40,7 +40,7 @@ _PACKAGES = [
     "xfsprogs",
     "thin-provisioning-tools",
 ]
-#: These units are not needed, and each takes a second or more on a slow CPU.
+#: The systemd units to mask. The tests do not need them, and each takes a second or more on a slow CPU.
 _MASKED = [
     "getty.target", "apt-daily.timer", "apt-daily-upgrade.timer", "dpkg-db-backup.timer", "e2scrub_all.timer", "e2scrub_reap.service", "fstrim.timer",
     "systemd-timesyncd.service", "systemd-networkd.service", "systemd-resolved.service", "systemd-logind.service", "systemd-user-sessions.service",

@@ -16,7 +16,7 @@ from swarmbook.record.notebooks import read_executed_notebook
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import list_run_folders
 
-#: The notebooks of a complete build. A scheduled `verify` runs only two of them.
+#: The phases that a run must have completed to count as a full build. A scheduled `verify` runs only two of them.
 BUILD_PHASES = {phase.number for phase in PHASES.values() if phase.kind is Kind.BUILD}
 
 

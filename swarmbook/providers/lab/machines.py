@@ -23,7 +23,7 @@ CLUSTER_LABEL = "swarmbook.cluster"
 _NODE_LABEL = "swarmbook.node"
 _FOLDER_LABEL = "swarmbook.folder"
 _ADDRESS_LABEL = "swarmbook.address"
-#: The host ports that machines publish. They are below the ephemeral port range, so few of them are in use.
+#: The host ports that machines publish. The range is below the ephemeral ports, to make conflicts rare.
 _HOST_PORT_RANGE = range(20_000, 32_768)
 _PORT_TIMEOUT_S = 60
 _SECOND_DISK = "/dev/disk/by-id/lab-second-disk"

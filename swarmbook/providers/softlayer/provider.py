@@ -365,7 +365,8 @@ class SoftLayerProvider:
     def doomed(self) -> list[str]:
         named = [instance for instance in self._instances() if self._has_our_name(instance)]
         found = [description for _, description in self.parts([instance.hostname for instance in named])]
-        # These instances may belong to this cluster if its directory was lost, so never report them as removed.
+        # Instances with this cluster's names may still be ours if the cluster's directory was lost. Fail instead of
+        # reporting that there is nothing to remove.
         if named and not found:
             raise ForeignData(
                 f"the instances of cluster {self._book.cluster.name} were ordered with another SSH key; nothing was removed",

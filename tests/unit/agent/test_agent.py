@@ -46,7 +46,7 @@ def test_a_member_without_an_address_is_not_synced() -> None:
     assert not is_synced(""), "an empty address would connect to this member"
 
 
-def test_a_switchover_checks_only_its_target(queried: list[str]) -> None:
+def test_a_switchover_queries_only_its_target_unless_the_writer_is_unsynced_or_stopping(queried: list[str]) -> None:
     assert not _synced_candidates(poll(asked=C.name), stopping=False) and queried == ["10.0.0.3"]
     queried.clear()
     assert not _synced_candidates(poll(asked=C.name, synced=False), stopping=False) and len(queried) == 3
@@ -54,7 +54,9 @@ def test_a_switchover_checks_only_its_target(queried: list[str]) -> None:
     assert not _synced_candidates(poll(asked=C.name), stopping=True) and len(queried) == 3
 
 
-def test_one_unsynced_peer_keeps_the_long_timeouts(queried: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_evs_timeouts_are_not_shortened_while_a_peer_is_not_synced(
+    queried: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     subject, now = agent(), [0.0]
     monkeypatch.setattr("time.monotonic", lambda: now[0])
     monkeypatch.setattr(subject._server, "query", lambda *_: pytest.fail("nothing is to be set"))
@@ -64,7 +66,7 @@ def test_one_unsynced_peer_keeps_the_long_timeouts(queried: list[str], monkeypat
     assert queried == ["10.0.0.2"], "the remaining peers must not be checked"
 
 
-def test_a_check_for_another_cluster_returns_503() -> None:
+def test_a_health_check_that_names_another_cluster_returns_503() -> None:
     """A member of another cluster may inherit an address that the first cluster's HAProxy still checks."""
     subject = agent().publisher
     subject.status = Status(writer=200, reader=200, observed_at=time.monotonic())
@@ -80,7 +82,7 @@ def test_a_stale_status_returns_504() -> None:
     assert subject.answer("/writer")[0] == subject.answer("/reader")[0] == 504
 
 
-def test_answers_are_delayed_only_while_the_report_is_fresh_and_unchanged(monkeypatch):
+def test_health_check_responses_are_delayed_only_while_the_status_is_fresh_and_stable(monkeypatch):
     now = [100.0]
     monkeypatch.setattr("time.monotonic", lambda: now[0])
     subject = agent().publisher
@@ -133,7 +135,9 @@ def test_an_evicted_server_is_not_fenced(monkeypatch: pytest.MonkeyPatch, status
     ("writer", "synced", "others_read", "code"),
     [(B, True, False, 200), (B, False, False, 404), (A, True, True, 503), (A, True, False, 200)],
 )
-def test_the_reader_check_avoids_the_writer_and_keeps_sessions_on_a_donor(writer, synced, others_read, code):
+def test_the_reader_health_check_drains_a_donor_and_rejects_the_writer_if_other_readers_exist(
+    writer, synced, others_read, code
+):
     subject = agent()
     subject.writer_tasks.other_readers_exist = others_read
     subject._publish_status(Poll(A, True, synced, not synced, writer != A, (A, B), Row(1, writer), True))

@@ -44,13 +44,13 @@ def test_the_index_covers_an_outage_only_if_nothing_was_committed_during_it(tmp_
     assert [last_seqno_before(index, second) for second in (100, 150, 201, 250, 301)] == [None, 5, 5, None, 6]
 
 
-def test_a_line_torn_by_a_power_cut_is_ignored(tmp_path: Path) -> None:
+def test_an_index_line_left_incomplete_by_a_power_cut_is_ignored(tmp_path: Path) -> None:
     (tmp_path / f"{UUID}.0").write_bytes(b"100 101 4")
     Index(tmp_path).add(UUID, 55, 200.8, 200.9, 86400)
     assert read_index(recorded(tmp_path)) == {55: (201, 201)}
 
 
-def test_files_expire_with_the_binary_logs(tmp_path: Path) -> None:
+def test_index_files_expire_with_the_binary_logs(tmp_path: Path) -> None:
     for name, to_json in ((f"{UUID}.1", 7000), (f"{UUID}.20", 75_000), (UNLOGGED_FILE, 7000)):
         (tmp_path / name).touch()
         os.utime(tmp_path / name, (to_json, to_json))

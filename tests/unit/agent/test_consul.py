@@ -53,7 +53,7 @@ def test_role_services_appear_once_election_is_enabled() -> None:
     ]
 
 
-def test_a_stale_status_drops_the_roles_but_keeps_the_member_passing() -> None:
+def test_a_stale_status_fails_the_role_checks_but_not_the_member_check() -> None:
     late = {"fresh": False, "state": "Synced", "term": 4, "writer": False, "reads": False}
     result = checks(late, {**SERVING, "term": 4, "writer": True}, "")
     assert [each.status for each in result] == ["passing", "critical", "critical"]
@@ -84,7 +84,9 @@ class FakeConsul:
         return ""
 
 
-def test_changes_are_sent_at_once_and_other_checks_before_their_ttl_expires(capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_changed_check_is_sent_at_once_and_an_unchanged_check_before_its_ttl_expires(
+    capfd: pytest.CaptureFixture[str],
+) -> None:
     consul = FakeConsul()
     registration = Registration(consul.put, ENVIRONMENT)
     registration.update([Check("", "critical", "starts")], 0.0)

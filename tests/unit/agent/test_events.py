@@ -53,7 +53,7 @@ def test_a_missing_response_is_not_treated_as_no_events():
     assert [check.ok for check in check_events({"sw1": None})] == [False]
 
 
-def test_restoring_is_repeated_after_a_timeout(monkeypatch):
+def test_restoring_an_event_status_is_retried_after_a_timeout(monkeypatch):
     attempts = []
 
     def ask(_, *statements):

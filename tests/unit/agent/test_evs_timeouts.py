@@ -39,7 +39,7 @@ def test_wan_and_custom_timeouts_are_never_changed(network: str) -> None:
     assert not applied_timeouts(network, [(float(at), "one", True) for at in range(100)])
 
 
-def test_postponing_restarts_the_wait_for_stability() -> None:
+def test_postpone_delays_the_short_timeouts_by_a_full_stability_period() -> None:
     policy = TimeoutPolicy("fast")
     policy.next_timeouts("one", True, 0.0, 3)
     assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S, 3) == SHORT_TIMEOUTS["fast"]

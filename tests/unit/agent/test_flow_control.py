@@ -14,7 +14,7 @@ class Server:
         return []
 
 
-def test_a_restarted_agent_restores_the_settings_once_the_queue_is_short(tmp_path):
+def test_a_restarted_agent_restores_flow_control_once_the_receive_queue_is_short(tmp_path):
     FlowControl(Server(), tmp_path / "saved").suspend()
     second = FlowControl(server := Server(), tmp_path / "saved")
     second.restore(30)

@@ -36,7 +36,7 @@ def test_waiting_for_pollers_ends_on_timeout_or_after_two_polls() -> None:
     pollers.wait(60)
 
 
-def test_only_writer_requests_are_recorded() -> None:
+def test_only_clients_of_the_writer_check_are_tracked_as_pollers() -> None:
     pollers, responses = Pollers(), {"/writer": (404, "leaving"), "/reader": (200, "Synced")}
     listener = socket.create_server(("127.0.0.1", 0))
     server = Server(lambda path, _: responses[path], pollers, lambda _: True)
@@ -50,7 +50,7 @@ def test_only_writer_requests_are_recorded() -> None:
         assert pollers.all_polled_twice_since(time.monotonic()) is (path == "/reader")
 
 
-def test_a_poller_waits_for_a_change_and_others_are_answered_at_once(monkeypatch):
+def test_a_request_with_the_cluster_header_waits_for_a_change_without_delaying_other_requests(monkeypatch):
     monkeypatch.setattr("swarmbook.agent.http_server.LONG_POLL_S", 3600)
     responses = [503]
     server = Server(lambda *_: (responses[0], ""), Pollers(), lambda _: True)

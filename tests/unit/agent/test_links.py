@@ -36,7 +36,7 @@ def links(tmp_path: Path) -> Links:
     return Links(tmp_path / "pid", tmp_path)
 
 
-def test_incoming_and_outgoing_connections_both_count() -> None:
+def test_incoming_and_outgoing_connections_both_count_as_links_to_a_member() -> None:
     assert parse_connections(TABLE) == {B: "socket:[6054168]", C: "socket:[6047077]"}
 
 
@@ -57,10 +57,10 @@ def test_the_tcp_table_is_reread_only_after_a_socket_is_closed(links: Links, tmp
     assert not links.broken([]), "no other member remains"
 
 
-def test_a_member_that_was_never_connected_is_ignored(links: Links) -> None:
+def test_a_member_that_was_never_connected_is_not_reported_as_a_broken_link(links: Links) -> None:
     assert not links.broken([B, C, "10.200.0.99", ""])
 
 
-def test_no_link_is_broken_after_the_local_server_exits(links: Links, tmp_path: Path) -> None:
+def test_no_link_is_reported_as_broken_after_the_local_server_exits(links: Links, tmp_path: Path) -> None:
     (tmp_path / "pid").unlink()
     assert not links.broken([B, C])

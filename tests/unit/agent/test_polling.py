@@ -46,7 +46,7 @@ def test_polling_takes_at_most_half_of_the_time(took: float) -> None:
 
 
 @given(st.floats(0, 10), st.booleans())
-def test_a_pause_never_lets_the_status_expire(took: float, idle: bool) -> None:
+def test_the_pause_between_polls_is_never_long_enough_for_the_status_to_expire(took: float, idle: bool) -> None:
     pause = PollInterval().pause(took, answered=True, idle=idle)
     assert 0 <= pause <= max(POLL_INTERVAL_S, MAX_BUSY_PAUSE_S, IDLE_INTERVAL_S if idle else 0)
     assert pause == 0 or took + pause + took < MAX_STATUS_AGE_S

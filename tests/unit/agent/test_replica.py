@@ -132,7 +132,7 @@ def test_the_replica_cycles_through_the_source_addresses() -> None:
 
 
 @pytest.mark.parametrize("recorded", [None, ""], ids=["a table from 0.1.0", "a row without a UUID"])
-def test_the_uuid_is_recorded_at_the_first_connection(recorded: str | None) -> None:
+def test_the_cluster_uuid_of_the_source_is_recorded_at_the_first_connection(recorded: str | None) -> None:
     server = FakeServer()
     server.history = recorded
     server.run(2)
@@ -158,7 +158,7 @@ def test_a_source_with_a_new_history_is_not_followed() -> None:
     assert (server.hosts(), server.history) == ([], OLD)
 
 
-def test_the_source_is_checked_again_after_a_long_pause() -> None:
+def test_the_cluster_uuid_of_the_source_is_checked_again_after_a_long_gap_between_polls() -> None:
     server = FakeServer()
     server.run(2)
     server.status = replica_status()

@@ -32,11 +32,11 @@ ALTERING = Session(2, "system user", 9, "copy to tmp table", "/* migration */ AL
         pytest.param(replace(FULL, size=0), [B, C], False, id="the membership is changing"),
     ],
 )
-def test_a_member_leaves_only_if_a_healthy_majority_remains(me, peers, leaves):
+def test_a_stalled_member_leaves_only_if_a_healthy_majority_remains(me, peers, leaves):
     assert stalls.must_leave(me, peers) is leaves
 
 
-def test_members_leave_one_at_a_time():
+def test_stalled_members_leave_the_cluster_one_at_a_time():
     members = [replace(A, name=name, size=5, fault=FULL_DISK * (name in "bd")) for name in "abcde"]
     leaving = [me.name for me in members if stalls.must_leave(me, [each for each in members if each != me])]
     assert leaving == ["b"]
@@ -51,7 +51,7 @@ def test_a_fault_counts_only_after_its_grace_period():
     ("applier", "seconds", "suspends"),
     [(LOCKED, 3, False), (LOCKED, 4, True), (APPLYING, 9, False), (APPLYING, 10, True), (ALTERING, 600, False)],
 )
-def test_flow_control_is_suspended_except_for_a_schema_change(applier, seconds, suspends):
+def test_a_stalled_applier_suspends_flow_control_unless_it_runs_a_schema_change(applier, seconds, suspends):
     assert stalls.must_suspend_flow_control([applier], seconds) is suspends
 
 

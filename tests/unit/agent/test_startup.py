@@ -29,7 +29,7 @@ def test_a_waiting_member_names_the_absent_peer_and_not_the_running_peer():
     assert decide(waiting("a"), [waiting("b", state=State.NON_PRIMARY)], Orders()).waits_for == ("c",)
 
 
-def test_an_unlisted_member_is_left_out_of_the_view():
+def test_a_peer_that_is_not_a_configured_member_is_left_out_of_the_view():
     decision = decide(waiting("a", members="ab"), [waiting("b", members="ab"), waiting("c", 9)], Orders())
     assert decision.view == (("a", "ticket-a"), ("b", "ticket-b"))
 
@@ -47,7 +47,7 @@ def test_an_unlisted_member_is_left_out_of_the_view():
         ),
     ],
 )
-def test_ambiguous_states_wait_for_an_operator(me, peers):
+def test_startup_waits_for_an_operator_if_the_member_states_are_ambiguous(me, peers):
     decision = decide(me, peers, Orders())
     assert (decision.action, decision.waits_for) == (Action.WAIT, (OPERATOR,))
 
@@ -77,7 +77,7 @@ def test_a_joiner_waits_while_the_group_changes():
     assert decide(waiting("a"), [waiting("b", state=State.PRIMARY, changing=True)], Orders()).after_s == 30
 
 
-def test_servers_that_are_slow_to_initialize_are_left_alone():
+def test_a_joining_server_is_not_restarted_while_its_peers_are_still_starting():
     peers = [waiting("b", state=State.JOINING), waiting("c", state=State.RESUMING)]
     assert decide(waiting("a", state=State.JOINING), peers, Orders()).action is Action.WAIT
 
@@ -107,7 +107,7 @@ def test_a_new_history_drops_the_forks_after_its_starting_position():
     assert decide(waiting("a", data=data), [], Orders(chosen=data.position)).forks == (earlier,)
 
 
-def test_a_torn_line_in_the_list_of_forks_is_skipped():
+def test_an_incomplete_line_in_the_list_of_forks_is_skipped():
     assert read_forks([f"{UUID}:23:1", f"{UUID}:2"]) == (FORK,)
 
 
@@ -139,7 +139,7 @@ def test_the_operators_provider_options_take_precedence():
 
 
 @pytest.mark.parametrize(("name", "value"), [("GALERA_MEMBER", "a\nb"), ("GALERA_USER", "root"), ("GALERA_PEERS", "")])
-def test_an_invalid_variable_is_named(name, value):
+def test_the_error_for_an_invalid_environment_variable_names_the_variable(name, value):
     valid = {"GALERA_CLUSTER": "g", "GALERA_MEMBER": "a", "GALERA_PEERS": "g", "GALERA_SUBNET": "127.0.0.0/8"}
     with pytest.raises(StartFailed, match=name):
         read_settings(valid | {name: value}, Path())

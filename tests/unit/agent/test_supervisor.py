@@ -198,7 +198,7 @@ def test_a_saved_view_is_never_used_for_a_second_server(member):
         assert not datadir.SAVED_VIEW.exists()
 
 
-def test_a_database_is_created_once_and_never_served_incomplete(member):
+def test_a_new_database_is_created_once_and_is_not_served_until_it_is_complete(member):
     member.write({"bootstrap": "token"})
     for served in member.power_cuts():
         untouched = not list(member.root.glob("data/*"))
@@ -211,7 +211,7 @@ def test_a_database_is_created_once_and_never_served_incomplete(member):
 
 
 @pytest.mark.parametrize(("timeout_s", "killed"), [(0, ["agent"]), (1000, [])], ids=["hung", "starting"])
-def test_only_an_agent_that_times_out_is_killed(member, monkeypatch, timeout_s, killed):
+def test_the_supervisor_kills_a_hung_agent_but_not_an_agent_that_is_starting(member, monkeypatch, timeout_s, killed):
     monkeypatch.setattr(peers, "TIMEOUT_S", timeout_s)
     member.write(data(9))
     member.boot(serving(), rounds=1 + supervisor.MAX_AGENT_TIMEOUTS)

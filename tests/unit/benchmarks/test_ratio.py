@@ -17,7 +17,7 @@ def test_a_slowdown_is_reported() -> None:
     assert "SLOWER: 0.95" in report and "+26%" in report
 
 
-def test_a_small_difference_counts_as_unchanged() -> None:
+def test_a_small_difference_between_benchmark_results_counts_as_unchanged() -> None:
     assert "unchanged" in verdict(measured(105.0), SAVED)
     assert "faster" in verdict(measured(60.0), SAVED)
 

@@ -34,7 +34,7 @@ def test_a_fleet_probes_more_hosts_than_its_limit_of_concurrent_logins(tmp_path:
             fleet.close()
 
 
-def test_growth_is_compared_with_the_target() -> None:
+def test_the_slowdown_from_10_to_100_hosts_is_compared_with_the_target_ratio() -> None:
     few = {"hosts": 10, "plan_s": 2.0, "first_s": 10.0, "again_s": 8.0, "login_s": 0.2, "ask_s": 2.8, "work_s": 1.0}
     many = {"hosts": 100, "plan_s": 2.0, "first_s": 47.0, "again_s": 8.0, "login_s": 1.3, "ask_s": 6.3, "work_s": 6.5}
     few["bare_s"] = 3.0

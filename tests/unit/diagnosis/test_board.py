@@ -107,7 +107,7 @@ def test_galera_states_are_parsed(text: str, state: GaleraState) -> None:
     assert GaleraState.read(text) is state
 
 
-def test_a_component_that_was_healthy_before_is_shown_as_broken() -> None:
+def test_a_missing_component_is_shown_as_broken_if_it_was_healthy_before() -> None:
     was_healthy: set[tuple[str, str]] = set()
     labels(HEALTHY, was_healthy)
     assert labels(NodeStatus("sw1", "HostUnreachable: timed out"), was_healthy) == ["✘ no answer", *["✘ unknown"] * 4]
@@ -124,7 +124,7 @@ def test_a_component_that_was_healthy_before_is_shown_as_broken() -> None:
     )
 
 
-def test_the_board_polls_survives_errors_and_stops(home: Path, tmp_path: Path) -> None:
+def test_the_board_keeps_polling_after_an_error_and_can_be_stopped(home: Path, tmp_path: Path) -> None:
     shown: list[tuple[str, str]] = []
     answers: list[Sequence[NodeStatus] | Exception] = [[], RuntimeError("no"), [HEALTHY], [HEALTHY]]
     done = threading.Event()
@@ -158,7 +158,7 @@ def test_the_board_polls_survives_errors_and_stops(home: Path, tmp_path: Path) -
 
 
 def test_boards_of_one_cluster_share_one_poll(tmp_path: Path) -> None:
-    """This also works across processes, because the boards share only a file."""
+    """Sharing also works across processes, because the boards share only a file."""
     polls: list[int] = []
     page = RenderedPage("<p>", "well", "well", [["sw1", "engine"]], time.time(), 60.0)
 
@@ -184,7 +184,7 @@ def test_a_stalled_board_does_not_block_the_others(tmp_path: Path, monkeypatch: 
         assert other.take(lambda before: page) == page
 
 
-def test_nothing_is_shared_in_a_world_writable_folder(tmp_path: Path) -> None:
+def test_poll_results_are_not_shared_through_a_world_writable_folder(tmp_path: Path) -> None:
     """Another user could inject HTML or hold the lock forever."""
     shared, polls = SharedPoll("lab", tmp_path), []
     foreign = RenderedPage("<p>theirs", "theirs", "theirs", [], time.time(), 60.0)
@@ -221,7 +221,7 @@ def test_healthy_states_from_an_old_poll_are_forgotten(home: Path, tmp_path: Pat
 
 
 @pytest.mark.parametrize("content", ["", "{", "[]", '{"html": 1}', "null"])
-def test_an_invalid_shared_file_is_ignored(content: str, tmp_path: Path) -> None:
+def test_an_invalid_shared_poll_cache_is_ignored(content: str, tmp_path: Path) -> None:
     shared = SharedPoll("lab", tmp_path)
     shared._file.write_text(content)
     page = RenderedPage("<p>", "well", "well", [], time.time(), 60.0)

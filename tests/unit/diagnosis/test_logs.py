@@ -158,14 +158,14 @@ esac
     assert any("docker logs -t" in command and command.endswith(" bb") for command in commands)
 
 
-def test_the_script_succeeds_without_docker(book: Book, tmp_path: Path) -> None:
+def test_the_log_collection_script_succeeds_without_docker(book: Book, tmp_path: Path) -> None:
     found = sections(book, tmp_path)
     assert [section.source for section in found] == ["system", "disk", "network", "kernel", "engine"]
     assert "Docker" in found[-1].text and "installed" in found[-1].text
     assert "Filesystem" in found[1].text and found[1].command.startswith("df -h / /var/lib/docker")
 
 
-def test_the_script_limits_lines_and_sections() -> None:
+def test_the_log_collection_script_limits_the_number_and_length_of_lines() -> None:
     script = (Path(logs.__file__).parent / "logs.sh").read_text()
     bound = script[script.index("bound()") : script.index("# section NAME")]
     producer = "i=0; while [ $i -lt 3000 ]; do echo line $i; i=$((i+1)); done; head -c 9000 /dev/zero | tr '\\0' x; echo; echo last"

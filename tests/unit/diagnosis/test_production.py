@@ -45,7 +45,7 @@ def unmet(facts: Facts) -> list[str]:
 
 
 @pytest.mark.parametrize("file", ["generic", "softlayer", "ec2"])
-def test_the_shipped_files_have_the_production_profile(file: str) -> None:
+def test_the_shipped_parameter_files_use_the_production_profile(file: str) -> None:
     facts = facts_of(file)
     assert facts.params.mariadb_sizing == "auto" and facts.params.mariadb_binlog_days
     assert unmet(facts) == []
@@ -69,7 +69,7 @@ def test_the_shipped_files_have_the_production_profile(file: str) -> None:
         ({"age": timedelta(hours=27)}, ["backup", "archive"]),
     ],
 )
-def test_unmet_requirements_are_found(changes: dict[str, Any], names: list[str]) -> None:
+def test_unmet_production_requirements_are_reported(changes: dict[str, Any], names: list[str]) -> None:
     assert unmet(facts_of(**changes)) == names
 
 

@@ -101,7 +101,7 @@ def test_unreachable_nodes_come_first_and_disk_and_memory_problems_are_included(
     assert any("Out of memory: Killed process 4242" in line for line in found)
 
 
-def test_the_selection_is_limited_per_source_and_in_total() -> None:
+def test_the_number_of_selected_log_lines_is_limited_per_source_and_in_total() -> None:
     many = "\n".join(f"[ERROR] trouble {'abcdefghij'[n % 10]}{'klmnopqrst'[n // 10]}" for n in range(100))
     nodes = {
         f"n{number}": as_sections(("galera: g, running 1", many), ("swarm: tasks", many.replace("trouble", "worry")))

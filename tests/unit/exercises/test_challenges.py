@@ -66,7 +66,7 @@ def test_an_invalid_challenge_selection_lists_the_valid_names(name: str, seed: i
 
 
 @pytest.mark.parametrize("name", incidents())
-def test_every_text_and_script_is_well_formed(name: str) -> None:
+def test_the_texts_and_scripts_of_every_challenge_are_well_formed(name: str) -> None:
     attempt = started(name)
     incident = attempt.incident
     assert name not in incident.symptom and len(incident.hints) == 3
@@ -140,7 +140,7 @@ def test_hints_and_the_debrief_are_not_counted_after_the_solution(book: Book) ->
     assert Attempt.load(book.cluster.folder) == attempt
 
 
-def test_a_missing_unfinished_or_damaged_attempt_names_the_next_command(book: Book) -> None:
+def test_the_error_for_a_missing_unfinished_or_damaged_attempt_suggests_a_command(book: Book) -> None:
     with pytest.raises(UsageError, match=r"swarmbook challenge \S+$"):
         challenge.hint(book)
     Attempt.new("full-disk", None, NODES, 1500, 1.0).save(book.cluster.folder)

@@ -109,7 +109,7 @@ def test_the_newest_untampered_image_of_a_recipe_is_used(monkeypatch: pytest.Mon
 @pytest.mark.parametrize(
     ("version", "current", "taken"), [("", "", "2.0.4"), ("", "1.22.5", "1.22.5"), ("2.0.4", "1.22.5", "2.0.4")]
 )
-def test_an_image_is_reused_only_if_it_has_the_right_consul(
+def test_an_image_is_reused_only_if_it_has_the_required_consul_version(
     monkeypatch: pytest.MonkeyPatch, version: str, current: str, taken: str
 ) -> None:
     recipe = Recipe("consul", "a", "auto", version, current)
@@ -189,7 +189,7 @@ def test_a_second_control_host_reuses_the_image_on_a_node_instead_of_building_it
 
 
 @pytest.mark.parametrize(("parameter", "built"), [("", "1.22.5"), ("2.0.4", "2.0.4")])
-def test_a_cluster_from_an_earlier_release_keeps_its_consul_until_the_parameter_is_set(
+def test_a_cluster_from_an_earlier_release_keeps_its_consul_version_until_another_is_configured(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any], parameter: str, built: str
 ) -> None:
     book = Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1, consul_version=parameter), cluster=cluster)

@@ -223,7 +223,9 @@ def test_the_consul_version_parameter_documents_the_default_version() -> None:
     assert DEFAULT_VERSION in (Params.model_fields["consul_version"].description or "")
 
 
-def test_a_server_is_reachable_while_it_serves_releases(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_is_reachable_is_false_for_a_wrong_path_or_a_stopped_release_server(
+    site: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     with serve(site) as address:
         assert is_reachable(address, timeout_s=60)
@@ -316,8 +318,10 @@ def test_the_package_is_fetched_from_the_debian_archive_if_the_mirror_lacks_it(
 # -- starting ----------------------------------------------------------------------------------------------------------
 
 
-def test_a_consul_server_keeps_its_data_after_weeks_of_downtime(root: Path, tmp_path: Path) -> None:
-    """Run the entrypoint below a temporary folder, without the commands that need the image's user."""
+def test_the_consul_entrypoint_deletes_the_last_seen_timestamp_and_keeps_the_raft_data(
+    root: Path, tmp_path: Path
+) -> None:
+    """Run the entrypoint in a temporary folder, with install, chown and setpriv replaced by stubs."""
     files = {
         "etc/swarmbook/consul/node.json": "{}",
         "run/consul/tokens.json": "{}",

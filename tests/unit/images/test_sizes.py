@@ -21,7 +21,7 @@ MIB = 1 << 20
 READER = "0123456789ab"
 
 
-def test_existing_files_are_counted_once_under_their_package() -> None:
+def test_each_file_in_an_image_counts_once_towards_the_size_of_its_package() -> None:
     files = {
         "usr/lib/libc.so": bytes(MIB),
         "usr/lib/libm.so": bytes(MIB),

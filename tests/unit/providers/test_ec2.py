@@ -356,7 +356,7 @@ def test_a_foreign_cluster_with_the_same_name_is_left_alone(account: Account, tm
     assert len(account.instances("running")) == 1
 
 
-def test_a_copy_of_a_node_and_an_attached_volume_are_never_removed(account: Account) -> None:
+def test_an_instance_with_copied_tags_and_a_volume_attached_by_the_user_are_never_removed(account: Account) -> None:
     """The run stopped right after the order, so there is no inventory."""
     provider = account.provider()
     provider.provision(ORDER)
@@ -408,7 +408,9 @@ def test_termination_protection_is_reported(account: Account) -> None:
 # -- node details ------------------------------------------------------------------------------------------------------
 
 
-def test_a_new_public_address_keeps_the_identity_of_the_node(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_node_keeps_its_identity_when_its_public_address_changes(
+    account: Account, monkeypatch: pytest.MonkeyPatch
+) -> None:
     provider = account.provider()
     provider.provision(ORDER)
     (before,) = provider.wait(["n1"])

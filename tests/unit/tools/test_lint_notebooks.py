@@ -161,7 +161,7 @@ def test_the_exit_code_is_1_if_there_are_findings(
     assert "06_create_overlay.ipynb: cell 5: " in (output := capsys.readouterr().out) and "!ls" in output
 
 
-def test_parameters_are_written_from_the_schema(
+def test_the_parameters_option_rewrites_the_parameter_cell_from_the_schema(
     linter: Any, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     data = valid_notebook(linter)

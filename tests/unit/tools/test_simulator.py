@@ -46,11 +46,11 @@ def finds_violation(rules, message, *, unattended=False, kind=Schedule):
     return False
 
 
-def test_the_simulator_finds_the_commits_that_release_0_1_0_lost_in_a_staggered_outage():
+def test_the_simulator_detects_that_release_0_1_0_loses_commits_in_a_staggered_outage():
     assert finds_violation(resume_with_last_view, "rule 1", unattended=True)
 
 
-def test_the_simulator_finds_the_second_writer_that_release_0_1_0_started_without_dns_answers():
+def test_the_simulator_detects_that_release_0_1_0_starts_a_second_writer_when_dns_fails():
     assert finds_violation(bootstrap_if_last_member, "rule 3: two primary components")
 
 
@@ -67,7 +67,7 @@ def test_the_simulator_finds_commits_that_are_overwritten_instead_of_set_aside()
 
 
 @pytest.mark.parametrize("fault", ["outvoted", "unreadable"])
-def test_the_simulator_finds_the_data_that_release_0_2_0_overwrote(fault):
+def test_the_simulator_detects_the_data_overwrite_bug_of_release_0_2_0(fault):
     def trusts_the_position(member, report, peers):
         data = replace(report.data, irreplaceable=False) if getattr(member, fault) else report.data
         return current_rules(member, replace(report, data=data), peers)
@@ -104,13 +104,13 @@ def test_a_restore_is_exact_or_refused_when_a_members_clock_is_wrong():
     assert {restore_with_a_wrong_clock(seed, 3) for seed in range(300)} == {True, False}
 
 
-def test_the_simulator_finds_the_commits_that_release_0_2_0_omitted_with_a_fast_clock(monkeypatch):
+def test_the_simulator_detects_that_a_0_2_0_restore_omits_commits_if_a_clock_is_ahead(monkeypatch):
     monkeypatch.setattr(pitr, "clocks_disagree", lambda *_: False)
     with pytest.raises(Violation, match="rule 4"):
         [restore_with_a_wrong_clock(seed, 3) for seed in range(300)]
 
 
 @pytest.mark.parametrize(("leaves", "message"), [(False, "s after stall"), (True, "lose their quorum")])
-def test_the_simulator_finds_faulty_rules_for_when_a_stalled_member_leaves(monkeypatch, leaves, message):
+def test_the_simulator_reports_a_violation_if_stalled_members_always_or_never_leave(monkeypatch, leaves, message):
     monkeypatch.setattr(stalls, "must_leave", lambda *_: leaves)
     assert finds_violation(current_rules, message)

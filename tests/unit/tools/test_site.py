@@ -27,7 +27,7 @@ def run(root: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def test_an_intact_run_is_shown_and_a_changed_one_is_refused(run: Path) -> None:
+def test_the_site_accepts_an_intact_run_record_and_refuses_a_modified_record(run: Path) -> None:
     assert require_audited([run]) == (run,)
     with (run / "summary.json").open("a") as file:
         file.write(" ")

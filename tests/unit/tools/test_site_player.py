@@ -51,7 +51,9 @@ def test_a_failed_download_shows_the_error_of_npm(npm: Path, tmp_path: Path) -> 
         player.install(tmp_path / "cache", tmp_path / "static")
 
 
-def test_a_different_archive_is_refused(npm: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_player_archive_with_the_wrong_checksum_is_refused(
+    npm: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(player, "DIGEST", "0" * 64)
     with pytest.raises(player.PlayerError, match="SHA-256"):
         player.install(tmp_path / "cache", tmp_path / "static")

@@ -14,5 +14,5 @@ def test_an_outage_without_an_alert_and_an_alert_without_an_outage_are_reported(
     assert len(list(paging_problems([LONG, BRIEF], [("TargetDown", at) for at in page_times]))) == problems
 
 
-def test_growth_ignores_the_first_half_and_single_outliers():
+def test_the_growth_estimate_ignores_the_first_half_of_the_samples_and_single_outliers():
     assert second_half_growth([1, 50, 100, 100, 100, 100, 900, 100, 120, 120]) == pytest.approx(0.2)

@@ -379,7 +379,7 @@ COMMITS = st.lists(
 
 
 @given(COMMITS)
-def test_figures_are_consistent_for_any_commits(commits: tuple[Commit, ...]) -> None:
+def test_latency_and_throughput_figures_are_consistent_for_any_list_of_commits(commits: tuple[Commit, ...]) -> None:
     result = figures(Counters(100.0, commits))
     assert result.acknowledged == len(commits)
     assert result.median_s <= result.p95_s <= result.p99_s <= result.slowest_s

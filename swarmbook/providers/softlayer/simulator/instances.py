@@ -74,7 +74,7 @@ class LabInstances:
             raise error
         if machine is None:
             return Condition(transaction="Assign Host")
-        # An instance that was created by release 0.2.0 has one address for both purposes.
+        # An instance that was created by release 0.2.0 uses a single address as its public and private address.
         public, private = machine.private_address, machine.second_address or machine.private_address
         if machine.state is MachineState.RUNNING:
             return Condition(True, "", public, private)

@@ -150,7 +150,7 @@ def test_the_lab_preloads_the_images_that_the_cluster_runs(
 
 
 @pytest.mark.parametrize(("built", "count", "image"), [(True, 3, "node"), (True, 7, "packed"), (False, 3, "packed")])
-def test_a_small_first_lab_skips_preloading(
+def test_preloading_is_skipped_for_a_small_lab_with_newly_built_images(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, built: bool, count: int, image: str
 ) -> None:
     engine = SimpleNamespace(info=lambda: SimpleNamespace(id="x", labels=()))

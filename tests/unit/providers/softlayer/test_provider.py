@@ -335,7 +335,7 @@ def test_an_instance_without_an_ownership_mark_is_found_by_name_after_a_lost_res
     assert not any(guest.spec.get("userData") for guest in cloud.guests.values())
 
 
-def test_a_lost_order_is_not_retried_until_the_next_run(
+def test_an_order_with_an_unknown_outcome_is_not_retried_until_the_next_run(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     cloud.faults.add(Fault("http-500", ORDER, times=1))
@@ -410,7 +410,7 @@ def test_a_foreign_instance_with_the_name_of_a_node_is_refused(
     assert provider(sl_domain="other.example.com").machines() == []
 
 
-def test_a_lost_response_does_not_adopt_a_foreign_instance(
+def test_a_foreign_instance_is_not_adopted_after_a_lost_order_response(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     """Someone else has ordered an instance with that name, and the cluster's own order was not placed."""
@@ -437,7 +437,7 @@ def test_an_instance_ordered_by_someone_else_during_a_lost_order_is_not_adopted(
 
 
 @pytest.mark.parametrize("has_key", [False, True])
-def test_a_cluster_of_the_same_name_in_another_folder_removes_nothing(
+def test_instances_are_not_removed_from_another_project_folder_with_the_same_cluster_name(
     provider: Callable[..., SoftLayerProvider],
     params: Callable[..., Params],
     cloud: Cloud,
@@ -479,12 +479,16 @@ def test_an_untagged_instance_is_recognized_by_any_single_proof_of_ownership(
 
 
 @pytest.mark.parametrize("file", ["softlayer.yaml", "rehearsal.yaml"])
-def test_the_shipped_files_order_ubuntu_24(provider: Callable[..., SoftLayerProvider], root: Path, file: str) -> None:
+def test_the_shipped_parameter_files_select_ubuntu_24(
+    provider: Callable[..., SoftLayerProvider], root: Path, file: str
+) -> None:
     (offer,) = provider(sl_os=load_params(root / "params" / file).sl_os).offers(["sw1"])
     assert "UBUNTU_24_64" in offer.what
 
 
-def test_the_architecture_needs_no_api_call(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
+def test_the_cpu_architecture_is_known_without_an_api_call(
+    provider: Callable[..., SoftLayerProvider], cloud: Cloud
+) -> None:
     assert provider().architecture() == "amd64" and cloud.calls == []
 
 
@@ -501,7 +505,7 @@ def test_two_instances_with_the_same_name_are_refused(
 # -- the key -------------------------------------------------------------------------------------------------------------
 
 
-def test_the_key_is_registered_once(up: Callable[..., Any], cloud: Cloud, home: Path) -> None:
+def test_the_ssh_key_is_registered_only_once(up: Callable[..., Any], cloud: Cloud, home: Path) -> None:
     up()
     up(nodes=[*NAMES, "sw4"])
     (key,) = cloud.keys.values()
@@ -738,7 +742,7 @@ def test_cancellation_survives_a_lost_response(
     assert cloud.guests == {}
 
 
-def test_the_provider_requires_credentials_or_a_local_engine_for_the_simulator(
+def test_the_real_api_requires_credentials_and_the_simulator_requires_a_docker_engine(
     provider: Callable[..., SoftLayerProvider], monkeypatch: pytest.MonkeyPatch, rehearsal: Simulator
 ) -> None:
     (missing,) = provider(sl_endpoint="").prerequisites()
@@ -899,7 +903,7 @@ def test_the_confirmation_prompt_lists_the_orders_and_their_price(
     assert cloud.guests == {} and not cluster.folder.exists()
 
 
-def test_a_price_that_differs_from_the_approved_plan_orders_nothing(
+def test_nothing_is_ordered_if_the_price_differs_from_the_approved_plan(
     steps: Callable[..., Book], cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def approved(price: str) -> None:

@@ -215,7 +215,9 @@ def test_create_options_list_systems_datacenters_and_vlans(client: Any) -> None:
 # -- faults ------------------------------------------------------------------------------------------------------------
 
 
-def test_an_order_is_placed_even_if_its_response_is_lost(cloud: Cloud, connect: Callable[..., Any]) -> None:
+def test_the_lost_answer_fault_creates_the_instance_while_the_client_times_out(
+    cloud: Cloud, connect: Callable[..., Any]
+) -> None:
     cloud.faults.add(Fault("lost-answer", "Virtual_Guest::createObject", times=1, seconds=60))
     with pytest.raises(SoftLayer.TransportError, match="Read timed out"):
         SoftLayer.VSManager(connect(timeout=0.3)).create_instance(**SPEC)
