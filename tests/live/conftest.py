@@ -446,8 +446,8 @@ class Lab:
         for folder in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
                 environ = (folder / "environ").read_bytes()
-                # For a forked kernel, /proc shows the environment of the fork server, which started before the run took
-                # the cluster's lock.
+                # For a forked kernel, /proc shows the environment of the fork server, which lacks the run's marker. Match
+                # SWARMBOOK_HOME instead.
                 if mark in environ or (home in environ and b"fork_server" in (folder / "cmdline").read_bytes()):
                     found.append(int(folder.name))
         return found

@@ -406,7 +406,7 @@ def test_a_crash_during_a_schema_change_requires_an_operator_to_choose_a_member(
     power_cut(lab, NODES)
     start(lab, *NODES)
     wait_for_log(lab, "no member has data that Galera considers safe", "r1")
-    # Confirm a loss, because the other members' positions may include the unfinished schema change.
+    # Recovery requires typing LOSE, because the other members may be ahead by the unfinished schema change.
     recover_from(lab, "r1", "LOSE")
     wait_until_all_serve(lab)
     assert count_rows(lab) == before and "r1" not in remove_diverged_data(lab)

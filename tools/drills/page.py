@@ -37,6 +37,7 @@ Measured with {machine}
 
 ## Faults in detail
 
+Whenever the writer fails, writes pause until a new writer is elected.
 Recovery is automatic, except as noted under **Action**.
 
 {faults}## Faults not covered
@@ -111,7 +112,8 @@ def _table_row(cells: Sequence[str]) -> str:
 def _fault_section(fault: Fault, runs: Sequence[Result]) -> str:
     if not runs:
         return ""
-    lines = [fault.symptoms, fault.automatic_recovery]
+    symptoms = fault.symptoms.removeprefix("Writes pause until a new writer is elected.").strip()
+    lines = [line for line in (symptoms, fault.automatic_recovery) if line]
     if fault.manual_action != "None.":
         lines.append(f"**Action:** {fault.manual_action.removeprefix('None. ')}")
     if not all(run.kept for run in runs):

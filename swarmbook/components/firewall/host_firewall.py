@@ -83,7 +83,7 @@ class HostFirewall:
 
 
 def read_host_firewall(facts: Facts) -> HostFirewall:
-    """Read the facts of :data:`HOST_FIREWALL`."""
+    """Parse the output of the script :data:`HOST_FIREWALL`."""
     listed = [plain(rule).strip() for rule in facts.get("host_rules", ())]
     bound = [rule.split() for rule in listed if rule.startswith("runtime ") and " interfaces:" in rule]
     zone_of = {interface: word(words[1]) for words in bound for interface in words[3:]}

@@ -15,8 +15,8 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, number
 
-#: Measures the size of a member's data, without the logs and the write-set cache, which an SST does not copy.
-_DATA_SIZE_SCRIPT = sh(
+#: The data size excludes the logs and the write-set cache, which an SST does not copy.
+_MEASURE_TASKS = sh(
     "echo size $(du -sb --exclude=.sst --exclude='binlog.*' --exclude=galera.cache --exclude=ib_logfile0 @{data}); "
     "echo received $(du -sb @{data}/.sst); echo upgraded $(grep -c OK @{upgrade_log}); grep '\"progress\"' @{status}",
     data=str(DATA),
@@ -49,7 +49,7 @@ def tasks_probe(service: str) -> Probe[MemberTasks]:
     script = sh(
         'docker exec "$(@!{running} -q | head -n 1)" sh -c @{measure} 2>/dev/null | as tasks',
         running=docker_ps_command(service),
-        measure=_DATA_SIZE_SCRIPT,
+        measure=_MEASURE_TASKS,
     )
     return Probe(script, _parse_tasks)
 

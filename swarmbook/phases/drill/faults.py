@@ -334,7 +334,7 @@ FAULTS: Mapping[str, Fault] = {
     "outvoted": Fault(
         "Both readers fail to apply a commit", stalls.make_writer_inconsistent, 120,
         "The cluster discards that commit, and elects a new writer.",
-        "The old writer sets its data aside, and rejoins. The drill finds the commit there, and deletes the copy.",
+        "The old writer sets its data aside, and rejoins. The drill checks that this data has the commit, and deletes it.",
         "Outside a drill, recover the commit: `swarmbook explain diverged-data`.",
     ),
     "cpu": Fault(

@@ -162,7 +162,7 @@ class _FetchedLogs:
 def _fetch(
     book: Book, restic: Restic, host: Host, plan: RestorePlan, used: int, image: str, name: str, folder: str
 ) -> tuple[list[_FetchedLogs], ReplayPosition]:
-    """Copy the logs up to the recovery target to the node."""
+    """Send the node the binary logs that it needs to reach the recovery target."""
     base = plan.ranges[0].after if plan.ranges else 0
     reached = ReplayPosition(f"{plan.source}-{base}" if plan.ranges else plan.base.gtid)
     fetched: list[_FetchedLogs] = []

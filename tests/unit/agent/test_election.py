@@ -87,7 +87,7 @@ def observed(me: MemberId, writer: MemberId | None, **changes: object) -> Observ
         (observed(A, NO_WRITER), Memory(), Action.CLAIM),
         (observed(B, A, view=(B, C)), Memory(stopping=True, writer_absent=(7, 0.0)), Action.NOTHING),
         (observed(B, A, view=()), Memory(writer_absent=(7, 0.0)), Action.NOTHING),
-        # A restarted member has a new UUID, so it does not get its role back.
+        # A restarted member has a new UUID, so it must claim the writer role like any other member.
         (observed(MemberId("id-a2", A.name), A, view=(MemberId("id-a2", A.name), B, C)), Memory(writer_absent=(7, 0.0)), Action.CLAIM),
         (observed(MemberId("id-a2", A.name), B, view=(MemberId("id-a2", A.name), B, C)), Memory(writer_absent=(7, 0.0)), Action.NOTHING),
         # A donor claims only after the other members have had their turn.

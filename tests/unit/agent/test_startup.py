@@ -52,7 +52,7 @@ def test_startup_waits_for_an_operator_if_the_member_states_are_ambiguous(me, pe
     assert (decision.action, decision.waits_for) == (Action.WAIT, (OPERATOR,))
 
 
-def test_a_member_of_release_0_1_0_does_not_count_as_having_reported():
+def test_startup_waits_for_a_member_whose_old_agent_reports_no_position():
     assert decide(waiting("a"), [waiting("b"), Report("c", State.WAITING)], Orders()).waits_for == ("c",)
 
 

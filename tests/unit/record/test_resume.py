@@ -47,7 +47,7 @@ def killed(cluster: Cluster, home: Path) -> Callable[..., Path]:
     return make
 
 
-def test_a_killed_run_is_read(killed: Callable[..., Path]) -> None:
+def test_the_record_of_a_killed_run_can_be_loaded_for_resuming(killed: Callable[..., Path]) -> None:
     folder = killed(["01", "02", "03", "04"], ["01", "02"])
     parent = read_run_to_resume(folder)
     assert (parent.run, parent.cluster, parent.status, parent.chapters) == (

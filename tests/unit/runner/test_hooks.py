@@ -218,7 +218,7 @@ def test_the_schema_rejects_an_invalid_hook(tmp_path: Path, given: str) -> None:
         load_params(file)
 
 
-def test_a_recurring_problem_is_reported_once_and_again_when_it_ends(tmp_path: Path, listener: Listener) -> None:
+def test_a_persistent_problem_is_reported_only_when_it_starts_and_ends(tmp_path: Path, listener: Listener) -> None:
     hooks = resolve_hooks(Params(on_finish=listener.url, on_failure=listener.url), tmp_path)
 
     def calls(problem: str, database: str = "galera") -> list[int]:

@@ -218,7 +218,7 @@ _GO_NUMBER = re.compile(
     ["8915993665174e15", "123e4", "1E3", "+5e7", ".5e3", "0o17", "0x1f", "1_0", "007", "-0", "12", "3.12", ".inf"],
 )
 def test_a_string_that_docker_would_parse_as_a_number_is_quoted(text: str) -> None:
-    """In one build in a thousand, a label of digits and one `e` became a float, so a rerun changed a member."""
+    """About one hash in a thousand looks like `123e4`. Docker read it as a float, so a rerun updated the service."""
     assert _GO_NUMBER.fullmatch(text)
     assert f"'{text}'" in stack.render_file("lab", "x", {"labels": {"swarmbook.spec": text}})
 
