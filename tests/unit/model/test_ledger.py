@@ -157,10 +157,11 @@ def test_a_partly_written_ledger_line_is_kept_and_reported(
     folder = tmp_path_factory.mktemp("run")
     path = write(folder, 4)
     whole = path.read_bytes()
-    cut = data.draw(st.integers(1, len(whole) - 1))
+    cut = data.draw(st.just(len(whole) - 1) | st.integers(1, len(whole) - 1))
     path.write_bytes(whole[:cut])
     clean = whole[cut - 1 : cut] == b"\n"
-    assert read_chain(path.read_bytes()).torn == (() if clean else (whole[:cut].count(b"\n") + 1,))
+    readable = clean or whole[cut : cut + 1] == b"\n"  # an event that lacks only its newline can still be read
+    assert read_chain(path.read_bytes()).torn == (() if readable else (whole[:cut].count(b"\n") + 1,))
     Ledger(folder).append("failure", what="later")
     kept = path.read_bytes()
     assert kept.startswith(whole[:cut])

@@ -175,11 +175,16 @@ def test_the_parameters_option_rewrites_the_parameter_cell_from_the_schema(
 
 
 def test_misspelled_product_names_are_found(linter: Any) -> None:
-    assert linter.misspelt("mariadb and DOCKER on debian, by PaperMill") == ["mariadb", "DOCKER", "debian", "PaperMill"]
+    assert linter.misspelt_product_names("mariadb and DOCKER on debian, by PaperMill") == [
+        "mariadb",
+        "DOCKER",
+        "debian",
+        "PaperMill",
+    ]
     for fine in (
         "Btrfs and Papermill begin a sentence",
         "`mariadb` and docker-proxy, docker.io, debian:trixie",
         "[x](https://mariadb.com/kb/en/)",
         "swarmbook/phases/consul/step.py",
     ):
-        assert linter.misspelt(fine) == [], fine
+        assert linter.misspelt_product_names(fine) == [], fine
