@@ -60,6 +60,10 @@ class Outage:
     member_down_s: float
 
 
+def _clock(at: float) -> str:
+    return time.strftime("%T", time.gmtime(at))
+
+
 def paging_problems(outages: Sequence[Outage], pages: Iterable[tuple[str, float]]) -> Iterator[str]:
     """Report outages without a pager alert, and alerts without an outage. ``pages`` are (name, start time) pairs."""
     paged = set()
@@ -67,7 +71,7 @@ def paging_problems(outages: Sequence[Outage], pages: Iterable[tuple[str, float]
         causes = [each for each in outages if each.start <= started <= each.end + _DETECTION_S]
         paged.update(causes)
         if not causes:
-            yield f"{name} paged without a fault at {time.strftime('%T', time.gmtime(started))}"
+            yield f"{name} paged without a fault at {_clock(started)}"
     for outage in outages:
         if outage.member_down_s > _ALERT_DELAY_S + _DETECTION_S and outage not in paged:
             yield f"{outage.fault}: a member was down for {outage.member_down_s:.0f} s without a page"
@@ -111,11 +115,12 @@ def _soak(params: Path, requests: list[Any], minutes: float, seed: int) -> Itera
                 break
             result = run_drill(book, rng.choice(single_faults), rng.getrandbits(16), lambda _: None).result
         outages.append(Outage(result.fault, start, time.time(), result.whole_s or 0))
-        print(f"{(start - started) / 60:.0f} min: {result}", flush=True)
+        print(f"{_clock(start)} to {_clock(time.time())}: {result}", flush=True)
         failed = (f"{check.name}: {check.seen}" for check in result_checks(result) if not check.ok)
         yield from (f"{result.fault}, seed {result.seed}: {each}" for each in (*result.wrong, *failed))
     pages = _pages(requests, started)
-    print(f"{len(outages)} faults; pages: {', '.join(sorted({name for name, _ in pages})) or 'none'}")
+    listed = sorted({f"{_clock(at)} {name}" for name, at in pages})
+    print(f"{len(outages)} faults; pages: {', '.join(listed) or 'none'}")
     yield from paging_problems(outages, pages)
     for name, samples in zip(("memory in KiB", "open files"), zip(*usage)):
         print(f"{name}: {second_half_growth(samples):+.1%} in the second half; {samples}")
