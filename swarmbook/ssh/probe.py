@@ -47,6 +47,11 @@ T = TypeVar("T")
 #: adds the final newline if it is missing.
 SHELL_PROLOGUE = """as() { echo "$1"; sed -e 's/^/ /' -e '$a\\'; }\n"""
 
+#: For a container that is stopping, `docker exec` prints an error of runc or containerd on standard output.
+_EXEC_ERROR = re.compile(
+    r" (OCI runtime exec failed: |cannot exec in a \w+ state|container is not running|container not created"
+    r'|(container|task) "?[0-9a-f]{64}\b.* not (found|running)|no running task found|ttrpc: closed|rpc error: code = )'
+)
 _NODE_ID = re.compile(r"[0-9a-z]{25}")
 _CONTAINER_ID = re.compile(r"[0-9a-f]{12,64}")
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:/@-]{0,254}")
@@ -152,8 +157,7 @@ def read_facts(output: str) -> dict[str, list[str]]:
         if line.startswith(" "):
             if current is None:
                 raise ValueError(f"unexpected line: {line[:80]!r}")
-            # For a container that is stopping, `docker exec` prints this error on standard output.
-            if not line.startswith(" OCI runtime exec failed: "):
+            if not _EXEC_ERROR.match(line):
                 current.append(line[1:])
         elif line:
             current = facts.setdefault(line.strip(), [])

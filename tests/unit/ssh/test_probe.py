@@ -42,10 +42,18 @@ def test_a_fact_without_lines_is_parsed_as_empty_instead_of_missing() -> None:
     assert read_facts("a\n 1\nb\na\n 2\n") == {"a": ["1", "2"], "b": []}
 
 
-def test_a_container_that_stops_during_a_probe_gives_no_answer():
-    error = (
-        " OCI runtime exec failed: exec failed: unable to start container process: error executing setns process\r\n"
-    )
+@pytest.mark.parametrize(
+    "message",
+    [
+        "OCI runtime exec failed: exec failed: unable to start container process: error executing setns process",
+        "cannot exec in a stopped state: unknown",
+        "cannot exec in a deleted state: unknown",
+        "container is not running",
+    ],
+)
+def test_a_container_that_stops_during_a_probe_gives_no_answer(message):
+    error = f" {message}\n"
+    assert read_facts(f"log\n dockerd: {message}\n") == {"log": [f"dockerd: {message}"]}
     assert report_of("galera_backup_sw1").answer(f"status\n{error}", "sw1") == Report()
     assert agent_status_probe(Params(), "sw1").answer(f"container\n {'a' * 12}\nsays\n{error}", "sw1") is None
 
