@@ -10,11 +10,12 @@ import sys
 
 def main() -> None:
     """Run the command line."""
-    # Block these optional imports of jsonschema, which nbformat imports. With JupyterLab installed, jsonschema would
-    # build 38 URI grammars, which takes 1.4 s of CPU time, and import a duration parser. No notebook needs either.
+    # nbformat imports jsonschema, which tries to import these optional modules. They come with JupyterLab, and no
+    # notebook needs them. Blocking them skips a duration parser and 38 URI grammars, which take 1.4 s of CPU time to
+    # build.
     for unused in ("rfc3987_syntax", "rfc3986_validator", "isoduration"):
         sys.modules.setdefault(unused, None)  # type: ignore[arg-type]
-    # Otherwise pydantic searches all installed packages for plugins, here and in each kernel.
+    # Stop pydantic from searching all installed packages for plugins, in this process and in each kernel.
     os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "1")
     # Collect garbage less often. The collector would otherwise repeatedly scan the objects that imports create, which
     # are never freed. Those scans and the scan at exit cost a fifth of the startup time.

@@ -102,7 +102,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         book = Book(phase if own is None or phase in PHASES else own.reference, params, file=file)
         book.notebook, book.checks_only = own, bool(headless and injected and injected["checks_only"])
         book.interactive = interactive
-        # This project requires a second approver, and only `swarmbook run` can apply an approved plan.
+        # If the project requires a second approver, only `swarmbook run` may apply changes, using an approved plan.
         if not headless and approvers_file(home()):
             book.checks_only = True
             display({"text/plain": "This project requires a second approver, so steps only check here."}, raw=True)
@@ -120,7 +120,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
 
 
 def _running_notebook_path(namespace: Mapping[str, Any]) -> Path | None:
-    """Find the notebook file that this kernel executes, as named by Jupyter, an editor or papermill's arguments."""
+    """Find this kernel's notebook file, using the path that Jupyter, an editor or papermill provides."""
     named = namespace.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME")
     names = [named, Path(named).name] if named else [namespace.get("PAPERMILL_INPUT_PATH")]
     if not any(names):
@@ -148,7 +148,7 @@ def _own_params(
     injected: Mapping[str, Any] | None,
     interactive: bool,
 ) -> tuple[Params, dict[str, Any]]:
-    """Return the parameters of a user's notebook, and the values in which the notebook overrides its parameter file.
+    """Return the parameters of a user's notebook, and the subset that overrides its parameter file.
 
     Also sets the notebook's variables to these parameters.
     """
@@ -180,7 +180,7 @@ def _add_import_path(own: OwnNotebook | None) -> None:
 def _is_interactive(namespace: Mapping[str, Any]) -> bool:
     """Tell whether a notebook server or an editor started this kernel.
 
-    The distinction matters because a run and papermill supply all parameters themselves.
+    Only such a kernel reads the active parameter file. ``swarmbook run`` and papermill inject all parameters.
     """
     named = "JPY_SESSION_NAME" in os.environ or "__vsc_ipynb_file__" in namespace
     return named and RunFolder.of_this_process() is None

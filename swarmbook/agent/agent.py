@@ -42,9 +42,9 @@ from swarmbook.agent.status import Status
 from swarmbook.agent.watchdog import Watchdog
 from swarmbook.agent.writer_tasks import WriterTasks
 
-#: Maximum time between draining HAProxy and setting read_only, in seconds. HAProxy checks every 100 ms, or less often
-#: under load. Existing sessions continue meanwhile. Without the drain, a new client would fail at the fence and again
-#: on its retry.
+#: The longest wait for HAProxy to stop sending new clients before read_only is set, in seconds. HAProxy checks every
+#: 100 ms, or less often under load. Existing sessions continue meanwhile. Without the wait, a new client would fail
+#: when the server is fenced, and again on its retry.
 DRAIN_TIMEOUT_S = 5.0
 
 
@@ -119,8 +119,9 @@ class Agent:
         started = time.monotonic()
         poll = self._poll(causal=False)
         if time.monotonic() - self._last_poll > MAX_STATUS_AGE_S and self._last_poll:
-            # The agent or its server was frozen, so the others may have elected a new writer. Galera would reject this
-            # member's commits. Require a new causal read before reporting it as the writer.
+            # The agent or its server was frozen, so the other members may have elected a new writer, and Galera would
+            # reject this member's commits. Reread the election row with wsrep_sync_wait before reporting the writer
+            # role.
             self._election.require_causal_read()
             poll = self._poll(causal=False)
         self._last_poll = started

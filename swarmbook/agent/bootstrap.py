@@ -56,12 +56,12 @@ def create(settings: Settings, processes: Processes) -> None:
     datadir.sync(ROOT)
     log(f"bootstrapping the cluster {settings.cluster}")
     share_copy = INITIAL_MEMBERS_FILE.exists()
-    # If the server will be stopped again for the copy, use another socket, so that the agent does not report it as
-    # primary.
+    # If the server will be stopped again to copy its datadir, use a different socket. The agent then cannot see this
+    # temporary server, and does not report it as primary.
     path = SOCKET.with_name("founding.sock") if share_copy else SOCKET
     client = ["mariadb", "--user=root", f"--socket={path}", "--batch", "--skip-column-names"]
     environment = settings.configure(settings.peers, socket=path)
-    # Hundreds of syncs would take most of the time. One sync at the end replaces them.
+    # Skip the hundreds of disk syncs that would take most of the bootstrap's time, and sync once at the end.
     install = [
         "mariadb-install-db", f"--defaults-file={CONFIG}", "--user=mysql", f"--datadir={DATA}", "--skip-test-db", "--skip-name-resolve",
         "--force", "--debug-no-sync", "--auth-root-authentication-method=socket", "--wsrep-on=OFF", "--skip-log-bin",

@@ -13,7 +13,7 @@ from swarmbook.agent.paths import ROOT, RUN
 from swarmbook.agent.processes import StartFailed, log
 from swarmbook.agent.settings import write_private
 
-#: A certificate that expires within this many seconds counts as expired, so that a run which has just begun can finish.
+#: A certificate that expires within this many seconds counts as expired, so that it cannot expire during a run.
 EXPIRING_S = 3600
 _SECRETS = Path("/run/secrets")
 #: Phase 03 puts new certificates here if the service's secrets have expired, so that the member can restart.

@@ -111,9 +111,9 @@ def status() -> None:
 def health() -> None:
     """Answer Docker's health check.
 
-    Docker adds a task to DNS when it is first healthy, and kills it when it becomes unhealthy. So a member becomes
-    healthy when it is Synced, or when the other members must find it after an outage. After that, it is unhealthy only
-    if a restart would help. In particular, a member without a quorum stays healthy.
+    Docker adds a task to DNS when the task first becomes healthy, and kills the task when it becomes unhealthy. So a
+    starting member reports healthy once it is Synced, or earlier if the other members must find it in DNS after an
+    outage. From then on, it reports unhealthy only if a restart would help. A member without a quorum stays healthy.
     """
     # Starting a health check costs 0.1 s of CPU time, so each check keeps polling for up to two seconds.
     deadline = time.monotonic() + 2
@@ -141,8 +141,8 @@ def _startup_health() -> tuple[bool, str]:
     try:
         state = _state(10)
         if state[:3] == ("Synced", "Primary", "ON"):
-            # Restore durability before reporting the member as ready. The agent relaxes it while the member catches up,
-            # and may restore it late on a busy machine.
+            # Restore flushing at every commit before reporting the member as ready. The agent turns it off while the
+            # member catches up, and may be late in turning it back on if the machine is busy.
             _run_sql("SET GLOBAL innodb_flush_log_at_trx_commit = 1; FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS", 10)
             READY_MARKER.touch()
     except _QueryFailed as error:

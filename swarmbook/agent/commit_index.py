@@ -1,17 +1,18 @@
 """Records which transaction the cluster had committed at each second, for point-in-time restore.
 
-The binary log holds only each statement's start time. So every member runs a causal read shortly before each second
-begins. The read waits until the member has applied everything that the cluster had committed, which makes the sample
-valid on a lagging reader too. Outside the primary component the read fails, and no sample is recorded. Neither is a
-sample recorded while the member's clock differs from the others, because a scheduler archives only its member's index.
+The binary log holds only each statement's start time. So shortly before each second begins, every member samples its
+last transaction number with a causal read (``wsrep_sync_wait``). The read waits until the member has applied everything
+that the cluster had committed, so the sample is valid even on a lagging reader.
 
-A sample that begins at ``t0``, ends at ``t1`` and returns number ``N`` covers the seconds from ``ceil(t1)`` to
-``floor(t0) + 1``: nothing up to ``N`` was committed after such a second began, and everything committed more than one
-second earlier is included. Numbers only increase, so two samples with the same number also cover every second between
-them.
+No sample is recorded outside the primary component, where the read fails. A member whose clock differs from the other
+members' clocks also records none, because each backup scheduler archives only its own member's index.
 
-The files are named ``UUID.HOUR`` and hold one line ``FIRST LAST NUMBER`` per number. They are not synced: a second that
-a power cut removes from every member's index cannot be restored by time.
+A sample that begins at ``t0``, ends at ``t1`` and returns number ``N`` covers each second ``S`` from ``ceil(t1)`` to
+``floor(t0) + 1``. That means that transactions up to ``N`` were committed by time ``S``, and include every commit
+before ``S - 1``. Numbers only increase, so two samples with the same number also cover every second between them.
+
+The files are named ``UUID.HOUR`` and hold one line ``FIRST LAST NUMBER`` per number. They are not synced to disk. If a
+power cut removes a second from every member's index, a restore cannot target that second.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ _SAMPLE_OFFSET_S = 0.8
 #: The query timeout, in seconds. It exceeds Galera's own timeout for a causal read, so that waiting reads do not pile
 #: up.
 _TIMEOUT_S = 35.0
-#: Lines have a fixed width that divides a disk sector, so the last line can be rewritten in place.
+#: Lines have a fixed width, and none crosses a disk sector boundary, so the last line can be rewritten in place.
 _LINE_WIDTH = 64
 _HOUR_S = 3600
 #: Seconds between samples while the server writes no binary log.
@@ -44,7 +45,7 @@ _UNLOGGED_INTERVAL_S = 60
 #: How long index files are kept if the binary logs never expire. Otherwise they expire with the binary logs.
 _DEFAULT_RETENTION_S = 100 * 24 * _HOUR_S
 _UUID = re.compile(r"(?!0{8}-0{4})[0-9a-f-]{36}")
-#: The query turns dirty reads off. The client enables them, and the server would then ignore wsrep_sync_wait.
+#: The query turns off the client's wsrep_dirty_reads setting, which would make the server ignore wsrep_sync_wait.
 _SAMPLE_QUERY = (
     "SET SESSION wsrep_dirty_reads = OFF, wsrep_sync_wait = 1;",
     "SELECT 'at', @@log_bin, @@wsrep_gtid_domain_id, @@gtid_binlog_pos, @@binlog_expire_logs_seconds;",

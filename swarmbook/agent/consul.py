@@ -70,7 +70,8 @@ def checks(report: Mapping[str, Any], last_fresh: Mapping[str, Any], starting: s
 
     Args:
         report: The agent's current status, or empty if it did not respond.
-        last_fresh: The last fresh status, if it is recent enough. It keeps the main service healthy, but never a role.
+        last_fresh: The last fresh status, if it is recent enough. It stands in for a stale ``report`` in the main
+            service's check, but never in the writer and reader checks.
         starting: The pending startup step, or empty if there is none.
     """
     status, note = "critical", "the server does not respond (starting, joining, or down)"
@@ -158,7 +159,7 @@ class Registration:
 
     def update(self, current: list[Check], now: float) -> None:
         """Send the checks that have changed or have used a third of their TTL. ``now`` is monotonic time."""
-        # A role that the agent no longer reports, for example because it is unresponsive, becomes critical.
+        # Mark a role as critical if the agent no longer reports it, for example because the agent is unresponsive.
         lost = [Check(role, "critical") for role in self._sent if role not in {check.role for check in current}]
         for check in (*current, *lost):
             previous, sent_at = self._sent.get(check.role, (None, float("-inf")))
@@ -185,8 +186,6 @@ class Registration:
         """Return the Consul service definition, including the check's current status.
 
         Without the status, the service would briefly be critical after each Consul restart.
-
-        It includes the current status. Otherwise the service would briefly be critical after each Consul restart.
         """
         id_ = self._id(check.role)
         return {

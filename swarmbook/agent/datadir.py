@@ -27,8 +27,8 @@ from swarmbook.agent.startup import Orders, View
 
 #: The position that the member had when it last asked for a state transfer. Removed once the transfer is over.
 POSITION_BEFORE_TRANSFER = ROOT / "reached"
-#: Lists the members of a new database, starting with the member that creates it. Removed before the first server that
-#: clients can use starts.
+#: Lists the members of a new database, with its creator first. The file is removed before any server starts for
+#: clients.
 INITIAL_MEMBERS_FILE = ROOT / "together"
 _GRASTATE = DATA / "grastate.dat"
 _FORKS_FILE = ROOT / "forks"
@@ -127,8 +127,8 @@ def examine(processes: Processes) -> tuple[Data, str]:
         remove(*(path for path in DATA.iterdir() if path.name not in (".sst", "lost+found")), DATA / ".sst")
     (DATA / "sst_in_progress").unlink(missing_ok=True)
     if not (DATA / "ibdata1").exists():
-        # If the position was unknown, the datadir that was set aside may hold the last commits. It counts as
-        # irreplaceable until a state transfer has succeeded.
+        # If the member's position was unknown before the state transfer, the old datadir that was moved aside may hold
+        # the cluster's last commits. Report the data as irreplaceable until a state transfer has succeeded.
         reached = read(POSITION_BEFORE_TRANSFER)
         return Data(Condition.NONE, read_position(reached), forks, irreplaceable=reached == "unknown\n"), ""
     saved = saved_state()

@@ -190,8 +190,8 @@ def _decide_as_writer(observation: Observation, row: Row, memory: Memory, now: f
             )
     else:
         memory = replace(memory, pending_switchover=None)
-    # Do not retry a blocked handover. A donor can still commit, so another attempt would only interrupt the
-    # application.
+    # If a session has blocked a handover, do not try again. The writer can still commit while it is a donor, so another
+    # attempt would only interrupt the application.
     lagging = unsynced_since is not None and now - unsynced_since >= MAX_UNSYNCED_S
     if first is not None and lagging and not memory.fence_blocked:
         return Decision(Action.HAND_OVER, first, "the writer is not Synced", memory)

@@ -81,8 +81,8 @@ class ElectionClient:
         election_rows = [each for each in rows if each[0] == "row"]
         errors = [each[0] for each in rows if each[0].startswith("ERROR")]
         source_rows = [each for each in rows if each[0] == "following"]
-        # A missing database or table means that there is no election or no replication source. After any other error,
-        # both are unknown.
+        # A missing database (1049) or table (1146) means that election or replication is not set up. After any other
+        # error, the election row and the replication source are unknown.
         tables_readable = all(error.startswith(("ERROR 1049", "ERROR 1146")) for error in errors)
         state = status["wsrep_local_state_comment"]
         self._update_durability(state, values.get(durability.FLUSH_VARIABLE, ""))

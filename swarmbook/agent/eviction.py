@@ -1,8 +1,9 @@
 """Decide when to stop a server that cannot rejoin its group.
 
-Galera disconnects a member that cannot continue, for example after it loses an inconsistency vote, or after an IST that
-lacks its last write set (MDEV-36621, when the donor has only just joined). The server keeps running but rejects every
-query until it is restarted. A member without quorum is different: it stays connected and recovers by itself.
+Galera disconnects a member that cannot continue, for example after it loses an inconsistency vote. Another cause is an
+IST that lacks its last write set, which can happen if the donor has only just joined (MDEV-36621). The server keeps
+running but rejects every query until it is restarted. A member without quorum is different: it stays connected and
+recovers by itself.
 """
 
 from __future__ import annotations

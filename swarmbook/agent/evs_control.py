@@ -37,7 +37,8 @@ class TimeoutControl:
         )
         if timeouts is None:
             return
-        # Stop at the first member that is not Synced, because this agent's status ages during the requests.
+        # Stop asking at the first member that is not Synced, because this agent cannot refresh its own status while it
+        # waits for the responses.
         if (
             not self._policy.is_short
             and timeouts not in (LONG_TIMEOUTS, LARGE_GROUP_TIMEOUTS)

@@ -24,10 +24,12 @@ class Timeouts:
         keepalive_s: Interval between the keepalives of an idle member.
         join_retrans_s: Interval between join messages during a membership change.
 
-    ``inactive_s`` is also the install timeout. Members that cannot agree on a view within it retry without the slow
-    members, and after four attempts each continues alone. Galera's default is half as long, which risks the group for
-    one slow joiner. The value is the same for short and long timeouts, so that a member with short timeouts waits for
-    one with long timeouts. Otherwise the two would split, and neither would have a majority.
+    ``inactive_s`` is also the install timeout: the time that the members get to agree on a view. When it expires, they
+    retry without the slow members, and after four attempts each member continues alone. Galera's default is half as
+    long, so one slow joiner could break up the group.
+
+    The short and the long set have the same ``inactive_s``, so that members with different sets wait for each other.
+    Otherwise they would split, and neither side would have a majority.
     """
 
     suspect_s: float
@@ -39,8 +41,8 @@ class Timeouts:
 #: The long timeouts, which are used while the membership changes. They are Galera's defaults, except for
 #: join_retrans_s: with the default of 1 s, a join took two seconds longer.
 LONG_TIMEOUTS = Timeouts(5.0, 15.0, 1.0)
-#: The short timeouts for a stable group, by the parameter ``galera_network``. On other networks, the timeouts are never
-#: changed.
+#: The short timeouts for a stable group, keyed by the parameter ``galera_network``. If its value is not listed here,
+#: the timeouts are never changed.
 SHORT_TIMEOUTS = {"lan": Timeouts(2.0, 15.0, 0.3), "fast": Timeouts(1.0, 15.0, 0.3)}
 #: Replaces the short timeouts when a connection to a member closes, because its server has probably exited.
 TIMEOUTS_AFTER_DISCONNECT = SHORT_TIMEOUTS["fast"]

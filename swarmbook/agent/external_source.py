@@ -6,11 +6,11 @@ import json
 
 from swarmbook.agent.paths import ROOT
 
-#: The prefix of an external server's name in ``swarmbook.following``. It cannot match a cluster, because cluster names
-#: contain no dot.
+#: The prefix of an external server's name in ``swarmbook.following``. Cluster names contain no dot, so an external
+#: server cannot be mistaken for a cluster.
 PREFIX = "external.server/"
 LOGIN_FILE, CA_FILE = ROOT / "source.json", ROOT / "source-ca.pem"
-#: The name of a GET_LOCK() lock. While a session holds the lock, the agent leaves the replica to that session.
+#: The name of a GET_LOCK() lock. While a session holds this lock, the agent does not control the replica.
 REPLICA_CONTROL_LOCK = "swarmbook.replica"
 
 

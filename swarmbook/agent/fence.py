@@ -17,9 +17,9 @@ _CLIENT_SESSIONS = (
     "(SELECT GRANTEE FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE IN ('READ_ONLY ADMIN', 'READ ONLY ADMIN'))"
 )
 
-#: Client sessions that wait for the fence's read lock. Such a session may hold a row lock that blocks a statement which
-#: the read lock is waiting for, and that deadlock would last until LOCK_TIMEOUT_S. Committing sessions are not killed,
-#: because their clients could not know the outcome.
+#: Client sessions that are queued behind the fence's request for the global read lock. They can cause a deadlock that
+#: lasts until LOCK_TIMEOUT_S: the request waits for a running statement, which waits for a queued session's row lock.
+#: Committing sessions are not killed, because their clients could not know the outcome.
 _BLOCKED_SESSIONS = f"{_CLIENT_SESSIONS} AND STATE = 'Waiting for backup lock' AND INFO NOT LIKE 'COMMIT%'"
 #: Seconds between attempts to kill the _BLOCKED_SESSIONS while the fence waits for its lock.
 KILL_INTERVAL_S = 0.1
@@ -51,8 +51,8 @@ def _describe_blocker(server: Client) -> str:
 def fence(server: Client, *, kill: bool) -> None:
     """Set read_only. With ``kill``, first wait for running commits, and then kill all client sessions.
 
-    The read lock is held until all sessions are killed. Otherwise a session could fail once on read_only and again
-    when it is killed, and a client that retries only once would give up.
+    The global read lock is held until all sessions are killed. Otherwise a session could fail once on read_only and
+    again when it is killed, and a client that retries only once would give up.
     """
     for attempt in range(3):
         with _kill_blockers() if kill else contextlib.nullcontext():

@@ -21,7 +21,8 @@ _SETTINGS_QUERY = "SELECT REGEXP_SUBSTR(@@wsrep_provider_options, '(?<=gcs.fc_li
 class FlowControl:
     """Suspends and restores this member's flow control.
 
-    While it is suspended, ``saved`` holds the original queue limit and number of appliers, also for a restarted agent.
+    During a suspension, the file ``saved`` holds the original queue limit and number of appliers, so that they survive
+    a restart of the agent.
     """
 
     def __init__(self, server: Client, saved: Path = _SAVED_SETTINGS_FILE) -> None:

@@ -12,8 +12,8 @@ from enum import Enum
 from itertools import combinations
 
 UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
-#: The number of recent forks that are compared. Members pass on only their latest forks, so a member that joined later
-#: may lack older ones.
+#: The number of recent forks that are compared. Members share only their latest forks with each other, so a member that
+#: joined later may lack the older forks.
 _MAX_FORKS_COMPARED = 20
 
 
@@ -28,13 +28,13 @@ class Position:
         return f"{self.uuid}:{self.seqno}"
 
 
-#: The position of a member that is known to hold no transactions. Galera also writes it for data that it does not
-#: trust.
+#: The position of a member that is known to hold no transactions. Galera also writes this position when it considers
+#: the data unsafe.
 NO_POSITION = Position("00000000-0000-0000-0000-000000000000", -1)
 
-#: A fork point: a position from which the cluster continued although another member may have been further ahead, with a
-#: tag that makes it unique. The cluster gets a new UUID there. Release 0.1.0 kept the UUID, so one UUID can have
-#: several forks.
+#: A fork: a position and a unique tag. It records that the cluster continued from this position, although another
+#: member may have had later commits. The cluster gets a new UUID at each fork. Release 0.1.0 kept the UUID, so one UUID
+#: can have several forks.
 Fork = tuple[Position, str]
 
 
@@ -56,8 +56,8 @@ class Data:
     Args:
         position: The last committed position, or the position before a state transfer began. None if it is unknown.
         forks: The forks in its history, oldest first.
-        irreplaceable: The position does not prove that the cluster has all of this member's commits, because the
-            member was outvoted or the position cannot be read. Only the member itself knows this.
+        irreplaceable: This member may have commits that the cluster lacks, because it lost an inconsistency vote or its
+            position cannot be read. The other members do not receive this flag.
     """
 
     condition: Condition = Condition.NONE
@@ -106,8 +106,8 @@ def choose(members: Mapping[str, Data | None]) -> Choice:
         name: data.position for name, data in reported.items() if data.position and data.position != NO_POSITION
     }
     sound = [name for name in positions if reported[name].condition is Condition.SOUND]
-    # Find the histories that a forced recovery has replaced. An operator has already accepted the loss of their commits
-    # after the fork.
+    # Find the cluster UUIDs that a forced recovery has replaced. An operator has already accepted the loss of any
+    # commits made under those UUIDs after the fork.
     replaced = {
         position.uuid for name in sound for position, _ in reported[name].forks if position.uuid != positions[name].uuid
     }

@@ -11,8 +11,8 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
-#: Seconds without a request after which a poller counts as gone. Active pollers send requests more often, even under
-#: load.
+#: Seconds without a request after which a polling client, such as HAProxy, counts as gone. An active client polls more
+#: often, even under load.
 POLLER_EXPIRY_S = 5.0
 #: Seconds for which an unchanged response is delayed. HAProxy's check timeout is 0.7 s.
 LONG_POLL_S = 0.4
@@ -47,7 +47,10 @@ class Pollers:
         }
 
     def all_polled_twice_since(self, time_s: float) -> bool:
-        """Tell whether every active poller has polled twice since ``time_s``, and so has acted on a newer response."""
+        """Tell whether every active poller has polled twice since ``time_s``.
+
+        The second request shows that the poller has acted on a response that was computed after ``time_s``.
+        """
         return all(previous >= time_s for previous, last in self._polls.values() if last > time_s - POLLER_EXPIRY_S)
 
     def wait(self, timeout_s: float) -> None:

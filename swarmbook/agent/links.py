@@ -4,8 +4,8 @@ When a process exits, the kernel closes its connections, and the peers notice at
 reconnects and waits for the suspect timeout. A power failure or a network partition closes nothing, so it is not
 detected here.
 
-Reading the table takes 10 ms of CPU time, so it is read once per membership. After that, only the server's file
-descriptors are checked. The agent can read them because it runs as the same user.
+Reading the table takes 10 ms of CPU time, so it is read only once after each membership change. Later checks look only
+at the server's file descriptors, which the agent can read because both run as the same user.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ DATA = ROOT / "data"
 SAVED_VIEW = DATA / "gvwstate.dat"
 #: The server's last errors, which show why it left the cluster. The next server start replaces the file.
 SERVER_STATUS = DATA / "wsrep_status.json"
-#: Holds the time of the member's last eviction over a schema change, until an operator deletes the file.
+#: Holds the time at which the member was last evicted because of a schema change. Only an operator deletes this file.
 EVICTED_MARKER = ROOT / "evicted"
 #: The folder for runtime files. Only root may write to it, because root would follow a symlink that the server placed
 #: there.
@@ -21,8 +21,8 @@ CONFIG = RUN / "my.cnf"
 REPORT_FILE = RUN / "startup.json"
 #: This file exists until the member may serve, and names the pending startup step.
 STARTING_MARKER = RUN / "starting"
-#: While this file exists, the health check passes although the member is not Synced. Docker's DNS returns only healthy
-#: tasks.
+#: While this file exists, the health check passes although the member is not Synced. That makes the member visible in
+#: Docker's DNS, which returns only healthy tasks.
 VISIBLE_IN_DNS = RUN / "recovering"
 #: Created by the health check when it first finds the member Synced.
 READY_MARKER = RUN / "ready"

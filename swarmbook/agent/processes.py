@@ -17,8 +17,8 @@ from swarmbook.agent.paths import CONFIG
 
 #: Runs the rest of a command line as the server's user.
 AS_MYSQL = ("setpriv", "--no-new-privs", "--reuid=mysql", "--regid=mysql", "--init-groups")
-#: Seconds to wait for each helper process to exit. The agent first hands over the writer role, and the announcer first
-#: deregisters the member from Consul.
+#: Seconds to wait for each helper process to exit. Before they exit, the agent hands over the writer role, and the
+#: announcer deregisters the member from Consul.
 _STOP_TIMEOUTS_S = {"agent": 15.0, "announcer": 3.0}
 #: Minimum seconds between two starts of the agent or the announcer.
 _MIN_RESPAWN_INTERVAL_S = 0.5

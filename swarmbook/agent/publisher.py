@@ -68,7 +68,8 @@ class Publisher:
     def may_delay(self, path: str) -> bool:
         """Tell whether a response may be delayed.
 
-        A delay postpones detecting an unresponsive writer, which matters only on a fast network.
+        A delayed response makes HAProxy slower to detect an unresponsive writer. That matters only if
+        ``galera_network`` is ``fast``, so the writer's response to ``/writer`` is never delayed there.
         """
         urgent = path == "/writer" and self.status.writer == 200 and self._network == "fast"
         return not urgent and self.is_stable() and time.monotonic() - self.status.observed_at <= MAX_STATUS_AGE_S

@@ -3,9 +3,9 @@
 The replicated row in ``swarmbook.following`` names the source cluster. Each transaction from the source keeps its GTID
 in every member's binary log, so any member can resume replication after the last transaction that it has.
 
-A source that discards commits or is restored continues under a new cluster UUID and reuses its GTIDs, which replication
-cannot detect. The row therefore records the source's UUID, and the replica connects only after the agent has found the
-same UUID there.
+After a restore or a loss of commits, the source gets a new cluster UUID but reuses its GTIDs. Replication cannot detect
+the reuse. The row therefore records the source's UUID, and the agent connects the replica only after checking that the
+source still has this UUID.
 """
 
 from __future__ import annotations
@@ -202,7 +202,7 @@ class ReplicaControl:
         ):
             self._last_attempt, self._connected, self._running = now, True, True
         elif now - self._last_attempt >= RETRY_S or (self._connected and replica is not None):
-            # Stop the I/O thread, which would otherwise reconnect without a check of the source's history. The SQL
+            # Stop the I/O thread, which would otherwise reconnect before the source's cluster UUID is checked. The SQL
             # thread still applies the events that were received.
             self._query("STOP SLAVE IO_THREAD;", timeout_s=20.0)
             address = following.hosts[self._attempts % len(following.hosts)]
@@ -238,7 +238,7 @@ class ReplicaControl:
         return not error
 
     def _history(self, current: str) -> str:
-        """Return the source's recorded UUID, recording ``current`` if there is none. Return an empty string on error."""
+        """Return the source's recorded UUID, or an empty string on error. If none is recorded, store ``current``."""
         read = "SELECT 'history', history FROM swarmbook.following WHERE id = 1;"
         record = f"UPDATE swarmbook.following SET history = '{current}' WHERE id = 1 AND history = '';"  # noqa: S608 - matched by UUID
         rows = self._query(read)
@@ -265,8 +265,8 @@ class ReplicaControl:
         )
         values = {each[0]: each[1:] for each in rows if each}
         known = highest_gtids(*(each for key in ("pos", "kept") for each in values.get(key, ()))).split(",")
-        # For this cluster's own domain, use the recorded start position, because the source rejects a GTID that it does
-        # not have. Skip the members' local domains, which hold only transactions that were never replicated.
+        # Advance the recorded start position, but not in this cluster's own GTID domain: the source rejects a GTID that
+        # it does not have. Also skip the members' local domains, whose transactions were never replicated.
         domains = {each.partition("-")[0] for each in following.start.split(",")} - set(values.get("own", ()))
         applied = [each for each in known if each.partition("-")[0] in domains]
         # Sequence number 0 marks a domain from which nothing has been received yet.

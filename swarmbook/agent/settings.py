@@ -209,8 +209,8 @@ class Settings:
         """Write the server's :meth:`configuration`, and return the environment variables that the server needs."""
         write_private(_CUSTOM_CONFIG, self.custom_config)
         write_private(CONFIG, self.configuration(peers, size, extra_lines, socket))
-        # A joiner that has lost its donor stays in the group until the others have evicted the donor (see the
-        # Dockerfile).
+        # If a joiner loses its donor, the SST script (patched in the Dockerfile) keeps the joiner in the group for this
+        # long, so that the group can evict the donor without losing its quorum.
         return {"GALERA_STAY_S": f"{3 * self.timeouts(size).suspect_s + 3:g}"}
 
 

@@ -79,7 +79,7 @@ class Progress:
         history: The cluster UUID.
         size: The size of its primary component; 0 if it is in none, or while the membership changes.
         position: The last committed seqno.
-        backlog_s: Seconds for which it has had work to commit, and has committed nothing.
+        backlog_s: Seconds for which it has committed nothing although work was waiting.
         fault: A key of ``LEAVE_AFTER_S`` that has reached its time limit, or empty.
         stalled_s: Seconds for which it has held up commits.
         cause: The session or the fault that holds them up.
@@ -118,7 +118,8 @@ def is_behind_majority(me: Progress, peers: Sequence[Progress]) -> bool:
 def must_leave(me: Progress, peers: Sequence[Progress]) -> bool:
     """Tell whether a member must kill its server.
 
-    The healthy members must be a majority of its component. If several members have a fault, they leave in name order.
+    A member with a fault leaves only if the healthy members are a majority of its component. If several members have a
+    fault, they leave in name order.
     """
     earlier = (peer for peer in peers if peer.fault and peer.size and peer.history == me.history)
     is_next = all(me.name < peer.name for peer in earlier)

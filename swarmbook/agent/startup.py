@@ -3,9 +3,9 @@
 A member joins any member that is in a primary component. If there is none, the members resume together once all of them
 have reported and :func:`~swarmbook.agent.history.choose` finds that nothing can be lost.
 
-Reports can be out of date, so each wait has a random *ticket*, and a member starts at most one server with it. To
-resume, each member gives Galera a saved view whose member IDs are the tickets. Galera makes that view primary only when
-all of those servers are connected, which proves that every report was still true.
+Reports can be out of date. So whenever a member begins to wait, it reports a new random ID, its *ticket*, and it starts
+at most one server per ticket. To resume, each member gives Galera a saved view whose member IDs are the tickets. Galera
+makes that view primary only when all of those servers are connected, which proves that no report was out of date.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from swarmbook.agent.history import NO_POSITION, Condition, Data, Fork, Position
 
 #: Appears in ``waits_for`` instead of a member's name when only an operator's decision can end the wait.
 OPERATOR = "operator"
-#: The reason that a member reports to confirm that it obeys :attr:`Orders.hold`.
+#: The reason that a member reports while it obeys :attr:`Orders.hold`, to confirm that it received the order.
 HOLD_REASON = "swarmbook recover is comparing the members"
 #: The grace period, in seconds. Galera gets this long to recover by itself, and a new cluster waits this long for a
 #: late member.
@@ -51,7 +51,8 @@ class Report:
     """A member's report about itself.
 
     Args:
-        ticket: The ID of its current wait. Empty until it has read its position, and for the image of release 0.1.0.
+        ticket: A random ID that changes whenever the member begins to wait. Empty until the member has read its
+            position, and always empty in release 0.1.0.
         members: The configured members, as far as it knows.
         data: Its data when it began to wait, with its current forks.
         history: The UUID of the cluster that its server is in or is resuming, or empty if unknown.
@@ -113,10 +114,11 @@ class Decision:
         peers: The members to connect to.
         view: The view to resume.
         history: The UUID of the cluster to join or resume; empty if unknown.
-        forks: The forks of that cluster, or those from which a new history descends. They replace the member's own.
+        forks: The forks that replace the member's own: those of the cluster to join or resume, or those that lead up to
+            a new history.
         set_aside: Move the datadir aside first, because it may hold transactions that the cluster lacks.
-        new_history: Bootstrap with a new UUID, so that Galera never takes another member's data for part of this
-            history.
+        new_history: Bootstrap with a new UUID, so that Galera cannot mistake another member's old data for part of the
+            new history.
     """
 
     action: Action = Action.WAIT
@@ -146,8 +148,8 @@ def data_when_joining(data: Data, decision: Decision) -> Data:
     """Return the data that a member reports while it joins or resumes, and after an interrupted state transfer."""
     same_history = data.position is None or decision.history in ("", data.position.uuid)
     if data.irreplaceable and same_history:
-        # Keep the position. The other members may not have applied this member's last commits yet, so recovery from an
-        # outage must still consider it.
+        # Keep the position, so that recovery from an outage still considers this member. The other members may not have
+        # applied its last commits yet.
         return Data(Condition.NONE, data.position, decision.forks)
     if decision.set_aside or data.position is None or not same_history:
         return Data(Condition.NONE, NO_POSITION, decision.forks)
@@ -175,7 +177,7 @@ def _join(me: Report, serving: tuple[Report, ...]) -> Decision:
         return Decision(why=f"{len(histories)} clusters are serving: {', '.join(histories)}", waits_for=(OPERATOR,))
     history = "".join(histories)
     forks = tuple(dict.fromkeys(fork for peer in serving for fork in peer.data.forks))
-    # A member that joins while the group is evicting another member can leave all of them without a quorum.
+    # If a member joins while the group is evicting another member, the whole group can lose its quorum.
     changing = any(peer.changing for peer in serving)
     return Decision(
         Action.JOIN,
@@ -218,8 +220,8 @@ def _decide_after_outage(me: Report, others: Mapping[str, Report | None], orders
     if orders.created_database and usable:
         return Decision(Action.BOOTSTRAP, f"the database is new, and {choice.obstacles[0]}", _GRACE_S)
     if choice.missing:
-        # If some members sent no report, name only those. The other missing members still run a server, which they stop
-        # only after the absent members return.
+        # If some members are unreachable, name only those. The other missing members did respond, but still run a
+        # server. They stop it only after the unreachable members return.
         return _wait_for(tuple(name for name in choice.missing if others[name] is None) or choice.missing)
     return Decision(why="; ".join(choice.obstacles), waits_for=(OPERATOR,))
 

@@ -27,8 +27,8 @@ from swarmbook.agent.processes import (
 from swarmbook.agent.settings import Settings, read_settings, write_private
 from swarmbook.agent.startup import Action, Decision, Report, State, data_when_joining, decide
 
-#: Seconds before a member that stopped cleanly makes itself visible in DNS. Such a member usually finds the cluster
-#: before this delay ends.
+#: Seconds that a member waits after a clean stop before it makes itself visible in DNS. It usually finds the cluster
+#: within this time.
 _DNS_DELAY_S = 3.0
 #: Seconds after which a waiting member polls the others less often.
 _FAST_POLL_PERIOD_S = 30.0
@@ -268,8 +268,8 @@ class Supervisor:
 
     def _prepare_join(self, decision: Decision) -> Data:
         data = data_when_joining(self._report.data, decision)
-        # Record the position before changing the datadir. Otherwise a power cut could leave an empty datadir with the
-        # lower position from an earlier state transfer.
+        # Record the position before changing the datadir. Otherwise, after a power cut, the member could have an empty
+        # datadir and report the lower position that was recorded for an earlier state transfer.
         datadir.write(datadir.POSITION_BEFORE_TRANSFER, f"{data.position or 'unknown'}\n")
         if decision.set_aside:
             datadir.move_aside()
@@ -288,7 +288,7 @@ class Supervisor:
         # A server that has not finished initializing ignores SIGTERM, so it needs SIGKILL.
         stop_signal = signal.SIGTERM if state is State.NON_PRIMARY else signal.SIGKILL
         self._processes.stop_server(stop_signal, self._settings.timeout_s)
-        # Kill any state transfer script, and the agent, so that it restarts without state from the old server.
+        # Kill any state transfer script. Also kill the agent, so that it restarts without state from the old server.
         subprocess.run(["pkill", "-KILL", "--euid", "mysql"], check=False)
         SOCKET.unlink(missing_ok=True)
         self._begin_wait()
@@ -316,8 +316,8 @@ def _disk_is_full() -> bool:
 def _wait_for_disk_space(processes: Processes) -> None:
     """Delay the container's exit while the disk is full.
 
-    Docker may use the same disk. It would then keep listing the container as running, and a swarm manager would stop
-    when it fails to record the next task.
+    Docker may use the same disk. If the container exited now, Docker would keep listing it as running, and a swarm
+    manager would stop because it cannot record the replacement task.
     """
     STARTING_MARKER.write_text(f"{_DISK_FULL_MESSAGE}\n")
     VISIBLE_IN_DNS.touch()

@@ -58,5 +58,5 @@ def server_is_busy() -> bool:
 
 
 def supervisor_wakeups() -> str:
-    """Return a value that changes whenever the supervisor, which polls at least once a second, has slept."""
+    """Return a value that changes each time the supervisor sleeps, which it normally does at least once a second."""
     return "".join(re.findall(r"^voluntary_ctxt_switches:.*", Path("/proc/1/status").read_text(), re.MULTILINE))

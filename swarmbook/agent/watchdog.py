@@ -22,8 +22,8 @@ from swarmbook.agent.stalls import Progress, Session
 
 _INTERVAL_S = 1.0
 _TIMEOUT_S = 2.0
-#: The maximum seconds that one round adds to a fault's duration, so that time in which the whole container was frozen
-#: does not count.
+#: The most that one watchdog check adds to a fault's duration, in seconds. This limit excludes time in which the whole
+#: container was frozen.
 _MAX_ROUND_S = 2.5
 _STATUS_QUERY = "SHOW GLOBAL STATUS LIKE 'wsrep%'; SELECT 'read_only', @@read_only;"
 #: The sessions that hold the global read lock, or a lock from LOCK TABLES or FLUSH TABLES.
@@ -79,7 +79,7 @@ class Watchdog:
             return []
         position, writable = int(status["last_committed"]), status["read_only"] in ("0", "OFF")
         idle, waiting = position == before.position, writable and any(each.waits_to_commit for each in sessions)
-        # If another member triggered flow control, this member is not the cause of the waiting clients.
+        # If another member has triggered flow control, this member is not to blame for the waiting clients.
         blocks_clients = waiting and status["flow_control_active"] != "true"
         blocker = stalls.blocking_session(sessions, self._lock_holders(sessions))
         previous_wakeups, self._wakeups = self._wakeups, vitals.supervisor_wakeups()

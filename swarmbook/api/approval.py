@@ -77,7 +77,7 @@ def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> 
 def _obtain_approval(plan: Plan, word: Word, confirmation: str, yes: bool, digest: str | None) -> str:
     if digest is not None:
         return f"--approve {digest}"
-    needs_amount = word is Word.LOSE  # data loss must be confirmed with its amount, so --yes is not enough
+    needs_amount = word is Word.LOSE  # the user must type how many transactions are lost; --yes is not enough
     if yes and not needs_amount:
         return "--yes"
     if not sys.stdin.isatty():

@@ -38,8 +38,8 @@ def load_target(
 ) -> tuple[Params, NotebookSelection]:
     """Return the parameters and the selected notebooks. The values in ``given`` override the parameter file.
 
-    If no parameter file is given and a runbook names its cluster, ``params/CLUSTER.yaml`` is used if that file exists.
-    The runbook behaves the same way in JupyterLab.
+    Without a parameter file, a notebook that names its cluster uses ``params/CLUSTER.yaml`` if that file exists. The
+    same rule applies in JupyterLab.
     """
     if not isinstance(params, Params):
         file = None if params is None else os.fspath(params)

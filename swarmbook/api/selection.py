@@ -67,7 +67,7 @@ def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
         return params, [PhaseId.RESTORE_COPY]
     if command == "rotate":
         return _for_rotation(params)
-    # `rebuild` builds again from notebook 03, so the teardown must keep the packages that notebook 02 installed.
+    # `rebuild` skips notebook 02 when it builds the cluster again, so the teardown must keep that notebook's packages.
     if command == "rebuild":
         params = params.model_copy(update={"undo_packages": "never"})
     return params, with_services(COMMAND_NOTEBOOKS[command], params)
@@ -82,7 +82,7 @@ def _for_rotation(params: Params) -> tuple[Params, list[str]]:
     numbers = dict.fromkeys(with_services(adapt_to_skipped_nodes(rotation_phases(names), params), params))
     # HAProxy holds no secrets, so a rotation does not redeploy it.
     numbers.pop(PhaseId.ENDPOINT, None)
-    # Monitoring may exist although with_watch is false, because `run --only 24` deploys it too.
+    # Monitoring may be deployed even if with_watch is false, because `run --only 24` also deploys it.
     if not params.with_watch and not saved_file(Cluster(params.cluster), monitoring_stack(params)).exists():
         numbers.pop(PhaseId.MONITORING, None)
     return params.model_copy(update={"rotate": ["all"] if everything else names}), list(numbers)

@@ -72,7 +72,8 @@ class Session:
         cell_timeout: The time limit for each cell, in seconds.
         signing_key: The key that signs the record.
         parent: The run to resume.
-        plan: The plan that limits the run's changes. By default, only steps that need approval are limited.
+        plan: The run may make only the changes in this plan. Without a plan, only the steps that need approval are
+            restricted.
         yes: Approve without a prompt.
         approve: The digest of a plan that was approved beforehand.
         on_change: Print nothing and call no hook if the result equals that of the previous run of the same kind.
@@ -131,8 +132,9 @@ class Session:
             return Run(None)
         for step, change in changes:
             if change.word:
-                # If a user's notebook passes a built-in phase's number to open_book, its steps are planned under that
-                # number, which is not in this run. Give the confirmation to the run's last notebook in that case.
+                # A user's notebook can pass a built-in phase's number to open_book. Its steps are then planned under
+                # that number, which is not among this run's notebooks. In that case, pass the confirmation to the last
+                # notebook.
                 number = step.phase if step.phase in chapters else self.numbers[-1]
                 parameters = {**chapters[number].parameters, "confirm": typed(change.word, [change])}
                 chapters[number] = replace(chapters[number], parameters=parameters)
@@ -318,8 +320,8 @@ def needs_approval(params: Params, numbers: Sequence[str]) -> bool:
 
         if costs_money(params):
             return True
-    # Planning executes a user's notebook, so plan it only if its code appears to be destructive. If this search misses
-    # a destructive step, that step still requires confirmation when it runs.
+    # Planning a user's notebook executes its cells, so plan it only if a text search suggests that it is destructive. A
+    # destructive step that the search misses still requires confirmation when it runs.
     own = any(
         own_notebook(number).mentions(r"destructive|\bWord\b|swarmbook\.phases")
         for number in numbers

@@ -20,7 +20,7 @@ class CatalogEntry:
 
     Args:
         name: Its name for ``swarmbook explain``, and the anchor of its heading in ``docs/troubleshooting.md``.
-        codes: The error codes that it explains. A message that matches ``foreign`` gets the first of these codes.
+        codes: The error codes that it explains. The first code is assigned to any message that matches ``foreign``.
         foreign: Regular expressions for messages from engines and servers, never for swarmbook's own messages.
         means: The usual cause.
         fix: The fix, in Markdown.

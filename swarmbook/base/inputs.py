@@ -83,10 +83,10 @@ def compose_yaml(text: str, max_values: int = _MAX_VALUES, loader: Any = yaml.Sa
         yaml.YAMLError: The text is not YAML.
         BadInput: A limit is exceeded; ``key`` is the top-level key at which that happens.
     """
-    # For each anchor, the number of values and of nesting levels that an alias to it adds.
+    # Maps each anchor to the number of values and the nesting depth that an alias to it expands to.
     anchors: dict[str, tuple[int, int]] = {}
-    # For each open collection: its anchor, the values of `values` and `deepest` at its start, and the amount that each
-    # child adds to `entries`.
+    # One tuple per open collection: its anchor, `values` and `deepest` as they were when it opened, and the amount that
+    # each child adds to `entries`.
     stack: list[tuple[str, int, int, float]] = []
     # The number of entries in each open collection. In a mapping, a key and its value each add 0.5.
     entries: list[float] = []
@@ -108,7 +108,8 @@ def compose_yaml(text: str, max_values: int = _MAX_VALUES, loader: Any = yaml.Sa
         elif isinstance(event, yaml.CollectionStartEvent):
             stack.append((event.anchor or "", values, deepest, 0.5 if isinstance(event, yaml.MappingStartEvent) else 1))
             entries.append(0)
-            # An alias inside its own anchor would nest endlessly, so count the anchor as too deep until it is closed.
+            # An alias inside the collection that it refers to would nest endlessly. To reject such an alias, give the
+            # anchor the maximum depth until the collection is closed.
             anchors[event.anchor or ""] = 1, MAX_DEPTH
             values, deepest = values + 1, len(stack)
         elif isinstance(event, yaml.CollectionEndEvent):

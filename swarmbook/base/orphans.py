@@ -1,7 +1,7 @@
 """Stop a kernel when its runner exits.
 
-ipykernel also watches its parent, but has a race. If the runner dies before ipykernel starts watching, ipykernel waits
-for PID 1 to become the kernel's parent. That never happens if a subreaper adopts orphans, as in a systemd user session.
+ipykernel also watches its parent, but has a race. If the runner dies before that watch begins, ipykernel exits only
+once PID 1 adopts the kernel. PID 1 never does so if a subreaper adopts orphans, as in a systemd user session.
 """
 
 from __future__ import annotations

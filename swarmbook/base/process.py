@@ -14,8 +14,7 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 
-#: The minimum and the preferred limit on open files. A run on seven nodes opens fewer than half as many files as the
-#: minimum allows.
+#: The minimum and the preferred limit on open files. A run on seven nodes uses less than half of the minimum.
 _MIN_OPEN_FILES, _PREFERRED_OPEN_FILES = 256, 4096
 
 

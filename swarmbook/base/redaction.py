@@ -84,8 +84,8 @@ def encoded_forms(value: str) -> set[str]:
 def pem_fragments(text: str) -> set[str]:
     """Split the body of each private key in a PEM text into fragments that match wherever the lines are broken.
 
-    The public half of a P-256 key is omitted, because the certificate contains it too, and at one of the three base64
-    alignments the encoded text is identical.
+    The public half of a P-256 key is omitted, so that certificates are not masked. A certificate contains the same
+    bytes, and at one of the three base64 alignments also the same encoded text.
     """
     pieces: set[str] = set()
     for block in _PEM_PRIVATE_KEY.finditer(text):
@@ -117,7 +117,7 @@ def _strip_public_key(body: str) -> str:
 def _within_a_name(text: str, start: int, end: int, names: Collection[str]) -> bool:
     """Tell whether `text[start:end]` lies within one of the names that are exempt from masking.
 
-    The range is first extended to the longest run of characters that are valid in a name.
+    The range is first extended in both directions to cover the whole word.
     """
     if not names or not all(_is_name_character(character) for character in text[start:end]):
         return False
@@ -152,7 +152,7 @@ class SecretFinder:
         self._needles.update(new)
         self.max_match_length = max(self.max_match_length, *map(len, new), 0) if new else self.max_match_length
         probes: list[str] = []
-        # Skip strings that contain a shorter one, because may_contain_secret() already finds the shorter string.
+        # may_contain_secret() needs only the shortest strings, so skip any string that contains another.
         for needle in new:
             if not any(probe in needle for probe in probes):
                 probes.append(needle)

@@ -105,8 +105,8 @@ def rejection_reason(value: str, words: Iterable[str] = ()) -> str:
         ''
 
     Args:
-        words: Names that appear in the output. A secret that is part of a name could be inferred from where the name
-            is masked.
+        words: Names that appear in the output. A secret must not be part of such a name, because a reader could infer
+            the secret from the partly masked name.
     """
     if any(ord(character) < 32 or ord(character) == 127 for character in value):
         return "it contains a line break or another control character"

@@ -57,7 +57,7 @@ _finder, _values_in_finder = SecretFinder(), set[str]()
 _watched: dict[Path, dict[str, tuple[int, int]]] = {}
 _folder_mtimes: dict[Path, int] = {}
 _lock = threading.RLock()
-#: A folder that changed within this time is scanned again, because another change may leave its mtime the same.
+#: A folder whose mtime is this recent is always scanned again, because a second change may get the same mtime.
 _RECENT_CHANGE_NS = 100_000_000
 
 
@@ -183,8 +183,8 @@ def _current_finder() -> SecretFinder | None:
 def exempt_names(words: Iterable[str]) -> None:
     """Register names that are never masked, such as those of files, notebooks, nodes and keys.
 
-    :func:`resolve` refuses a secret that equals such a name. Earlier versions allowed such secrets, and masking the
-    name would corrupt the record. The names must not contain whitespace.
+    :func:`resolve` refuses a secret that equals such a name, but earlier versions allowed it. Masking that secret would
+    also mask the name, and corrupt the run record. The names must not contain whitespace.
     """
     with _lock:
         _exempt_names.update(words)
@@ -201,8 +201,8 @@ def mask_data(data: Any, *, keys: bool = True) -> Any:
     """Mask all strings in nested lists and mappings. With ``keys=False``, mapping keys are not masked."""
     with _lock:
         finder = _current_finder()
-        # Search all strings in one quick pass first, because most data has no secrets and a notebook is masked at every
-        # save.
+        # Check all strings in one quick pass first. Most data contains no secret, and this function runs whenever a
+        # notebook is saved.
         if finder is not None and not finder.may_contain_secret("\n".join(_strings_in(data, keys))):
             finder = None
         return _masked_copy(data, finder, keys)
@@ -355,5 +355,5 @@ def _token_problem(value: str) -> str:
     return "it is not a Consul token (a UUID, as printed by `uuidgen`)"
 
 
-#: Maps each secret generator to the function that checks the format of a user-supplied value for that secret.
+#: Maps the generator of each kind of secret to the function that validates a user-supplied secret of that kind.
 _FORMAT_CHECKS: dict[Callable[[], str], Callable[[str], str]] = {gossip_key: _gossip_key_problem, token: _token_problem}

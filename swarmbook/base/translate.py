@@ -130,8 +130,8 @@ def describe_error(error: BaseException) -> str:
     if type(error).__module__.partition(".")[0] in ("pydantic", "pydantic_core"):
         return f"{name}: {getattr(error, 'title', '')}"
     if isinstance(error, OSError) and error.errno in _DISK_FULL:
-        # Use the errno name instead of the system's message. The error catalogue would match that message, and wrongly
-        # report a full disk on a node.
+        # Use the errno name instead of the system's message. The error catalogue would match the message, and report
+        # this computer's full disk as a node's full disk.
         return errno.errorcode[error.errno]
     if isinstance(error, OSError) and error.strerror:
         return mask(str(error.strerror))[:_MAX_MESSAGE_LENGTH]

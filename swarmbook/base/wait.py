@@ -65,9 +65,9 @@ def wait_for(
         next: The command to suggest after a timeout.
         code: The error code for a timeout; ``wait-timeout`` by default.
         first_s: The first pause, in seconds. Each pause is 50% longer than the last, up to 0.2 s in the first 20 s.
-        slowest_s: The longest pause, in seconds. After the first 20 s, a slower probe is followed by a rest as long
-            as the probe took.
-        rest_s: The longest such rest, in seconds. Use 0 for a probe that limits its own load.
+        slowest_s: The longest normal pause, in seconds.
+        rest_s: The longest pause after a slow probe, in seconds. After the first 20 s, a probe that takes longer than
+            ``slowest_s`` is followed by an equally long pause. Use 0 for a probe that limits its own load.
         works: The probe performs the awaited action itself, so the progress line shows no wait during a probe.
         progress: Describes the work that has advanced since its last call, or returns an empty string. It is called
             every 10 s, and each advance restarts the timeout.

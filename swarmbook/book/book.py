@@ -97,7 +97,7 @@ class Book:
 
     @property
     def leaving(self) -> list[str]:
-        """The inventory's nodes that are in neither the ``nodes`` nor the ``without`` parameter."""
+        """The nodes to remove: those in the inventory but not in the ``nodes`` or ``without`` parameter."""
         return self.cluster.leaving([*self._all_params.nodes, *self._all_params.without])
 
     def over(self, names: Iterable[str]) -> Book:
@@ -301,7 +301,7 @@ class Book:
             )
         data = input.reveal() if isinstance(input, Secret) else input
         flow = Flow(sent=None if data is None else [data.encode() if isinstance(data, str) else data])
-        # A command that a step runs in observe() is trusted to be read-only, as a probe is.
+        # Trust the command to be read-only if a step runs it in observe(), just as a probe is trusted.
         with self._with_flag("_command_trusted"):
             outputs = self.fleet.each(
                 lambda host: host.run(cast("Script", command), check=check, flow=flow, root=root), names

@@ -48,8 +48,8 @@ class PlannedBook(Book):
     def __init__(self, phase: str, params: Params, cluster: Cluster) -> None:
         super().__init__(phase, params, cluster=cluster)
         self.ahead = Forecast()
-        #: Both flags apply while a user's notebook is planned. `observing` is true while one of its steps is being
-        #: planned. `incomplete` is true once a cell has received a placeholder instead of a step's real result.
+        #: Two flags for planning a user's notebook. `observing` is true while one of its steps is being planned.
+        #: `incomplete` is true once a cell has received a placeholder instead of a step's real result.
         self.observing = self.incomplete = False
 
     def plans(self, step: Step[Any, Any] | None) -> StepResult:

@@ -33,9 +33,10 @@ def _folder_id(cluster: Cluster) -> str:
 def lock_nodes(book: Book, what: str) -> Iterator[None]:
     """Lock the nodes that a step has probed, for as long as the step changes them.
 
-    A node may still be locked by an earlier run from this folder that lost its connection. That run has ended, because
-    this run holds the folder's lock, so wait until the node's lock expires. ``what`` describes this run to any other
-    run that finds a node locked.
+    An earlier run from this cluster folder may have lost its connection and left a node locked. That run must have
+    ended, because this run holds the folder's lock. In that case, this function waits for the node's lock to expire.
+
+    ``what`` describes this run to any other run that finds a node locked.
 
     Raises:
         LockHeld: Another run holds a node's lock. The error names the run and its start time.

@@ -184,7 +184,7 @@ class Step(ABC, Generic[Seen, Wanted]):
         return _uncalled_step_output(self.name)
 
     def _lock_nodes(self, book: Book, what: str) -> contextlib.AbstractContextManager[None]:
-        """Lock the nodes. Do nothing in a phase that creates or deletes machines, because the locks live on them."""
+        """Lock the nodes, unless the phase creates or deletes the machines on which the locks are stored."""
         if any(phase_of(number).orders_machines for number in (book.phase, *phase_of(book.phase).undoes)):
             return contextlib.nullcontext()
         return lock_nodes(book, what)
@@ -331,7 +331,10 @@ class _Execution:
             raise error from raw
 
     def _report_machine_costs(self, *, failed: bool) -> None:
-        """After a step fails outside ``swarmbook run``, print what the new machines cost, unless the database is up."""
+        """Outside ``swarmbook run``, print what the newly ordered machines cost if the step has failed.
+
+        Once a step has verified the database, the orders are forgotten, and later failures print no notice.
+        """
         book = self._book
         if RunFolder.of_this_process() is not None:
             return

@@ -62,7 +62,7 @@ _HELP_SECTIONS = {
     "Learn and practise": "use drill challenge grades lab-hosts rehearse",
     "Remove a cluster": "destroy cancel rebuild",
 }
-#: Words that other tools use for their commands, each with the swarmbook command to suggest instead.
+#: Command names from other tools, each mapped to the swarmbook command to suggest instead.
 _SYNONYMS = {
     **dict.fromkeys(("delete", "remove", "rm", "down"), "'destroy' (keeps the machines) or 'cancel' (deletes them)"),
     **dict.fromkeys(("apply", "build", "create", "deploy", "up"), "'run'"),

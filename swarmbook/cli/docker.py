@@ -48,8 +48,8 @@ def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
         else:
             docker_host = f"unix://{socket_path(selected.name, node)}"
             hint = f"# first, in a separate terminal: swarmbook tunnel {node} --cluster {selected.name}\n"
-        # The two extra variables let swarmbook recognize that `swarmbook env` has set DOCKER_HOST, so that swarmbook
-        # itself keeps using the local engine.
+        # The two extra variables record the node's DOCKER_HOST and the previous value, so that swarmbook itself can
+        # keep using the local engine.
         values |= {"DOCKER_HOST": docker_host, NODE_ENGINE_VARIABLE: docker_host, OWN_ENGINE_VARIABLE: before}
         hint += f'# eval "$(swarmbook env {node})"'
     if as_json:
@@ -83,7 +83,7 @@ def _api_port(cluster: Cluster, node: Node) -> int:
 
 def _is_reachable(node: Node, port: int) -> bool:
     try:
-        # Use the private address. The engine's certificate does not contain the address of a lab's published port.
+        # Test the private address, because the engine's certificate is not valid for a lab's published address.
         socket.create_connection((node.private_address, port), timeout=1).close()
     except OSError:
         return False

@@ -156,8 +156,8 @@ def _unpack(kit: kits.Kit, given: Sequence[str]) -> str:
     values = {**kit.resolved_parameters(cluster), **overrides}
     params_from_record(values, "the recovery kit")
     text = yaml.safe_dump(values, sort_keys=False)
-    # Copy the project's sample files first. A sample may have the cluster's name, and the loop below then chooses
-    # another name for the kit's parameter file.
+    # Copy the sample files first, because one of them may be named after the cluster. The loop below then sees the
+    # conflict, and gives the kit's parameter file another name.
     copy_to(cluster.root)
     while file.exists() and file.read_text("utf-8") != text:
         file = file.with_name(f"{file.stem}-kit.yaml")

@@ -229,7 +229,7 @@ def _sign_plan_file(file: Path, cluster: Cluster, key: str | None) -> None:
     from swarmbook.record.signing import CannotSign, Signing
     from swarmbook.record.trust import SIGNATURE_SUFFIX, sign_plan
 
-    # Remove any signature that an earlier plan with this file name has left.
+    # Remove the signature of any earlier plan that had this file name.
     file.with_name(file.name + SIGNATURE_SUFFIX).unlink(missing_ok=True)
     signing = Signing(cluster, key)
     try:

@@ -161,7 +161,7 @@ def copy_to(folder: Path, *, runbooks: bool = False) -> list[str]:
 def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
     """Add the new files to a project, and replace or remove the files that the user has not changed.
 
-    The previous files are backed up first, because an unchanged notebook may still hold outputs and cell tags.
+    Files are backed up first, because a notebook that counts as unchanged may still hold the user's outputs and tags.
 
     Returns:
         The paths that were written, the paths that were removed, and the backup directory if one was needed.
@@ -204,8 +204,8 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
             marks[path] = current[path]
         else:
             del marks[path]
-    # Record the new version only if every file was upgraded. The message "changed since VERSION" quotes the recorded
-    # version, which must therefore be the version of the oldest file.
+    # Record the new version only if every file was upgraded. The recorded version must be that of the oldest file,
+    # because the message "changed since VERSION" quotes it.
     _save_project_version(folder, __version__ if marks == current else version, marks)
     return written, removed, backup
 

@@ -32,8 +32,8 @@ _ACTIVE_INTERVAL_S = 1.0
 _IDLE_INTERVAL_S = 3.0
 #: Seconds after which the board stops refreshing.
 _LIFETIME_S = 3600.0
-#: After a change, the pause is at least this multiple of the last poll's duration. Polling busy nodes takes longer, and
-#: must not add to their load.
+#: After a change, the pause is at least this multiple of the last poll's duration. Busy nodes respond slowly, so they
+#: are polled less often, which limits the added load.
 _ACTIVE_PAUSE_FACTOR = 3
 #: While nothing changes, the pause is at least this multiple of the last poll's duration.
 _IDLE_PAUSE_FACTOR = 12
@@ -49,8 +49,8 @@ def build_cards(names: Sequence[str], rows: Sequence[NodeStatus], once_healthy: 
     Args:
         names: The nodes in the parameters.
         rows: The status of the nodes that exist.
-        once_healthy: The (node, part) pairs that have been healthy; updated in place. Such a part is shown as broken
-            rather than pending if it is unhealthy now.
+        once_healthy: The (node, part) pairs that have been healthy before; updated in place. If such a part is
+            unhealthy now, it is shown as broken instead of pending.
     """
     by_node = {row.node: row for row in rows}
     return [

@@ -21,7 +21,8 @@ def is_endpoint_deployed(cluster: Cluster, params: Params) -> bool:
 def role_of(status: AgentStatus | None) -> str:
     """Return a member's role in the writer election, as one word.
 
-    Without an election, a Synced member is briefly ``fenced`` until its agent makes it writable, and then has no role.
+    If election is disabled, a member has no role. The exception is a Synced member that its agent has not yet made
+    writable, which is ``fenced``.
     """
     if status is None:
         return ""

@@ -131,9 +131,9 @@ def _split_sections(output: str, mark: str) -> list[Section]:
 
 
 def _omit_long_lines(text: str) -> str:
-    """Replace log lines that are too long for reading or pattern matching with a placeholder.
+    """Put a placeholder in place of each log line that is too long to read or search.
 
-    logs.sh applies the same filter, but only on a node that runs the script unmodified.
+    logs.sh applies the same filter, but a compromised node can bypass that script.
     """
     return "\n".join(
         line if len(line) <= _MAX_LINE_LENGTH else f"[a line of {len(line)} characters omitted]"
@@ -216,7 +216,7 @@ def collect(
         book: The open book. Its connections are not used, because they may be broken.
         folder: Receives ``NODE.txt`` for each node.
         names: The nodes to include; by default all in the inventory and the parameters.
-        phase: The number of the failed notebook, which determines the sources of the relevant lines.
+        phase: The number of the failed notebook. It selects the logs that are searched for relevant lines.
         since: Collect only the logs after this time.
         fresh: Lines before this time are not considered relevant.
         stopped: Polled during collection. Once it returns true, the logs received so far are written.

@@ -30,8 +30,7 @@ class Metric:
         return {"name": self.name, "labels": self.labels, "value": self.value}
 
 
-#: The help text of each per-node metric. A metric that the members' agents also export has the same name in both
-#: places.
+#: The help text of each per-node metric. Where the members' agents export the same metric, the names match.
 _HELP = {
     "swarmbook_node_up": "Whether the node responds over SSH.",
     "swarmbook_engine_up": "Whether the node's Docker Engine is running.",

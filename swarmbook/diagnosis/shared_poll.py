@@ -27,7 +27,7 @@ class RenderedPage:
     """The rendered result of one poll.
 
     Args:
-        words: The text that is compared to detect changes, which omits the time.
+        words: The text without its timestamp, which is compared to detect changes.
         was: The (node, part) pairs that have been healthy.
         at: The time of the poll, in seconds since the epoch.
         rest_s: For how many seconds the result stays valid.

@@ -52,8 +52,8 @@ _SEVERE = re.compile(
     r"|unable to |[Cc]annot |Can't |[Ff]ailed (to|with)|Failed with result|Aborting|exit status|Rejected |\bFailed [0-9a-z]|non-zero exit|does not (answer|respond)|still no member|To continue without waiting|[1-9]\d* failures in a row|oom=true|^exit [1-9]|^[A-Za-z]+Error: "
 )
 _WARNING = re.compile(r"level=warn|\[WARN(ING)?\]|\bWARN\b|[Tt]imed? ?out|refused|\b(9[5-9]|100)%|[Ff]ailed")
-#: Lines that look severe but explain nothing: they are transient during startup, result from the checks of phases 04
-#: and 05, or are systemd's report of a failure without its cause.
+#: Lines that look severe but explain nothing: transient startup messages, messages caused by the checks of phases 04
+#: and 05, and systemd's failure reports, which omit the cause.
 _TRANSIENT = re.compile(
     r"\[Warning\]|agent\.(http|client|anti_entropy|cache|auto_config)|announce: |pulling image failed|Failed with result|Failed to start|Main process exited|level=warn|\[WARN\]"
 )

@@ -264,7 +264,7 @@ def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeou
         # Without a TLS configuration, docker-py accepts any certificate.
         tls = docker.tls.TLSConfig(ca_cert=str(ca_file), verify=True)
         context = NamedContext.of(name, ca_file.read_bytes(), operator)
-        # _negotiate_api_version replaces this initial API version below.
+        # This API version is a placeholder, which _negotiate_api_version replaces below.
         client = docker.DockerClient(base_url=f"tcp://{endpoint}", tls=tls, timeout=timeout_s, version="1.44")
         client.api.mount("https://", NamedAdapter(context))
         client.api.trust_env = False  # otherwise REQUESTS_CA_BUNDLE would replace the cluster's CA

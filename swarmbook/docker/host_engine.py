@@ -120,7 +120,7 @@ def install_packages(names: list[str], timeout_s: float = 600) -> None:
 
 
 def _apt(command: list[str]) -> tuple[bool, str]:
-    """Run apt-get, and return whether the locks were free and, on failure, its last lines."""
+    """Run apt-get. Return whether it could take its locks, and the last lines of its output if it failed."""
     environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8"}
     result = subprocess.run(
         command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
@@ -174,7 +174,7 @@ def _wait_for_engine(probe: Callable[[], tuple[bool, Engine | None]], timeout_s:
 
 
 def stop_own_engine(timeout_s: float = 30) -> bool:
-    """Stop the engine that :func:`ensure_engine` started, if it has no running container. Return whether it did."""
+    """Stop the engine that :func:`ensure_engine` started, unless a container is running. Return True if it stopped."""
     engine = local_engine()
     if not _PID_FILE.exists() or engine is None or Containers(engine).any_running():
         return False

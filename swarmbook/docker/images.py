@@ -164,7 +164,7 @@ def import_image(engine: Engine, archive: Path, tag: str, label: str, architectu
         label: A label for the image, as ``name=value``.
         architecture: The CPU architecture, if it differs from the engine's.
     """
-    # `docker import` ignores the platform before Docker 23, so this loads an image with one layer instead.
+    # Before Docker 23, `docker import` ignores the platform. So build a one-layer image, and use `docker load`.
     digest = hashlib.sha256()
     with engine.request(f"docker load {tag}"), archive.open("rb") as layer:
         while data := layer.read(1 << 20):

@@ -132,7 +132,7 @@ class SwarmNode:
 
     @property
     def name(self) -> str:
-        """The node's name in the parameters, from the label that phase 03 sets; otherwise its host name."""
+        """The node's configured name, read from a label that phase 03 sets. Defaults to the host name."""
         return self.labels.get("name") or self.hostname
 
 

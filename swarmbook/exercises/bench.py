@@ -65,7 +65,9 @@ class Session:
 
 
 class ExperimentLab:
-    """A healthy lab. Faults go to ``target``, a member that is not the writer, so that no failover interferes.
+    """A healthy lab for experiments.
+
+    Faults are injected into the member ``target``. It is never the writer, so that no failover interferes.
 
     Raises:
         OutOfOrder: A member is not serving.

@@ -105,7 +105,7 @@ def hint(book: Book) -> str:
 
 
 def debrief(book: Book) -> str:
-    """Return the cause and the best fix. If the challenge is still unsolved, its result notes the early debrief."""
+    """Return the cause and the best fix. If the challenge is unsolved, record that the learner saw the answer early."""
     attempt = _current_attempt(book)
     attempt.spoiled = attempt.spoiled or not attempt.solved
     attempt.save(book.cluster.folder)

@@ -172,7 +172,7 @@ class Lab:
         self.wait("the application has placed its orders", placed)
 
     def expire_certificate(self) -> None:
-        """Replace the certificate and key that a member's server loads with an expired certificate and its key."""
+        """Replace a member's server certificate and key with an expired pair."""
         book, node = self.book, self.attempt.nodes[0]
         names = certificate_names(self._params, book.node(node), book.nodes)
         authority = book.authority(Purpose.DATABASE)

@@ -76,7 +76,7 @@ def _run(book: Book, work: Callable[[ExperimentLab], tuple[str, Table]]) -> str:
 def _experiment(
     choices: Mapping[str, str],
 ) -> Callable[[Callable[[ExperimentLab], tuple[str, Table]]], Callable[[Book, str], Outcome]]:
-    """Return a decorator that turns a measurement into an experiment, which takes the book and a prediction."""
+    """Return a decorator that turns a measuring function into an experiment: a function of a book and a prediction."""
 
     def decorate(work: Callable[[ExperimentLab], tuple[str, Table]]) -> Callable[[Book, str], Outcome]:
         def run(book: Book, prediction: str) -> Outcome:

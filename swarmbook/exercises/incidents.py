@@ -66,7 +66,7 @@ def challenge_for_seed(seed: int) -> str:
 
 
 def unsolved_seed(first: int, completed: Collection[str]) -> int:
-    """Return the next seed from ``first`` on that selects an unsolved challenge, or ``first`` if all are solved."""
+    """Return the lowest seed >= ``first`` that selects an unsolved challenge, or ``first`` if all are solved."""
     unsolved = incidents().keys() - set(completed)
     return next(seed for seed in itertools.count(first) if not unsolved or challenge_for_seed(seed) in unsolved)
 
@@ -89,8 +89,8 @@ class Attempt:
         created: When the injection began, in seconds since 1970.
         started: When the symptom was confirmed; 0 until then.
         solved: When a check first passed; 0 until then.
-        hints: How many hints were shown before that.
-        spoiled: The debrief was shown before that.
+        hints: How many hints were shown before the challenge was solved.
+        spoiled: The debrief was shown before the challenge was solved.
         orders: The journal: the ID of every order whose commit was acknowledged.
     """
 
@@ -117,7 +117,7 @@ class Attempt:
     ) -> Attempt:
         """Select a challenge and its nodes.
 
-        Without a name or a seed, it is a random challenge that is not ``completed``.
+        Without a name or a seed, select a random challenge that is not in ``completed``.
 
         Raises:
             UsageError: The name is unknown, or a seed is given as well.
@@ -172,7 +172,10 @@ class Attempt:
 
     @property
     def label(self) -> str:
-        """The challenge's name, or its seed for as long as the name would reveal the cause to the learner."""
+        """The challenge's name. A challenge selected by seed shows only the seed until it is solved or debriefed.
+
+        The name would reveal the cause to the learner.
+        """
         return self.name if self.seed is None or self.solved or self.spoiled else f"seed {self.seed}"
 
     def hosts(self, at: str, params: Params) -> list[str]:

@@ -1,4 +1,4 @@
-"""The cluster that the hard way and the experiments require."""
+"""Check that a cluster is suitable for the "hard way" exercise and the experiments."""
 
 from __future__ import annotations
 

@@ -50,8 +50,8 @@ class Recipe:
         base: The base image, from the parameters.
         source: The parameter ``consul_source``; for Consul's image only.
         version: The parameter ``consul_version``; for Consul's image only.
-        current_version: The cluster's current Consul version, which a build keeps if ``version`` is empty. Not part of the
-            hash, because only an engine can report it.
+        current_version: The cluster's current Consul version, which is used if ``version`` is empty. Not part of the
+            hash, because it can only be read from a Docker Engine.
         architecture: The nodes' CPU architecture, if it differs from the building engine's. Not part of the hash, so
             that operators on different computers agree on a cluster's images.
     """
@@ -73,7 +73,7 @@ class Recipe:
 
     @property
     def tag(self) -> str:
-        """The prefix of the tag that is known before the build. A built image's tag adds the content hash."""
+        """The image's tag without its content hash, which is known only after the build."""
         return f"{PREFIX}{self.name}:{self.hash}"
 
     def matches_tag(self, tag: str) -> bool:
@@ -84,8 +84,8 @@ class Recipe:
 def _context(name: str) -> dict[str, bytes]:
     """Return the build context, which consists of the files in the image's folder.
 
-    The context of the Galera image also includes the package ``swarmbook.agent``, and that of the backup image
-    the modules that the scheduler imports.
+    The Galera image also gets the package ``swarmbook.agent``. The backup image also gets the modules that the
+    scheduler imports.
     """
     folders = {"": files("swarmbook.images") / name}
     if name == "galera":
@@ -111,7 +111,7 @@ def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
     Returns:
         The tag, and whether the image had to be built.
     """
-    # Include None, because only Consul images have a version label.
+    # None matches images without a version label, which are all images except Consul's.
     versions = (
         None,
         *consul_versions(recipe.source, recipe.version or recipe.current_version),

@@ -23,8 +23,8 @@ _SUITES = ("trixie", "bookworm")
 #: The release that is bootstrapped if the base image names none of them.
 _DEFAULT_SUITE = "trixie"
 #: mmdebstrap options for a base like Debian's slim images: no manuals, no translations, and no fsync by dpkg after each
-#: file. A hook removes the files, because with --dpkgopt=path-exclude mmdebstrap starts Python for each package, which
-#: takes a third of its time.
+#: file. A hook removes the unwanted files. --dpkgopt=path-exclude would make mmdebstrap start Python for each package,
+#: which takes a third of the build time.
 _SLIM_OPTIONS = (
     '--aptopt=Acquire::Languages "none"',
     "--dpkgopt=force-unsafe-io",
@@ -63,7 +63,8 @@ def find_base(engine: Engine, image: str, *, fresh: bool = False, architecture: 
             return Base(engine.image_digest(image) or image, True)
         suite = suite_of(image)
         latest = "-".join(filter(None, (f"{_BASE_IMAGE_NAME}:{suite}", architecture)))
-        # Give the image a separate tag. Under its original name, it would be mistaken for the engine's native image.
+        # Retag an image that was pulled for another architecture. Under its original name, it would be mistaken for the
+        # engine's native image.
         if pulled:
             tag_image(engine, image, latest)
             untag_image(engine, image)

@@ -28,8 +28,8 @@ def foreign_architecture(builder: Info | None, nodes: str) -> str:
     own = builder.architecture if builder else docker_architecture(platform.machine())
     if nodes in ("", own):
         return ""
-    # Check only an engine on this computer's kernel. A remote engine's emulators cannot be seen from here, and Docker
-    # Desktop includes emulators.
+    # Look for the emulator only if the engine runs on this computer's kernel. A remote engine's emulators cannot be
+    # seen from here, and Docker Desktop includes emulators.
     if builder is None or builder.kernel == platform.release():
         emulator = _EMULATORS / f"qemu-{_QEMU_NAMES.get(nodes, nodes)}"
         if not emulator.exists() or not emulator.read_text().startswith("enabled"):

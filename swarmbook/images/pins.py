@@ -54,7 +54,7 @@ def _read_pins(folder: Path) -> dict[str, str]:
 
 
 def pinned(folder: Path, recipe: Recipe) -> str:
-    """Return the cluster's pinned tag if it was built from this recipe; otherwise the recipe's tag prefix."""
+    """Return the cluster's pinned tag if its image was built from this recipe; otherwise the recipe's tag prefix."""
     tag = _read_pins(folder).get(recipe.name, "")
     return tag if recipe.matches_tag(tag) else recipe.tag
 
@@ -72,7 +72,8 @@ def pinned_names(folder: Path) -> list[str]:
 def with_deployed_version(folder: Path, recipe: Recipe, engines: Iterable[Engine]) -> Recipe:
     """Return a recipe that keeps the Consul version of the cluster's current image.
 
-    Other recipes are returned unchanged. ``engines`` is iterated only until an engine has the current image.
+    Recipes for other images are returned unchanged. The search through ``engines`` stops at the first engine that has
+    the current image.
     """
     if recipe.name != "consul" or recipe.version or recipe.source == "debian":
         return recipe

@@ -63,8 +63,9 @@ def dockerfile_and_arguments(name: str, source: str, version: str) -> tuple[str,
 def is_reachable(address: str, timeout_s: float = 4.0) -> bool:
     """Tell whether this computer can connect to a release server. ``timeout_s`` covers all attempts.
 
-    A slow or overloaded server counts as reachable: the download retries, and fails the build if it must. The attempts
-    overlap, so one lost packet does not decide the result. Each runs in a thread because DNS lookups have no timeout.
+    A slow or overloaded server counts as reachable, because the download has its own retries and fails the build if
+    they run out. The connection attempts overlap, so one lost packet does not decide the result. Each attempt runs in a
+    thread, because DNS lookups have no timeout.
     """
     results: queue.SimpleQueue[bool] = queue.SimpleQueue()
 

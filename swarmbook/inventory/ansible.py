@@ -106,7 +106,7 @@ class _Inventory:
             groups = set(host.groups) - {"all", "ungrouped"} or {"ungrouped"}
             if groups & selected or fnmatch.fnmatchcase(name, only or "*"):
                 matching.append((name, host, groups))
-        # Too many hosts are selected and the caller will refuse them, so skip resolving their variables.
+        # Skip resolving the variables, because the caller will refuse a selection of this many hosts.
         if len(matching) > MAX_NODES:
             return HostSelection([InventoryHost(name, host.line) for name, host, _ in matching])
         hosts = []
@@ -141,7 +141,7 @@ class _Inventory:
 def _resolve_host(name: str, host: _Host, effective: Variables) -> InventoryHost:
     """Convert a host's variables to its connection settings."""
     problems = list(host.problems)
-    # A host may be listed in several groups, but the variables on those lines must not conflict.
+    # A host may be listed in several groups, but its entries must not give a variable different values.
     for variables in host.variables:
         for key in variables.keys() & _IMPORTED_VARIABLES:
             (value, line), (first, at) = variables[key], effective[key]

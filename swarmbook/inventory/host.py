@@ -99,7 +99,7 @@ def split_lines(text: str) -> list[str]:
 def find_field_positions(titles: Sequence[str], *, named: bool = False) -> dict[str, int]:
     """Find the position of each field among column titles or keys, ignoring letter case and separators.
 
-    Pass ``named`` if the host already has a name. A column titled ``host`` is then read as its address.
+    Pass ``named`` if the host's name is already known. A column titled ``host`` then supplies the address instead.
     """
     plain = [re.sub(r"[\W_]", "", title).lower() for title in titles]
     positions: dict[str, int] = {}

@@ -35,7 +35,7 @@ def line_of(node: Any) -> int:
 
 
 def text_of(node: Any) -> str | None:
-    """Return a scalar as text, which is empty for null; return None for a collection or an encrypted value."""
+    """Return a scalar's text, an empty string for null, or None for a collection or an encrypted value."""
     if not isinstance(node, yaml.ScalarNode) or node.tag.startswith("!vault"):
         return None
     return "" if node.tag.endswith(":null") else str(node.value).strip()

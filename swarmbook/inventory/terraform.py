@@ -64,8 +64,8 @@ def _read_output_hosts(node: Any) -> list[InventoryHost]:
         if isinstance(value, yaml.MappingNode):
             texts = {key: text_of(item) for key, (_, item) in mapping_entries(value, name).items()}
             keys = [key for key, text in texts.items() if text]
-            # Do not import the field `key`. In an output, it is rarely the path of a local file, and may be the private
-            # key itself.
+            # Do not import the field `key`. An output's `key` is rarely the path of a local key file, and may be the
+            # private key itself.
             used = {
                 field: keys[at] for field, at in find_field_positions(keys, named=bool(name)).items() if field != "key"
             }
