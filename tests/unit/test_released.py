@@ -74,7 +74,7 @@ def test_the_released_notebooks_import_and_call_existing_steps(old_project: Call
             inspect.signature(step).bind(*call.args, **{str(each.arg): each.value for each in call.keywords})
 
 
-def test_every_outdated_notebook_suggests_init_upgrade_and_its_imports_work_after_the_upgrade(
+def test_outdated_notebooks_suggest_init_upgrade_and_import_cleanly_afterwards(
     old_project: Callable[[str], Path],
 ) -> None:
     project = old_project("b696059")

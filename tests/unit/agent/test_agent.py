@@ -1,4 +1,7 @@
-"""The agent's peer checks and HTTP responses. Its status expires after a second, so peer checks must be brief."""
+"""The agent's peer checks and HTTP responses.
+
+Peer checks must be brief, because the agent's status expires after a second.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,7 @@ def test_a_member_without_an_address_is_not_synced() -> None:
     assert not is_synced(""), "an empty address would connect to this member"
 
 
-def test_a_switchover_queries_only_its_target_unless_the_writer_is_unsynced_or_stopping(queried: list[str]) -> None:
+def test_a_switchover_checks_only_its_target_while_the_writer_is_healthy(queried: list[str]) -> None:
     assert not _synced_candidates(poll(asked=C.name), stopping=False) and queried == ["10.0.0.3"]
     queried.clear()
     assert not _synced_candidates(poll(asked=C.name, synced=False), stopping=False) and len(queried) == 3
@@ -110,7 +113,7 @@ def test_health_check_responses_are_delayed_only_while_the_status_is_fresh_and_s
 
 
 def statements_of(agent: Agent, monkeypatch: pytest.MonkeyPatch, rows: list[list[str]]) -> list[str]:
-    """Answer every query with these rows; return the list of the statements that the agent sends."""
+    """Make every query return ``rows``, and return the list that records the agent's statements."""
     sent: list[str] = []
     monkeypatch.setattr(agent._server, "query", lambda *statements, **_: sent.extend(statements) or rows)
     return sent
@@ -135,7 +138,7 @@ def test_an_evicted_server_is_not_fenced(monkeypatch: pytest.MonkeyPatch, status
     ("writer", "synced", "others_read", "code"),
     [(B, True, False, 200), (B, False, False, 404), (A, True, True, 503), (A, True, False, 200)],
 )
-def test_the_reader_health_check_drains_a_donor_and_rejects_the_writer_if_other_readers_exist(
+def test_the_reader_health_check_drains_a_donor_and_uses_the_writer_only_as_a_last_resort(
     writer, synced, others_read, code
 ):
     subject = agent()
@@ -145,7 +148,7 @@ def test_the_reader_health_check_drains_a_donor_and_rejects_the_writer_if_other_
     assert subject.publisher.answer("/reader")[0] == (200 if synced else 503), "other agents ask whether it is Synced"
 
 
-def test_a_member_that_has_just_handed_over_runs_no_replica(monkeypatch):
+def test_a_member_stops_acting_as_the_replica_as_soon_as_it_hands_over_the_writer_role(monkeypatch):
     subject, roles = agent(), []
     polls = iter([poll(asked=B.name), replace(poll(), row=Row(2, B), read_only=True)])
     monkeypatch.setattr("swarmbook.agent.agent.is_synced", lambda address: True)

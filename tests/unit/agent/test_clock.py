@@ -10,7 +10,7 @@ from swarmbook.agent.publisher import Publisher
 from swarmbook.agent.stalls import Progress
 
 
-def test_a_clock_is_no_longer_trusted_once_it_is_set_to_a_wrong_time(monkeypatch):
+def test_a_clock_is_trusted_only_while_it_agrees_with_a_peer(monkeypatch):
     other = Publisher("galera", "b", "lan", threading.Event(), lambda: Progress("b"))
     check, trusted = clock.ClockCheck(lambda: ["127.0.0.1"]), []
     with socket.create_server(("127.0.0.1", 0)) as listener:

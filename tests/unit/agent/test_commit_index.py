@@ -1,4 +1,4 @@
-"""The commit index: the samples that a member records, and the seconds that each sample covers."""
+"""The commit index, which maps each second to the last transaction committed before that second."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ SAMPLES = st.lists(st.tuples(st.floats(0, 20), st.floats(0, 4), st.floats(0, 1))
 
 
 @given(st.lists(st.floats(0, 25), max_size=20), st.lists(SAMPLES, min_size=1, max_size=3))
-def test_the_index_is_exact_however_slowly_the_members_sample(
+def test_the_index_never_gives_a_wrong_seqno_however_slowly_the_members_sample(
     tmp_path_factory: pytest.TempPathFactory, commits: list[float], members: list[list[tuple[float, float, float]]]
 ) -> None:
     def committed(when: float) -> int:

@@ -15,7 +15,7 @@ from swarmbook.agent.durability import FLUSH_EACH_COMMIT, FLUSH_EACH_SECOND, des
             [FLUSH_EACH_SECOND, FLUSH_EACH_SECOND, FLUSH_EACH_COMMIT],
         ),
         (["Synced", "Donor/Desynced", "Joined", "Synced"], [FLUSH_EACH_COMMIT] * 4),
-        # Durability must return after a failed transfer or a disconnect, because the member may later bootstrap.
+        # Flush each commit again after a failed transfer or a disconnect, because the member may later bootstrap.
         (["Joining", "Initialized"], [FLUSH_EACH_SECOND, FLUSH_EACH_COMMIT]),
         (["Joining", "Disconnected"], [FLUSH_EACH_SECOND, FLUSH_EACH_COMMIT]),
         (["Joining", ""], [FLUSH_EACH_SECOND, FLUSH_EACH_COMMIT]),

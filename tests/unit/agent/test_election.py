@@ -31,7 +31,7 @@ SOURCE = ReplicationSource("far/galera", (), "", "")
 
 
 def observed(me: MemberId, writer: MemberId | None, **changes: object) -> Observation:
-    """Return the observation of a Synced member of three, in which only the writer is writable."""
+    """Return what a Synced member observes in a three-member cluster where only the writer is writable."""
     row = Row(7, writer) if writer is not None else None
     defaults = {
         "primary": True,
@@ -63,7 +63,7 @@ def observed(me: MemberId, writer: MemberId | None, **changes: object) -> Observ
         (observed(B, A, following=SOURCE), Memory(), Action.NOTHING),
         (observed(A, A, following=SOURCE, read_only=True, row=Row(7, A, C.name)), Memory(candidates=(B.name, C.name)), Action.HAND_OVER),
         (observed(B, A, read_only=False), Memory(), Action.FENCE),
-        # A member that does not serve is fenced, regardless of the row.
+        # A member that is non-primary or not Synced is fenced, even if the election row names it as the writer.
         (observed(A, A, primary=False), Memory(), Action.FENCE),
         (observed(A, A, primary=False, read_only=True), Memory(), Action.NOTHING),
         (observed(A, A, synced=False), Memory(), Action.FENCE),
@@ -78,7 +78,8 @@ def observed(me: MemberId, writer: MemberId | None, **changes: object) -> Observ
         (observed(A, A, synced=False, donor=True), Memory(unsynced_since=0.0, candidates=(B.name,)), Action.HAND_OVER),
         (observed(A, A, synced=False, donor=True), Memory(unsynced_since=0.0), Action.NOTHING),
         (observed(A, A, synced=False, donor=True), Memory(unsynced_since=100 - MAX_UNSYNCED_S / 2, candidates=(B.name,)), Action.NOTHING),
-        # Members claim a lost writer's role in view order, after a grace period. A vacant role is claimed at once.
+        # After a grace period, members claim a lost writer's role in the order of the Galera view.
+        # If the election row names no writer, the role is claimed at once.
         (observed(B, A, view=(B, C)), Memory(), Action.NOTHING),
         (observed(B, A, view=(B, C)), Memory(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.CLAIM),
         (observed(B, A, view=(B, C)), Memory(writer_absent=(6, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
@@ -119,7 +120,7 @@ class Server:
     up: bool = True
     row_is_current: bool = False
     memory: Memory = field(default_factory=Memory)
-    pending: Decision | None = None  # a handover that is fenced but not committed yet
+    pending: Decision | None = None  # a handover whose old writer is fenced, but whose UPDATE is not committed yet
 
 
 @dataclass
@@ -148,7 +149,10 @@ class Cluster:
         )  # fmt: skip
 
     def certify(self, name: str, term: int, to: MemberId) -> None:
-        """Apply an UPDATE for one term. The first to be certified wins, even if others have not applied it yet."""
+        """Update the election row if its term is still ``term``, so that only the first of competing updates wins.
+
+        The other members may not have applied the winning update yet.
+        """
         if name in self.component and self.rows[-1].term == term:
             if not any(member_id.uuid == to.uuid for member_id in self.view()):
                 to = NO_WRITER
@@ -295,7 +299,7 @@ def test_the_writer_ends_a_global_read_lock_instead_of_handing_over(seconds, cha
     assert decide(observed(A, A, synced=False, donor=True), memory, seconds).action is action
 
 
-def test_a_donor_does_not_retry_a_blocked_handover_until_it_has_been_synced():
+def test_a_donor_retries_a_blocked_handover_only_after_it_is_synced_again():
     donor = observed(A, A, synced=False, donor=True)
     memory = Memory(unsynced_since=0.0, candidates=(B.name,), fence_blocked=True)
     assert decide(donor, memory, 60).action is Action.NOTHING

@@ -94,7 +94,7 @@ def test_a_large_group_gets_short_timeouts_only_after_it_shrinks(network: str) -
     assert applied == [(0, LARGE_GROUP_TIMEOUTS), (30, LONG_TIMEOUTS), (40, SHORT_TIMEOUTS[network])]
 
 
-def test_a_partition_of_a_large_group_keeps_its_timeouts_until_synced() -> None:
+def test_a_member_split_from_a_large_group_keeps_its_timeouts_until_it_is_synced() -> None:
     policy = TimeoutPolicy("lan")
     policy.record_applied(LARGE_GROUP_TIMEOUTS)
     assert policy.next_timeouts("part", False, 0.0, 1) is None
@@ -106,7 +106,10 @@ ALL = [LONG_TIMEOUTS, LARGE_GROUP_TIMEOUTS, *SHORT_TIMEOUTS.values()]
 
 @pytest.mark.parametrize("short", [*SHORT_TIMEOUTS.values(), TIMEOUTS_AFTER_DISCONNECT])
 def test_the_short_inactive_timeout_outlasts_the_long_suspect_timeout(short: Timeouts) -> None:
-    """A member with long timeouts may restart its timer. If its peer does not wait, the two split and lose quorum."""
+    """A member with long timeouts may restart its suspect timer.
+
+    A peer with short timeouts must wait for that member, or the two split and lose quorum.
+    """
     assert short.inactive_s >= 3 * LONG_TIMEOUTS.suspect_s
 
 

@@ -50,7 +50,7 @@ def test_only_clients_of_the_writer_check_are_tracked_as_pollers() -> None:
         assert pollers.all_polled_twice_since(time.monotonic()) is (path == "/reader")
 
 
-def test_a_request_with_the_cluster_header_waits_for_a_change_without_delaying_other_requests(monkeypatch):
+def test_a_long_poll_waits_for_a_status_change_without_blocking_other_requests(monkeypatch):
     monkeypatch.setattr("swarmbook.agent.http_server.LONG_POLL_S", 3600)
     responses = [503]
     server = Server(lambda *_: (responses[0], ""), Pollers(), lambda _: True)

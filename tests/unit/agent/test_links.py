@@ -9,7 +9,7 @@ import pytest
 
 from swarmbook.agent.links import Links, parse_connections
 
-# Captured on a member. It also has a listener, a closed client connection to the agent, and a pending connection.
+# A TCP table with two Galera links, a listener, a closed connection to the agent, and a pending connection.
 TABLE = """\
   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    2: 0800C80A:11D7 00000000:0000 0A 00000000:00000000 00:00000000 00000000   999        0 6026613 1 0000000013ea6070 100 0 0 10 0

@@ -139,7 +139,7 @@ def test_the_cluster_uuid_of_the_source_is_recorded_at_the_first_connection(reco
     assert (server.history, server.hosts()) == (OLD, ["10.0.0.1"])
 
 
-def test_a_source_with_a_new_history_is_not_followed() -> None:
+def test_a_standby_stops_replicating_if_the_cluster_uuid_of_its_source_changes() -> None:
     server = FakeServer()
     server.run(2)
     server.status = replica_status()

@@ -25,7 +25,7 @@ def test_startup_waits_for_a_member_known_only_to_a_peer():
     assert (decision.action, decision.waits_for) == (Action.WAIT, ("c",))
 
 
-def test_a_waiting_member_names_the_absent_peer_and_not_the_running_peer():
+def test_a_member_reports_waiting_only_for_absent_peers():
     assert decide(waiting("a"), [waiting("b", state=State.NON_PRIMARY)], Orders()).waits_for == ("c",)
 
 
@@ -61,7 +61,7 @@ def test_a_single_member_bootstraps_even_after_a_crash_during_a_schema_change():
     assert decide(me, [], Orders()).action is Action.BOOTSTRAP
 
 
-def test_a_bootstrap_order_requires_a_matching_position_and_no_serving_member():
+def test_a_bootstrap_order_is_ignored_if_the_position_differs_or_a_peer_is_primary():
     order = Orders(chosen=Position(UUID, 5))
     assert decide(waiting("a"), [], order).action is Action.BOOTSTRAP
     assert decide(waiting("a", 6), [], order).action is Action.WAIT
@@ -101,7 +101,7 @@ def test_diverged_data_is_recognized(seqno, own, uuid, theirs, expected):
     assert diverged(Data(Condition.SOUND, Position(UUID, seqno), own), uuid, theirs) is expected
 
 
-def test_a_new_history_drops_the_forks_after_its_starting_position():
+def test_a_new_history_drops_divergence_points_later_than_its_starting_position():
     earlier = (Position(UUID, 2), "0")
     data = Data(Condition.UNSAFE, Position(UUID, 5), (earlier, FORK, (Position(OTHER, 9), "2")))
     assert decide(waiting("a", data=data), [], Orders(chosen=data.position)).forks == (earlier,)

@@ -48,7 +48,10 @@ class Member:
         return SimpleNamespace(**json.loads(supervisor.REPORT_FILE.read_text()))
 
     def power_cuts(self, *others):
-        """Start the server, then restore each possible disk state after a power cut. Yield whether it may have served."""
+        """Start the server, then restore each disk state that a power cut during the startup could leave.
+
+        For each state, yield whether the server may already have served clients.
+        """
         with contextlib.closing(Disk(self.root)) as disk:
             self.disk = disk
             self.boot(*others)
@@ -144,7 +147,7 @@ OUTVOTED = {**data(9, NO_POSITION.uuid), "data/wsrep_status.json": "is inconsist
     [(OUTVOTED, serving()), (data("unreadable"), serving()), (data(9), serving(NEW, 5)), (data(9), serving(OLD, 5))],
     ids=["outvoted", "unreadable", "diverged", "diverged with the same UUID"],
 )
-def test_the_only_copy_of_a_commit_is_set_aside_before_any_state_transfer(member, files, peer):
+def test_a_datadir_with_the_only_copy_of_a_commit_is_set_aside_before_a_state_transfer(member, files, peer):
     member.write(files)
     for _ in member.power_cuts(peer):
         assert member.boot(peer).state == "joining"

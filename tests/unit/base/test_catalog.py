@@ -37,9 +37,7 @@ def test_the_catalogue_has_at_least_25_well_formed_entries() -> None:
 
 
 @pytest.mark.parametrize("failure", catalog_entries(), ids=FAILURES)
-def test_each_catalogue_entry_names_a_test_that_mentions_the_entrys_explain_command(
-    failure: CatalogEntry, root: Path
-) -> None:
+def test_each_catalogue_entry_names_a_test_that_covers_it(failure: CatalogEntry, root: Path) -> None:
     path, _, name = failure.test.partition("::")
     source = (root / path).read_text()
     function = next(node for node in ast.parse(source).body if isinstance(node, ast.FunctionDef) and node.name == name)
@@ -76,9 +74,7 @@ def test_no_error_code_belongs_to_two_catalogue_entries() -> None:
         (WorldError("our own sentence: no space left on device"), ""),
     ],
 )
-def test_a_catalogue_entry_is_found_by_error_code_and_not_by_the_text_of_a_swarmbook_error(
-    error: SwarmbookError, name: str
-) -> None:
+def test_a_catalogue_entry_is_found_by_error_code_instead_of_message_text(error: SwarmbookError, name: str) -> None:
     found = find_entry(error.code, error.seen)
     assert (found.name if found else "") == name
 

@@ -40,7 +40,7 @@ def test_every_error_code_is_used_in_the_source(root: Path, code: Code) -> None:
 def _reads_error_message(node: ast.AST) -> bool:
     """Tell whether an expression reads the text of a swarmbook error.
 
-    ``seen`` does not count, because it holds a host's message.
+    Reading the error's ``seen`` field does not count, because that field holds a host's message.
     """
     for part in ast.walk(node):
         if isinstance(part, ast.Attribute) and part.attr == "what" and getattr(part.value, "id", "") in CAUGHT:

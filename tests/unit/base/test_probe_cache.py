@@ -66,7 +66,7 @@ def test_a_change_invalidates_cached_results(shared: Path) -> None:
     assert ask("05", node)[0] == 2
 
 
-def test_a_probe_that_started_before_a_change_is_not_reused(shared: Path) -> None:
+def test_a_probe_result_is_not_reused_if_the_probe_started_before_a_change(shared: Path) -> None:
     node = Node()
     asked = time.monotonic()
     probe_cache.invalidate()

@@ -319,7 +319,7 @@ def test_a_secret_within_a_longer_base64_text_is_found(value: str, before: bytes
     for encode in (base64.b64encode, base64.urlsafe_b64encode):
         left = mask(encode(data).decode()).split(MASK)
         assert len(left) >= 2
-        # The only characters that may stay unmasked are those that encode the bytes before and after the secret.
+        # Only the characters that encode the bytes around the secret may stay unmasked.
         assert sum(map(len, left)) <= len(encode(before)) + len(encode(after)) + 4
 
 
@@ -438,7 +438,7 @@ def test_a_malformed_gossip_key_or_token_is_refused(tmp_path: Path, monkeypatch:
 
 
 @pytest.mark.parametrize("word", ["galera", "bootstrap_galera", "completed", "provision", "database-1", "consul"])
-def test_a_built_in_name_is_not_masked_even_if_it_equals_a_secret_from_an_earlier_version(word: str) -> None:
+def test_a_built_in_name_stays_unmasked_even_if_it_equals_a_secret(word: str) -> None:
     register(word)
     exempt_names_from_masking(["database-1"])
     for phase in PHASES.values():

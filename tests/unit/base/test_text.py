@@ -31,7 +31,7 @@ VERB = re.compile(r"(is|are|was|were|has|have|does|do|carry|carries|hold|holds|r
 
 
 def verbs_after_lists(source: str) -> list[str]:
-    """Find f-strings in which a fixed verb follows joined names, and so is wrong for either one name or several."""
+    """Find f-strings with a hard-coded verb after a list of names. The verb cannot be both singular and plural."""
     return [
         f"line {node.lineno}: {ast.unparse(value)} {after.value.strip()}"
         for node in ast.walk(ast.parse(source))

@@ -209,8 +209,8 @@ ADAPTERS = {
     "swarmbook.components.consul.api", "swarmbook.components.galera.sql", "swarmbook.workload.session", "swarmbook.components.monitoring.api",
 }  # fmt: skip
 
-#: Modules that use a library only on local files and values. Their exceptions are converted by the caller (a step,
-#: open_book, the notebook runner or a command), which is also tested with every exception.
+#: Modules that use a library only on local files and values. The caller converts their exceptions. Each kind of caller
+#: (a step, open_book, the notebook runner or a command) is tested with every exception.
 WITHIN = {
     "swarmbook.state.ca_files": "reads a CA file, and reports an invalid one",
     "swarmbook.components.sql.server": "Server.errors converts the driver's exceptions",

@@ -37,7 +37,7 @@ def sample_run() -> Record:
     return Record(Path("run"), began=100.0, seconds=10.0, chapters=chapters)
 
 
-#: Both cores are busy for the first 5 s and one core afterwards. 8 MB have been sent at time 104.
+#: Two cores are busy for the first 5 s, and one core afterwards. 8 MB are sent in the first 4 s.
 SAMPLES = [
     Sample(100.0, 0.0, 0),
     Sample(104.0, 8.0, 8e6),

@@ -29,7 +29,7 @@ def test_the_summary_shows_the_median_the_worst_case_and_the_endpoint_overhead()
 
 
 def test_a_failure_shows_its_error_and_the_last_lines() -> None:
-    """The error is followed by every node's diagnostics. With 15 nodes, they push the error out of the last lines."""
+    """With 15 nodes, so many diagnostics follow the error that the last lines of output no longer include it."""
     output = ["07 begins", "WaitTimeout: every member is Synced: not within 300 s", "  where:  sw9", "  seen:   sw9: starting", "  next:   swarmbook ssh sw9"]  # fmt: skip
     lines = str(Failed("swarmbook run", 3, "\n".join([*output, *(f"sw1  line {number}" for number in range(60))])))
     assert "every member is Synced" in lines and "sw9: starting" in lines and "line 59" in lines

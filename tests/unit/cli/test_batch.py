@@ -69,7 +69,7 @@ def test_one_digest_approves_all_plans(started: list[dict[str, Any]]) -> None:
     assert cli("shop.yaml", "free.yaml", "--approve", digest)[0] == 2 and started == []
     code, output = cli("shop.yaml", "blog.yaml", "free.yaml", "--approve", digest)
     assert code == 0 and [job["cluster"] for job in started] == ["shop", "blog", "free"]
-    for job in started[:2]:  # each job is bound to the displayed plan and does not prompt again
+    for job in started[:2]:  # each job receives the displayed plan and its digest, so it does not prompt again
         assert job["plan"].partial and job["plan"].cluster == job["cluster"] and job["approve"] == job["plan"].digest
     assert started[2]["plan"] is None
     assert "shop" in output and "runs/blog/x" in output and "completed" in output

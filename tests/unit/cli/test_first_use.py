@@ -105,7 +105,7 @@ def test_open_book_needs_only_a_list_of_hosts():
         assert [(n.name, n.user, n.ssh.port) for n in book.nodes] == [("web1", "deploy", 22), ("db", "root", 2222)]
 
 
-def test_a_run_on_listed_hosts_is_refused_if_it_would_use_an_existing_clusters_nodes():
+def test_a_run_on_ad_hoc_hosts_is_refused_if_its_cluster_name_is_taken():
     Path("clusters/lab").mkdir(parents=True)
     file("clusters/lab/cluster.json", "{}")
     cli("new load.ipynb")

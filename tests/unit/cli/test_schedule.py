@@ -189,7 +189,7 @@ def test_a_failing_first_run_is_reported(cluster: Cluster, recorded: Callable[..
     assert outcome_changed(recorded(cluster, "2026-01-01T00-00-00Z", checks=[BAD]))
 
 
-def test_a_recurring_run_failure_is_reported_only_once_even_if_no_check_failed(
+def test_a_repeated_run_failure_without_failed_checks_is_reported_once(
     cluster: Cluster, recorded: Callable[..., Path]
 ) -> None:
     recorded(cluster, "2026-01-01T00-00-00Z", checks=[GOOD])
@@ -197,7 +197,7 @@ def test_a_recurring_run_failure_is_reported_only_once_even_if_no_check_failed(
     assert not outcome_changed(recorded(cluster, "2026-01-03T00-00-00Z", checks=[GOOD], status="failed"))
 
 
-def test_interrupted_and_unreadable_runs_are_skipped_when_comparing_with_the_previous_run(
+def test_the_comparison_with_the_previous_run_skips_interrupted_and_unreadable_runs(
     cluster: Cluster, recorded: Callable[..., Path]
 ) -> None:
     recorded(cluster, "2026-01-01T00-00-00Z", checks=[BAD])

@@ -139,7 +139,7 @@ def sections(book: Book, tools: Path) -> Sequence[Section]:
 
 
 def test_only_galera_members_are_queried_for_their_status(book: Book, tmp_path: Path) -> None:
-    """Endpoint containers have no database server, and the error would appear among the relevant lines."""
+    """The query would fail in an endpoint container, which has no database, and be reported as a symptom."""
     docker = tmp_path / "docker"
     docker.write_text(
         """#!/bin/sh

@@ -135,7 +135,7 @@ def test_the_cause_is_selected_instead_of_the_systemd_messages() -> None:
     ]
 
 
-def test_a_line_in_a_log_and_its_copy_is_reported_once() -> None:
+def test_a_line_that_occurs_in_two_logs_is_reported_once() -> None:
     line = "2026-11-25T03:05:32Z [ERROR] Aborting"
     assert texts(
         {"l1": as_sections(("galera: g, exited 1a", line), ("galera: founding that failed, /data", line))}, "07"

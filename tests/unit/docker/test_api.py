@@ -167,7 +167,7 @@ def test_secrets_are_sent_in_the_request_body_and_engine_errors_get_error_codes(
     assert "SWMTKN" not in str(part.value)
 
 
-def test_the_check_that_a_manager_reaches_the_leader_fails_on_an_error_or_a_timeout(make: Make) -> None:
+def test_reaches_leader_fails_on_an_error_or_a_timeout(make: Make) -> None:
     assert not make({"GET /swarm": (503, {"message": "no leader"})})[0].reaches_leader(10)
     engine, daemon = make({"GET /swarm": (200, {})})
     assert engine.reaches_leader(10)

@@ -34,7 +34,7 @@ def test_variables_set_by_swarmbook_env_are_ignored() -> None:
     }  # fmt: skip
 
 
-def test_the_docker_host_that_swarmbook_env_replaced_is_restored() -> None:
+def test_the_original_docker_host_is_restored_after_swarmbook_env() -> None:
     before = local_engine_environment(
         {
             **NODE,
@@ -84,7 +84,7 @@ def test_machines_are_not_assumed_gone_when_the_engine_is_unreachable(
             what()
 
 
-def test_a_lab_is_refused_on_an_engine_other_than_the_one_that_created_it(
+def test_a_lab_can_be_managed_only_on_the_engine_that_created_it(
     provider: LabProvider, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (home / "clusters" / "lab").mkdir(parents=True)

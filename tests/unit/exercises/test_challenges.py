@@ -49,7 +49,7 @@ def book(node) -> Book:
     return Book("", PARAMS, cluster=cluster)
 
 
-def test_seeds_reach_all_ten_challenges_and_select_the_same_nodes_each_time() -> None:
+def test_seeds_are_reproducible_and_cover_all_ten_challenges() -> None:
     assert len(incidents()) == 10
     assert {challenge_for_seed(seed) for seed in range(100)} == set(incidents())
     assert Attempt.new(None, 0, NODES, 1500, 1.0) == Attempt.new(None, 0, NODES, 1500, 1.0)
@@ -132,7 +132,7 @@ def test_the_command_repeats_the_symptom_and_prints_hints_as_json(book: Book, ho
     assert printed["challenge"] == "seed 7" and printed["text"].startswith("Hint 1 of 3")
 
 
-def test_hints_and_the_debrief_are_not_counted_after_the_solution(book: Book) -> None:
+def test_hints_and_the_debrief_are_not_counted_once_a_challenge_is_solved(book: Book) -> None:
     attempt = started()
     attempt.solved = 200.0
     attempt.save(book.cluster.folder)

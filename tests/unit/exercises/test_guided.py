@@ -30,7 +30,8 @@ EXPERIMENTS = ["conflict", "stale_read", "quorum", "state_transfer", "flow_contr
 def lab(answers: dict[str, str], **params: Any) -> Book:
     """Return a book with fake nodes.
 
-    A command gets the answer of the first pattern that matches ``NODE COMMAND``, or fails.
+    ``answers`` maps regular expressions to outputs. The first expression that matches ``NODE COMMAND`` gives the
+    command's output. A command without a match fails.
     """
 
     def host(name: str) -> Any:
@@ -137,7 +138,7 @@ def test_exercises_require_a_lab_with_three_members(exercise: Callable[[Book], o
 
 
 @pytest.mark.parametrize("name", EXPERIMENTS)
-def test_an_experiment_requires_one_of_the_predictions_in_its_notebook(name: str) -> None:
+def test_an_experiment_accepts_only_the_predictions_that_its_notebook_lists(name: str) -> None:
     head = json.loads((NOTEBOOKS / f"experiment_{name}.ipynb").read_text())["cells"][0]["source"]
     with raises(Code.USAGE, "prediction") as error:
         getattr(experiments, name)(lab({}), "")

@@ -218,7 +218,7 @@ def test_a_cluster_from_an_earlier_release_keeps_its_consul_version_until_anothe
 def test_an_image_that_no_engine_has_is_rebuilt_and_pinned(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any]
 ) -> None:
-    """One node receives the image from this computer and relays it."""
+    """This computer sends the image to one node, which relays the image to the other nodes."""
     book = Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
     bare = image_of(book, "consul")
     pin(cluster.folder, {"consul": f"{bare}-{'0' * 12}"})
@@ -273,7 +273,7 @@ def test_an_image_is_uploaded_at_most_once(
     assert synced == lacking, "nodes that received the image by relay are synced too"
 
 
-def test_a_manager_without_a_member_keeps_the_galera_image() -> None:
+def test_a_manager_keeps_the_galera_image_even_if_it_runs_no_member() -> None:
     params = Params(nodes=[f"sw{at}" for at in range(1, 6)], swarm_managers=1, galera_nodes=["sw3", "sw4", "sw5"])
     nothing: Any = None
     required = deliver.assume(nothing, params, None).names

@@ -93,7 +93,7 @@ def test_a_partial_plan_covers_only_the_steps_that_need_approval() -> None:
     assert "0.050" in sentence(MACHINES.changes[0])
     part = PLAN.approved_part()
     assert (part.partial, part.steps) == (True, (MACHINES, OBSERVED))
-    enforce(part, "03", "swarm", [Change("sw9", Action.INIT_SWARM)])  # the partial plan does not list this step
+    enforce(part, "03", "swarm", [Change("sw9", Action.INIT_SWARM)])  # an omitted step may make any change
     with pytest.raises(PlanMismatch):
         enforce(
             part, "02", "second disk", [*OBSERVED.changes, Change("sw1", Action.WIPE_DISK, ("/dev/b",), Word.DESTROY)]
@@ -154,7 +154,7 @@ def test_a_host_that_was_probed_during_planning_must_get_exactly_the_planned_cha
             enforce(PLAN, "02", "second disk", changes)
 
 
-def test_a_host_that_was_not_probed_during_planning_may_get_fewer_changes_but_no_extra_ones() -> None:
+def test_a_host_not_probed_during_planning_may_get_a_subset_of_the_planned_changes() -> None:
     enforce(PLAN, "03", "swarm", ASSUMED.changes[1:])
     enforce(
         PLAN, "03", "swarm", [Change("sw2", Action.JOIN_SWARM, ("manager",)), Change("cluster", Action.SECRET, ("b",))]
@@ -203,7 +203,7 @@ def test_leaving_a_planned_change_unapplied_raises_an_error() -> None:
         assert todo.take(Action.MOUNT) == changes[:1] and todo.take(Action.MOUNT) == []
     with pytest.raises(AssertionError, match=r"guard$"):
         refuse_unknown(changes, {Action.MOUNT: None})
-    # Todo must not replace the original error with its own error about untaken changes.
+    # If the block raises, Todo must propagate that error instead of reporting the unapplied changes.
     with pytest.raises(ZeroDivisionError), Todo(changes):
         _ = 1 / 0
     assert by_host([*changes, changes[0]]) == {"sw1": [changes[0]] * 2, "sw2": changes[1:]}
@@ -297,7 +297,7 @@ def test_an_invalid_or_edited_plan_file_is_refused(tmp_path: Path) -> None:
     assert_refused(path, raw.replace(b'"word": "ORDER"', b'"word":"ORDER"'), PLAN.digest)
 
 
-def test_an_image_that_an_earlier_step_has_sent_does_not_invalidate_the_plan() -> None:
+def test_a_plan_stays_valid_if_an_earlier_step_already_sent_the_image() -> None:
     image, deploy = Change("sw1", Action.IMAGES, ("Consul's image",)), Change("cluster", Action.DEPLOY, ("consul",))
     step = PlannedStep("04", "Consul", (image, deploy))
     assert not step.differs([deploy])

@@ -100,6 +100,6 @@ def test_the_diff_and_the_report_show_titles_instead_of_ids(tmp_path: Path) -> N
         assert "missing (FAILED, expected active)" in text
 
 
-def test_a_row_that_merges_several_hosts_shows_their_values_in_the_display_wording() -> None:
+def test_values_in_a_merged_row_use_the_display_wording() -> None:
     table = CheckTable(Check(f"n{n}", "clock", "close", f"{n} s apart at most", True) for n in range(5))
     assert ", ".join(f"n{n}: at most {n} s apart" for n in range(5)) in table.to_html()

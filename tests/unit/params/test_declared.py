@@ -22,8 +22,8 @@ FILES = {
     for folder in ("phases", "components")
     for path in (ROOT / "swarmbook" / folder).rglob("*.py")
 }
-#: The parameter reads that need no declaration, by function or class. The first two entries read another cluster's
-#: parameters. The last entry reads the port only if its caller requests it.
+#: Parameters that these functions and classes may read without a declaration. `Source` and `source_of` read another
+#: cluster's parameters. `member_probe` reads the port only if its caller requests it.
 EXEMPT = {
     "Source": {"mariadb_port"},
     "source_of": {"mariadb_binlog_days", "mariadb_port", "with_endpoint"},

@@ -140,7 +140,7 @@ def test_any_text_inserted_at_any_position_is_rejected_or_harmless(name: str, da
 @pytest.mark.parametrize("name", [name for name in STRING_PARAMETERS if name != "alter_sql"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r", "\u2028", "\x85"])
 def test_a_newline_is_rejected_except_in_sql(name: str, end: str, tmp_path: Path) -> None:
-    """A trailing newline is rejected too, in files and in notebook cells, although Python's ``$`` would allow it."""
+    """Python's ``$`` would allow a trailing newline. Both files and notebook cells must reject it."""
     value: Any = VALID[name] + end
     assert not accepted(name, value) and not accepted(name, end) and not accepted(name, end + VALID[name])
     file = tmp_path / "p.yaml"

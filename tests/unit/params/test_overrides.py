@@ -87,7 +87,7 @@ def test_a_plan_requires_the_overrides_that_it_was_made_with(file: Path, home: P
     for options, words in (
         ((), "wait_timeout: was 90, now 60"),
         (("-p", "wait_timeout=91"), "wait_timeout: was 90, now 91"),
-        # A per-run parameter is compared with the plan only if an option sets it. Its value in the file is ignored.
+        # A per-run parameter must match the plan only if it is given with -p. A value in the file is not compared.
         (("-p", "wait_timeout=90", "-p", "recover_member=sw1"), "recover_member: was '', now 'sw1'"),
     ):
         code, output = cli("run", str(file), *options, "--plan", str(plan_file))

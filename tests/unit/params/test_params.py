@@ -161,7 +161,7 @@ def test_an_invalid_node_name_is_refused_with_a_valid_suggestion(
     assert f"fix: {near};" in message and given in message and "^[" not in message
 
 
-def test_an_error_about_a_parameter_that_the_file_omits_is_reported_at_line_one(tmp_path: Path) -> None:
+def test_an_error_about_an_omitted_parameter_is_reported_at_line_one(tmp_path: Path) -> None:
     assert "line 1: certificate_renew_days" in error_for(tmp_path, "\n\ncertificate_days: 20")
 
 
@@ -327,7 +327,7 @@ def test_a_notebook_namespace_supplies_only_declared_parameters() -> None:
         ("08", {"nodes": ["a1", "b1", "c1"], "galera_nodes": ["b1"]}),
     ],
 )
-def test_defaults_of_parameters_that_a_notebook_does_not_declare_cause_no_errors(
+def test_a_notebook_is_not_validated_against_the_defaults_of_undeclared_parameters(
     phase: str, namespace: dict[str, Any]
 ) -> None:
     assert all(getattr(params_from_namespace(phase, namespace), name) == value for name, value in namespace.items())
@@ -354,7 +354,7 @@ def test_no_parameter_has_a_literal_secret_as_its_default() -> None:
 READERS = {
     "start": "00", "provision/step": "01 91", "provision/preflight_checks": "01", "post_provision/disks": "02", "post_provision/software": "02",
     "engine": "03", "swarm": "03 05", "firewalls": "03", "consul": "04", "dns": "05", "certificates": "05 08", "overlay": "06", "galera": "07 08", "history": "08",
-    # Other phases also call `endpoint` to look up the writer. They are not listed, because they pass their own login.
+    # Other phases call `endpoint` only to look up the writer, with their own login, so they are not listed here.
     "workload": "09", "endpoint": "20 09", "scale": "21", "rolling": "22", "replacement": "23", "monitoring": "24", "recovery": "25", "backup": "26", "restore": "27 12 13", "scheduled_backups": "11",
     "migrate": "14", "alter": "15", "standby": "28", "rotation": "29", "renewal": "03", "drill": "30", "destroy": "90", "explore": "01",
 }  # fmt: skip

@@ -117,7 +117,7 @@ def test_a_backup_stream_truncated_at_any_byte_is_rejected() -> None:
             read(STREAM[:length])
 
 
-def test_a_corrupted_byte_in_a_backup_stream_is_rejected_or_gives_no_wrong_position() -> None:
+def test_a_corrupted_byte_in_a_backup_stream_never_gives_a_wrong_position() -> None:
     rng = random.Random(7)
     for _ in range(400):
         at = rng.randrange(len(STREAM))
@@ -460,7 +460,7 @@ def test_logs_are_replayed_before_any_member_is_stopped() -> None:
         planned(replace(seen, directories={"sw1": small}), restore_to="7-7-15")
 
 
-def test_an_unrestorable_target_is_refused_and_the_error_suggests_the_nearest_restorable_one() -> None:
+def test_the_error_for_an_unrestorable_target_suggests_the_nearest_restorable_target() -> None:
     seen = RestoreState({"sw1": DATA}, snapshot(7), 1, repository="/b")
     gap = Refusal(Obstacle.GAP, "2030-01-02 00:00:00 UTC, GTID 7-7-12", "7-7-13 to 7-7-20")
     with raises(Code.MOMENT_BEHIND_GAP, "7-7-13 to 7-7-20", f"--to '{gap.nearest}'"):

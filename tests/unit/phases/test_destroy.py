@@ -68,7 +68,7 @@ def test_commands_name_only_the_approved_items() -> None:
     assert commands(Action.REMOVE_VOLUMES, "a", "b") == ["docker volume rm -f a b >/dev/null"]
     assert commands(Action.REMOVE_IMAGES, "swarmbook/galera:1") == ["docker rmi -f swarmbook/galera:1 >/dev/null"]
     assert commands(Action.REMOVE_FILES, "/etc/swarmbook") == ["rm -rf /etc/swarmbook"]
-    # Task IDs change after a restart, so containers are matched by service. Unapproved containers are not named.
+    # Containers are matched by service, because task IDs change after a restart. Only approved services match.
     assert commands(Action.REMOVE_CONTAINERS, "galera_sw1") == ["docker rm -f galera_sw1.1.abc >/dev/null 2>&1 || true"]
     (remove_packages,) = commands(Action.REMOVE_PACKAGES, "docker.io", "/etc/apt/sources.list.d/docker.sources")
     assert (
@@ -121,7 +121,7 @@ def test_deletion_does_not_cross_a_mount_point() -> None:
         refuse_nested_mounts("sw1", mounted)
     assert "umount /var/lib/docker/volumes/x/_data" in str(refused.value.next)
     refuse_nested_mounts("sw1", INSTALLED)
-    # The mount is harmless here, because the data of this engine is kept.
+    # The mount is harmless here, because the engine holds data from before swarmbook and is not emptied.
     refuse_nested_mounts("sw1", replace(mounted, engine_before=OriginalEngineState.HELD))
 
 
@@ -258,8 +258,8 @@ def test_a_disk_layout_is_not_removed_if_another_file_system_uses_its_mount_poin
 def test_an_engine_is_reverted_to_its_original_state(before: OriginalEngineState) -> None:
     (script,) = commands(Action.SET_BACK_ENGINE, before.value)
     assert "mv -f /etc/docker/daemon.json.before-swarmbook /etc/docker/daemon.json;" in script
-    # If the engine keeps the owner's data, only the swarm's bridge is removed. If the engine is emptied, all of its
-    # interfaces are removed.
+    # An engine with data from before swarmbook loses only the swarm's bridge. An engine that is emptied loses all of
+    # its network interfaces.
     assert ("docker network rm docker_gwbridge" in script) is not before.ours
     assert ("systemctl restart docker.service" in script) is (before is OriginalEngineState.RUNNING)
     assert ("systemctl disable -q --now docker.service" in script) is (before is not OriginalEngineState.RUNNING)

@@ -48,7 +48,7 @@ def test_detection_time_uses_any_member_if_the_fault_affected_all_members() -> N
     assert detection_time(samples, ["sw1", "sw2"], 0.5) == 2.5
 
 
-def test_recovery_time_ends_at_the_last_recovery() -> None:
+def test_recovery_time_ends_when_all_members_are_healthy_and_stay_healthy() -> None:
     samples = {
         "sw1": [*synced(1, 2), Sample(3), *synced(4, 5), Sample(6, "Joined", 3), *synced(7, 8)],
         "sw2": synced(1, 2, 3, 4, 5, 6, 7, 8),

@@ -145,7 +145,7 @@ def test_parameters_that_conflict_with_the_endpoint_are_refused(line: str, messa
 
 
 def test_a_switchover_fails_at_once_if_another_member_becomes_the_writer(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The term shows that the target became the writer and lost the role between two polls."""
+    """The term rises from 4 to 6 between two polls, so the target became the writer and then lost the role."""
 
     def statuses(writer: str, term: int) -> dict[str, AgentStatus]:
         return {

@@ -79,7 +79,7 @@ def test_adding_a_node_changes_the_rules_of_existing_nodes() -> None:
     assert rules_hash(before) != rules_hash(after) and "10.0.0.2" in after
 
 
-def test_the_firewall_allows_the_control_hosts_address_if_it_connects_without_an_ssh_tunnel() -> None:
+def test_the_firewall_admits_a_control_host_that_connects_without_an_ssh_tunnel() -> None:
     near = rules_for("10.0.0.1", ["10.0.0.1"], ["10.0.0.254"], {}, cluster_ports(PARAMS.view("03")))
     assert "elements = { 10.0.0.1, 10.0.0.254 }" in near
 
@@ -150,7 +150,7 @@ def test_the_scan_distinguishes_open_and_closed_ports() -> None:
         ("10.5.0.1", "10.0.0.1", ["10.0.0.0/8"], True),
         ("10.5.0.1", "10.0.0.1", [], False),
         ("192.168.1.2", "8.8.8.8", ["10.0.0.0/8"], False),
-        # NAT may translate the private source address to an address in the client network.
+        # NAT may give this computer any public source address, including an address in the client network.
         ("192.168.1.2", "8.8.8.8", ["9.9.9.0/24"], True),
     ],
 )

@@ -59,7 +59,7 @@ def test_promtool_accepts_the_rules(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("file", sorted(RULES.glob("*.yaml")), ids=lambda file: file.stem)
 def test_alerts_fire_and_resolve_as_specified(file: Path, tmp_path: Path) -> None:
-    # Some cases last for days, so only the groups with their alerts are evaluated.
+    # Some cases simulate several days, so skip the rule groups that the case does not need.
     tested = re.findall(r"alertname: (\w+)", file.read_text())
     first, *others = yaml.safe_load(rules_yaml(Params()))["groups"]
     groups = [first, *(group for group in others if any(rule.get("alert") in tested for rule in group["rules"]))]

@@ -1,6 +1,6 @@
 """Plan cases: each file in plans/PHASE/ gives parameters, an observed state, and the exact changes to plan.
 
-In a file, ``wanted`` stands for the desired value, and ``{but: ...}`` for the desired value with differences.
+In a file, ``wanted`` stands for the desired value. ``{but: ...}`` stands for that value with the listed differences.
 """
 
 from __future__ import annotations
@@ -121,7 +121,7 @@ def test_every_case_folder_has_a_test() -> None:
     }
 
 
-# The layers for which `LVM` is shorthand in a case's `content`.
+# In a case's `content`, the word `LVM` stands for these storage layers.
 LVM = ["gpt:swarmbook-docker", "LVM2_member", "vg:docker"]
 
 

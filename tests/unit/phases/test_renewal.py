@@ -48,7 +48,7 @@ def test_each_service_with_an_expired_certificate_gets_its_own_new_one(book: Boo
     assert agent.keys() == {"cert.pem", "key.pem"}
     assert member.keys() == {"cert.pem", "key.pem", "server_cert.pem", "server_key.pem"}
     assert expiry_of(agent["cert.pem"]) > NOW + timedelta(days=360)
-    # Notebooks 04 and 07 find the same certificates in the cluster's folder, and have nothing to replace.
+    # The new certificates are also saved in the cluster's folder, so notebooks 04 and 07 have nothing to replace.
     leaf = book.leaf(Purpose.CONSUL, "sw1", ["sw1", "consul"], KeyUsage.PEER)
     assert leaf.certificate == agent["cert.pem"]
 
@@ -62,7 +62,7 @@ def test_valid_certificates_are_not_renewed(book: Book) -> None:
 
 @pytest.mark.parametrize("cluster", ["galera-b", "other"])
 def test_a_node_cannot_obtain_another_nodes_certificate(book: Book, cluster: str) -> None:
-    """Member names can collide: database ``galera-b`` on node ``sw4`` has the same name as ``galera`` on ``b-sw4``."""
+    """Member names can collide: database ``galera-b`` on node ``sw4``, and database ``galera`` on node ``b-sw4``."""
     spoofed = CertificateHolder(f"/var/lib/docker/volumes/{cluster}-data/_data", cluster)
     assert renew.want(book, {"sw4": {spoofed: NOW - timedelta(days=1)}}).files == {"sw4": {}}
 

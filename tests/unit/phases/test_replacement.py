@@ -36,7 +36,7 @@ def test_excluding_a_manager_does_not_promote_a_worker() -> None:
     assert book.over(["sw2", "sw3", "sw4"]).params.managers() == ["sw2", "sw3"]
 
 
-def test_a_members_secrets_exclude_those_of_a_node_whose_name_has_the_same_prefix() -> None:
+def test_the_secrets_of_nodes_with_a_common_name_prefix_are_kept_apart() -> None:
     name = "galera-sw1-b-key-pem-0123456789"
     assert secret_base(name) in member_secret_names(Params(), "sw1-b") and secret_base(name) not in member_secret_names(
         Params(), "sw1"
@@ -44,7 +44,10 @@ def test_a_members_secrets_exclude_those_of_a_node_whose_name_has_the_same_prefi
 
 
 def test_scale_and_replace_count_as_destructive_phases() -> None:
-    """Their plans and records must be authenticated, and a resumed run must not remove the new machine."""
+    """Plans and records of destructive phases must be authenticated.
+
+    A resumed run skips a completed replacement, which would otherwise remove the new machine.
+    """
     assert [phase.number for phase in PHASES.values() if phase.removes] == [
         "14",
         "15",

@@ -142,7 +142,7 @@ def test_a_rotated_credential_is_not_planned_again_in_the_same_run(open_cluster:
         ("gossip-key", {"without": ["sw9"]}, "sw9"),
     ],
 )
-def test_an_unrotatable_credential_is_refused_if_named_and_otherwise_skipped(
+def test_an_unrotatable_credential_is_refused_by_name_but_skipped_when_rotating_all(
     open_cluster: Callable[..., Book], name: str, params: dict[str, Any], why: str
 ) -> None:
     book = open_cluster(name, **params)
@@ -177,7 +177,7 @@ def test_remaining_nodes_keep_their_roles(gone: list[str], managers: list[str], 
     assert (left.managers(), left.members(), left.without) == (managers, members, gone)
 
 
-def test_a_notebook_accepts_an_even_number_of_remaining_managers() -> None:
+def test_a_notebook_accepts_an_even_number_of_managers_after_a_node_is_excluded() -> None:
     left = without_nodes(FIVE, ["sw1"])
     given = params_from_namespace("03", left.model_dump())
     assert given.managers() == ["sw2", "sw3"] and given.without == ["sw1"]

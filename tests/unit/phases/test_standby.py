@@ -94,7 +94,7 @@ def test_a_standby_ignores_replication_settings_restored_from_the_sources_backup
 
 
 def test_a_fenced_former_source_resumes_after_the_last_transaction_it_received() -> None:
-    """It does not fetch its own transactions again, or those that it has already received."""
+    """The former source must not fetch transactions that it wrote or has already received."""
     fenced = SourceRow(OWNER, start_gtids=f"{A}-{A}-3")
     state = pair(row=fenced, standby=f"{B}-{B}-40", upstream=f"{A}-{A}-9,{B}-{B}-38")
     assert start_position(state) == f"{A}-{A}-3,{B}-{B}-38"
@@ -103,7 +103,7 @@ def test_a_fenced_former_source_resumes_after_the_last_transaction_it_received()
     ).startswith(f"{A}-{A}-7")
 
 
-def test_a_standby_that_already_replicates_changes_only_if_the_hosts_change() -> None:
+def test_a_replicating_standby_is_reconfigured_only_if_the_source_hosts_change() -> None:
     row = replace(FOLLOWS, hosts="10.0.0.1:3306")
     same = replace(desired(), row=replace(desired().row, hosts="10.0.0.1:3306"))
     assert FollowSource().plan(same, pair(row=row)) == []

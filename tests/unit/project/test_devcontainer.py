@@ -32,9 +32,9 @@ def test_the_dev_container_has_its_installed_python_environment_on_its_path(root
 
 
 def test_the_dev_container_has_its_own_privileged_engine(definition: Any) -> None:
-    """A lab publishes its ports on the loopback address of its engine's host.
+    """A lab publishes its ports on the loopback address of the host that runs the Docker engine.
 
-    With the outer host's engine, the dev container could not reach those ports.
+    If the dev container used the outer host's engine, it could not reach those ports.
     """
     assert any("/docker-in-docker:" in feature for feature in definition["features"])
     assert definition["privileged"] is True

@@ -49,7 +49,7 @@ class TestSoftLayer(ProviderContract):
             machines.halt(next(guest.id for guest in cloud.guests.values() if guest.hostname == node))
 
         def create_foreign_resources() -> Callable[[], bool]:
-            """Create a foreign key and two instances, whose tag or mark starts with a cluster's name."""
+            """Create another user's key and two instances. Each instance's tag or mark starts with a cluster's name."""
             api = make("three")._api
             spec = make("three")._spec("m1")
             for hostname, mark, tags in (

@@ -104,7 +104,7 @@ def test_an_order_with_a_lost_response_is_found(account: Account, link: FaultyLi
 
 
 def test_an_unconfirmed_order_is_resent_with_the_same_token(account: Account, link: FaultyLink) -> None:
-    """EC2 accepts each client token only once, so one instance exists whatever happened to the first request."""
+    """EC2 launches at most one instance per client token, whatever happened to the first request."""
     link.fail_when = "before"
     with raises(Code.ORDER_UNCERTAIN, "n1") as caught:
         account.provider().provision(ORDER)
@@ -357,7 +357,7 @@ def test_a_foreign_cluster_with_the_same_name_is_left_alone(account: Account, tm
 
 
 def test_an_instance_with_copied_tags_and_a_volume_attached_by_the_user_are_never_removed(account: Account) -> None:
-    """The run stopped right after the order, so there is no inventory."""
+    """Ownership must be decided without an inventory, as after a run that stopped right after the order."""
     provider = account.provider()
     provider.provision(ORDER)
     (ours,) = account.instances()
@@ -485,7 +485,7 @@ def test_an_instance_without_a_public_address_times_out(account: Account) -> Non
         provider.wait(["n1"])
 
 
-def test_the_price_is_the_list_price_or_unknown(account: Account) -> None:
+def test_an_offer_shows_the_list_price_if_it_is_known(account: Account) -> None:
     assert list_price("t3.medium", "xx-1") == 0
     (offer,) = account.provider().offers(["n1"])
     assert offer.price == "0.048 an hour" and costs_money(account.params())

@@ -85,7 +85,7 @@ def test_a_private_source_range_does_not_admit_ssh_to_a_public_address(account, 
     assert admits_ssh(ssh_rules([source]), account.params(ec2_endpoint="", ec2_ssh_interface=interface)) is admitted
 
 
-def test_the_clusters_group_is_planned_created_and_deleted(account):
+def test_the_cluster_security_group_is_planned_created_and_deleted(account):
     first = plan(account.provider(ec2_ssh_from=HOME))[0]
     assert (first.action, first.things) == (Action.SECURITY_GROUP, tuple(HOME)) and own_groups(account) == []
     build(account, ec2_ssh_from=HOME)
@@ -123,7 +123,7 @@ def test_an_overlay_inside_the_vpc_is_refused_before_the_order(account):
         plan(account.provider(ec2_ssh_from=HOME, overlay_subnet="172.31.5.0/24"))
 
 
-def test_debians_latest_image_is_chosen_and_kept(account):
+def test_a_cluster_gets_the_latest_debian_image_and_keeps_it_for_later_nodes(account):
     publish_image("debian-13-amd64-20261101-999")
     latest = publish_image("debian-13-amd64-20261101-2300")
     publish_image("debian-13-amd64-20270101-9999", owner="111122223333")

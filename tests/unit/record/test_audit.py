@@ -92,7 +92,7 @@ def test_a_flipped_bit_is_detected(run: Path, unsigned: Path, name: str, data: s
         path.write_bytes(original[:at] + bytes([original[at] ^ 1 << bit]) + original[at + 1 :])
         report = audit(path.parent, path.parents[3])
         assert report.exit_code in (1, 2) and report.finding, report
-        # If an unsigned manifest is changed, the finding may blame the file whose hash no longer matches.
+        # In an unsigned run, a changed hash in the manifest may be reported as a change to the hashed file.
         if signed or name != "manifest.json":
             assert name in report.finding, report
     finally:

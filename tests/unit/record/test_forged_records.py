@@ -226,7 +226,7 @@ def test_a_replaced_previous_run_is_detected(runs: Path, attacker: Path, home: P
 
 
 def test_a_deleted_newest_run_is_detected(runs: Path) -> None:
-    """No later run records the deleted run's last hash, but the local journal does."""
+    """Only the local journal reveals the deletion, because no later run has recorded the deleted run's last hash."""
     shutil.rmtree(runs / THIRD)
     status, output = cli("audit", runs)
     assert status == 1 and THIRD in output and "missing" in output, output
@@ -270,7 +270,7 @@ def test_the_envelope_of_another_run_is_refused(runs: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["_STATEMENT_TYPE", "_PREDICATE_TYPE", "_BUILD_TYPE"])
-def test_an_in_toto_statement_in_a_newer_format_is_reported_as_unsupported_not_as_forged(
+def test_a_newer_in_toto_format_is_reported_as_unsupported_instead_of_forged(
     runs: Path, cluster: Cluster, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     folder = runs / THIRD
@@ -309,7 +309,7 @@ def test_an_unsigned_run_without_allowed_signers_is_not_trusted(home: Path, reco
 def test_once_the_auditor_trusts_a_key_runs_signed_with_other_keys_are_refused(
     runs: Path, attacker: Path, monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    """An auditor without an allowed signers file trusts no run until a key is remembered."""
+    """An auditor without an allowed signers file trusts no run until `audit --remember` saves a key."""
     auditor = tmp_path_factory.mktemp("auditor")
     received = shutil.copytree(runs, auditor / "runs" / "lab")
     monkeypatch.setenv("SWARMBOOK_HOME", str(auditor))

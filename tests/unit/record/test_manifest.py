@@ -155,7 +155,7 @@ def test_the_run_that_destroys_the_cluster_can_be_signed(cluster: Cluster, home:
 
 
 def test_a_run_is_signed_even_if_it_fails_before_the_cluster_exists(home: Path, recorded: Recorded) -> None:
-    """Once allowed signers exist, an unsigned run would look as if its signature had been removed."""
+    """Once an allowed signers file exists, an unsigned run looks as if its signature had been removed."""
     fresh = Cluster("fresh", home)
     folder = recorded(fresh, status="failed", signing=Signing(fresh))
     assert (folder / "manifest.json.sig").exists() and not fresh.folder.exists()

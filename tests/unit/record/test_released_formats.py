@@ -163,7 +163,6 @@ def test_a_saved_run_can_be_resumed(run: Path) -> None:
 def test_rewriting_the_events_of_a_saved_run_gives_identical_bytes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Rewriting the events of a saved run in the current format gives identical bytes."""
     kept = KEPT / f"run-format-{ledgers.FORMAT}"
     raw = (kept / "ledger.jsonl").read_bytes()
     events = [json.loads(line) for line in raw.splitlines()]

@@ -29,7 +29,7 @@ PARAMETERS = Params(nodes=["sw1", "sw2"], swarm_managers=1).model_dump(exclude={
 
 @pytest.fixture
 def killed(cluster: Cluster, home: Path) -> Callable[..., Path]:
-    """Return a function that records a run that was killed in its first incomplete notebook."""
+    """Return a factory for killed runs. Each run stops in the first notebook that is not in ``completed``."""
 
     def make(numbers: list[str], completed: list[str], name: str = "killed", parameters: Any = None) -> Path:
         folder = home / "runs" / "lab" / name

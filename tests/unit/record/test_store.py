@@ -55,7 +55,7 @@ def bucket(s3: str, monkeypatch: pytest.MonkeyPatch) -> str:
 
 
 def counts(result: tuple[bool, str], address: str) -> list[int]:
-    """Return the number of copied runs and the number of stored runs that a successful copy reports."""
+    """Assert that the copy succeeded, and return the counts in its message: runs copied and runs stored."""
     ok, message = result
     assert ok and address in message, message
     return [int(number) for number in re.findall(r"\d+", message.replace(address, ""))]

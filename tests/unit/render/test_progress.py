@@ -76,7 +76,7 @@ def interactive(cell: Cell, monkeypatch: pytest.MonkeyPatch) -> Cell:
 
 
 def test_the_progress_line_of_a_step_is_updated_and_then_cleared(interactive: Cell) -> None:
-    """There is always exactly one output, so that the saved notebook does not depend on the step's duration."""
+    """A step always leaves exactly one output, so that the saved notebook does not depend on the step's duration."""
     secrets.register("swordfish-swordfish")
     with (
         ActivityLine(every_s=0.01),

@@ -21,9 +21,9 @@ from tests.unit.record.test_crate import command_blocks
 Recorded = Callable[..., Path]
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
-#: Read on import, before the fixtures of the unit tests change the environment. A relative path starts at the checkout.
+#: Read at import time, before fixtures change the environment. A relative path starts at the repository root.
 CONTEXTS = ROOT / os.environ.get("CRATE_CONTEXTS", "../shared/data/ro-crate")
-#: Recommendations that no run can meet: web addresses, and the operator's organisation.
+#: Validator recommendations that no run can meet, because they require URLs or the operator's organisation.
 UNKNOWN = {"SHOULD have a url", "SHOULD be an absolute URI", "`publisher`", "affiliation"}
 
 

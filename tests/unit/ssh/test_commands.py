@@ -62,7 +62,7 @@ def _calls(name: str) -> list[tuple[Path, ast.Call, ast.Module]]:
 
 
 def test_every_template_is_a_string_literal() -> None:
-    """No template is an f-string, a concatenation or a value from elsewhere."""
+    """A template for ``sh`` must not be an f-string, a concatenation or a run-time value."""
     violations = []
     for file, call, tree in _calls("sh"):
         template = call.args[0]

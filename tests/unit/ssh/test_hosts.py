@@ -173,7 +173,7 @@ def test_a_killed_command_is_an_error_even_without_check(fleet: Callable[..., Fl
 
 @pytest.mark.parametrize("code", [130, 137, 143])
 def test_a_signal_exit_code_counts_as_a_killed_command(fleet: Callable[..., Fleet], code: int) -> None:
-    """On a busy machine, timeout(1) reports the signal as an exit code in a third of the cases."""
+    """On a busy machine, timeout(1) reports a third of killed commands with an exit code instead of a signal."""
     with raises(Code.COMMAND_KILLED, "sw1"):
         fleet()["sw1"].run(f"echo half an answer; exit {code}", check=False)
 
@@ -301,7 +301,7 @@ def test_a_host_without_a_pinned_key_is_refused(fleet: Callable[..., Fleet]) -> 
 
 
 def test_only_known_hosts_lines_for_the_hosts_address_are_loaded(fleet: Callable[..., Fleet], server: Server) -> None:
-    """Each login needs one line of a large file, and that line may be hashed by ssh-keygen -H."""
+    """known_hosts may be large, and a login needs only one line. That line may have been hashed by ssh-keygen -H."""
     host, known = fleet()["sw1"], Cluster("lab").known_hosts
     own, another = f"[127.0.0.1]:{server.port}", "[127.0.0.1]:1"
     for pins in (f"{another} ssh-ed25519 bm8ga2V5\n{own} {server.key}\n", f"{HostKeys.hash_host(own)} {server.key}\n"):
@@ -511,7 +511,7 @@ def test_fan_out_propagates_an_exception_that_is_not_a_swarmbook_error() -> None
         fan_out(lambda n: 1 // n, {"a": 0, "b": 1})
 
 
-def test_fan_out_propagates_the_first_of_several_exceptions_that_are_not_swarmbook_errors() -> None:
+def test_fan_out_propagates_the_first_of_several_unexpected_exceptions() -> None:
     with pytest.raises(ZeroDivisionError):
         fan_out(lambda n: 1 // n, {"a": 0, "b": 0})
 

@@ -141,9 +141,9 @@ def test_scan_host_key_reports_a_non_ssh_server_and_a_closed_port(listener: sock
     ],
 )
 def test_a_server_that_closes_before_its_banner_counts_as_not_ready(greeting: bytes, temporary: bool) -> None:
-    """sshd closes early while it is starting, or after too many failed logins from the same address.
+    """sshd closes without a banner while it is starting, or after too many failed logins from the same address.
 
-    Servers of other protocols send some text first.
+    A server for another protocol sends some text before it closes, and its error is not treated as temporary.
     """
     with socket.create_server(("127.0.0.1", 0)) as server:
 

@@ -146,7 +146,7 @@ def test_a_run_waits_for_a_stale_lease_from_its_own_folder(
     assert acquire_when_free(take).holder is None
 
 
-def test_a_lease_held_from_another_project_copy_is_refused_immediately(
+def test_a_run_fails_at_once_if_another_copy_of_the_project_holds_the_lease(
     take: Callable[..., Lease], fleet: Callable[..., Fleet], tmp_path: Path
 ) -> None:
     here, copy = Cluster("lab"), Cluster("lab", tmp_path / "copy")
@@ -170,7 +170,7 @@ def test_waiting_for_a_stale_lease_times_out(
 def test_a_run_acquires_the_lease_if_the_previous_holder_exits_during_the_attempt(
     take: Callable[..., Lease], tmp_path: Path
 ) -> None:
-    """The holder file is a named pipe, so the test can release the lock exactly when the new run reads that file."""
+    """The file that names the holder is a named pipe, so the test can unlock just as the new run reads that file."""
     note = tmp_path / "swarmbook-lab.lease.holder"
     os.mkfifo(note)
     with (tmp_path / "swarmbook-lab.lease").open("w") as lock, ThreadPoolExecutor() as pool:

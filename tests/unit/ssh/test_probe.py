@@ -37,7 +37,7 @@ def test_a_missing_final_newline_does_not_merge_facts() -> None:
     assert run_probe(probe) == {"one": ["abc"], "none": [], "two": ["x"]}
 
 
-def test_a_fact_without_lines_is_parsed_as_empty_instead_of_missing() -> None:
+def test_a_fact_without_output_is_parsed_as_empty_instead_of_missing() -> None:
     assert run_probe(Probe(sh("true | as none"), lambda facts: facts)) == {"none": []}
     assert read_facts("a\n 1\nb\na\n 2\n") == {"a": ["1", "2"], "b": []}
 

@@ -228,7 +228,7 @@ def test_a_passphrase_protected_key_is_used_through_the_agent(
     agent.add(locked)
     provided = provider(config, ssh_agent="SSH_AUTH_SOCK")
     assert echo_on_each(provided.wait(["n1", "n2"]), provided._book.cluster) == ["hello\n"] * 4
-    # ssh_key_file selects the key, even if the agent has more keys than the server allows attempts.
+    # ssh_key_file selects one of the agent's keys. Trying them all could exceed the server's limit on login attempts.
     for name in (str(locked), f"{locked}.pub"):
         named = provider(
             ssh_agent="SSH_AUTH_SOCK", ssh_key_file=name, nodes=["n1"], hosts=[f"n1={ME}@127.0.0.1:{one.port}"]

@@ -34,7 +34,7 @@ def cell(root: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
     return {name: getattr(shipped, name) for name in phase_params("08")}
 
 
-def test_the_parameter_file_is_chosen_by_cluster_name_then_environment_then_last_save(
+def test_the_cluster_name_overrides_the_environment_and_the_last_saved_parameter_file(
     root: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab, two = (root / "params" / f"{name}.yaml" for name in ("lab", "two"))

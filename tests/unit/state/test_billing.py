@@ -41,7 +41,7 @@ def test_the_billing_notice_omits_machines_that_were_never_created(tmp_path):
     assert billing_notice(cluster) == ""
 
 
-def test_a_failed_interactive_step_reports_machine_costs_unless_the_database_is_up(tmp_path, capsys):
+def test_a_failed_interactive_step_reports_machine_costs_until_the_database_is_up(tmp_path, capsys):
     cluster = Cluster("lab", tmp_path)
     record_orders(cluster, {"sw1": (0.09, 0)}, NODES)
 

@@ -30,7 +30,7 @@ def test_production_certificates_last_three_years_and_alert_a_month_before_expir
     ("actual", "days", "changes"),
     [(0, 1460, True), (90, 1460, True), (1460, 1460, False), (30, 1460, False), (90, 365, False)],
 )
-def test_a_high_certificate_days_value_extends_only_a_default_swarm_certificate_expiry(actual, days, changes):
+def test_long_certificate_lifetimes_also_apply_to_a_swarm_with_the_default_expiry(actual, days, changes):
     info = {"LocalNodeState": "active", "Cluster": {"Spec": {"CAConfig": {"NodeCertExpiry": actual * 86400 * 10**9}}}}
     swarm = Swarm({"sw1": _parse_local({"swarm": [json.dumps(info)], "routes": []})}, id="s" if actual else "")
     plan = form.plan(Params(nodes=["sw1"], swarm_managers=1, certificate_days=days), swarm)

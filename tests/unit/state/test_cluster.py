@@ -167,7 +167,7 @@ def test_a_kernel_shares_the_cluster_lock_of_its_run(root: Path) -> None:
         assert "LockHeld" in other.stderr
 
 
-def test_a_stale_lock_owner_in_the_environment_does_not_bypass_the_cluster_lock(
+def test_a_stale_lock_owner_variable_does_not_bypass_the_cluster_lock(
     monkeypatch: pytest.MonkeyPatch, holder: subprocess.Popen[str]
 ) -> None:
     monkeypatch.setenv("SWARMBOOK_LOCK_OWNER", "lab:999999999")

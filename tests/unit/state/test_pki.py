@@ -196,7 +196,7 @@ def test_the_ca_outlives_its_leaves_and_allows_no_intermediate(authority: Certif
     verifier(authority, x509.DNSName("sw1"), now + timedelta(days=4 * 365 - 1)).verify(late, [])
     usage = parsed(authority.certificate).extensions.get_extension_for_class(x509.KeyUsage)
     assert usage.critical and usage.value.key_cert_sign and not usage.value.key_encipherment
-    # Leaves of a properly signed intermediate CA are rejected, so a stolen leaf key cannot issue certificates.
+    # Even a properly signed intermediate CA cannot issue valid certificates, so neither can a stolen leaf key.
     key = ec.generate_private_key(ec.SECP256R1())
     below = signed(authority, "below", key, x509.BasicConstraints(ca=True, path_length=None))
     other = CertificateAuthority(tmp_path / "other", "below")
@@ -283,7 +283,7 @@ def test_the_operators_certificate_is_short_lived_and_not_stored(authority: Cert
 
 
 def test_a_leaf_does_not_outlive_its_ca(authority: CertificateAuthority) -> None:
-    """A certificate that expires together with its CA must also not be renewed on every run."""
+    """A certificate that already expires with its CA cannot be extended, so it must not be renewed on every run."""
     leaf = leaf_of(authority, "a", ["a"], days=9999, renew_days=0)
     assert parsed(leaf.certificate).not_valid_after_utc == parsed(authority.certificate).not_valid_after_utc
     assert leaf_of(authority, "a", ["a"], days=9999, renew_days=9998) == leaf

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-#: Output of pip-audit 2.10: for an index other than PyPI, and (shortened) with PyPI's data.
+#: Entries from pip-audit 2.10. UNKNOWN comes from an index other than PyPI. The others are shortened PyPI results.
 UNKNOWN = {"name": "arrow", "skip_reason": "Dependency not found on PyPI and could not be audited: arrow (1.4.0)"}
 CLEAN = {"name": "click", "version": "8.3.1", "vulns": []}
 VULNERABLE = {

@@ -36,7 +36,7 @@ def test_every_committed_notebook_is_clean(root: Path) -> None:
 def test_git_sees_only_changes_to_cell_sources(root: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if not shutil.which("git"):
         pytest.skip("no git on this computer")
-    # git runs the filter once per notebook, and the python3 of a version manager such as pyenv is slow to start.
+    # Put this Python first on PATH, because git runs the filter once per notebook and a pyenv shim is slow to start.
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=":")
 
     def git(*words: str) -> str:

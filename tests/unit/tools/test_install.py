@@ -20,7 +20,7 @@ ROOT = Path(__file__).resolve().parents[3]
 
 @dataclass
 class Sandbox:
-    """An empty virtual environment that links to this one's pip and uv, so that nothing is downloaded."""
+    """An empty virtual environment that links to the test environment's pip and uv, so that nothing is downloaded."""
 
     folder: Path
     digest: str

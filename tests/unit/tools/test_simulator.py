@@ -1,4 +1,7 @@
-"""A seeded sample of the simulator's schedules, and faulty rules that it must catch. `make simulate` runs many more."""
+"""Run a seeded sample of the simulator's fault schedules, and check that the simulator catches deliberate bugs.
+
+`make simulate` runs many more schedules.
+"""
 
 from dataclasses import replace
 
@@ -58,7 +61,7 @@ def rules_with(**changes):
     return lambda *facts: replace(current_rules(*facts), **changes)
 
 
-def test_the_simulator_finds_divergence_if_an_override_keeps_the_uuid():
+def test_the_simulator_finds_divergence_if_a_forced_bootstrap_keeps_the_cluster_uuid():
     assert finds_violation(rules_with(new_history=False), "rule 2")
 
 
@@ -104,7 +107,7 @@ def test_a_restore_is_exact_or_refused_when_a_members_clock_is_wrong():
     assert {restore_with_a_wrong_clock(seed, 3) for seed in range(300)} == {True, False}
 
 
-def test_the_simulator_detects_that_a_0_2_0_restore_omits_commits_if_a_clock_is_ahead(monkeypatch):
+def test_the_simulator_finds_that_release_0_2_0_restores_too_few_commits_if_a_clock_is_ahead(monkeypatch):
     monkeypatch.setattr(pitr, "clocks_disagree", lambda *_: False)
     with pytest.raises(Violation, match="rule 4"):
         [restore_with_a_wrong_clock(seed, 3) for seed in range(300)]

@@ -1,4 +1,4 @@
-"""The site installs the pinned asciinema player through npm, which a script stands in for here."""
+"""The site installs the pinned asciinema player through npm. These tests replace npm with a script."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The soak test's verdicts on pages and growth."""
+"""How the soak test evaluates pager alerts and growth in resource use."""
 
 import pytest
 
@@ -10,7 +10,7 @@ LONG, BRIEF = Outage("machine", 100, 200, 70), Outage("kill", 400, 450, 20)
 @pytest.mark.parametrize(
     ("page_times", "problems"), [([140], 0), ([140, 440], 0), ([440], 1), ([140, 300], 1), ([90], 2)]
 )
-def test_an_outage_without_an_alert_and_an_alert_without_an_outage_are_reported(page_times, problems):
+def test_missed_outages_and_false_alerts_are_reported(page_times, problems):
     assert len(list(paging_problems([LONG, BRIEF], [("TargetDown", at) for at in page_times]))) == problems
 
 

@@ -37,7 +37,8 @@ from swarmbook.workload.session import Client, DatabaseError, Session
 from swarmbook.workload.tally import Commit, Counters, ReadResult, Tally
 from swarmbook.workload.writer import Writer
 
-#: Faults for a statement and for a COMMIT: none, a connection lost before or after it takes effect, or a server error.
+#: The faults to inject into a statement or a COMMIT. An empty string means no fault, and a number is a server error.
+#: A COMMIT can lose its connection before or after it takes effect.
 STATEMENT = st.sampled_from(["", "", "", "", "", "", "lost"])
 COMMIT = st.sampled_from(["", "", "", "lost-before", "lost-after", "1213", "1290", "1180"])
 

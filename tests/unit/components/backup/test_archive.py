@@ -467,7 +467,7 @@ def test_a_target_time_is_refused_if_one_members_clock_is_wrong(skew, refused):
     assert plan == Refusal(Obstacle.CLOCKS) if refused else parts(plan) == [(10, 18 - skew)]
 
 
-def test_a_target_time_between_two_commit_indexes_is_not_approximated() -> None:
+def test_a_target_time_that_no_commit_index_covers_is_refused() -> None:
     segments = [segment((11, 12), 30, since=at(0)), segment((13, 20), 50, since=at(40))]
     assert obstacle(plan_to(35, [base(10)], segments, index=INDEX)) is Obstacle.UNRECORDED
 
@@ -484,7 +484,7 @@ def test_a_restore_across_a_standby_period_is_refused_until_the_next_backup() ->
         _require_continuity(RestorePlan(bases[0], "7-7", ()), part, logs, None)
 
 
-def test_a_restore_does_not_mix_segments_from_before_and_after_a_restore_by_release_0_1_0() -> None:
+def test_a_restore_never_mixes_two_histories_in_an_archive_from_release_0_1_0() -> None:
     abandoned, real = segment((11, 33), 50), segment((24, 54), 500)
     assert obstacle(plan_to(gtid(30), [base(10), base(26, 200)], [abandoned])) is Obstacle.AFTER_THE_END
     plan = plan_to(gtid(30), [base(10), base(26, 200)], [abandoned, real])
@@ -536,7 +536,7 @@ def test_restore_plans_have_no_gaps_and_no_restorable_target_is_refused(
 ) -> None:
     """Transaction N commits at second N.
 
-    A segment that ends with transaction N closes at second N, and a backup ends 0.5 s later.
+    A segment whose last transaction is N closes at second N. A backup at transaction N ends at second N + 0.5.
     """
     segments = [segment((first, first + more), until=first + more, time=at(99)) for first, more in spans]
     snapshots = [base(number, number + 0.5) for number in sorted(numbers)]

@@ -89,7 +89,7 @@ def test_a_test_restore_fails_on_a_bad_backup_or_a_full_disk(source, monkeypatch
     assert not folders[0].exists()
 
 
-def test_the_latest_backup_is_test_restored_once_on_a_reader_and_never_on_the_writer(source, home, monkeypatch):
+def test_a_reader_instead_of_the_writer_runs_one_test_restore_of_the_latest_backup(source, home, monkeypatch):
     monkeypatch.setenv("RESTIC_CACHE_DIR", str(home / "cache"))
     monkeypatch.setattr(scheduler, "METRICS", str(home))
     monkeypatch.setattr(scheduler, "STATUS", str(home / "status.json"))

@@ -40,7 +40,7 @@ def segment(name, days):
 
 
 @pytest.mark.parametrize(("age_s", "due"), [(60, ["sw2"]), (91, ["sw3", "sw2"]), (211, NODES)])
-def test_the_scheduler_that_archived_last_continues_and_others_take_over_by_rank(age_s, due):
+def test_the_last_scheduler_to_archive_continues_and_the_others_take_over_in_rank_order(age_s, due):
     last = Segment("", NOW - timedelta(seconds=age_s), member="galera-sw2")
     assert [node for node in NODES if archive_due(schedule(node), last, NOW)] == due
 

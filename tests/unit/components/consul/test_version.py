@@ -39,7 +39,7 @@ def test_consul_versions_that_let_client_agents_write_to_raft_are_recognized(
         ((1, 22, 5), WITH_CLIENT, False, True, False),
     ],
 )
-def test_the_raft_check_fails_if_client_agents_can_write_to_raft_unless_the_risk_is_accepted(
+def test_raft_write_access_for_client_agents_fails_the_check_unless_accepted(
     version: tuple[int, ...], configs: dict[str, dict[str, bool]], accepted: bool, ok: bool, reports_client: bool
 ) -> None:
     (check,) = raft_check(version, configs, accepted)

@@ -113,7 +113,7 @@ def test_an_invalid_value_of_a_managed_key_is_replaced_or_refused(
 
 
 def test_the_hosts_key_in_daemon_json_is_refused(managed: dict[str, Any]) -> None:
-    """dockerd refuses `hosts` in daemon.json together with the unit's -H; the API's address is in the unit."""
+    """dockerd refuses `hosts` in daemon.json if -H is also given, and the systemd unit sets the API address with -H."""
     with raises(Code.UNEXPECTED, "hosts", "unix:///var/run/docker.sock"):
         merge_settings("sw1", '{"hosts": ["unix:///var/run/docker.sock"]}', managed)
 
@@ -128,7 +128,10 @@ def test_the_systemd_drop_in_clears_exec_start_before_setting_it() -> None:
 
 
 def test_the_certificate_names_only_the_node_and_its_private_address(node: MakeNode) -> None:
-    """A loopback name would match the SSH tunnel to any node, and the engine does not listen on the public address."""
+    """The loopback and public addresses are left out.
+
+    A loopback name would match the SSH tunnel to any node. The engine does not listen on the public address.
+    """
     assert api_names(node()) == ["sw1", "10.9.0.1"]
 
 
@@ -165,7 +168,7 @@ def test_the_original_engine_state_is_recorded_once(
     (tmp_path / "daemon.json").write_text("theirs")
     subprocess.run(["sh", "-c", step._record_original_state(engine)], check=True)
     assert record.read_text().strip() == state and (tmp_path / "before").read_text() == "theirs"
-    # A second run finds the engine that swarmbook set up, and must keep the first record.
+    # A second run sees swarmbook's own settings, and must not record them as the original state.
     (tmp_path / "daemon.json").write_text("ours")
     subprocess.run(["sh", "-c", step._record_original_state(EngineState(version="26.1", active=True))], check=True)
     assert record.read_text().strip() == state and (tmp_path / "before").read_text() == "theirs"

@@ -50,7 +50,7 @@ def find_owner(tmp_path: Path, listens: str, publishes: str, code: int = 0) -> s
         (f"{PROXY}\n", "galera_sw1.1.5w19f29pdgwh galera_sw1\n", ""),
         (f"{PROXY}\n", "shop-db \n", "shop-db"),
         (f"{PROXY}\n", "shop_db.1.x shop_db\n", "shop_db.1.x"),
-        # A matching container name does not prove ownership.
+        # A container that is only named like the member's service does not belong to the cluster.
         (f"{PROXY}\n", "galera_sw1 \n", "galera_sw1"),
     ],
     ids=["free", "a-server", "starts", "started", "a-container", "a-service", "by-name"],

@@ -146,7 +146,8 @@ def test_an_existing_account_is_adopted_only_with_its_password(declare: Declare)
     ("standby_of", "source", "following", "passive"),
     [
         ("near.yaml", "", False, True),
-        # A standby that was restored from a source which once took over from this cluster.
+        # A standby restored from its source's backup. The backup still names this cluster as the source,
+        # because the two clusters once had the opposite roles.
         ("near.yaml", "lab/galera", False, True),
         ("near.yaml", "near/galera", True, True),
         ("near.yaml", "near/galera", False, False),  # A standby that has been promoted.
@@ -163,7 +164,7 @@ def test_declared_accounts_are_not_applied_on_a_standby(
     ) * 3
 
 
-def test_a_plan_made_before_a_restore_stays_valid_whichever_accounts_the_backup_has(
+def test_a_restore_plan_stays_valid_regardless_of_the_accounts_in_the_backup(
     open_book: Callable[..., Book],
 ) -> None:
     opened = open_book("07")

@@ -55,7 +55,7 @@ def test_the_timeline_merges_samples_and_logs_during_bootstrap_and_join() -> Non
 
 
 def test_the_timeline_includes_a_donor_that_was_already_running() -> None:
-    """The donor is never sampled. A member without samples or logged changes is left out."""
+    """The donor's states come only from its log. A member with no samples and no logged changes is left out."""
     samples = [(NOON, "sw3", "starting"), (NOON + 4, "sw3", "Synced")]
     shifts = {
         "sw1": [(NOON - 60, "Synced"), (NOON + 1, "Donor"), (NOON + 2, "Synced")],
@@ -106,7 +106,7 @@ def test_no_timeline_is_drawn_without_samples(home: Path, shown: list[str]) -> N
     assert shown == []
 
 
-def test_no_other_node_becomes_the_bootstrap_node_after_it_is_removed_from_a_running_cluster() -> None:
+def test_a_running_cluster_gets_no_new_bootstrap_node_if_the_original_is_removed() -> None:
     """A new bootstrap node would get a different service specification, and its member would restart unnecessarily."""
     serving = Member(data=True, running=True, healthy=True, spec="s", wsrep=Wsrep("Synced", "Primary", True, 2, "u"))
     down = Member(data=True, spec="s")

@@ -7,7 +7,7 @@ from swarmbook.components.galera.transfers import MemberTasks, Task, TransferPro
 from swarmbook.params import Params
 
 
-def test_a_restarted_transfer_counts_as_progress_only_beyond_its_earlier_maximum(monkeypatch):
+def test_a_restarted_transfer_shows_progress_only_after_it_exceeds_its_earlier_size(monkeypatch):
     received, clock = iter([0, 100, 200, 200, 50, 150, 400]), iter(range(0, 100, 10))
 
     def each(measure, nodes):

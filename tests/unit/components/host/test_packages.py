@@ -143,7 +143,7 @@ def test_a_package_that_others_depend_on_is_not_removed(
         return removable, dict(kept)
 
     assert split_removable(packages) == (tuple(sorted(packages)), {})
-    # A kept package keeps its dependencies, and so does a package that someone else installed.
+    # A package stays installed if a kept package, or a package that someone else installed, depends on it.
     assert split_removable([each for each in packages if each != "lvm2"])[1] == {"dmsetup": "lvm2"}
     (tmp_path / "installed").write_text((tmp_path / "installed").read_text() + "installed web\n")
     removable, kept = split_removable(packages)

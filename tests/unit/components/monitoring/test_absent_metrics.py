@@ -20,8 +20,8 @@ HEALTHY = {
         ([""], "1"),
     ),
 }
-#: Metrics that a healthy cluster may lack. Each has the same source as a required metric, so a failure of that source
-#: is still detected.
+#: Metrics that a healthy cluster may lack. Each comes from the same source as a required metric, so an alert still
+#: fires if that source fails.
 OPTIONAL = re.compile(
     r"swarmbook_member_(waiting_for|follows|replica_.*|stalled_seconds)|swarmbook_(backup_last_(taken|restoring)|silence_end)_seconds|alertmanager_.*"
 )

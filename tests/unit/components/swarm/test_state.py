@@ -34,7 +34,7 @@ def without_engine(reason: str) -> LocalSwarmState:
 
 
 def book(third: LocalSwarmState, *before: Any) -> Any:
-    """Return a three-node book. sw3 reports the state `third`, and the first answers of sw1 are those in `before`."""
+    """Return a book with three fake nodes. sw3 reports the state `third`. sw1 reports each of `before`, then UP."""
     fleet = Fleet(sw1=Host("sw1", *before, UP), sw2=Host("sw2", UP), sw3=Host("sw3", third))
     return SimpleNamespace(fleet=fleet, params=Params(), ready=lambda: list(fleet))
 
@@ -134,7 +134,7 @@ def test_a_worker_that_claims_to_be_a_manager_receives_no_secret(reachable: list
         require_swarm(fake_book)
 
 
-def test_a_swarm_is_refused_if_its_only_manager_is_a_worker_according_to_the_parameters() -> None:
+def test_a_swarm_is_refused_if_its_only_manager_is_configured_as_a_worker() -> None:
     impostor = LocalSwarmState(SwarmState.ACTIVE, "id-sw2", manager=True, swarm="s" * 25)
     fleet = Fleet(sw2=Host("sw2", (node("sw2"),)))
     fake_book: Any = SimpleNamespace(fleet=fleet, params=Params(nodes=["sw1", "sw2"], swarm_managers=1), ready=list)

@@ -32,7 +32,7 @@ def test_the_anchor_with_the_most_failed_pings_is_restarted_once(
 
 
 def test_a_restarted_anchor_is_pinged_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nodes that reached it before must ping it too, because its address has changed."""
+    """The anchor's address has changed, so even the nodes that had reached the anchor must ping it again."""
     hosts = {
         "sw1": Host("sw1", {"sw2": NOTHING, "sw3": SMALL}, {"sw2": SMALL, "sw3": SMALL}),
         "sw2": Host("sw2", {"sw1": NOTHING, "sw3": SMALL}, {"sw1": SMALL}),

@@ -31,7 +31,7 @@ def test_ping_results_are_parsed() -> None:
     [
         (PingResult(), None, True),  # the node has not discovered its peer yet
         (PingResult(small=True), 100.0, True),  # the large packet may have been lost
-        (PingResult(small=True), 80.0, False),  # only small packets for a long time: an MTU problem
+        (PingResult(small=True), 80.0, False),  # only small packets get through for a long time: an MTU problem
         (PingResult(full_size=True), None, False),
         (PingResult(True, True, True), 100.0, False),
     ],
@@ -64,9 +64,7 @@ SERVERS = [f"10.0.0.{n}" for n in range(1, 6)]
         (5, "", False),
     ],
 )
-def test_the_dns_check_passes_if_the_answer_lists_all_consul_servers_or_any_three(
-    servers: int, answer: str, ok: bool
-) -> None:
+def test_the_dns_answer_must_list_all_consul_servers_or_at_least_three(servers: int, answer: str, ok: bool) -> None:
     assert servers_found("sw1", SERVERS[:servers], answer.split()).ok is ok
 
 

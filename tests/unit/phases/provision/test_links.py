@@ -71,9 +71,9 @@ def test_an_unroutable_address_gives_no_result() -> None:
 
 
 def test_many_connections_are_tested_at_once(listening: int) -> None:
-    """The test uses more connections than fifty nodes need.
+    """400 connections are more than a cluster of fifty nodes needs.
 
-    The wait continues as long as connections keep finishing.
+    The probe keeps waiting as long as results keep arriving.
     """
     tests = [LinkTest(f"sw{n}", "tcp", listening) for n in range(400)]
     answers = run_probe(_run_tests("sw1", tests, {test.target: "127.0.0.1" for test in tests}, 1500))
@@ -115,7 +115,10 @@ LISTENING_PORTS = [("tcp", 3306), ("udp", 4789)]
 
 
 def links(listening: bool = True) -> LinkTestTracker:
-    """Return the tests from sw1 to sw2, whose ports have either test listeners or the cluster's own services."""
+    """Return a tracker for the tests from sw1 to sw2.
+
+    The ports of sw2 have test listeners if ``listening`` is true, and otherwise the cluster's own services.
+    """
     at = {"sw2": LISTENING_PORTS}
     found = LinkTestTracker(ADDRESSES, at if listening else {}, {} if listening else at)
     found.record_round({"sw2": RoundResults(frozenset({LinkTest("sw1", "full")}))}, {})
@@ -145,7 +148,7 @@ def test_connection_tests_are_repeated_until_two_rounds_make_no_progress() -> No
 
 
 def test_a_port_whose_service_is_down_does_not_count_as_blocked() -> None:
-    """After a power cut, the port was published while its member was still waiting, and phase 01 failed."""
+    """After a power cut, a port is published while its member still waits to start. Phase 01 must not fail then."""
     found = links(listening=False)
     found.record_round({"sw1": RoundResults(frozenset({FULL}), frozenset({TCP}))}, {})
     assert found.finished

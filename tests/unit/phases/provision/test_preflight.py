@@ -345,7 +345,7 @@ def test_all_nodes_need_the_same_architecture():
 
 
 @pytest.mark.parametrize(("firewall", "passes"), [("always", True), ("never", False)])
-def test_ports_that_ufw_closes_pass_only_if_swarmbook_will_open_them(firewall, passes):
+def test_ports_blocked_by_ufw_pass_only_if_swarmbook_will_open_them(firewall, passes):
     links = {**LINKS, "s2": replace(LINKS["s2"], closed_ports={"s1": (Port("tcp", 2377, "swarm"),)})}
     checks = run_checks(links, PARAMS.model_copy(update={"firewall": firewall}), host_firewall="ufw")
     assert all(check.ok for check in checks) is passes
@@ -372,7 +372,7 @@ def test_a_single_node_cluster_passes_the_preflight_checks() -> None:
 
 
 def test_clocks_that_agree_with_each_other_are_also_compared_with_this_computer() -> None:
-    """Certificates are issued here and backdated by five minutes, so nodes 15 minutes behind would reject them."""
+    """This computer backdates certificates by only five minutes, so nodes 15 minutes behind it would reject them."""
     all_behind = {name: replace(facts, clock_offset=(-900.0, 0.1)) for name, facts in FACTS.items()}
     failed = [check for check in preflight_checks(PARAMS.view("01"), NODES, all_behind, LINKS) if not check.ok]
     assert {(check.host, check.name) for check in failed} == {("s1", "clock, from here"), ("s2", "clock, from here")}

@@ -36,7 +36,7 @@ WAS_AT_30 = replace(INCOMPLETE_TRANSFER, position_before_transfer=Position(A, 30
 UNKNOWN_POSITION = MemberState(data=True, view=3)
 
 
-#: sw1 was down at 33 when the others continued from 23. They reached 25, and then all members failed.
+#: sw1 crashed at seqno 33. The other members continued without it from seqno 23, and crashed at seqno 25.
 FORK = (Position(A, 23), "19")
 FORKED = {"sw1": crashed(33), "sw2": replace(crashed(25), forks=(FORK,)), "sw3": replace(crashed(25), forks=(FORK,))}
 
@@ -134,7 +134,7 @@ INCIDENTS = [
     ("mariadb-operator 1701", {"sw1": INCOMPLETE_TRANSFER, "sw2": crashed(812), "sw3": crashed(812)}, {}, ""),
     # One member was ignored after a timeout.
     ("mariadb-operator 1108", {"sw1": stopped(97), "sw2": UNREACHED, "sw3": stopped(90)}, {}, ""),
-    # An unclean stop was read as -1, so a member that had stopped cleanly long ago won.
+    # A crashed member's seqno was read as -1, so a member that had stopped cleanly long ago was chosen.
     ("mariadb-operator 1626", {"sw1": stopped(40), "sw2": crashed(63), "sw3": crashed(61)}, {}, "sw2"),
     # No member has a history.
     (
@@ -143,7 +143,7 @@ INCIDENTS = [
         {},
         "",
     ),
-    # After a second crash, all positions are behind that of the first recovery.
+    # After a second crash, every member is behind the position that the first recovery recorded.
     ("K8SPXC-1828", {"sw1": crashed(91), "sw2": crashed(88), "sw3": crashed(89)}, {"sw3": Position(A, 102)}, ""),
     ("K8SPXC-1828, the first crash", {"sw1": crashed(100), "sw2": crashed(97), "sw3": crashed(102)}, {}, "sw3"),
     # grastate.dat holds -1 after a crash, so any cleanly stopped member appeared to be the most advanced.
@@ -187,7 +187,7 @@ def test_the_loss_estimate_counts_the_discarded_transactions() -> None:
     assert lost_transactions({**members, "sw3": crashed(9, B)}, {}, "sw2").transactions is None
     assert lost_transactions({"sw1": crashed(40)}, {"sw1": Position(A, 50)}, "sw1").transactions == 10
     assert lost_transactions({"sw1": crashed(40), "sw2": EMPTY}, {"sw2": Position(A, 44)}, "sw1").transactions is None
-    # Recorded positions count as lost even if their member is now behind them or has no usable data.
+    # The loss is counted up to a member's recorded position, even if the member is now behind or has no usable data.
     behind = {"sw1": crashed(91), "sw2": crashed(88), "sw3": WAS_AT_30}
     assert lost_transactions(behind, {"sw2": Position(A, 102)}, "sw1").transactions == 11
     assert lost_transactions(behind, {"sw3": Position(A, 97)}, "sw1").transactions == 6
@@ -196,7 +196,7 @@ def test_the_loss_estimate_counts_the_discarded_transactions() -> None:
 
 @pytest.mark.parametrize("other", [UNKNOWN_POSITION, UNREACHED])
 @pytest.mark.parametrize("recorded", [30, 44])
-def test_the_loss_is_unknown_if_a_member_has_only_a_recorded_position(other: MemberState, recorded: int) -> None:
+def test_the_loss_is_unknown_if_the_current_position_of_a_member_is_unknown(other: MemberState, recorded: int) -> None:
     loss = lost_transactions({"sw1": crashed(40), "sw2": other}, {"sw2": Position(A, recorded)}, "sw1")
     assert loss.transactions is None
     assert "sw2" in loss.why

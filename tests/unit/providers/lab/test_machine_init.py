@@ -46,7 +46,8 @@ OVERLAY2 = '{\n "storage-driver": "overlay2"\n}'
     [
         (OVERLAY2, (), True, True),
         (OVERLAY2, ("image",), True, False),
-        # A run was killed between the two moves. The engine ignores the leftovers, and phase 03 sends the images.
+        # A killed run moved the layers into place, but not the image database.
+        # The engine ignores those layers, and phase 03 sends the images.
         (OVERLAY2, ("overlay2",), True, False),
         (OVERLAY2, (), False, False),
         ('{"storage-driver": "btrfs"}', (), True, False),

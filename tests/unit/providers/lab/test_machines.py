@@ -216,7 +216,7 @@ def test_network_creation_retries_when_another_lab_takes_the_subnet(tmp_path: Pa
 
 
 def test_a_disk_whose_loop_device_stays_attached_is_kept(tmp_path: Path) -> None:
-    """Without the backing file, the device could not be found again. The next run retries the detach."""
+    """Without the disk's backing file, the next run could not find the loop device and retry the detach."""
     lab = RecordingApi({})
     lab.code = 1
     with raises(Code.UNEXPECTED, "swarmbook-lab-n1-disk", "losetup --list"):

@@ -120,7 +120,7 @@ def test_a_failed_preload_leaves_nothing_behind(tmp_path: Path) -> None:
     [
         (Action.CREATE, "", False, "node with consul galera"),
         (Action.CREATE, "here", False, "node with consul galera"),
-        # The cluster's image was built on another computer, so existing nodes supply it.
+        # The cluster's image was built on another computer, so it is not preloaded. Existing nodes supply it.
         (Action.CREATE, "elsewhere", False, "node"),
         (Action.CREATE, "", True, "node"),
         (Action.START_MACHINE, "", False, "node"),

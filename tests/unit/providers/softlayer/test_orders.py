@@ -1,4 +1,4 @@
-"""Placing and cancelling orders. After a lost response, the instance is identified as the new one with that name."""
+"""Placing and cancelling orders. If an order's response is lost, the new instance is found by its name."""
 
 from __future__ import annotations
 

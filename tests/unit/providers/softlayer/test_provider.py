@@ -326,7 +326,7 @@ def test_an_order_with_a_lost_response_is_found_and_not_repeated(
 def test_an_instance_without_an_ownership_mark_is_found_by_name_after_a_lost_response(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """If the service does not return the ownership mark, a new instance with the ordered name counts as the order."""
+    """The mark is the user data that names the cluster. Without it, a new instance is matched by its name alone."""
     monkeypatch.setattr(SoftLayerProvider, "_ownership_mark", lambda self, name: "")
     cloud.faults.add(Fault("lost-answer", ORDER, times=1, seconds=60))
     softlayer = provider(timeout_s=3)
@@ -437,7 +437,7 @@ def test_an_instance_ordered_by_someone_else_during_a_lost_order_is_not_adopted(
 
 
 @pytest.mark.parametrize("has_key", [False, True])
-def test_instances_are_not_removed_from_another_project_folder_with_the_same_cluster_name(
+def test_another_project_with_the_same_cluster_name_cannot_remove_the_instances(
     provider: Callable[..., SoftLayerProvider],
     params: Callable[..., Params],
     cloud: Cloud,
@@ -672,7 +672,7 @@ def test_an_instance_without_a_private_address_times_out(
 
 
 def _expire_waits(provider: SoftLayerProvider, running: int) -> SoftLayerProvider:
-    """Wait until `running` instances run, then make later waits time out after their first poll."""
+    """Wait until `running` instances are up. Then make every later wait time out after its first poll."""
     original_wait = provider._wait_for
 
     def poll() -> tuple[bool, str]:

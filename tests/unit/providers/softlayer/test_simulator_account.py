@@ -84,7 +84,7 @@ def test_an_invalid_fault_specification_is_refused(text: str) -> None:
 
 
 def test_an_id_is_never_reused(tmp_path: Path) -> None:
-    """If another process emptied the account, the server would mistake a reused ID for a cancelled instance."""
+    """If another process empties the account and an ID is reused, the server treats the new instance as cancelled."""
     machines, file = MemoryMachines(), tmp_path / "account.json"
     serving = Cloud(machines, file=AccountFile(file))
     first = call_api(serving, "Virtual_Guest::createObject", ORDER)["id"]  # type: ignore[index]

@@ -30,7 +30,7 @@ def rehearsal(cloud: Cloud) -> Iterator[Simulator]:
 
 
 def register(rehearsal: Simulator, username: str, key: str) -> object:
-    """Register an SSH key, which is the first call that another local user would need to order a machine."""
+    """Register an SSH key. Another local user would have to make this call first in order to get a machine."""
     proxy = xmlrpc.client.ServerProxy(f"{rehearsal.xmlrpc}/SoftLayer_Security_Ssh_Key")
     with proxy:
         headers = {"headers": {"authenticate": {"username": username, "apiKey": key}}}
