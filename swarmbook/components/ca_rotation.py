@@ -11,7 +11,7 @@ from swarmbook.state.pki import Purpose, RotationStage, remove_legacy_ca
 
 
 def expiry_alert_days(params: Params) -> int:
-    """Return the remaining validity, in days, at which a certificate raises an alert. A run renews it earlier."""
+    """Return how many days before its expiry a certificate raises an alert. Renewal is due before then."""
     return min(14, params.certificate_renew_days // 2)
 
 

@@ -65,7 +65,8 @@ def trusted_manager(params: Params, claiming: Sequence[str]) -> str | None:
 
     Return None if no node reports being a manager.
 
-    A manager receives secrets and admits nodes, so the claim of a worker, which may be compromised, is not trusted.
+    A worker's claim to be a manager is not trusted. The worker may be compromised, and a manager receives secrets and
+    admits nodes.
 
     Raises:
         WorldError: Only workers report being managers.

@@ -27,8 +27,8 @@ class ClusterServices:
         self._ca_lock = threading.Lock()
 
     def authority(self, purpose: Purpose) -> CertificateAuthority:
-        # An older cluster has one CA for all purposes, and keeps trusting that CA until all nodes have the new one. The
-        # engines are the exception: their CA is replaced at once, because they can be reconfigured over SSH.
+        # An older cluster has one CA for all purposes, and keeps trusting that CA until all nodes have the CA for this
+        # purpose. Only the engines switch to their own CA at once, because they can be reconfigured over SSH.
         cluster = self._book.cluster
         before = None if purpose is Purpose.ENGINE else cluster.pki_folder
         with self._ca_lock:  # Steps call this method concurrently, from one thread per node.

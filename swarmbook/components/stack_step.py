@@ -143,7 +143,7 @@ class StackStep(Step[State, Desired]):
             stack.create_configs(book, manager, todo.take(Action.CONFIG), wanted.configs, labels)
             if todo.take(Action.DEPLOY):
                 stack.deploy(book, manager, self.stack_name(params), wanted.document)
-            # Label the nodes after deploying. Otherwise Swarm would start the old version there and replace it at once.
+            # Deploy first, or Swarm would start the old version on newly labelled nodes and replace it at once.
             apply_labels(book, manager, todo.take(Action.LABEL))
             self.wait(book)
             for change in todo.take(Action.REMOVE_SECRETS):

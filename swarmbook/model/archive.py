@@ -1,8 +1,9 @@
 """Parse the segments and the commit index of the binary log archive. No I/O.
 
-A GTID is ``DOMAIN-SERVER-NUMBER``, and a transaction has the same number on every member. A DDL statement that fails or
-changes nothing uses a number without logging anything. A segment therefore covers a whole range of numbers, because it
-holds consecutive logs of one member. Only a number that no segment covers is a gap.
+A GTID is ``DOMAIN-SERVER-NUMBER``, and a transaction has the same number on every member. The logs can skip numbers,
+because a DDL statement that fails or changes nothing uses a number without logging anything. A segment holds
+consecutive logs of one member, so it covers its whole range, including the skipped numbers. A gap is a number that no
+segment covers.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ class Segment:
         span: The transaction numbers that it covers; None if it holds no logs.
         until: The time up to which the segment is complete.
         size: Bytes of the logs.
-        position: No transaction that was committed before ``until`` has a higher number.
+        position: An upper bound for the numbers of the transactions that were committed before ``until``.
         since: The start of the period that its commit index covers, which ends at ``until``; None if it has no index.
         replicated_gtids: The last GTIDs that the cluster had received as a standby at ``until``.
         merged: Whether it combines several earlier segments, which can therefore be removed.
@@ -119,8 +120,8 @@ def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segmen
     source = tags.get("source", "")
     if source and not _DOMAIN_AND_SERVER.fullmatch(source):
         raise ValueError(f"invalid domain and server: {source[:80]!r}")
-    # Version 0.1.0 stored several ranges if some numbers had no log events. Its tag 1-5+9-9 means the single range from
-    # 1 to 9.
+    # Version 0.1.0 split a range wherever numbers had no log events. A tag such as 1-5+9-9 is therefore read as the
+    # single range from 1 to 9.
     spans = [_parse_span(each) for each in tags.get("numbers", "").split("+") if each]
     until, since = (
         datetime.fromtimestamp(int(tags[key]), timezone.utc) if key in tags else None for key in ("until", "since")

@@ -28,8 +28,8 @@ class Word(str, Enum):
 class Action(str, Enum):
     """Every kind of change that a step can make.
 
-    The second string of an action lists the fields of its :class:`Change`, in their order in ``things``. ``*names``
-    takes any number of values, and ``name?`` may be missing.
+    Each action is defined by two strings: its value, and the names of the fields in :attr:`Change.things`, in order. A
+    field written as ``*names`` takes any number of values, and a field written as ``name?`` is optional.
 
     The values are stored in plan files and the ledger. Adding a value is compatible, but renaming a value requires a
     new plan ``FORMAT``.
@@ -143,7 +143,7 @@ class Action(str, Enum):
     MARK_LOGIN = "mark-login", "user"
     GRANT = "grant", "user database *privileges"
     REVOKE = "revoke", "user database *privileges"
-    # `privileges` lists the types of privilege that the user holds although the parameters do not declare them.
+    # `privileges` lists the kinds of undeclared privilege that the user holds.
     RESET_GRANTS = "reset-grants", "user *privileges"
     LOCK_LOGIN = "lock-login", "user"
     DROP_USER = "drop-user", "user"
@@ -355,8 +355,8 @@ def typed(word: Word, changes: Iterable[Change]) -> str:
         >>> typed(Word.LOSE, [Change("sw2", Action.RECOVER, ("a:7", "stopped", "17"), Word.LOSE)])
         'LOSE 17'
     """
-    # Read the number of lost transactions by position instead of by field name, because a user's step with any action
-    # may also require LOSE.
+    # The amount lost is the last item of `things`. It is not read by field name, because a user's step may require LOSE
+    # for an action that has no such field.
     return " ".join([word.value, *(change.things[-1] for change in changes if word is Word.LOSE)])
 
 

@@ -64,7 +64,8 @@ def equal(host: str, name: str, wanted: object, seen: object) -> Check:
     return Check(host, name, str(wanted), str(seen), str(wanted) == str(seen))
 
 
-#: If more than this number of hosts pass a check, each with a different value, one row lists all their values.
+#: The maximum number of rows for a check that passes with a different value on each host. Beyond that, one row lists
+#: all the values.
 _MAX_ROWS_PER_CHECK = 3
 
 

@@ -20,8 +20,8 @@ def highest_seqno(gtids: str, domain: int) -> int:
 def replicated_gtids(gtids: str, source: str) -> str:
     """Return the highest GTID of each domain that a cluster has replicated from another cluster.
 
-    A member's local writes also have a separate domain. They are excluded, because they carry this cluster's own server
-    ID.
+    A member's local writes also use a separate domain. They are recognized by this cluster's own server ID, and
+    excluded.
 
     Example:
         >>> replicated_gtids("7-7-12,9-9-1,100001-7-3,9-9-4", "7-7")

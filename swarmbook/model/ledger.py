@@ -1,8 +1,8 @@
 """A run's ledger: one line per event, each with the hash of the previous line.
 
 The runner and every kernel append to the ledger, each from several threads. A line is written to the operating system
-before :meth:`Ledger.append` returns, so a killed process loses at most the line that it was writing. The file is synced
-after every event, except that frequent events, such as commands, checks and steps, are synced at most once a second. A
+before :meth:`Ledger.append` returns, so a killed process loses at most the line that it was writing. Frequent events,
+such as commands, checks and steps, are synced to disk at most once a second. All other events are synced immediately. A
 crash of the computer can lose the unsynced events.
 
 A torn (unfinished) line is left in place. The next append starts a new line, which reports the torn line and holds its

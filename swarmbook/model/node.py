@@ -26,7 +26,7 @@ class Identity:
 
     Args:
         file: The path of the user's private key, which is not copied.
-        public: The public key, as type and key, of a key that an ssh-agent holds.
+        public: The public half, as ``TYPE KEY``, of a key pair that an ssh-agent holds.
         agent: The path of that agent's socket, or ``SSH_AUTH_SOCK`` to read the path from that variable.
     """
 

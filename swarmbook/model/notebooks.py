@@ -1,7 +1,6 @@
 """Find the user's own notebooks, and read what they declare without executing them.
 
-A *reference* identifies a notebook. It is the notebook's number, or for a notebook without a number, its path relative
-to the project folder.
+A notebook is identified by a *reference*: its number, or if it has none, its path relative to the project folder.
 """
 
 from __future__ import annotations

@@ -242,8 +242,8 @@ def coverage_of(snapshots: Sequence[Snapshot], segments: Sequence[Segment], owne
         source = base.source or (own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2])
         number = last_seqno_of(base, source) if source else None
         if base.complete and base.owner == owner and base.history and number is not None:
-            # Ignore segments that are older than the backup. They can hold higher transaction numbers only if version
-            # 0.1.0 discarded those transactions and reused their numbers.
+            # Ignore segments that are older than the backup. If such a segment has higher transaction numbers than the
+            # backup, version 0.1.0 discarded those transactions and reused their numbers.
             later = tuple(segment for segment in own if segment.source == source and segment.time >= base.time)
             found.append(Coverage(base, number, source, later))
     return found
@@ -301,9 +301,8 @@ def _plan_to_indexed_time(
         )
     own = [coverage for coverage in coverages if coverage.base.history == history]
     usable = [coverage for coverage in own if coverage.number <= number and coverage.base.completed_at <= at]
-    # A backup that ended after the target time is still usable if its last transaction number shows that it contains no
-    # later commit. That test does not work for a standby, whose transaction numbers do not count replicated
-    # transactions.
+    # Fall back to a backup that ended after the target time, if its last transaction number shows that it has no later
+    # commit. A standby's backups are excluded, because its transaction numbers do not count replicated transactions.
     usable = (
         usable or [coverage for coverage in own if coverage.number <= number and not coverage.base.replicated_gtids][:1]
     )
@@ -366,9 +365,9 @@ def expired_by_age(
 ) -> tuple[list[Snapshot], list[Segment]]:
     """List one cluster's backups that are older than ``backups_from``, and its segments older than ``logs_from``.
 
-    This rule applies to a repository that the nodes write to. A rule that kept a number of backups would let a
-    compromised node displace real backups with forged ones. The latest complete backup and the segments after it are
-    kept at any age.
+    This rule applies to a repository that the nodes write to. If retention kept a fixed number of backups, a
+    compromised node could push out the real backups by adding forged ones. The latest complete backup and the segments
+    after it are kept at any age.
     """
     latest = max((item.time for item in snapshots if item.complete), default=None)
     if latest is None:

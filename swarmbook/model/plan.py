@@ -2,7 +2,7 @@
 
 A plan has one canonical encoding, so its digest is the hash of its file (``sha256sum plan.json``), and the same cluster
 state and parameters give the same digest. Nodes that do not exist yet are *assumed* to start empty. A step that cannot
-be planned until a service runs again is marked *unknown*, and may make no changes when the plan is applied.
+be planned until a service runs again is marked *unknown*, and is not allowed to make changes when the plan is applied.
 """
 
 from __future__ import annotations
@@ -80,9 +80,9 @@ class PlannedStep:
     def differs(self, changes: Iterable[Change]) -> Mismatch:
         """Compare the changes that are about to be made with the planned ones.
 
-        On observed hosts, the changes must match exactly. On assumed hosts, there may be fewer changes, and their
-        arguments may differ, such as an address or a version, but every action must have been planned. Waits are
-        ignored, because they change nothing and depend on timing.
+        On hosts that were observed during planning, the changes must match exactly. On :attr:`unpredictable_hosts`,
+        every action must have been planned, but changes may be missing or have other arguments, such as an address or a
+        version. Waits are ignored, because they change nothing and depend on timing.
         """
         loose = self.unpredictable_hosts
         expected = [change for change in self.changes if change.action not in WAITS]
@@ -225,7 +225,7 @@ class Plan:
     def approved_part(self) -> Plan:
         """Return a partial plan with only the steps that need approval.
 
-        It limits those steps to the changes that the approver saw.
+        A run that follows the partial plan can make only the approved changes in those steps.
         """
         return replace(self, steps=tuple(s for s in self.steps if any(c.word for c in s.changes)), partial=True)
 
@@ -234,7 +234,7 @@ class Plan:
         write_atomic(Path(path), self.canonical())
 
     def mismatch(self, phase: str, step: str, changes: Sequence[Change]) -> Mismatch:
-        """Compare a step's changes with the plan. A partial plan reports only changes that exceed it.
+        """Compare a step's changes with the plan. For a partial plan, report only the unapproved changes.
 
         An approved change covers any change whose ``things`` are a subset of its own.
         """

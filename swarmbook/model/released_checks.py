@@ -1,4 +1,4 @@
-"""Display text for check names and values whose released wording must stay unchanged in JSON and run records."""
+"""Display titles for check names and values. JSON output and run records keep the original, released wording."""
 
 from __future__ import annotations
 

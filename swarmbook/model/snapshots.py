@@ -17,8 +17,8 @@ from swarmbook.base.sanitize import plain
 
 #: The restic tag that marks a snapshot as a backup or as its completion marker.
 BACKUP_TAG = "swarmbook-backup"
-#: The tag of backups from version 0.1.0. Later backups use another tag, because version 0.1.0 does not recognize
-#: completion markers, and would delete the later backups as incomplete.
+#: The tag of backups from version 0.1.0. Newer backups have a different tag to hide them from version 0.1.0, which does
+#: not recognize completion markers and would delete them as incomplete.
 LEGACY_BACKUP_TAG = "swarmbook"
 _ID = re.compile(r"[0-9a-f]{64}")
 _TIME = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d{1,6})\d*)?(?:Z|([+-])(\d\d):(\d\d))", re.ASCII)

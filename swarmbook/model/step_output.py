@@ -18,7 +18,8 @@ from swarmbook.model.results import Counts, RecordedChange, read_check
 from swarmbook.model.transcript import Command
 
 STEP_MIME = "application/vnd.swarmbook.step+json"
-#: The MIME type that a cell outputs if it ends with a step object without calling it. The data has the key ``name``.
+#: The MIME type of a cell's output if the cell ends with a step object that is not called. The data has the key
+#: ``name``.
 UNCALLED_MIME = "application/vnd.swarmbook.uncalled+json"
 FORMAT = Format("the step", 2)
 _MAX_COMMAND_LENGTH = 600

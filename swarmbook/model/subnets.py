@@ -30,9 +30,8 @@ class Networks:
     def conflict(self, subnet: str) -> str:
         """Return a network of the node that conflicts with ``subnet``, or an empty string.
 
-        A container in ``subnet`` could not reach that network.
-
-        A route that merely covers the subnet, such as 10.0.0.0/8, does not show that any host uses the subnet.
+        Containers in ``subnet`` would be unable to reach a conflicting network. A wider route, such as 10.0.0.0/8, is
+        not a conflict, because it does not show that any host uses the subnet.
 
         Example:
             >>> networks = Networks(attached=("10.9.0.0/24",), remote=("10.0.0.0/8", "10.7.0.53"))

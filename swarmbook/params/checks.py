@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from swarmbook.params import Params
 
 
-#: System and Docker directories. The data path may be neither one of these directories nor inside one.
+#: System and Docker directories. The data path must be outside all of them.
 _SYSTEM_FOLDERS = (
     "/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/proc", "/root", "/run", "/sbin", "/sys", "/tmp", "/usr",  # noqa: S108
     "/var/cache", "/var/lib/containerd", "/var/lib/docker", "/var/lib/dpkg", "/var/lib/rpm", "/var/lib/swarmbook", "/var/log", "/var/run",
@@ -429,8 +429,8 @@ def _check_subnet_size(p: Params, subnet: ipaddress.IPv4Network) -> Iterator[Mis
 
     It needs addresses for the members, for each node's engine, and for each node's test container in phase 06.
     """
-    # Each node needs two more addresses with the endpoint, and one more with monitoring. An endpoint or monitoring that
-    # was deployed with `--only` is not counted, because the parameters do not show it.
+    # Each node needs two more addresses with the endpoint, and one more with monitoring. These services are not counted
+    # if they were deployed with `--only`, because the parameters then do not mention them.
     per_node = 2 + 2 * p.with_endpoint + p.with_watch
     required = (1 + p.with_backups) * len(set(p.members())) + per_node * len(set(p.nodes)) + 1 + 2 * p.with_watch
     if subnet.num_addresses - 2 < required:

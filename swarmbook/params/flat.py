@@ -11,7 +11,7 @@ import yaml
 
 from swarmbook.base.inputs import BadInput, compose_yaml
 
-#: Removed parameters, each with advice for the user. They are ignored in a run record.
+#: Removed parameters, each with advice for the user. They are ignored when a run record is read.
 RETIRED_PARAMETERS = {
     "mariadb_root_password": "remove the line: root can log in only through the member's local socket (swarmbook ssh NODE docker exec ...); for remote administration, set mariadb_admin. If this is an unchanged sample file, run: swarmbook init --upgrade",
 }
@@ -38,8 +38,8 @@ def read_flat_yaml(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mist
         mark = getattr(error, "problem_mark", None)
         if invisible := _invisible_character(text, mark.line + 1 if mark else 0):
             return {}, {}, invisible
-        # Remove the text that the error quotes. It may be a literal secret, which YAML reads as an alias if it begins
-        # with `*`.
+        # Remove quoted text from the error, because it may be a secret. YAML reads a password that begins with `*` as
+        # an alias, and quotes it in the error.
         problem = re.sub(r" '..+'", "", getattr(error, "problem", None) or "syntax error")
         return {}, {}, [Mistake((mark.line + 1) if mark else 1, "(file)", f"not YAML: {problem}", _SYNTAX_HINT)]
     if root is None or root.tag.endswith(":null"):

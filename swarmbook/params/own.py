@@ -1,8 +1,8 @@
 """The parameters of the user's own notebooks.
 
 A notebook receives only the values that the user gave, never a built-in default. Plans and records store a notebook's
-parameters in the same mapping as the built-in parameters. A value is stored under the key ``notebook.NAME`` if it could
-be mistaken for a built-in parameter or for a built-in default.
+parameters in the same mapping as the built-in parameters. A notebook's parameter gets the key ``notebook.NAME`` if its
+name or value could be mistaken for a built-in parameter or default.
 """
 
 from __future__ import annotations
@@ -109,8 +109,8 @@ def uses_parameter(notebook: OwnNotebook, name: str) -> bool:
 def parse_papermill_value(text: str, default: object) -> Any:
     """Convert the text of an override as ``papermill -p`` does.
 
-    Depending on the type of the default, the text is instead kept as a string (like ``-r``) or parsed as YAML (like
-    ``-y``).
+    There are two exceptions. If the default is a string, the text is kept as it is (like ``-r``). If the default is a
+    boolean or a collection, the text is parsed as YAML (like ``-y``).
 
     Example:
         >>> parse_papermill_value("007", None), parse_papermill_value("007", "1"), parse_papermill_value("[a, b]", [])
@@ -137,7 +137,7 @@ def declared_parameters(references: Iterable[str], needed: Collection[str]) -> d
         needed: The names that are being looked up.
 
     Raises:
-        UsageError: A name was not found, and a notebook that may declare it contains a mistake.
+        UsageError: A name in ``needed`` was not found, and one of the notebooks could not be parsed.
     """
     found: dict[str, DeclaredParameter] = {}
     broken = None
@@ -159,7 +159,8 @@ def declared_parameter_errors(
 ) -> Iterator[Mistake]:
     """Check values against their declarations.
 
-    ``texts`` names the values that were given on the command line. Those values are converted in place.
+    ``texts`` lists the parameters that were given as text on the command line. Their entries in ``values`` are
+    converted to the declared types.
     """
     for name in values:
         declaration = declared[name]

@@ -141,7 +141,7 @@ def _split_plain_notebook_values(
 ) -> dict[str, Any]:
     """Separate the values for plain notebooks from the built-in parameters.
 
-    A value from the parameter file can belong to both groups.
+    A value from the parameter file can be both a notebook's value and a built-in parameter.
     """
     defaults = {name: each.default for notebook in notebooks for name, each in notebook.parameters.items()}
     values = {}
@@ -244,8 +244,8 @@ def params_from_record(
 def runbook_params(notebook: OwnNotebook, stored: Mapping[str, Any], variables: Mapping[str, Any]) -> Params:
     """Return ``book.params`` for a runbook: the run's values, overridden by the variables of its parameters cell.
 
-    A default that is invalid for the built-in parameter of the same name, such as ``provider = "stripe"``, stays a
-    notebook variable and does not enter ``book.params``.
+    A notebook may reuse a built-in name with a default that is invalid for the built-in parameter, such as
+    ``provider = "stripe"``. That default stays a notebook variable, and is left out of ``book.params``.
     """
     known = Params.model_fields.keys() | declared_parameters([notebook.reference], ()).keys()
     values = {name: value for name, value in stored.items() if name in known}
@@ -302,8 +302,8 @@ def _validate_all(
     built_in = {name: value for name, value in values.items() if name not in own and name not in unchecked}
     if "hosts" in built_in and not built_in.keys() & {"nodes", "provider"}:
         built_in["hosts"] = with_host_names(built_in["hosts"])
-    # If only the user's notebooks run, do not cross-check their values against the built-in defaults, which describe a
-    # cluster.
+    # If only the user's notebooks run, cross-check only the given values. The built-in defaults describe a cluster,
+    # which these notebooks may not use.
     checked = () if only_plain else built_in if only_own else Params.model_fields
     params, mistakes = _validate_built_in(({"cluster": cluster} if cluster else {}) | built_in, checked)
     mistakes += declared_parameter_errors(own, declared, texts)

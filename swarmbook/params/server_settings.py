@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 _ON_PATTERN = "|on|true|1"
-#: The settings that swarmbook manages but the operator may still set to certain values. Each entry has a regular
-#: expression for the allowed values, and a description of those values.
+#: Managed settings that the operator may still set, but only to certain values. Each entry has a regular expression for
+#: the allowed values, and a description of those values.
 _ACCEPTED_VALUES = {
     "wsrep_on": (_ON_PATTERN, "ON"),
     "binlog_format": ("row", "ROW"),

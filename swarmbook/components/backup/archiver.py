@@ -40,7 +40,7 @@ _INDEX_OVERLAP_S = 60
 _MAX_INDEX_BYTES = 1 << 30
 #: The number of recent segments at which the archiver merges them into one segment.
 _MERGE_COUNT = 60
-#: Ten or more recent segments are also merged once their total size reaches this many bytes.
+#: The archiver also merges the recent segments if there are at least ten and they total this many bytes.
 _MERGE_BYTES = 256 << 20
 
 
@@ -109,7 +109,7 @@ class ArchiveRun:
         self.store(self.gaps(), int(max(ends, default=self.coverages[0].base.time).timestamp()) - _INDEX_OVERLAP_S)
 
     def store(self, gaps: Sequence[Span], since: int, *, merged: bool = False) -> None:
-        """Store the logs that cover ``gaps``, and the part of the commit index that starts at a given second.
+        """Store the logs that cover ``gaps``, and the commit index from the Unix time ``since`` on.
 
         Raises:
             WorldError: The newest transactions are still missing, and a member could not be read.
@@ -150,8 +150,8 @@ class ArchiveRun:
         """Merge the recent segments into one new segment, so that a restore reads fewer segments.
 
         Args:
-            all_members: Whether this run read the commit index of every member. If not, it merges only the segments
-                that its own scheduler stored, because the absent member's index may be the only record of some seconds.
+            all_members: Whether this run read the commit index of every member. If not, only the segments that this
+                scheduler stored are merged. The other segments may hold the only index entries for some seconds.
         """
 
         def mergeable(segment: Segment) -> bool:
@@ -190,7 +190,7 @@ class ArchiveRun:
     def _store_logs(self, node: str, gap: Span, segment: Segment, index: bytes) -> Segment | None:
         """Store a member's logs for a gap, and return the new segment; None if the member has none of them."""
         container, log = self.members[node].container, self.members[node].log
-        # The member once ran without a binary log, so use its logs only from the first backup after that time.
+        # If the member ever ran without a binary log, use only its logs since the first backup after that time.
         if log.unlogged:
             later = (each.number for each in self.coverages if each.base.time.timestamp() > log.unlogged)
             gap = max(gap[0], next(later, gap[1]) + 1), gap[1]
@@ -222,8 +222,8 @@ class ArchiveRun:
             except InvalidStream as error:
                 raise unreadable_logs_error(node, str(error)) from None
 
-        # The first log does not record which transaction preceded it, so read the log to find its first transaction.
-        # The segment covers nothing earlier.
+        # If the transaction before the first log is unknown, read the logs to find their first transaction. The
+        # segment's range must not start earlier than that transaction.
         if not logs[0].before:
             contents = copy(lambda _: None)
             if contents.span is None or contents.span[0] > gap[1]:

@@ -66,7 +66,7 @@ class Statement:
 
 @dataclass(frozen=True)
 class StreamContents:
-    """A summary of a stream of binary logs. Each transaction is a pair of its sequence number and start time.
+    """A summary of a stream of binary logs. A transaction is given as (sequence number, start time).
 
     Args:
         size: Bytes of the stream.

@@ -24,7 +24,7 @@ from swarmbook.ssh.hosts import Host
 
 #: The path at which a temporary container mounts the data.
 MOUNT_POINT = "/restore"
-#: The option file in a backup that holds the server settings which determine the format of the data.
+#: The backup's own option file. It holds the server settings that determine the data's format.
 BACKUP_SETTINGS = f"{MOUNT_POINT}/backup-my.cnf"
 _MAX_OUTPUT_CHARS = 2000
 

@@ -1,4 +1,4 @@
-"""Read the last transaction of a stopped data directory from InnoDB."""
+"""Read the last transaction that InnoDB recorded in a stopped server's data directory."""
 
 from __future__ import annotations
 

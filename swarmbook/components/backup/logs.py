@@ -81,7 +81,7 @@ class Member:
 def cluster_replicated_gtids(members: Mapping[str, Member]) -> str:
     """Return the last GTIDs that the cluster received as a standby.
 
-    Any one member may have lost them in a full state transfer.
+    The GTIDs of all members are combined, because a member may have lost its own in a full state transfer.
     """
     logs = [member.log for member in members.values() if member.log.on]
     return replicated_gtids(",".join(log.replicated_gtids for log in logs), logs[0].source) if logs else ""
@@ -241,7 +241,7 @@ def log_sizes_probe(container: str, keep_from: str = "") -> Probe[dict[str, int]
 
 
 def first_log_to_keep(sizes: Mapping[str, int], first_unarchived: str, max_bytes: int) -> str:
-    """Choose the oldest log that remains when archived logs are purged until the rest fit into ``max_bytes``.
+    """Return the oldest log to keep so that the logs fit into ``max_bytes``. Unarchived logs are always kept.
 
     Example:
         >>> sizes = {"b.000001": 40, "b.000002": 40, "b.000003": 40, "b.000004": 5}

@@ -106,7 +106,7 @@ def backup_command(options: Script) -> Script:
 
 
 def prepare_command(folder: str) -> Script:
-    """Build the command that makes an extracted backup consistent. It replaces the shell."""
+    """Build the command that makes an extracted backup consistent. The shell runs it with ``exec``."""
     return sh("@!{run} --prepare --target-dir=@{folder}", run=_MARIADB_BACKUP, folder=folder)
 
 

@@ -33,8 +33,8 @@ def stream_into_pipe(run: Script, pipe: str) -> Script:
 def _with_pipe(work: Script, pipe: str) -> Script:
     """Wrap a script so that the named pipe is created before it and removed afterwards.
 
-    The shell opens both ends first: descriptor 3 for writing and 5 for reading. So neither side blocks on a container
-    that never opens the pipe, and each side exits when the other does.
+    The shell first opens both ends of the pipe: descriptor 3 for writing and 5 for reading. As a result, nothing blocks
+    if the container never opens the pipe, and the reader and the writer each exit when the other exits.
     """
     return sh(
         """rm -f @{pipe}

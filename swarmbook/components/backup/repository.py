@@ -53,7 +53,7 @@ def repositories_used_by(cluster: Cluster) -> list[str]:
 
 
 def record_repository_use(book: Book) -> None:
-    """Record that the repository holds backups, so that it is not silently created again if it disappears."""
+    """Record that the repository holds backups. If it later disappears, swarmbook will not silently recreate it."""
     used, address = repositories_used_by(book.cluster), repository_address(book)
     if address not in used:
         write_atomic(book.cluster.folder / _REPOSITORIES_FILE, "".join(f"{each}\n" for each in (*used, address)))
@@ -62,8 +62,8 @@ def record_repository_use(book: Book) -> None:
 def contents_of(book: Book, *, required: bool = False, days: float | None = None) -> Contents | None:
     """List the repository's backups and segments, without generating a password.
 
-    Return None if the repository has not been created yet, unless it is ``required``. With ``days``, the list may
-    omit the segments that are needed only to restore an earlier time than that many days ago.
+    Return None if the repository has not been created yet and is not ``required``. With ``days``, the list may omit
+    segments that are not needed to restore to a time within the last ``days`` days.
 
     Raises:
         WorldError: The repository cannot be opened, or has disappeared.
@@ -89,7 +89,7 @@ def contents_of(book: Book, *, required: bool = False, days: float | None = None
 
 
 def contents_to_restore(book: Book, restore_to: str, owner: str) -> Contents:
-    """List the backups, and enough of the archive to plan a restore. An archive that was never pruned is slow to list."""
+    """List the backups and enough segments to plan a restore. Listing all of an unpruned archive would be slow."""
     target = parse_target(restore_to) if restore_to else None
     days = (datetime.now(timezone.utc) - target.at).days + 2 if target and target.at else 0
     contents = contents_of(book, required=True, days=min(max(days, 0), 36500)) or Contents()

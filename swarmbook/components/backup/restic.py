@@ -350,7 +350,7 @@ class Restic:
             return process.wait(self._timeout_s)
         except subprocess.TimeoutExpired:
             # restic retries an unreachable repository for up to 15 minutes, and prints the reason for each attempt.
-            # pread leaves the file's offset, which restic still uses, unchanged.
+            # Read the last reason with pread, which does not move the file offset that restic is still using.
             last = os.pread(err.fileno(), 1 << 20, 0).decode(errors="replace").strip().rpartition("\n")[2]
             raise WorldError(
                 "restic timed out and was stopped",
@@ -448,7 +448,7 @@ def ca_options(ca: str) -> Iterator[list[str]]:
 
 @contextlib.contextmanager
 def _with_orphan_guard(process: subprocess.Popen[bytes]) -> Iterator[subprocess.Popen[bytes]]:
-    """Run :data:`_ORPHAN_GUARD` for a restic process, in its own session so that it survives a signal to the process group."""
+    """Run :data:`_ORPHAN_GUARD` for restic. The guard has its own session, to survive signals to the process group."""
     with translate_errors("restic could not be started", where="here"):
         guard = subprocess.Popen(
             ["/bin/sh", "-c", _ORPHAN_GUARD, "sh", str(process.pid)],

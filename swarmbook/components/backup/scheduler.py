@@ -120,7 +120,8 @@ class Schedule:
 def archive_due(schedule: Schedule, last: Segment | Snapshot, now: datetime) -> bool:
     """Tell whether this scheduler archives now.
 
-    The scheduler that stored the last segment or backup continues. If it stops, the others take over in order of rank.
+    The scheduler that stored the last segment or backup keeps archiving. If that scheduler stops, the others take over
+    in order of rank.
     """
     if last.member == schedule.member:
         return True
@@ -272,7 +273,7 @@ class Scheduler:
         # Purge down to 90% of the limit, which leaves room for the logs that are written before the next round.
         node, max_bytes = self.schedule.node, (self.schedule.binlog_max_mb << 20) * 9 // 10
         if sum((sizes := self.ask(node, log_sizes_probe(""))).values()) > max_bytes:
-            # Ignore gaps that lie before the member's oldest log. Such a gap would otherwise prevent purging forever.
+            # Ignore archive gaps older than the member's oldest log, or they would block purging forever.
             archived = min((first - 1 for first, last in gaps if last > log.oldest), default=log.number)
             unarchived = self.ask(node, binlogs_probe("", log.domain, archived, rotate=False))[0].name
             self.ask(node, log_sizes_probe("", first_log_to_keep(sizes, unarchived, max_bytes)))
@@ -392,8 +393,8 @@ class Scheduler:
 
 
 def _listen_on_busy_port() -> socket.socket:
-    # The scheduler never accepts these connections, so the backlog must be large enough for every connection that the
-    # other schedulers make during one task.
+    # Other schedulers connect to this port to see whether a task is running. Their connections are never accepted, so
+    # the backlog must hold all that arrive during one task.
     return socket.create_server(("", _BUSY_PORT), backlog=4096)
 
 

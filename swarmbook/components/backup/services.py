@@ -24,7 +24,7 @@ _DATADIR_SETTINGS = re.compile(r"plugin_(load_add|maturity)|lower_case_table_nam
 
 
 def backup_stack(params: Params) -> str:
-    """Return the name of the schedulers' stack. No database can have this name, because it contains an underscore."""
+    """Return the name of the schedulers' stack. Its underscore prevents a clash with any database's stack name."""
     return f"{params.mariadb_cluster_name}_backup"
 
 

@@ -104,7 +104,7 @@ class ShardedRepository(Restic):
         return self.shard(shard).stream(id, file, stall_s)
 
     def forget(self, ids: Sequence[str]) -> None:
-        """Remove snapshots. Also remove the pointers to the oldest shards if those shards are then empty."""
+        """Remove snapshots. If the oldest shards become empty, also remove the snapshots that point to them."""
         by_shard: dict[str, list[str]] = {}
         for id, _, shard in (each.partition("@") for each in ids):
             by_shard.setdefault(shard, []).append(id)

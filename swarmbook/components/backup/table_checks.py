@@ -75,7 +75,8 @@ def parse_table_report(facts: Facts) -> TableReport:
     )
     for each in checked:
         name, _, kind, message = (line(part) for part in each.split("\t", 3))
-        # Accept the note that an engine does not support checks. Any other message takes priority over a final OK.
+        # A note that the engine does not support checks counts as OK. Any other message marks the table as damaged,
+        # even if an OK follows.
         good = kind in ("status", "note") and (message == "OK" or "doesn't support check" in message)
         if tables.get(name, "OK") == "OK":
             tables[name] = "OK" if good else f"{kind}: {message}"

@@ -23,7 +23,8 @@ _QUOTED_TABLE_NAME = QUOTED_IDENTIFIER.format("t.name")
 #: An SQL condition that selects the table named in @table, or all tables if that variable is empty.
 _TABLE_FILTER = "TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY TABLE_NAME)"
 
-# Drops the foreign keys that refer to another database. They would make a copied table a child of a live table.
+# Drops the selected views, and the foreign keys to tables that are not being copied. Such a key would make a copied
+# table a child of a live table.
 _DROP_EXTERNAL_KEYS = f"""FOR t IN (SELECT DISTINCT BINARY TABLE_NAME, TABLE_NAME AS name, CONSTRAINT_NAME AS id
   FROM information_schema.KEY_COLUMN_USAGE WHERE {_TABLE_FILTER} AND REFERENCED_TABLE_NAME IS NOT NULL
     AND NOT (BINARY REFERENCED_TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY REFERENCED_TABLE_NAME))) DO
@@ -105,8 +106,8 @@ def copy_tables(source: Database, target: Database, table: str) -> str:
 
 
 def _transfer(source: Database, target: Database, table: str, *options: str) -> Output:
-    # Raise the global max_allowed_packet, reconnect, and restore it. A session copies the global value when it
-    # connects.
+    # A session copies the global max_allowed_packet when it connects. So raise the global value, reconnect, and then
+    # set the global value back.
     (limit,) = target.query("SELECT @@GLOBAL.max_allowed_packet//")
     reconnect = (
         f"SET GLOBAL max_allowed_packet = {_MAX_PACKET};\nconnect;\nSET GLOBAL max_allowed_packet = {int(limit)};"

@@ -17,8 +17,8 @@ from swarmbook.ssh.commands import sh
 _GLOBAL_MANAGEMENT_POLICY_ID = "00000000-0000-0000-0000-000000000001"
 _BOOTSTRAP_DESCRIPTION = "Bootstrap Token"
 _MANAGEMENT_DESCRIPTION = "swarmbook management"
-#: Consul issues the bootstrap token only once. If that response was lost, the reset index that this pattern extracts
-#: from Consul's error allows another bootstrap.
+#: Consul issues the bootstrap token only once. If that response was lost, a second bootstrap requires the reset index.
+#: This pattern extracts the index from Consul's error message.
 #: https://developer.hashicorp.com/consul/docs/security/acl/acl-rules#reset-the-acl-system
 _RESET_INDEX = re.compile(r"reset index: (\d{1,19})\b")
 
@@ -94,7 +94,7 @@ def token_accepted(consul: ConsulApi) -> bool:
 def _delete_other_management_tokens(consul: ConsulApi) -> None:
     """Delete all management tokens except the current one.
 
-    These are the tokens that Consul issued initially and the tokens that the current one replaced.
+    This deletes Consul's bootstrap tokens and swarmbook's earlier management tokens.
     """
     current_id = consul.get("acl/token/self")["AccessorID"]
     for entry in consul.get("acl/tokens"):

@@ -37,7 +37,7 @@ class DesiredConsul:
         document: The stack file.
         configs: Each agent's configuration, by node.
         private: The contents of each node's token, certificate and key files.
-        rotating_cas: Contains Consul's purpose while its CA is being rotated; otherwise empty.
+        rotating_cas: Identifies Consul's CA while that CA is being rotated; otherwise empty.
         raft_risk_accepted: Whether the parameters accept that client agents can write to Raft (CVE-2021-37219).
         version_requested: Whether ``consul_version`` is set, which permits an upgrade.
         secrets: The contents of the swarm secrets, by full name.
@@ -80,8 +80,8 @@ def agent_config(
         "addresses": {"dns": node.private_address, "https": f"{node.private_address} 127.0.0.1"},
         "recursors": [a for a in (params.dns_primary, params.dns_secondary) if a] or list(nameservers),
         "acl": {"enabled": True, "default_policy": "deny", "down_policy": "extend-cache"},
-        # A server that leaves gives up its vote, so restarting a task would shrink the quorum. Phase 90 runs `leave`
-        # explicitly.
+        # Do not leave the cluster on shutdown. A server that leaves gives up its vote, so every restart would shrink
+        # the quorum. Phase 90 runs `leave` explicitly.
         "leave_on_terminate": False,
         "skip_leave_on_interrupt": True,
         "disable_update_check": True,

@@ -27,8 +27,8 @@ def known_keys(consul: ConsulApi) -> frozenset[str]:
 
     The result is empty if Consul denies access or some agents did not respond.
 
-    Only the LAN keyring is queried. Querying the servers' WAN keyring takes half a second, and is unnecessary because
-    Consul always updates it first. See KeyringOperation in
+    Only the LAN keyring is queried. Querying the servers' WAN keyring would take half a second, and Consul always
+    updates the WAN keyring before the LAN keyring. See KeyringOperation in
     https://github.com/hashicorp/consul/blob/v1.8.7/agent/consul/internal_endpoint.go
     """
     response = consul.request("GET", _KEYRING, **{"local-only": "true"})

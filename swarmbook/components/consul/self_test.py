@@ -41,7 +41,7 @@ _SERVICE, _SERVICE_ADDRESS = "galera", "127.0.0.12"
 
 
 def ensure_tested(engine: Engine, image: str, timeout_s: int) -> None:
-    """Test a Consul image unless it has passed before. An additional tag on the image records a pass.
+    """Test a Consul image unless it has passed before. An image that passes gets the name ``consul-tested`` too.
 
     Raises:
         WorldError: The test failed. The error names the request.
@@ -160,7 +160,7 @@ def _test_agent(consul: ConsulApi) -> None:
 
 
 def _test_services(book: Book, consul: ConsulApi, server: ConsulContainer) -> None:
-    """Register a service as a member's agent does, and find it as the other members, clients and Prometheus do."""
+    """Register a service as a member's agent would, then look it up as members, clients and Prometheus would."""
 
     def resolves(name: str, expected: str) -> None:
         def query() -> tuple[bool, str]:

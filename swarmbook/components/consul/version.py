@@ -43,7 +43,7 @@ def refuse_raft_vulnerability(
 
     Args:
         configs: Each agent's configuration, by node.
-        accepted: Whether the parameters accept the risk by requesting this Consul explicitly.
+        accepted: Whether the operator accepted the risk by explicitly requesting this Consul build.
     """
     clients = _client_nodes(configs)
     if accepted or not clients or not clients_can_write_raft(version):

@@ -7,13 +7,13 @@ import math
 from swarmbook.components.galera.agents import AGENT_PORT
 from swarmbook.params import Params
 
-#: HAProxy gets three server slots per member, rounded up to a multiple of this. A restarted member has a new address,
-#: and needs another slot until its old one is released. Rounding keeps the configuration unchanged when members are
-#: added or removed, because replacing HAProxy closes every session.
+#: HAProxy gets three server slots per member, because a restarted member has a new address and needs a new slot before
+#: its old slot is released. The total is rounded up to a multiple of this number, so that adding or removing members
+#: rarely changes the configuration. A change replaces HAProxy, which closes every session.
 _SLOT_MULTIPLE = 24
 
-#: The interval between health checks. Two failed checks remove a member. The agent delays an unchanged response by up
-#: to 400 ms, which "timeout check" must allow for.
+#: The interval between health checks. Two failed checks remove a member. The agent waits up to 400 ms before it reports
+#: an unchanged status, so "timeout check" must be longer than that.
 _CHECK_INTERVAL_MS = {"writer": 100, "reader": 250}
 
 # The keywords are documented at https://docs.haproxy.org/3.0/configuration.html.

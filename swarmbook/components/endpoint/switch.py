@@ -13,8 +13,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
 from swarmbook.components.galera.members import member_name, sql_command
 
-#: Seconds after a switchover request by which every agent's status must show that request. An agent's status is at most
-#: one second old.
+#: Seconds to allow for a switchover request to appear in every agent's status, which is at most one second old.
 _STATUS_DELAY_S = 2.0
 #: Seconds to wait for the members to become ready. An election takes a few seconds, and polls are late under load.
 _READY_TIMEOUT_S = 10.0

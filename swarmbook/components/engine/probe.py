@@ -161,8 +161,8 @@ Tasks = Mapping[str, str]
 
 
 def _parse_tasks(facts: Facts) -> Tasks:
-    # The service name comes from a label, which an image can set to anything. JSON keeps a multi-line label on one
-    # line, so `name` rejects the label instead of reading it as several tasks.
+    # The service name comes from a label, which an image can set to anything. A label with newlines could pass for
+    # several tasks. JSON keeps such a label on one line, and `name` then rejects it.
     pairs = (json.loads(each) for each in facts["tasks"] if each)
     return {name(service): one_line(status) for service, status in pairs}
 

@@ -23,8 +23,8 @@ def restart(book: Book, host: Host, engine: EngineState, progress: Callable[[], 
     not fix them. ``engine`` is the state before the restart.
     """
     healthy_before = {name: status for name, status in host.ask(TASKS).items() if is_healthy(status)}
-    # Stop the containers first, so that each gets its own grace period. The engine's shutdown would kill them after 15
-    # s.
+    # Stop the containers first, so that each gets its own grace period. Otherwise the engine would kill them 15 s
+    # into its shutdown.
     stop = sh("docker ps -q --filter label=com.docker.swarm.service.name | xargs -r docker stop >/dev/null")
     host.run(stop, check=False, timeout_s=book.params.wait_timeout)
     start_engine(book, host, engine)
@@ -56,8 +56,8 @@ def is_healthy(status: str) -> bool:
 def start_engine(book: Book, host: Host, before: EngineState) -> None:
     """Start or restart an engine with the new settings.
 
-    If it fails to start, the settings are rolled back, and the engine is started again if ``before`` shows that it was
-    running.
+    If the engine fails to start, its settings are rolled back. An engine that was running (see ``before``) is then
+    started with the previous settings.
 
     Raises:
         EngineUnavailable: The engine does not start. The message states the result of the rollback.

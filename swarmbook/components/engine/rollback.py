@@ -13,7 +13,7 @@ INVALID_SETTINGS = 65
 def save_settings(folder: str = ROLLBACK_FOLDER, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
     """Return the script that saves exact copies of daemon.json and the drop-in in ``folder``.
 
-    Copies saved by a killed run are kept, because they predate that run's changes.
+    Copies left by an interrupted run are not overwritten, because they hold the settings from before that run.
     """
     return sh(
         """[ ! -e @{folder} ] || exit 0

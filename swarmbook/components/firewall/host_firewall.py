@@ -76,7 +76,8 @@ class HostFirewall:
     def missing(self, required: Iterable[str]) -> list[str]:
         """List the required rules that the firewall lacks.
 
-        A rule that the host's owner already has is skipped, because adding swarmbook's copy would replace it.
+        An equivalent rule that the host's owner added counts as present, because swarmbook's copy would replace that
+        rule.
         """
         bare = {rule.partition(" comment ")[0] for rule in self.rules}
         return [rule for rule in required if rule.partition(" comment ")[0] not in bare]

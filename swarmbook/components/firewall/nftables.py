@@ -1,6 +1,6 @@
 """Generate and probe swarmbook's nftables table.
 
-The table filters packets for the node before Docker redirects those for published ports. It matches only the cluster's
+The table filters incoming packets before Docker redirects published ports to containers. It matches only the cluster's
 ports, so other traffic, such as SSH, is unaffected. A drop is final, whatever other tables accept. The host's own
 firewall may still drop a packet that this table accepts.
 """
@@ -22,7 +22,7 @@ from swarmbook.ssh.probe import Facts, Probe, address, line, network, number
 TABLE = "swarmbook"
 FOLDER = "/etc/swarmbook-wall"
 RULES_FILE = f"{FOLDER}/rules.nft"
-#: Holds the hash of the table as the kernel listed it when the rules were confirmed. Later runs compare the hash to
+#: Holds the hash of the kernel's listing of the table, taken when the rules were confirmed. Later runs use the hash to
 #: detect changes.
 CONFIRMED_HASH_FILE = f"{FOLDER}/loaded.sha256"
 UNIT = "swarmbook-wall.service"

@@ -47,7 +47,7 @@ def _try_connect(address: str, port: int) -> str:
 def _is_client(source: str, node: Node, networks: Iterable[str]) -> bool:
     """Tell whether a node might see this computer as one of the database's clients.
 
-    NAT on the way to a public address can give this computer any public source address.
+    If the node has a public address, NAT may make this computer appear to come from any public client network.
     """
     clients = [ipaddress.ip_network(network) for network in networks]
     if any(ipaddress.ip_address(source) in client for client in clients):

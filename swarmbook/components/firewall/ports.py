@@ -63,8 +63,8 @@ def cluster_ports(params: Params) -> list[Port]:
     ]
 
 
-#: Identifies the process that listens on a port. docker-proxy starts listening before its container starts and stops
-#: after it exits, so the listener alone does not show which service owns the port.
+#: Identifies the process that listens on a port. If that process is docker-proxy, the script looks up the container
+#: that publishes the port. There may be none, because docker-proxy starts before its container and stops after it.
 _PORT_OWNER_SCRIPT = """ss -Hltnp "sport = :"@{port} | head -n 1 | while IFS= read -r listener; do
 case "$listener" in
 *'("docker-proxy",'*)

@@ -92,7 +92,7 @@ def catalog_probe(service: str, users: Sequence[str]) -> Probe[Catalog | None]:
 
 
 def _parse_catalog(rows: Iterable[Sequence[Any]]) -> Catalog:
-    """Parse the rows. Names that can be inserted into statements are validated."""
+    """Parse the rows, and validate the names that will later be inserted into SQL statements."""
     kinds: dict[str, list[Sequence[Any]]] = {}
     for kind, *row in rows:
         kinds.setdefault(kind, []).append(row)

@@ -28,7 +28,7 @@ class Comparison:
     """The result of the comparison attempts so far.
 
     An object passes as soon as one attempt finds it equal on all members. A difference counts only if no member started
-    a DDL statement during the attempt, because the members do not run a statement at the same instant.
+    a DDL statement during the attempt, because the members apply DDL at slightly different times.
 
     Args:
         readings: The last attempt, by node.
@@ -55,9 +55,9 @@ class Comparison:
             for name in (names if self.suspects is None else self.suspects)
             if len(digests := {each.digests.get(name) for each in readings.values()}) > 1 or "" in digests
         )
-        # Choose the reading from which to count DDL statements. Without a common snapshot, a statement that started
-        # before this attempt may still be running, so count from the previous attempt. Statements older than that have
-        # finished, because every reading first waits for earlier commits.
+        # Choose the reading from which to count DDL statements. If the members share no snapshot, count from the
+        # previous attempt, because a statement that started before this attempt may still be running. Statements from
+        # before the previous attempt have finished, because every reading first waits for earlier commits.
         start = {
             node: each if each.position is not None else self.readings.get(node) for node, each in readings.items()
         }

@@ -60,8 +60,9 @@ def users_of(params: Params) -> dict[str, str]:
 def read_declarations(book: Book, catalog: Catalog) -> Declarations:
     """Read the declarations, and hash the passwords."""
     params, plugin = book.params, book.params.mariadb_password_plugin
-    # `standby_of` stays set after a takeover, so detect the takeover from the source that the database records. If the
-    # record names this cluster itself, it came from the source's backup, and this cluster is a newly restored standby.
+    # `standby_of` stays set after a takeover, so it cannot show whether this cluster was promoted. Use the source that
+    # the database records instead. A record that names this cluster itself does not count: it came from the source's
+    # backup, so this cluster is a newly restored standby.
     promoted = catalog.source not in ("", f"{params.cluster}/{params.mariadb_cluster_name}")
     standby = catalog.following or (bool(params.standby_of) and not promoted)
     logins = {}
@@ -145,7 +146,7 @@ def _change(action: Action, *details: str) -> Change:
 def _actual_privileges(
     user: str, declared: Declarations, catalog: Catalog
 ) -> tuple[dict[str, frozenset[str]], list[str]]:
-    """Return a user's managed privileges by database, and the other kinds of privileges that it must not have."""
+    """Return a user's privileges on managed databases, and any other kinds of privilege, which must be revoked."""
     grants = dict(catalog.grants.get(user, {}))
     if user == declared.application:
         return {database: grants[database] for database in declared.databases if database in grants}, []

@@ -12,7 +12,7 @@ from swarmbook.ssh.probe import Probe, line
 _MAX_LISTED = 10
 #: The bits for the EXECUTE and READ ONLY ADMIN privileges in the ``access`` field of mysql.global_priv.
 _EXECUTE, _READ_ONLY_ADMIN = 1 << 18, 1 << 33
-#: Statements that write or that run other statements. INSERT(), REPLACE() and TRUNCATE() are also functions.
+#: Matches statements that write or that run other statements, but not the functions INSERT(), REPLACE() and TRUNCATE().
 _WRITE_STATEMENT_PATTERN = (
     r"\\b((INSERT|REPLACE|TRUNCATE)\\b(?! *[(])|(UPDATE|DELETE|LOAD|CALL|EXECUTE|CREATE|ALTER|DROP|RENAME|GRANT|REVOKE"
     r"|NEXTVAL|SETVAL|NEXT\\s+VALUE)\\b)"
@@ -50,7 +50,7 @@ SELECT JSON_ARRAY(problem, CONVERT(CONCAT(kind, ' ', db, '.', name, ' (', define
 
 
 def unsafe_definers_probe(service: str) -> Probe[tuple[tuple[str, str], ...] | None]:
-    """Build a probe for pairs of a problem and an object. The probe returns None if the member does not serve."""
+    """Build a probe for unsafe definers, as (problem, object) pairs. It returns None if the member is not serving."""
     return query_probe(service, _QUERY, lambda problem, name: (line(str(problem)), line(str(name))))
 
 

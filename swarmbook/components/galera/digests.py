@@ -61,9 +61,9 @@ _IS_USER_SCHEMA = (
     "{0} NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND {0} NOT LIKE '#mysql50#%'"
 )
 
-#: The parts of a definition: view of information_schema, namespace, schema column, name column and compared columns.
-#: Omitted because they differ between healthy members: AUTO_INCREMENT, statistics, timestamps, and an event's status
-#: and originator.
+#: Where object definitions are read from. Each entry has an information_schema view, the kind of object, the schema
+#: column, the name column and the columns to compare. AUTO_INCREMENT, statistics, timestamps, and an event's status and
+#: originator are not compared, because they differ between healthy members.
 _DEFINITION_SOURCES = (
     ("SCHEMATA", "'database'", "SCHEMA_NAME", "NULL", "DEFAULT_COLLATION_NAME, SCHEMA_COMMENT"),
     (
@@ -107,8 +107,8 @@ _HASH_64 = "CAST(CONV(LEFT(MD5({0}), 16), 16, 10) AS UNSIGNED)"
 QUOTED_IDENTIFIER = "CONCAT('`', REPLACE({0}, '`', '``'), '`')"
 _QUOTED_TABLE = f"CONCAT({QUOTED_IDENTIFIER.format('t.db')}, '.', {QUOTED_IDENTIFIER.format('t.name')})"
 
-#: Sets @digest to an aggregate expression for the count and the hash of the rows of the table t.db, t.name. A FLOAT is
-#: widened because its text has only six digits.
+#: Sets @digest to an SQL expression that counts and hashes the rows of the table named by t.db and t.name. FLOAT values
+#: are converted to DOUBLE, because a FLOAT prints only six digits.
 ROWS_DIGEST = f"""SELECT GROUP_CONCAT('IFNULL(MD5(', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '), ''-'')'
                         ORDER BY ORDINAL_POSITION) INTO @columns
       FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND IS_GENERATED = 'NEVER';
@@ -136,10 +136,10 @@ BEGIN NOT ATOMIC
 END//
 {_FINAL_DDL_COUNT}"""  # noqa: S608 - constants
 
-# Generates the SQL that computes each table's digest. The DDL count is raised by one for the barrier's own statement.
-# The generated SQL prints an empty digest for each table before the real one, so the digest stays empty if a schema
-# change makes the query fail or rolls the transaction back. Rolling back to the savepoint releases the table's metadata
-# lock.
+# Generates the SQL that computes each table's digest. The initial DDL count includes one extra statement, the barrier's
+# DROP TABLE. For each table, the generated SQL prints an empty digest and then the real digest. If a schema change
+# makes the query fail or rolls the transaction back, only the empty digest remains. Rolling back to the savepoint
+# releases the table's metadata lock.
 _GENERATE_CHECKSUMS_SQL = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {_DDL_COUNT} + 1, ')//')//
 {_SYNC_WAIT}BEGIN NOT ATOMIC
   FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, HEX(CONCAT('table ', TABLE_SCHEMA, '.', TABLE_NAME)) AS object
@@ -153,10 +153,10 @@ _GENERATE_CHECKSUMS_SQL = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {_
 END//
 """  # noqa: S608 - constants
 
-# The barrier. Each member locks the name of a table that does not exist, and one member then drops that table. Galera
-# runs the statement at the same position on every member, and commits nothing later while the statement waits for the
-# lock.
-# So all snapshots contain the same transactions. A member releases its lock as soon as it has its own snapshot.
+# The barrier makes all members take their snapshots at the same position. Each member locks the name of a nonexistent
+# table, and one member then drops that table. Galera runs the DROP at the same position on every member, and holds back
+# later commits while the DROP waits for the lock. Each member takes its snapshot during that wait, and then releases
+# its lock.
 _BARRIER_STATEMENT = f"DROP TABLE IF EXISTS {VERIFY_SCHEMA}.{{barrier}}"
 _BARRIER_IS_BLOCKED = f"""EXISTS (SELECT 1 FROM information_schema.PROCESSLIST
   WHERE INFO = '{_BARRIER_STATEMENT}' AND STATE = 'Waiting for table metadata lock')"""  # noqa: S608 - constants
@@ -168,10 +168,10 @@ _WAIT_UNTIL_SQL = """BEGIN NOT ATOMIC
   WHILE NOT {condition} AND SYSDATE() < deadline DO DO SLEEP(0.02); END WHILE;
 END//
 """
-# A separate session holds the lock until the reading session releases a user lock or ends. Galera interrupts the
-# holder's current statement when the barrier arrives, and MariaDB 11.8.9 can crash if that statement reads
-# information_schema. The lock survives the interruption. The five short waits that follow limit how long commits can
-# pause.
+# A separate session holds the barrier's table lock until the reading session releases a user lock (GET_LOCK) or ends.
+# The reading session does not hold the table lock itself: Galera interrupts the holder's current statement when the
+# DROP arrives, and MariaDB 11.8.9 can crash if that statement reads information_schema. The table lock survives the
+# interruption. The holder then waits at most five times for one second, which limits how long commits can pause.
 _HOLD_BARRIER_LOCK_SQL = f"""SET SESSION wsrep_on = OFF, wait_timeout = 5//
 {{wait}}BACKUP LOCK {VERIFY_SCHEMA}.{{barrier}}//
 DO GET_LOCK('{{barrier}}', {{seconds}})//

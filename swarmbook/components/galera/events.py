@@ -20,7 +20,7 @@ def events_probe(service: str) -> Probe[Events | None]:
 
 
 def check_events(by_node: Mapping[str, Events | None]) -> list[Check]:
-    """Check that each enabled event runs on one member, given the events of the writable members by node.
+    """Check that each enabled event runs on exactly one member. ``by_node`` has each writable member's events.
 
     The result is empty if there are no events. If all schedulers are off, the check reports that and passes.
     """

@@ -146,8 +146,8 @@ class Galera:
     def bootstrap_node(self) -> str:
         """The node that bootstrapped the cluster or began to. For a new cluster, it is the first node.
 
-        The result is empty if that node may be among those excluded from this run, or has been removed from a running
-        cluster.
+        The result is empty if no observed member shows signs of a bootstrap, but the cluster is running or some nodes
+        are excluded from this run. The bootstrap node may then have been removed or excluded.
         """
         candidates = (
             name
@@ -174,7 +174,7 @@ def no_serving_member_error(members: Mapping[str, Member]) -> WorldError:
     )
 
 
-#: The log is read after the status, so that it always includes how a Synced member got its data.
+#: Reads the status before the log. If the status is Synced, the log then always shows how the member got its data.
 _SCRIPT = """
 d=@{folder}
 { [ -d "$d" ] && echo folder; [ -d "$d/data/mysql" ] || [ -e "$d/data/ibdata1" ] && echo data

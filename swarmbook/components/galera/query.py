@@ -74,9 +74,9 @@ def _query_member(book: Book, host: Host, statement: str, args: Any, read_only: 
     ):  # fmt: skip
         connection.connect(stream)
         with contextlib.closing(connection), connection.cursor() as cursor:
-            # Root ignores read_only, so make the session itself read-only on a member that must not accept writes.
             cursor.execute("SHOW STATUS LIKE 'wsrep_ready'")
             cursor.execute("SET SESSION wsrep_sync_wait = %s", (int(cursor.fetchall()[0][1] == "ON"),))
+            # Root ignores read_only, so make the session itself read-only on a member that must not accept writes.
             cursor.execute("SELECT @@read_only NOT IN ('0', 'OFF')")
             if cursor.fetchall()[0][0] or read_only:
                 cursor.execute("SET SESSION TRANSACTION READ ONLY")

@@ -16,9 +16,9 @@ from swarmbook.ssh.hosts import Host
 #: The size at which a binary log is rotated.
 _MAX_BINLOG_SIZE = "64M"
 _SECONDS_PER_DAY = 86_400
-#: Only the agent starts the replica. The cluster's own schemas are not replicated from the source. Accounts are
-#: replicated: in tests, a filter for them applied only on the replica's member, because Galera distributes the
-#: statement before the filter is evaluated.
+#: Only the agent starts the replica. swarmbook's own schemas are not replicated from the source. Accounts are not
+#: filtered out, because in tests such a filter worked only on the member that runs the replica. Galera sends an account
+#: statement to the other members before the filter is evaluated.
 _STANDBY_SETTINGS = (
     "skip_slave_start=ON",
     "relay_log=relay",

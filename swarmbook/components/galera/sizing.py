@@ -46,7 +46,7 @@ class Sizes:
 def sizes_for(machine: Machine, nodes: int) -> Sizes:
     """Calculate a member's sizes from its node's resources.
 
-    They are never below the sizes used without automatic sizing.
+    No size is smaller than it would be with automatic sizing turned off.
 
     Example:
         >>> sizes_for(Machine(memory_mb=15_990, cores=4, disk_mb=100_000), nodes=3)

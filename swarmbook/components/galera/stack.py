@@ -116,8 +116,8 @@ def build_stack(
         "consul_token": book.cluster.secret(f"{cluster}-consul-token", make=secrets.token).reveal().encode(),
         **source_secrets(book),
     }
-    # Detect a database that version 0.1.0 created by the shorter names of its Swarm configs. Such a database keeps its
-    # default character set.
+    # A database that version 0.1.0 created keeps its default character set. Its Swarm configs identify it, because
+    # their names have a shorter hash.
     legacy = any(re.fullmatch(f"{cluster}-settings-[0-9a-f]{{10}}", name) for name in configs)
     all_settings: dict[str, str] = {}
     contents: dict[str, bytes] = {}

@@ -18,9 +18,8 @@ from swarmbook.ssh.probe import Probe
 
 #: A Unix timestamp and a state.
 StateChange = tuple[float, str]
-#: Display names for Galera's node states (https://galeracluster.com/library/documentation/node-states.html). A member
-#: is shown as "starting" before it reaches any of these states. So is the bootstrap member while it restarts to join
-#: the others.
+#: Display names for Galera's node states (https://galeracluster.com/library/documentation/node-states.html). "starting"
+#: is shown before a member reaches any of these states, and while the bootstrap member restarts to join the others.
 _STATE_NAMES = {
     "JOINER": "Joiner",
     "JOINED": "Joined",
@@ -55,7 +54,7 @@ def show_state_timeline(book: Book) -> Iterator[None]:
 def _logged_changes(book: Book, since: float) -> Mapping[str, Sequence[StateChange]]:
     """Read the state changes from each member's log.
 
-    Return an empty result if a node does not respond. The step's own result reports that.
+    Return an empty result if a node does not respond. The step itself reports the unresponsive node.
     """
     try:
         return book.fleet.each(
@@ -98,7 +97,7 @@ def timeline(
 
     Args:
         samples: Unix timestamp, member and state, from polling. Samples lag, and are missing during a state transfer.
-        shifts: The state changes in each member's log. They replace the samples from the first change on.
+        shifts: The state changes in each member's log. Samples after a member's first logged change are ignored.
     """
     started = samples[0][0]
     lanes: list[tuple[float, str, str]] = []

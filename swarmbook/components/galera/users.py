@@ -34,11 +34,12 @@ class Login:
 
     Args:
         hashes: The hashes of the accepted passwords. Empty for certificate authentication.
-        last_hash: The hash that the server should try last, because some clients try only the first. Not read back.
+        last_hash: The hash to list last in the account, because some clients try only the first hash. It is not read
+            from the server.
         plugin: The authentication plugin. Empty for certificate authentication.
         subject: The required certificate subject, or empty if any TLS connection is accepted.
         schema: The schema in which it has all privileges. Empty means all schemas, and None leaves its grants
-            unchanged. Not read back.
+            unchanged. It is not read from the server.
     """
 
     hashes: frozenset[str] = field(default=frozenset(), repr=False)

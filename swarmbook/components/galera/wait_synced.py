@@ -40,7 +40,7 @@ def ask_members(book: Book, params: Params, names: Iterable[str]) -> dict[str, M
 
 
 class SyncWait:
-    """Waits until some members are Synced.
+    """Waits until the members on the given nodes are Synced.
 
     Args:
         manager: The name of a manager node.
@@ -115,8 +115,8 @@ class SyncWait:
         if must_probe or (backoff_over and not rolling and _healthy_in_consul(self._consul, cluster, self._names)):
             probe_started = time.monotonic()
             probed = self._probe_members()
-            # Consul often reports a member as healthy slightly before Docker does. If the disagreement lasts, or Consul
-            # does not respond, back off: pause after each probe for as long as the probe took.
+            # Consul often reports a member as healthy slightly before Docker does. If Docker lags for longer, or Consul
+            # does not respond, pause after each probe for as long as the probe took.
             if not must_probe:
                 now = time.monotonic()
                 self._consul_ahead_since = min(self._consul_ahead_since, now)

@@ -47,8 +47,8 @@ class Disk:
         candidates: Descriptions of the disks that were considered when none was configured.
         current_filesystem: The type and source of the file system that currently holds the mount point.
         absent: The node's error message if the configured disk does not exist.
-        dispensable: Whether no disk was configured, and Docker's data should stay where it is: the host has no empty
-            disk, or its Docker already has a data directory.
+        dispensable: Whether the node can do without a second disk. This applies only if none was configured, and the
+            host has no empty disk or Docker already has a data directory.
     """
 
     device: str = ""

@@ -22,9 +22,9 @@ THIN_POOL = "lv:thinpool"
 BTRFS = "btrfs:docker"
 XFS = "xfs:docker"
 
-#: Prevents the engine from starting if the disk is not mounted. It would fill the first disk and start without its
-#: containers. RequiresMountsFor waits for the mount if systemd generated a unit from fstab; the assertion always
-#: applies.
+#: Prevents the engine from starting if the second disk is not mounted. The engine would otherwise start without its
+#: containers and fill the first disk. RequiresMountsFor waits for the mount only if systemd generated a mount unit from
+#: fstab. AssertPathIsMountPoint works in either case.
 MOUNT_DROP_IN_FILE = "/etc/systemd/system/docker.service.d/swarmbook-disk.conf"
 MOUNT_DROP_IN = f"[Unit]\nRequiresMountsFor={MOUNT_POINT}\nAssertPathIsMountPoint={MOUNT_POINT}\n"
 
@@ -161,9 +161,10 @@ def filesystem_device(layout: Layout, disk: str, bare: bool) -> Script:
     return _resolved_device(disk) if bare else _partition(disk)
 
 
-# Scripts that create a file system unless a complete one exists. mkfs.btrfs writes its magic number last. mkfs.xfs
-# writes it first, and sets a flag at byte 126 until it finishes. Without -f, both refuse a device with any signature.
-# -K skips the discard, which can exceed any timeout on a disk of several terabytes.
+# Scripts that create a file system unless a complete one exists. A btrfs signature proves that mkfs finished, because
+# mkfs.btrfs writes it last. mkfs.xfs writes its signature first, so the script also reads the "in progress" flag at
+# byte 126. Without -f, both programs refuse a device that has any signature. -K skips discarding blocks, which can
+# exceed any timeout on a disk of several terabytes.
 _MAKE_BTRFS = """device=@!{device}; [ "$(blkid -p -o value -s TYPE "$device")" = btrfs ] || mkfs.btrfs -q -K -L docker "$device\""""
 _MAKE_XFS = """device=@!{device}; made() { [ "$(blkid -p -o value -s TYPE "$device")" = xfs ]; }
 if made && [ "$(od -An -tu1 -j126 -N1 "$device" | tr -d " ")" = 1 ]; then mkfs.xfs -q -K -f -L docker "$device"; else made || mkfs.xfs -q -K -L docker "$device"; fi"""
@@ -242,7 +243,7 @@ systemctl daemon-reload""",
     if how == "mount":
         script.append(sh("mount @{at}", at=MOUNT_POINT))
     elif how == "remount":
-        # Unmount and mount if the engine is stopped, because a remount cannot enable quotas. Under a running engine,
+        # A remount cannot enable quotas, so unmount and mount again if the engine is stopped. If the engine is running,
         # only remount.
         script.append(
             sh(

@@ -18,13 +18,13 @@ PRINT_CLUSTER_NAME = sh("cat @{record} 2>/dev/null", record=_CLUSTER_RECORD)
 #: Deletes a node's cluster record, so that another cluster can use the node.
 RELEASE_NODE = sh("rm -f @{record}", record=_CLUSTER_RECORD)
 
-#: Prints the fact ``ownership``: ``foreign`` for a swarm that is not the cluster's, ``unrecorded`` for the cluster's
-#: swarm without a record, and nothing for the recorded swarm or no swarm.
+#: Prints the fact ``ownership``: ``foreign`` if the node is in another swarm, or ``unrecorded`` if it is in the
+#: cluster's swarm but has no record of that. The fact is empty if the node is in the recorded swarm or in no swarm.
 #:
 #: The node's swarm certificate contains the swarm's ID. Unlike ``docker info``, it also identifies the swarm on a
-#: worker, without a quorum, and when the engine is locked or stopped. Without a record, the drop-in decides, because it
-#: is written only to an engine that is in no swarm. A swarm that was formed by hand, as notebook 03 shows, belongs to
-#: the cluster once Consul is deployed on it.
+#: worker, without a quorum, and when the engine is locked or stopped. If there is no record, swarmbook's drop-in for
+#: docker.service proves ownership, because swarmbook installs it only on an engine that is in no swarm. A swarm that
+#: was formed by hand, as notebook 03 shows, belongs to the cluster once Consul is deployed on it.
 SWARM_OWNERSHIP = sh(
     """{ crt=@{data}/@{crt}
 [ -e "$crt" ] || ! systemctl is-active -q docker.service || crt=$(docker info -f '{{.DockerRootDir}}' 2>/dev/null)/@{crt}
@@ -55,8 +55,8 @@ def claim(cluster: str, swarm_id: str = _NO_SWARM) -> Script:
 def record_new_swarm(cluster: str, init: Script) -> Script:
     """Return the script that creates a swarm and records its ID.
 
-    The ID is known only afterwards. The record is absent in between, so an interrupted run still recognizes the swarm
-    as its own.
+    The ID is known only once the swarm exists, so the old record is deleted first. If the run is interrupted, the next
+    run finds the swarm ``unrecorded`` instead of ``foreign``.
     """
     return sh(
         """@!{none} && rm @{record} || exit

@@ -1,8 +1,9 @@
 """Track the packages that swarmbook installs on a node.
 
-Packages that were already installed belong to the node's owner. The installation script itself records the difference
-between the package lists before and after. If a run is interrupted, a later run completes the record. It then counts
-only the packages that the package manager had planned to install, because the owner may have installed others since.
+Packages that were already installed belong to the node's owner. The installation script itself records which packages
+it added, by comparing the package lists before and after. If a run is interrupted, a later run completes the record.
+The later run counts only the packages that the package manager had planned to install, because the owner may have
+installed others in the meantime.
 """
 
 from __future__ import annotations
@@ -190,9 +191,10 @@ true""",
     return Probe(script, _parse_added_packages)
 
 
-#: Shell functions by family. `needed` prints each package in $all that a remaining package strictly depends on,
-#: followed by the name of that remaining package. This decides most cases without a simulated removal, which takes
-#: seconds. `beside` prints another package that removing its arguments would also remove or, with apt, install.
+#: Shell functions by distribution family. $all holds the packages to remove. `needed` prints each of them that a
+#: remaining package strictly depends on, followed by that remaining package. This settles most cases without a
+#: simulated removal, which takes seconds. `beside` simulates removing its arguments, and prints another package that
+#: would be removed too (or that apt would install).
 _DEPENDENCY_FUNCTIONS = {
     "debian": sh("""plain() { sed "s/:$(dpkg --print-architecture)\\$//"; }
 needed() { dpkg-query -W -f '${db:Status-Status} ${binary:Package} ${Pre-Depends}, ${Depends}\\n' | awk -v all="$(echo $all)" -v arch="$(dpkg --print-architecture)" '
@@ -216,7 +218,7 @@ beside() { LC_ALL=C rpm -e --test "$@" 2>&1 | sed -n 's/.* is needed by (install
 
 
 def removable_packages(family: str, packages: Iterable[str]) -> Probe[tuple[tuple[str, ...], Mapping[str, str]]]:
-    """Return the probe for the packages that can be removed safely, and for a dependent of each other package."""
+    """Return a probe that lists the safely removable packages, and maps each of the rest to a package that needs it."""
     script = sh(
         """@!{beside}
 aside=$(mktemp -d) && trap 'rm -rf "$aside"' EXIT || exit 1
@@ -294,8 +296,8 @@ def packages_to_keep(added: AddedPackages, engine: Iterable[str], why: str) -> d
     return reasons
 
 
-#: Removes packages with apt. Removing docker.io leaves a script behind that a later purge would run, deleting the
-# engine's data directory. That script is deleted too, unless it existed before the removal.
+#: Removes packages with apt. Removing docker.io leaves behind a script that would delete the engine's data directory in
+#: a later purge. That script is therefore deleted, unless it existed before the removal.
 _APT_REMOVE = sh("""nuke=/var/lib/docker/nuke-graph-directory.sh
 [ ! -e $nuke ] || nuke=
 DEBIAN_FRONTEND=noninteractive apt-get remove -y -q -- $all || exit

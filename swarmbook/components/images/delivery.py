@@ -49,7 +49,8 @@ def image_of(book: Book, name: str) -> str:
 def deployed_image(book: Book, name: str) -> str:
     """Return the tag of the image that the cluster runs, even if the parameters specify another recipe.
 
-    Use this when any image on the nodes will do: a read-only notebook may be opened with different parameters.
+    Use this function when any image that is already on the nodes is good enough. A read-only notebook, for example, may
+    be opened with parameters that differ from the deployed ones.
     """
     return current_tag(book.cluster.folder, name) or image_of(book, name)
 
@@ -129,7 +130,8 @@ def architecture_to_emulate(book: Book, builder: Engine) -> str:
 def _find_or_build(book: Book, names: Iterable[str], engines: Mapping[str, Engine]) -> dict[str, tuple[str, Engine]]:
     """Find or build each image, and return its tag and an engine that has it.
 
-    An image that the cluster already runs is not rebuilt, because a rebuild would differ. Workers are searched last.
+    An image that the cluster already runs is not rebuilt, because the new build would not be identical. Workers are
+    searched last.
     """
     recipes = {name: recipe_of(book.params, name) for name in names}
     local_running = local_engine()

@@ -1,11 +1,11 @@
 """Copy images from a swarm manager to the other nodes.
 
-This keeps the upload from this computer the same for three nodes as for fifty. During the transfer, the manager runs a
-temporary SSH server on its private address, with a temporary key, that allows only ``docker save`` of these images. The
-host's own SSH server, users and keys are unchanged.
+This computer then uploads the same amount of data for fifty nodes as for three. During the transfer, the manager runs a
+temporary SSH server on its private address. The server uses a temporary key, and allows only ``docker save`` of these
+images. The host's own SSH server, users and keys are unchanged.
 
-Workers are never used as a source, because an archive can contain additional images under any name. A manager can
-already run anything on every node.
+Workers are never used as a source, because a compromised worker could add images of any name to the archive. Using a
+manager adds no risk, because a manager can already run anything on every node.
 """
 
 from __future__ import annotations
@@ -78,8 +78,8 @@ def _serve(
 ) -> list[str]:
     """Serve the images to one group of targets, and return those that received them."""
     address = book.node(source).private_address
-    # Use a separate server, because the one on port 22 may refuse these logins. Each target's key allows only this
-    # command.
+    # Start a separate SSH server, because the host's own may refuse these logins. Each target's key can run only
+    # `docker save`.
     serve = sh(
         """cd @{folder}
 printf 'restrict,command="docker save %s" %s\\n' @{lines} > takers

@@ -26,7 +26,7 @@ from swarmbook.state.pki import Purpose
 LOGIN = "swarmbook_watch"
 #: The folder on each node that holds the node's identity for its exporter.
 FOLDER = "/etc/swarmbook/watch"
-#: The folder in which notebook 04 puts Consul's CA, for clients of the node's agent.
+#: The folder where notebook 04 puts Consul's CA certificate, with which containers verify the node's Consul agent.
 _CONSUL_CA = "/etc/swarmbook/consul/public"
 #: The path of the CA certificate for alert receivers. Go programs trust every certificate in /etc/ssl/certs.
 _ALERT_CA = "/etc/ssl/certs/swarmbook-alerts.pem"
@@ -122,8 +122,8 @@ def document(
 
     Args:
         tags: The images' tags, by name.
-        secrets: Full names: reads, registers, my-cnf, alertmanager.
-        configs: Full names: prometheus, rules, ca, and optionally alert-ca.
+        secrets: The swarm secrets' full names, under the keys reads, registers, my-cnf and alertmanager.
+        configs: The swarm configs' full names, under the keys prometheus, rules, ca and optionally alert-ca.
     """
 
     def service(image: str, deploy: Mapping[str, Any], **more: Any) -> dict[str, Any]:

@@ -1,7 +1,7 @@
 """Silence notifications during planned work.
 
-A silence is a metric on every node, which Alertmanager's inhibit rules obey. Alertmanager's own silences would be lost
-when it moves to another node, as it does during a rolling restart.
+A silence is published as a metric on every node, and triggers Alertmanager's inhibit rules. Alertmanager's built-in
+silences are not used, because they are lost when it moves to another node, as in a rolling restart.
 """
 
 from __future__ import annotations

@@ -78,7 +78,7 @@ class Server:
 def connect_through_pipe(
     host: Host, command: Sequence[str], name: str, timeout_s: float, user: str = "root"
 ) -> Iterator[Server]:
-    """Log in through a command on a node that connects its standard streams to a server's Unix socket."""
+    """Log in to a server through ``command``, which runs on the node and relays stdin and stdout to the Unix socket."""
     connection = pymysql.connect(
         user=user,
         autocommit=True,

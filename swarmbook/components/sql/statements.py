@@ -32,7 +32,7 @@ class UnterminatedStatement(ValueError):
 
 @dataclass(frozen=True)
 class Statement:
-    """A statement without its delimiter, and the comments before it."""
+    """A statement and the comments that precede it. The delimiter is not included."""
 
     data: bytes
     comments: bytes = b""
@@ -59,7 +59,7 @@ class Statement:
 
 
 def split(chunks: Iterable[bytes]) -> Iterator[Statement]:
-    """Split a script as the mariadb client does. The last item has only the final comments.
+    """Split a script as the mariadb client does. The last item is an empty statement with any trailing comments.
 
     Example:
         >>> [each.data for each in split([b"DO ';'; -- one\\nDELIMITER //\\nDO 1; DO 2//"])]

@@ -60,7 +60,7 @@ class Target:
         self.server.rows("REPLACE INTO swarmbook.journal (id, entry) VALUES (%s, %s)", id, json.dumps(entry))
 
     def definer(self, database: str, old: str = "") -> str:
-        """Choose a definer: the account named like the old definer, the application's account, or another owner."""
+        """Choose a definer among the database's owners. Prefer the old definer's name, then the application's user."""
         owners = [str(user) for (user,) in self.server.rows(_DATABASE_OWNERS_QUERY, database)]
         for user in (old, self.book.params.mariadb_user, *owners):
             if user in owners:

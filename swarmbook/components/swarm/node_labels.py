@@ -1,7 +1,7 @@
 """Label the nodes that are ready for a stack's global services.
 
-Without the label, the swarm would repeatedly try to start the services on a node as soon as it joins, long before the
-image arrives. Each attempt attaches and detaches the overlay, which disturbs the overlay checks of notebook 06.
+If the services did not require the label, the swarm would keep trying to start them on a newly joined node, long before
+their image arrives. Each attempt attaches and detaches the overlay, which disturbs the overlay checks of notebook 06.
 """
 
 from __future__ import annotations

@@ -118,12 +118,12 @@ def secret_base(name: str) -> str:
 def replaced_secrets(existing: Iterable[str], desired: Iterable[str], bases: Iterable[str] = ()) -> tuple[str, ...]:
     """List the swarm secrets that have been replaced.
 
-    Their contents should not remain in the managers' logs.
+    The caller removes them, so that their contents do not remain in the managers' Raft logs.
 
     Args:
-            existing: The names of the existing secrets.
-            desired: The full names of the secrets in use.
-            bases: Names, without the hash, that earlier versions used and that have no successor.
+        existing: The names of the existing secrets.
+        desired: The full names of the secrets in use.
+        bases: The names, without the hash, of secrets that only earlier versions used.
     """
     desired = set(desired)
     own_bases = {*map(secret_base, desired), *bases}

@@ -187,7 +187,7 @@ def list_nodes(book: Book, manager: str) -> tuple[SwarmNode, ...]:
 def _inactive_error(names: list[str], local: Mapping[str, LocalSwarmState]) -> WorldError:
     """Build the error for nodes that belong to a swarm but are not active in it.
 
-    Leaving the swarm would destroy state that can still be repaired.
+    The error does not suggest leaving the swarm, because leaving would destroy state that can still be repaired.
     """
     locked = all(local[name].state is SwarmState.LOCKED for name in names)
     return WorldError(
