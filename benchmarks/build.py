@@ -3,9 +3,11 @@
 Usage: python -m benchmarks.build [--nodes 3 5 7] [--repeat N] [--profile] [--floor] [--out bench-results/]
 
 Runs the real command line on temporary clusters, and cancels each one afterwards, even after a failure or Ctrl-C.
-Writes OUT/bench.json and OUT/bench.svg. For each size, OUT/profile-N.svg and OUT/profile-N-again.svg plot this
-computer's CPU use above the steps and hosts, and a JSON file next to each has the figures per host and step. After
-`make prune`, it also measures a run that builds the images. A missed target is reported, but is not a failure.
+Writes OUT/bench.json and OUT/bench.svg. For each size, OUT/profile-N.svg (first run) and OUT/profile-N-again.svg
+(second run) plot this computer's CPU use, the steps and the calls to each host over time. A JSON file next to each
+plot has the figures per host and step.
+
+After `make prune`, the benchmark also measures a run that builds the images. A missed target is not a failure.
 """
 
 from __future__ import annotations
@@ -54,11 +56,11 @@ class RunTimings:
         kernel_seconds: The time spent waiting for kernels to start.
         import_seconds: The time in the notebooks' bootstrap cells.
         step_seconds: The time in the notebooks' steps.
-        bound_seconds: The lower bound for the same work, with all cores always busy.
+        bound_seconds: The shortest possible duration: the run's CPU time divided by the number of cores.
         phases: The seconds of each notebook, in order.
         costs: Each notebook's seconds outside its steps: kernel, imports, papermill and saving.
         memory_gib: The largest drop in the computer's available memory.
-        late_seconds: The longest final polling interval of any wait.
+        late_seconds: The longest time by which polling may have delayed the end of a wait.
     """
 
     wall_seconds: float
@@ -232,8 +234,8 @@ def warm_up(out: Path, *, verbose: bool) -> RunTimings | None:
         began = time.time()
         with new_lab(3) as lab:
             cold = run(lab, "3 nodes, cold start")
-        # Count the run as cold only if it built every image. An engine that was merely stopped may have had them
-        # already.
+        # The run was a cold start only if it built every image. If the Docker engine was stopped before the run, it may
+        # have held images that the check above could not see.
         if all(image.created >= int(began) for image in labelled_images(ensure_engine(), LABEL)):
             _save_median_profile([cold], out / "profile-cold", verbose=verbose)
             fresh = cold.measured

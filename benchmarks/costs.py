@@ -62,7 +62,7 @@ class Work:
     Args:
         seconds: The interval's length; for a host, the time during which a call to it was in progress.
         cpu_s: The CPU time of all cores.
-        sent: Bytes, as in :class:`benchmarks.sampler.Sample`.
+        sent: The bytes sent to the lab's machines; see :class:`benchmarks.sampler.Sample`.
         logins: The number of SSH logins.
         ssh: The number of SSH round trips: commands and polls.
         docker: The number of calls to an engine's API.
@@ -111,7 +111,7 @@ class Profile:
         cores: The number of this computer's cores.
         whole: The total.
         steps: Each step's cost, in order.
-        late_s: For each wait, the maximum delay between its condition becoming true and its end.
+        late_s: For each wait, the longest time by which polling may have delayed its end.
     """
 
     cores: int

@@ -42,8 +42,8 @@ from swarmbook.state.cluster import Cluster
 from tests.unit.ssh.test_probe_answers import ANSWERS, probe_of
 from tools.lab import Lab, columns, interrupt, machine, new_lab
 
-#: The folders in tests/unit/answers for the probes that phases 02, 03, 04 and 06 run on every node of an unchanged
-#: cluster.
+#: The folders in tests/unit/answers that hold the recorded probe answers. Phases 02, 03, 04 and 06 run these probes on
+#: every node of an unchanged cluster.
 PROBE_FOLDERS = ("disk", "engine", "swarm", "consul", "overlay")
 
 
@@ -149,7 +149,7 @@ def recorded_answers() -> dict[str, tuple[Probe[Any], str]]:
 def time_probes(hosts: int, delay_s: float) -> dict[str, float]:
     """Log in to simulated hosts, and run every probe on them.
 
-    ``work_s`` is the runner's own CPU time. The rest of the time is the hosts' delay and the CPU used to simulate them.
+    In the result, ``work_s`` is the runner's own CPU time. The remaining time is spent in the simulated hosts.
     """
     probes = recorded_answers()
     answers = {script: answer for script, (_, answer) in probes.items()}

@@ -48,7 +48,7 @@ def _drill(lab: Lab, fault: str, seed: int) -> dict[str, float]:
 
 
 def _drills(labs: Sequence[Lab], faults: Sequence[str], repeat: int) -> list[dict[str, str]]:
-    """Inject each fault into the labs in turn. Return each lab's write pauses and recovery times: median (all)."""
+    """Inject each fault into each lab, and return the write pauses and recovery times as ``MEDIAN [VALUES]``."""
     figures: list[dict[str, str]] = [{} for _ in labs]
     for fault in faults:
         rounds = [[_drill(lab, fault, seed) for lab in labs] for seed in range(1, repeat + 1)]
@@ -60,7 +60,7 @@ def _drills(labs: Sequence[Lab], faults: Sequence[str], repeat: int) -> list[dic
 
 
 def _build(stack: contextlib.ExitStack, source: Path) -> Lab:
-    """Build a lab with the endpoint from a checkout. The stack removes it."""
+    """Build a lab and its endpoint from the checkout ``source``. Closing ``stack`` removes the lab."""
     lab = stack.enter_context(new_lab(3, source))
     lab.params.write_text(yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | _ENDPOINT), "utf-8")
     lab.run()

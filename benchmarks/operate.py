@@ -207,7 +207,7 @@ def measure_proxy(lab: Lab, repeat: int) -> dict[str, list[float]]:
         writer = nodes[current_writer(book)]
         login, authority = login_of(book), book.authority(Purpose.DATABASE)
         client = issue_operator_certificate(authority)
-        # Use the node's own address. A published lab port would add a copy through this computer's engine.
+        # Use the node's own address. A published port would add a hop through this computer's Docker engine.
         ports = {"endpoint": _PORTS["endpoint_writer_port"], "member": _PORTS["mariadb_port"]}
         routes = {route: Endpoint(writer.private_address, port) for route, port in ports.items()}
     folder = Path(tempfile.mkdtemp(prefix="swarmbook-sysbench-"))
@@ -238,7 +238,7 @@ def measure_proxy(lab: Lab, repeat: int) -> dict[str, list[float]]:
 
 
 def _sysbench(file: Path, verb: str) -> str:
-    # sysbench does not read a script's own options from the file.
+    # sysbench does not read the Lua script's options (--tables, --table-size) from the configuration file.
     command = ["sysbench", f"--config-file={file}", f"--tables={_TABLES}", f"--table-size={_ROWS}", "oltp_read_write", verb]  # fmt: skip
     # Retry, because sysbench's threads load a plugin concurrently, and a thread may fail with "already loaded".
     for _ in range(5):

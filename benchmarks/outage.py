@@ -2,11 +2,11 @@
 
 Usage: python -m benchmarks.outage [--nodes 3] [--repeat 5] [--out bench-results/]
 
-Builds a temporary lab. In the `power` scenario, the machines come back in random order. The time is also measured from
-the last engine's start, because a machine's boot time does not depend on swarmbook. The `recover` scenario suspends
-automatic recovery, and times `swarmbook recover`.
+Builds a temporary lab. In the `power` scenario, the machines come back in random order. Recovery is timed from
+power-on, and also from the start of the last Docker engine, because boot time does not depend on swarmbook. The
+`recover` scenario suspends automatic recovery, and times `swarmbook recover`.
 
-Writes OUT/outage.json after each round. Slow results are not failures, but a missing row is.
+Writes OUT/outage.json after each round. The benchmark fails if a database row is lost, but not if it is slow.
 """
 
 from __future__ import annotations
@@ -97,7 +97,7 @@ def on_each_node(names: Sequence[str], ask: Callable[[str], float]) -> dict[str,
 
 
 def wait_until_serving(book: Book, machines: Machines) -> float:
-    """Wait until all members are Synced in one primary component, and return the time at which they were."""
+    """Wait until all members are Synced in one primary component, and return the time when that happened."""
     nodes = book.params.members()
 
     def accept(output: str) -> bool:

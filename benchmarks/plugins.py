@@ -13,7 +13,8 @@ import subprocess
 
 from tools.lab import columns
 
-#: Each query, and how often it is sent. A late semicolon is the worst case, because the whole query is tokenized.
+#: Each query, and how many times it is sent. A query with a semicolon near its end is the worst case, because the
+#: whole query must be tokenized.
 _QUERIES = {
     "SELECT by primary key": ("SELECT v FROM t WHERE id = 1", 50_000),
     "INSERT of 1 MB with a semicolon at its end": ("INSERT INTO sink VALUES " + "('abcdefg')," * 87_000 + "(';')", 20),

@@ -165,8 +165,8 @@ class BaselineCluster:
         for number, node in enumerate(self.nodes):
             # Join by IP address. With seven nodes, one node often failed to resolve the first member's name.
             peers = self.on(self.nodes[0], "docker exec g1 hostname -i") if number else ""
-            # A joiner may fail and succeed on its second start. Without a restart policy, the whole measurement would
-            # be lost.
+            # A joining member sometimes succeeds only on its second start. The restart policy keeps that from failing
+            # the whole measurement.
             run = f"docker run -d --restart=on-failure --network=db --name=g{number + 1} --hostname=g{number + 1} --entrypoint=bash {self.galera} -s"
             # Pass the script as an argument, because a detached container gets no stdin.
             self.on(node, f"{run.removesuffix(' -s')} -c \"$(cat)\" galera '{peers}'", given=_START_MEMBER_SCRIPT)

@@ -3,7 +3,8 @@
 Usage: python -m benchmarks.rounds [--rounds 1000 20000] [--repeat 5]
 
 The scheduler, restic and the append-only server are real; the member is idle and simulated. Earlier rounds are written
-directly in restic's file format, because restic would take a second for each. The open shard is nearly full.
+directly in restic's file format, because restic would take a second for each. The repository shard that receives
+new snapshots is nearly full.
 """
 
 from __future__ import annotations

@@ -36,7 +36,7 @@ class Sample:
 
 
 def read_cpu(stat: str, ticks: int) -> float:
-    """Return the total CPU time from the text of /proc/stat, excluding niced processes, which yield to the run.
+    """Return the total CPU time from the text of /proc/stat, excluding low-priority (niced) processes.
 
     ``ticks`` is the number of clock ticks per second.
     """
@@ -65,7 +65,8 @@ def cpu_file(cgroups: str, container: str) -> Path:
     groups = {name: path for _, names, path in lines for name in names.split(",")}
     # Cgroup v1 has the cpuacct controller, and cgroup v2 has cpu.stat.
     controller, file = ("cpuacct", "cpuacct.usage") if "cpuacct" in groups else ("", "cpu.stat")
-    above, _, below = groups[controller].partition(container)  # systemd moves itself into a child cgroup
+    # Cut the path at the container's own cgroup, because systemd in the container moves itself into a child cgroup.
+    above, _, below = groups[controller].partition(container)
     return Path(f"/sys/fs/cgroup/{controller}/{above}{container}{below.partition('/')[0]}/{file}")
 
 

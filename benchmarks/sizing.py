@@ -81,7 +81,7 @@ def _write_client_files(lab: Lab) -> None:
 
 def sysbench(folder: Path, rows: int, verb: str, *options: str) -> str:
     """Run a command of oltp_read_write with the options in ``folder``, and return its output."""
-    # Uniform access reads all of the data. The default distribution would fit into a small buffer pool.
+    # Uniform access reads all of the data. With the default distribution, the hot rows would fit a small buffer pool.
     command = [
         "sysbench", "--config-file=sysbench.cnf", f"--tables={_TABLES}", f"--table-size={rows}", "--rand-type=uniform",
         *options, "oltp_read_write", verb,
@@ -98,7 +98,7 @@ def _configure(lab: Lab, params: Mapping[str, Any], *options: str) -> None:
 
 
 def _warm_up(lab: Lab, rows: int) -> dict[str, int]:
-    """Load the tables into the buffer pool, run the workload briefly, and return the writer's sizes."""
+    """Load the tables into the buffer pool, run the workload briefly, and return the writer's size settings."""
     with Book("", load_params(lab.params)) as book:
         for table in range(1, _TABLES + 1):
             name = f"{book.params.mariadb_database}.sbtest{table}"
@@ -112,7 +112,7 @@ def measure(lab: Lab, gb: float, repeat: int, seconds: int) -> dict[str, dict[st
     """Build the cluster, load the data, and return each configuration's sizes and transactions per second."""
     shipped = yaml.safe_load((ROOT / "params" / "generic.yaml").read_text("utf-8"))
     profile = yaml.safe_load(lab.params.read_text("utf-8")) | {key: shipped[key] for key in _PROFILE_KEYS}
-    # sysbench's threads fail when they load the ed25519 plugin at the same time.
+    # Use mysql_native_password, because sysbench's threads fail when they load the ed25519 plugin at the same time.
     profile |= {"endpoint_writer_port": _PORT, "mariadb_password_plugin": "mysql_native_password"}
     profile["lab_disk_gb"] = 20 + math.ceil(5 * gb)
     configurations = {PROFILE: profile, TUNED: profile | tuned_settings(gb)}

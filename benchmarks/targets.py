@@ -21,7 +21,7 @@ MAX_SECOND_RUN_S: Mapping[int, float] = {3: 5.0, 7: 8.0}
 MAX_NOTEBOOK_OVERHEAD_S = 0.5
 #: The target duration of a three-node build without cached images, in seconds.
 MAX_COLD_BUILD_S = 90.0
-#: The target maximum of a wait's final polling interval, in seconds.
+#: The target for the longest time by which polling may delay the end of a wait, in seconds.
 MAX_POLLING_DELAY_S = 0.2
 
 

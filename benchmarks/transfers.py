@@ -2,10 +2,14 @@
 
 Usage: python -m benchmarks.transfers [--gb 2] [--transactions 720000] [--repeat 3] [--out bench-results/]
 
-Builds a temporary lab with the given amount of data. `by hand` streams a backup from one member to another over TLS,
-as Galera does, and prepares it there. `SST` restores a member that has lost its data. `IST` updates a member whose
-machine was off while the transactions were committed; 720,000 is an hour of the sample application here. Both are
-timed in the member's own log, from its start until it is Synced.
+Builds a temporary lab with the given amount of data, and times three methods:
+
+- `by hand` streams a backup from one member to another over TLS, as Galera does, and prepares it there.
+- `SST` restores a member that has lost its data.
+- `IST` updates a member whose machine was off while the transactions were committed. The default of 720,000
+  transactions equals one hour of the sample application.
+
+SST and IST are timed from the member's own log, from its start until it is Synced.
 
 Writes OUT/transfers.json after each round. Slow results are not failures.
 """
@@ -38,7 +42,7 @@ from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
 
 #: The number of connections that write while a member is down.
 _WRITERS = 16
-#: Transactions per batch. The Docker client times out on a command that prints nothing for minutes.
+#: Transactions are committed in batches, because the Docker client times out if a command prints nothing for minutes.
 _TRANSACTIONS_PER_BATCH = 48_000
 _PORT = 4555
 _SOCAT_TLS_OPTIONS = "cert=$t/cert.pem,key=$t/key.pem,cafile=$t/ca.pem,verify=1"

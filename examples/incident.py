@@ -166,7 +166,7 @@ def chart(events: pandas.DataFrame, span: Span) -> str:
     parts += [text_at("ink", 16, 63 + 34 * number, lane[:13]) for number, lane in enumerate(lanes)]
     for event in events.itertuples():
         left, right = x_of(event.start.timestamp()), x_of(event.end.timestamp())
-        # A writer change follows a view change within seconds, so each kind gets half of the lane.
+        # Draw writer changes below view changes. They happen within seconds of each other, and would overlap.
         y = 46 + 34 * lanes.index(event.source) + 12 * (event.kind == "writer")
         size = {"width": max(round(right - left, 1), 3), "height": 24 if event.kind in ("gap", "alert", "run") else 12}
         parts.append(tag("rect", tag("title", event.detail), class_=_COLOURS[event.kind], x=left, y=y, **size))

@@ -1,8 +1,8 @@
 """A pairwise parameter matrix: every pair of values of any two parameters occurs in at least one row.
 
 The values come from the schema: every choice of a literal, both booleans, and a number's default and bounds. Strings
-and lists use the examples below, and a new parameter without an example fails. A value that depends on another
-parameter is symbolic (such as ``all`` nodes), so that no row contradicts itself.
+and lists use the examples below, and a new parameter without an example raises an error. A value that depends on
+another parameter is a placeholder, such as ``all`` for the row's nodes, so that no row contradicts itself.
 """
 
 from __future__ import annotations
@@ -132,7 +132,7 @@ PORTS = {
     "docker_api_port": [2376, 2399], "consul_https_port": [8501, 65535], "mariadb_port": [0, 3306],
     "endpoint_writer_port": [0, 3307], "endpoint_reader_port": [0, 3308],
 }  # fmt: skip
-#: The parameters that can vary on a small lab without a registry. The live sample uses defaults for the others.
+#: The parameters that tools/matrix.py varies. They work on a small lab without a registry.
 LAB = {
     "firewall", "datacenter", "instance_type", "dns_search_domain", "log_max_size", "log_max_files", "docker_api_port", "swarm_autolock",
     "consul_https_port", "overlay_network", "mariadb_cluster_name", "mariadb_version", "galera_nodes", "mariadb_port", "mariadb_clients", "mariadb_data_path",

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[1]
-#: The lock files to audit. Both include the packages of the `run` lock.
+#: The lock files to audit. The `run` lock file is omitted, because both of these include its packages.
 LOCKS = ("dev", "book")
 #: Known vulnerabilities that do not affect swarmbook: the ID, and the reason.
 ACCEPTED_VULNERABILITIES: Mapping[str, str] = {}

@@ -50,7 +50,7 @@ class Failed(Exception):
     def __init__(self, command: str, code: int, output: str) -> None:
         lines = output.rstrip().splitlines()
         tail = lines[-_OUTPUT_TAIL_LINES:]
-        # The nodes' logs follow the error, and may push it out of the last lines.
+        # Look for the error separately, because the node logs printed after it can fill the whole tail.
         first = next((number for number, line in enumerate(lines) if line.lstrip().startswith("where: ")), 0)
         error = lines[max(first - 1, 0) : first + 4] if 0 < first < len(lines) - len(tail) else []
         said = "\n".join(f"  {line}" for line in [*error, *(["..."] if error else []), *tail])
@@ -89,7 +89,8 @@ class Lab:
         self.calls = self.home / "calls.jsonl"
         base = yaml.safe_load((source / "params" / "lab.yaml").read_text("utf-8"))
         names = [f"sw{i}" for i in range(1, nodes + 1)]
-        # Use the same Consul version on every computer. A swarm with workers must select Debian's version explicitly.
+        # Use Debian's Consul, so that every computer runs the same version. A swarm with workers accepts Debian's
+        # Consul only if it is selected explicitly.
         own = {"cluster": self.name, "nodes": names, "swarm_managers": self.managers, "consul_source": "debian"}
         self.params.write_text(yaml.safe_dump({**base, **own}, sort_keys=False), "utf-8")
 

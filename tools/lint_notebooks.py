@@ -255,7 +255,7 @@ def _check_steps(phase: str, cells: list[Cell]) -> Findings:
 
 
 def _check_explore_cells(cells: list[Cell]) -> Findings:
-    """Check the cells that the reader runs to explore. The tag ``bootstrap`` keeps a cell out of the record's steps."""
+    """Check the tags, content and position of the optional ``explore`` and ``inspect`` cells."""
     for cell in cells:
         if cell.kind == "markdown" and re.search(r"To look at.*\s+```sh", cell.source):
             yield cell.number, "a “To look at” command belongs in a code cell tagged `bootstrap` and `inspect`"

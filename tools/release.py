@@ -1,6 +1,8 @@
 """Make a release: version and changelog, wheel, source, lock, bill of materials, site, hashes, signature, commit and tag.
 
-Usage: make release [VERSION=1.2.3] [SIGNING_KEY=FILE]     Nothing is published; the output ends with the commands.
+Usage: make release [VERSION=1.2.3] [SIGNING_KEY=FILE]
+
+Nothing is published. The output ends with the commands that publish the release.
 
 The release is built in a temporary worktree, and test-installed from a local index with pipx and uvx. The commit, the
 tag and ``dist/`` are created only if that succeeds.

@@ -85,7 +85,7 @@ def run_jobs(jobs: Sequence[Job], at_once: int, report: Callable[[str], None]) -
                 text=True,
                 encoding="utf-8",
                 errors="replace",
-                # Keep Ctrl-C from reaching the job directly, because this process forwards the signal exactly once.
+                # Keep Ctrl-C from reaching the job directly. This process forwards it, so the job would get it twice.
                 start_new_session=True,
             )
             running.add(process)

@@ -51,8 +51,8 @@ def save_notebook(nb: Any, path: Path) -> None:
         WorldError: The notebook could not be written. The previous version is intact.
     """
     # Mask the whole notebook again, to cover sources, parameters and outputs that bypassed the message filter. Keys are
-    # not masked, because they are the notebook's structure. The schema check of nbformat.write is skipped, because a
-    # notebook is saved about 10 times.
+    # not masked, because they define the notebook's structure. nbformat.write is not used, because it would
+    # validate the schema on each of a notebook's roughly 10 saves.
     masked = nbformat.from_dict(mask_data(nb, keys=False))
     text = str(nbformat.v4.writes_json(masked)) + "\n"
     try:
@@ -333,8 +333,7 @@ class Execution:
     async def interrupt_cell(self, task: asyncio.Future[Any]) -> None:
         """Interrupt the cell so that its ``finally`` runs, and wait a bounded time for it."""
         assert self.kernel is not None
-        # The interrupt may have no effect, because ipykernel drops an interrupt that arrives before the cell has
-        # started.
+        # Wait for the cell to start first, because ipykernel drops an interrupt that arrives earlier.
         with contextlib.suppress(asyncio.TimeoutError):
             await asyncio.wait_for(self.cell_begun.wait(), 1.0)
         await self.kernel.interrupt()
@@ -359,7 +358,7 @@ class Execution:
                 cell.outputs.insert(0, _error(error.ename, f"the cell exited the notebook: {error.evalue}"))
             return FAILED
         except DeadKernelError:
-            # The stop signal also killed the kernel, because it was sent to a whole process group or systemd unit.
+            # A stop signal that is sent to a whole process group or systemd unit also kills the kernel.
             if self.stop.requested:
                 cell.outputs.append(_error(*self.describe_failure(INTERRUPTED)))
                 return INTERRUPTED

@@ -21,8 +21,8 @@ from typing import Any
 from swarmbook.base.process import blocked_imports
 from swarmbook.model.registry import Kind, numbers_of
 
-#: The interval for polling the kernels, in seconds. Polling detects a kernel's exit even if the kernel's child process
-#: keeps the pipe open.
+#: Seconds between checks for exited kernels. An exit normally closes the kernel's pipe to this server, but polling is
+#: still needed because a child process of the kernel can keep that pipe open.
 _POLL_S = 1.0
 #: The poll interval for a kernel that has closed its pipe and is about to exit.
 _FAST_POLL_S = 0.01
@@ -33,8 +33,8 @@ def serve(preload: bool = True) -> None:
     # Garbage collection would only slow the imports down. Each kernel enables it again.
     gc.disable()
     if preload:
-        # Preload only the first phase, which takes about as long as the runner's own startup. Preloading all phases
-        # here would delay the first notebook.
+        # Import only the first phase's modules now, which takes about as long as the runner's own startup. Importing
+        # the modules of all phases would delay the first notebook.
         _preload_modules(numbers_of(Kind.BUILD)[0])
     # A headless notebook needs no debugger, and importing it takes a tenth of a second.
     with blocked_imports("debugpy"):

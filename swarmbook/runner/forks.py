@@ -30,7 +30,7 @@ _EXIT_TIMEOUT_S = 5.0
 class ForkServer:
     """The client side of the fork server. A request starts the server if it is not running.
 
-    ``env`` is the server's environment. Values that modules read from it at import time apply to every kernel.
+    ``env`` is the server's environment. All kernels inherit any values that modules read from ``env`` on import.
     With ``preload``, the server also imports the modules of the built-in notebooks.
     """
 

@@ -96,7 +96,7 @@ class InteractiveRecord:
         shell.display_pub.register_hook(self._on_display)
         atexit.register(self.close)
         if opening := next((source for _, source in self._remaining_steps if "open_book(" in source), ""):
-            # The cell that is running now opens the book and then uses it, so record that cell too.
+            # The current cell calls open_book and is also a step, so record it too.
             self._start_cell(opening)
 
     def _before_cell(self, info: Any) -> None:

@@ -48,9 +48,8 @@ _EXIT_WITH_RUNNER = "__import__('swarmbook.base.orphans', fromlist=['*']).exit_w
 DEFAULT_KERNEL = "python3"
 # Seconds that a kernel gets for its ``atexit`` functions and threads before it is killed.
 _EXIT_TIMEOUT_S = 12.0
-# The code that ends a kernel. Like a multiprocessing child, it does only this: join the threads, run the ``atexit``
-# functions, then call _exit. A full teardown of the interpreter and ipykernel's sockets would cost another 0.3 s per
-# notebook.
+# The code that ends a kernel. It only joins the threads, runs the ``atexit`` functions and calls _exit, as a
+# multiprocessing child does. Fully shutting down the interpreter and ipykernel's sockets would add 0.3 s per notebook.
 _EXIT_SCRIPT = """
 def _swarmbook_leave():
     import atexit, os, threading
@@ -397,7 +396,7 @@ class KernelPool:
 
 
 def _remove_stale_folders(base: Path) -> None:
-    """Remove the socket folders that killed runners left: the folders that are unlocked and more than a minute old."""
+    """Remove the socket folders of killed runners. A folder is stale if it is unlocked and more than a minute old."""
     for folder in base.glob(_FOLDER_PREFIX + "*"):
         with contextlib.suppress(OSError):
             if folder.is_symlink() or time.time() - folder.stat().st_mtime < 60:

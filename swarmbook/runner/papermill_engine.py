@@ -143,8 +143,8 @@ def _local_path(save_path: str | os.PathLike[str] | None, output_path: str | Non
         return None  # papermill itself writes to standard output or a URL, once, at the end
     from papermill.iorw import papermill_io
 
-    # Resolve a relative path against the original working directory, which papermill stores before it changes to its
-    # ``cwd``.
+    # Resolve a relative path against the original working directory. papermill saves that directory before it switches
+    # to the one in its ``cwd`` argument.
     return Path(getattr(papermill_io.get_handler(output_path), "_cwd", None) or os.getcwd(), output_path)
 
 

@@ -1,4 +1,4 @@
-"""Report a scheduled command's failure once, and again when it changes or ends."""
+"""Notify the hooks when a scheduled command starts to fail, fails differently, or succeeds again."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from swarmbook.runner.hooks import FORMAT, Hook, send_to_hooks
 def report_if_changed(
     hooks: Sequence[Hook], folder: Path, database: str, command: str, problem_id: str, message: str, timeout_s: float
 ) -> list[str]:
-    """Call the hooks if the problem differs from that of the previous call, and return a line for each failed hook.
+    """Call the hooks if ``problem_id`` has changed since the last call. Return a message for each hook that failed.
 
     Args:
         folder: The cluster's folder, in which the previous problem is stored.

@@ -49,8 +49,8 @@ from swarmbook.runner.kernels import DEFAULT_KERNEL, WARM_UP_SCRIPT, KernelPool,
 from swarmbook.runner.papermill_engine import register
 from swarmbook.runner.stop import StopSignals
 
-#: The errors that always stop a run. Later notebooks could not log in either, and sshd penalizes further attempts
-#: (PerSourcePenalties).
+#: Login errors stop a run even with ``continue_on_failure``. Later notebooks could not log in either, and sshd
+#: penalizes repeated attempts (PerSourcePenalties).
 _LOGIN_ERRORS = frozenset(code.value for code in (Code.LOGIN_REFUSED, Code.HOST_KEY_CHANGED, Code.KEY_GONE))
 
 
@@ -225,7 +225,7 @@ def _write_reports(folder: Path, console: Console) -> None:
         log.debug("pages of %s", folder, exc_info=True)
         console.note(f"the notebooks' pages could not be written: {error}")
     try:
-        # The signature covers the whole folder, including the report, so the report cannot show the signature.
+        # The report cannot show the signature, because the folder is signed later, with the report in it.
         write_report(folder, signature=SIGNATURE_PENDING)
         if RUN_FOLDER_NAME.fullmatch(folder.name):
             write_index(folder.parent)
@@ -249,8 +249,8 @@ def _injected_parameters(chapter: NotebookJob, cluster: str) -> dict[str, Any]:
     """Return the variables that papermill sets after the notebook's parameters cell."""
     stored, own = chapter.parameters, chapter.own
     if own is None:
-        # Inject the parameters that the notebook or its phase declares. Both are needed, because a notebook from an
-        # earlier release lacks the parameters that were added to its phase later.
+        # Inject the parameters that the notebook declares, plus those of its phase. A notebook from an earlier release
+        # does not declare the parameters that its phase has gained since.
         known = {*parameter_names(read_notebook(chapter.path), chapter.path), *phase_params(chapter.number)}
         return {key: to_injectable(value) for key, value in stored.items() if key in known}
     values = notebook_values(own, stored, cluster)

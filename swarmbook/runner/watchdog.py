@@ -1,8 +1,8 @@
 """Detect a kernel that is idle but has not reported its cell's result.
 
-An interrupt that reaches a kernel between two cells aborts the handling of a request, but not the process. The request
-or its reply is lost, and the kernel waits for the next request (observed in stress tests with ipykernel 7.4). Requests
-are handled in order, so a kernel that answers a later request has finished with the cell.
+If an interrupt reaches a kernel between two cells, the kernel can lose the next cell's request or its reply, and then
+wait idly (observed in stress tests with ipykernel 7.4). To detect this, the watchdog pings the kernel. A kernel handles
+requests in order, so an answer to a ping means that the cell is not running.
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ POLL_S = 0.25
 def poll_periodically(channel: Any) -> None:
     """Make a channel poll periodically while it waits for a message.
 
-    An output widget makes nbclient send to the kernel while it waits for the kernel's reply, through a ZeroMQ shadow
-    socket, which is a second handle to the same socket. ZeroMQ signals a message only once, and the send consumes that
-    signal, so the reply arrives but no thread wakes up (observed in one of seven runs of a cell with four such
-    widgets).
+    This works around a lost wake-up. For an output widget, nbclient sends messages while it waits for the kernel's
+    reply, using a second handle to the same ZeroMQ socket (a shadow socket). ZeroMQ signals an incoming message only
+    once, and a send can consume that signal. The reply then arrives, but no thread wakes up. This was observed in one
+    of seven runs of a cell with four output widgets.
     """
     get = channel.get_msg
 
@@ -65,7 +65,7 @@ class Watchdog:
             with contextlib.suppress(Empty):
                 await self._client.get_shell_msg(timeout=0)
                 self._idle_since = now
-        # Repeat the ping periodically, because a ping can be lost like the cell's request.
+        # Repeat the ping, because the kernel can lose a ping just as it can lose a cell's request.
         if now - self._last_request > PING_INTERVAL_S:
             self._last_request = now
             if self._client is None:

@@ -40,7 +40,7 @@ _SUPPORTED_KEYWORDS = frozenset(
 #: ProxyJump and ProxyCommand exclude each other: whichever appears first in the configuration applies.
 _PROXY_KEYWORDS = ("proxyjump", "proxycommand")
 _MAX_INCLUDE_DEPTH = 16  # OpenSSH's own limit for nested includes
-#: The maximum total size and number of files of a configuration, counting its included files.
+#: Limits on a configuration and all files that it includes: the total bytes, and the number of files.
 _MAX_BYTES, _MAX_FILES = 1 << 20, 1000
 _QUOTED = r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*["]"""
 _WORD = re.compile(rf"""#.*|(?P<word>(?:{_QUOTED}|\\['"\\ ]|[^\s'"])+)|(?P<open>['"])""")
@@ -225,7 +225,7 @@ def _evaluate_match(entry: HostConfig, arguments: list[str], where: str) -> tupl
             fold = str.lower if "host" in criterion else str  # unlike Host, Match ignores the case of host names
             holds = _matches_patterns(fold(facts[criterion]), fold(patterns).split(","))
         elif criterion in ("final", "canonical"):
-            # OpenSSH evaluates these conditions in a second pass over the file. This parser makes only one pass.
+            # These conditions are unsupported: they need a second pass over the file, and this parser makes only one.
             unknown = f"Match {' '.join(arguments)}"
             continue
         else:

@@ -21,7 +21,7 @@ from swarmbook.ssh.channel import Output, Sink
 
 _PRINT_MARKER = 'echo "$0"; echo "$0" >&2; exec "$@"'
 _RUN_STDIN = 's=$(cat); (eval "$s") </dev/null; r=$?; echo "$0"; exit $r'
-#: `read` consumes one byte at a time, so the input after the first line remains for the script.
+#: Runs the script in the first input line. `read` does not read ahead, so the script receives the rest of the input.
 _RUN_FIRST_LINE = 'IFS= read -r s; s=$(printf %s "$s" | base64 -d); (eval "$s"); r=$?; echo "$0"; exit $r'
 
 
@@ -84,7 +84,7 @@ class Frame:
         return f"{self.mark}-end\n".encode()
 
     def extract(self, output: Output) -> tuple[LoginStage, Output]:
-        """Return how far the login got, and the command's output with the login shell's output removed.
+        """Return the stage that the login reached, and the command's output without the login shell's own text.
 
         If the command did not run, the login shell's output is returned instead.
         """
@@ -92,7 +92,7 @@ class Frame:
         if root in output.stdout:
             out = output.stdout.partition(root)[2]
             before_end, end, _ = out.rpartition(f"{self.mark}-end\n")
-            # Keep all of standard error after the marker, because the end marker is not printed there.
+            # Standard error has no end marker, so keep everything after its start marker.
             err = output.stderr.partition(root)[2] if root in output.stderr else output.stderr
             return LoginStage.ROOT, Output(output.exit, before_end if end else out, err)
         if logged_in in output.stdout:

@@ -66,8 +66,8 @@ DEFAULT_TIMEOUT_S = 60.0
 #: The slowest upload rate that is tolerated, in bytes per second. The timeout for a large file is computed from it.
 _MIN_UPLOAD_RATE = 64 << 10
 _NO_EXIT_STATUS = -1  # paramiko's status for a command that was ended by a signal or a lost connection
-#: The exit codes with which a shell or timeout(1) reports SIGINT, SIGKILL and SIGTERM. A race decides whether a killed
-#: command gives one of these or _NO_EXIT_STATUS.
+#: The exit codes that a shell or timeout(1) uses for SIGINT, SIGKILL and SIGTERM. Depending on timing, a killed command
+#: reports either one of these codes or _NO_EXIT_STATUS.
 _SIGNAL_EXITS = (130, 137, 143)
 
 
@@ -186,7 +186,7 @@ class Host:
             expected, actual = (f"{key.get_name()} {key.get_base64()}" for key in (error.expected_key, error.key))
             raise host_key_changed(name, user, endpoint, expected, actual, self._cluster.known_hosts) from None
         except paramiko.AuthenticationException as error:
-            # Read the server's banner, which is still available if the server closed the connection after sending it.
+            # paramiko keeps the server's banner even if the server has since closed the connection.
             banner = getattr(getattr(connection.client.get_transport(), "auth_handler", None), "banner", None) or b""
             raise key_refused(
                 name,

@@ -197,8 +197,8 @@ def scan_host_key(endpoint: Endpoint, timeout_s: float = 10, *, by: Any = None) 
 def load_pinned_keys(client: Any, file: Path, endpoint: Endpoint) -> None:
     """Load the pinned host keys for one address from a ``known_hosts`` file into a paramiko ``SSHClient``.
 
-    Other lines are skipped. paramiko compares each line with all earlier ones, which for a hundred hosts takes longer
-    than logging in to them.
+    Lines for other addresses are skipped for speed. paramiko's own loader compares each line with all earlier lines,
+    which for a hundred hosts takes longer than the logins.
 
     Raises:
         OSError: The file cannot be read.
@@ -238,8 +238,8 @@ def _no_host_key_error(
 ) -> HostUnreachable:
     """Build the error for a server that sent no host key.
 
-    ``throttled`` means that it accepted the connection and closed it at once, as a busy sshd does. Other kinds of
-    servers send something first.
+    ``throttled`` means that the server accepted the connection and closed it at once, as a busy sshd does. A server
+    that is not an SSH server would send some data before closing.
     """
     details = describe_no_response(error)
     return HostUnreachable(

@@ -1,7 +1,7 @@
 """A lock on a node that lasts as long as an SSH session.
 
-The local lock excludes two runs from the same cluster folder, but not runs from copies of it on two computers. Only a
-lock on the nodes can exclude such runs. A remote process holds an flock, and exits when the session closes or its
+The local lock prevents concurrent runs from one cluster folder. This lock also prevents concurrent runs from copies of
+that folder on different computers. A process on the node holds an flock, and exits when the session closes or the
 heartbeats stop. A suspended laptop therefore does not hold the lock for long, and no clocks need to agree.
 """
 
@@ -26,8 +26,8 @@ LEASE_TIMEOUT_S = 90
 _RESPONSE_TIMEOUT_S = 30.0
 #: The maximum number of bytes that the login shell may print, such as a banner, before the lease script responds.
 _MAX_BANNER_BYTES = 1 << 20
-#: The script that acquires and holds the lease. The holder's description is briefly empty while a run acquires or
-#: releases the lock, so the script reads an empty description again.
+#: The script that acquires and holds the lease. The file that describes the holder is briefly empty while a run
+#: acquires or releases the lock, so the script retries if that file is empty.
 _LEASE_SCRIPT = """exec 9>>@{file} || exit
 tries=0
 until flock -n 9; do
@@ -80,8 +80,8 @@ class Lease:
         holder_folder, _, description = answer.removeprefix("busy ").partition(" ")
         #: The run that holds the lease; None if this run acquired it.
         self.holder: str | None = None if answer == "held" else line(description) or "an unidentified run"
-        #: Whether the lease is stale, because its holder used the same cluster folder. This run has locked that folder,
-        #: so the holder must have exited.
+        #: Whether the lease is stale. This is the case if its holder used the same cluster folder: this run now has
+        #: that folder's local lock, so the holder must have exited.
         self.lost = self.holder is not None and bool(folder) and holder_folder == folder
         if self.holder is None:
             threading.Thread(target=self._send_heartbeats, daemon=True).start()

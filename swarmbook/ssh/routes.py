@@ -136,7 +136,7 @@ class RouteSettings:
         return self.agent if self.agent in ("", AGENT_FROM_ENVIRONMENT) else str(self._path(self.agent))
 
     def _agent_of(self, entry: HostConfig) -> str:
-        """Return the SSH agent from the parameters, unless the host's configuration disables or overrides it."""
+        """Return the agent from ``ssh_agent``; empty for ``IdentityAgent none``. Refuse a conflicting IdentityAgent."""
         setting = entry.first("identityagent")
         if setting is None or not self.agent:
             return self._agent

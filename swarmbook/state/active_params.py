@@ -9,8 +9,8 @@ from swarmbook.base.files import write_atomic
 
 #: The environment variable that selects the file for a notebook server.
 PARAMS_VARIABLE = "SWARMBOOK_PARAMS"
-#: The file that stores the path of the parameter file that the parameter form saved last. It is relative to the project
-#: directory.
+#: This file holds the path of the parameter file that was last saved from the parameter form. Paths are relative to the
+#: project directory.
 _LAST_SAVED_FILE = Path("clusters", ".notebooks-follow")
 
 
@@ -28,8 +28,8 @@ def set_active_params(root: Path, file: Path) -> str:
 def active_params(root: Path, cluster: str, default: str) -> Path | None:
     """Return the parameter file for a notebook's cluster, or None.
 
-    If the notebook's cell has the ``default`` cluster name, this is the file in ``SWARMBOOK_PARAMS``, or else the file
-    that was saved last. Otherwise it is ``params/CLUSTER.yaml``.
+    If ``cluster`` equals ``default``, use the file named by ``SWARMBOOK_PARAMS``, or else the file that was last saved
+    from the parameter form. In all other cases, use ``params/CLUSTER.yaml`` if it exists.
     """
     if cluster == default:
         if named := os.environ.get(PARAMS_VARIABLE, ""):

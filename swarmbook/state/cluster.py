@@ -177,7 +177,7 @@ class Cluster:
         return [inventory[name] for name in listed]
 
     def leaving(self, listed: Collection[str]) -> list[str]:
-        """List the inventory's nodes that are not in ``listed``, which must include any skipped nodes."""
+        """List the inventory's nodes that are missing from ``listed``. Include any skipped nodes in ``listed``."""
         return [node.name for node in self.nodes if node.name not in listed]
 
     def refuse_removal(self, listed: list[str]) -> None:

@@ -66,8 +66,8 @@ class Kit:
 
     def unpack(self, cluster: Cluster) -> None:
         """Write the kit's files into the project. Existing notebooks are not overwritten."""
-        # Write the inventory last. Until it exists the cluster does not count as imported, so an interrupted import can
-        # be repeated.
+        # Write the inventory last, so that an interrupted import can be repeated. A cluster counts as imported as soon
+        # as its inventory exists.
         for path in sorted(self.files, key=lambda each: each == "cluster/cluster.json"):
             top, _, rest = path.partition("/")
             if top == "cluster":
@@ -180,9 +180,9 @@ def _digest(cluster: Cluster) -> str:
 
 
 def _encrypt(data: bytes, recipients: Sequence[str]) -> bytes:
-    """Encrypt for every recipient, or raise UsageError.
+    """Encrypt the data, and raise UsageError unless age used every recipient's key.
 
-    The check is needed because age skips unsupported SSH keys, and ignores a second key on the same line.
+    age skips unsupported SSH keys without failing, and ignores a second key on the same line.
     """
     hint = "give only SSH Ed25519, SSH RSA or age public keys with --to, one per line"
     options, lines = list[str](), list[str]()
@@ -214,8 +214,7 @@ def _run_age(options: Sequence[str], data: bytes, action: str, hint: str) -> byt
             "age is not installed on this computer", where="here", next="sudo apt-get install age"
         ) from None
     if process.returncode != 0:
-        # age quotes an invalid recipient in its error, and that recipient may be a private key that was given by
-        # mistake.
+        # Mask private keys, because age quotes an invalid recipient, and the user may have passed a private key as one.
         message = re.sub("AGE-SECRET-KEY-[0-9A-Z]+", "a private key", process.stderr.decode(errors="replace"))
         raise UsageError(f"the kit cannot be {action}; nothing was written", seen=message.partition("\n")[0], next=hint)
     return process.stdout

@@ -35,7 +35,7 @@ _CA_DAYS = 1825
 _STATE_FILE = "authority.json"
 _OPERATOR_NAME = "operator"
 _OPERATOR_VALIDITY = timedelta(hours=12)  # long enough for any run, or for a working day
-_BACKDATE = timedelta(minutes=5)  # certificates are valid from this long ago, to allow for clock skew
+_BACKDATE = timedelta(minutes=5)  # validity starts this long before issue, to allow for clock skew
 
 
 class Purpose(str, Enum):
@@ -85,8 +85,8 @@ class CertificateAuthority:
 
     Args:
         folder: The directory of the CA and its issued certificates.
-        legacy_folder: The directory of an earlier version's single CA (``ca.pem`` and ``ca.key``). If that CA exists
-            when this CA is created, it becomes generation 0, and its rotation begins.
+        legacy_folder: The directory of an earlier version's single CA (``ca.pem`` and ``ca.key``). If present, the
+            old CA is imported as generation 0 on first use, and a rotation away from it begins.
     """
 
     def __init__(self, folder: Path, common_name: str, legacy_folder: Path | None = None) -> None:
@@ -173,8 +173,8 @@ class CertificateAuthority:
         """Begin a rotation by creating the next generation. Does nothing during a rotation.
 
         Args:
-            overlap: Trust both generations, and continue with :meth:`advance`. Otherwise the new generation takes over
-                immediately, so the caller must be able to deploy the new certificates without using the old ones.
+            overlap: If true, both generations are trusted, and the caller continues with :meth:`advance`. If false, the
+                new generation takes over at once, so deploying the new certificates must not depend on the old ones.
         """
         if self.stage is not RotationStage.STEADY:
             return
@@ -255,7 +255,7 @@ class CertificateAuthority:
 def remove_legacy_ca(pki: Path) -> None:
     """Remove the single CA of an earlier version, and all certificates that it signed.
 
-    This happens only once each purpose has its own CA. A copy of the old CA stays in ``pki/database``, and remains
+    Nothing is removed until every purpose has its own CA. A copy of the old CA stays in ``pki/database``, and remains
     trusted until the database clients have the new CA.
     """
     for purpose in Purpose:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from swarmbook.model.node import Identity, Jump, Node
 
-#: This value of ``ssh_agent`` means that each login reads the agent's socket from the environment variable.
+#: With ``ssh_agent`` set to this value, each login reads the agent's socket path from $SSH_AUTH_SOCK.
 AGENT_FROM_ENVIRONMENT = "SSH_AUTH_SOCK"
 
 

@@ -112,7 +112,7 @@ def begin_transfer(session: Session, writer: int, number: int, one: int, other: 
 def transfer_exists(session: Session, writer: int, number: int) -> bool:
     """Tell whether a transfer is in the database."""
     rows = session.query(f"SELECT 1 FROM {_TRANSFER_TABLE} WHERE writer = %s AND number = %s", writer, number)  # noqa: S608
-    # End the snapshot. Otherwise, locking a row that another session has changed since would fail with error 1020.
+    # End the snapshot. If it stayed open, locking a row that another session has changed would fail with error 1020.
     session.commit()
     return bool(rows)
 

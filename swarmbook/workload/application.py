@@ -106,8 +106,8 @@ class Application:
     def snapshot(self) -> Counters:
         """Return the application's counters so far.
 
-        After the application has ended, the duration runs up to the stop request, and the counts include operations
-        that finished later.
+        Once the application has stopped, the duration ends at the stop request. The counts still include operations
+        that finished after that request.
         """
         counters = self._tally.snapshot()
         return counters if self._stopped_at is None else replace(counters, seconds=self._stopped_at)

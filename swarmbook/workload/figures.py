@@ -85,7 +85,7 @@ def gaps(commits: Iterable[Commit], seconds: float, longer_s: float = MIN_GAP_S)
 
 
 def writer_changes(connections: Iterable[tuple[float, str]]) -> tuple[tuple[float, str], ...]:
-    """Filter the (time, member) pairs of the writer connections: keep the first pair and each change of member."""
+    """Return the (time, member) of the first writer connection, and of each connection at which the member changed."""
     changes: list[tuple[float, str]] = []
     for at, member in sorted(connections):
         if not changes or changes[-1][1] != member:

@@ -19,8 +19,8 @@ from swarmbook.base.wait import wait_for
 
 #: Timeout for the server's greeting, a statement or a COMMIT. The endpoint holds a new client for up to 10 s.
 TIMEOUT_S = 15.0
-#: Timeout for the TCP connection, which a running node accepts at once. It limits the delay before the next address is
-#: tried, and allows for one lost packet, which is resent after 1 s.
+#: The TCP connect timeout. It is short so that the next address is tried soon; a running node accepts at once. It still
+#: allows for one lost packet, which is resent after 1 s.
 _CONNECT_TIMEOUT_S = 3
 
 

@@ -341,7 +341,7 @@ def test_the_engine_works_as_a_papermill_entry_point(book: Any, tmp_path: Path) 
         "[papermill.engine]\nswarmbook = swarmbook.runner.papermill_engine:SwarmbookEngine\n"
     )
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join([str(site), book.env["PYTHONPATH"]])}
-    # Import this module first, so that papermill loads the entry point from it during its own import.
+    # Import the engine's module before papermill, to check that papermill can still load the entry point from it.
     check = "import swarmbook.runner.papermill_engine as e, papermill.engines as p; assert p.papermill_engines._engines['swarmbook']"
     subprocess.run([sys.executable, "-c", check], env=environment, check=True)
     path, out = book.notebook("a", "# A", "import os; os._exit(1)", "2"), tmp_path / "out.ipynb"

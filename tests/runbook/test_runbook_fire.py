@@ -131,7 +131,7 @@ def test_a_cell_recorded_as_completed_but_missing_from_the_trace_is_detected(ran
         assert part in said, said
 
 
-def test_the_record_checker_detects_a_recorded_exit_code_that_differs_from_the_real_one(ran: TracedRun) -> None:
+def test_the_record_checker_detects_a_wrong_exit_code(ran: TracedRun) -> None:
     reported = "\n".join(ran.false_claims(exit_code=0))
     for part in (
         "summary.json: exit code 3, and it was 0", "ledger: its end says exit code 3, and it was 0", "the exit code is 0 and summary.json says failed",

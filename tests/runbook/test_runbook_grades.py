@@ -39,7 +39,7 @@ def write(home: Path, name: str, step: str) -> Path:
     return path
 
 
-def test_the_grades_command_shows_each_learners_first_solution_and_rejects_edited_records(tmp_path, monkeypatch):
+def test_grades_uses_the_first_solution_and_rejects_edited_records(tmp_path, monkeypatch):
     home, folder = tmp_path / "learner", tmp_path / "submissions"
     (home / "params").mkdir(parents=True)
     (home / "params/lab.yaml").write_text("cluster: lab\n")

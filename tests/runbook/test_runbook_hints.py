@@ -41,7 +41,7 @@ def test_an_error_names_the_parameter_file_unless_an_option_overrides_the_cluste
     assert hints.insert_params_file(HINT) == HINT, "the file applies to one command only"
 
 
-def test_suggested_commands_name_the_parameter_file_in_terminal_and_notebook_but_not_in_json(
+def test_suggested_commands_name_the_parameter_file_except_in_json(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(hints, "_file", "a.yaml")

@@ -99,7 +99,7 @@ asyncio.run(main())
 """
 
 
-def test_a_kernel_exits_if_its_runner_dies_before_ipykernel_starts_watching_the_runner(
+def test_a_kernel_exits_if_its_runner_dies_before_the_parent_watcher_starts(
     book: Any, tmp_path: Path, gone: Any
 ) -> None:
     folder = Path("/tmp") / f"swbt-{os.getpid()}-k{tmp_path.name[-3:]}"

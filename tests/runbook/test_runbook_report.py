@@ -158,7 +158,7 @@ class Strict(HTMLParser):
         assert self.open.pop() == tag
 
 
-def test_the_report_shows_checks_commands_and_the_comparison(tmp_path: Path) -> None:
+def test_the_report_shows_checks_commands_and_changes_since_the_previous_run(tmp_path: Path) -> None:
     first = recorded(tmp_path / "lab", "2026-11-23T15-00-00Z", failed=True)
     second = recorded(tmp_path / "lab", "2026-11-23T16-00-00Z")
     record = read_record(second)
@@ -317,7 +317,7 @@ def test_the_report_command_writes_the_report_and_the_index(tmp_path: Path) -> N
     assert reported.exit_code == 0 and (folder / "report.html").exists() and (tmp_path / "lab" / "index.html").exists()
 
 
-def test_a_run_writes_its_report_and_does_not_fail_if_the_report_cannot_be_written(
+def test_a_run_writes_its_report_but_succeeds_even_if_that_fails(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     chapter = NotebookJob(book.notebook("a", "# A", "## Step", "1"), {}, "01", "a")

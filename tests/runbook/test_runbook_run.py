@@ -305,7 +305,7 @@ def test_a_run_completes_when_its_stdout_is_on_a_full_disk(
     assert (report.exit_code, report.status) == (EXIT_UNTRUSTED, status)
 
 
-def test_a_resumed_run_marks_completed_notebooks_as_verified_or_as_drifted_if_they_make_changes(
+def test_resuming_marks_previously_completed_notebooks_as_verified_or_drifted(
     book: Any, tmp_path: Path, summary: Any
 ) -> None:
     nothing = SHOW.replace("'changes': 2", "'changes': 0")

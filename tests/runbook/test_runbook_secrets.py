@@ -137,7 +137,7 @@ WORDS = (
 )  # fmt: skip
 
 
-def test_a_record_stays_valid_if_a_secret_from_an_earlier_version_equals_a_built_in_name(
+def test_a_legacy_secret_that_equals_a_built_in_name_does_not_corrupt_the_record(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name, value in (

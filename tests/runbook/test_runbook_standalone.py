@@ -114,7 +114,7 @@ def test_notebook_parameters_with_built_in_names_keep_their_values_through_plan_
     assert Path("values").read_text() == planned
 
 
-def test_verifying_a_notebook_with_unknown_effects_flags_the_record_and_needs_a_second_approver():
+def test_verify_with_unknown_effects_is_flagged_and_fails_the_second_approver_audit():
     cli("verify report.ipynb -p month=1999-01")
     record = last("report")
     assert Path("log").read_text() == "1999-01" and record.parameters == {"month": "1999-01"}
@@ -141,7 +141,7 @@ def test_a_runbook_keeps_its_defaults_and_warns_about_steps_that_did_nothing():
 
 
 @pytest.mark.long
-def test_repeating_the_only_option_runs_every_notebook_in_order(keys):
+def test_notebooks_selected_with_several_only_options_run_in_order(keys):
     write("z/report", "word = 'a'", "import sys; open('log', 'a').write(word); sys.exit(0)", "1 / 0")
     write("notebooks/40_last", "level: int = 1", OPEN, "!printf {level} >> log")
     cli("plan z/report.ipynb --only report.ipynb --only 40 -p word=b -p level=2 --out plan.json --signing-key olga")
@@ -225,7 +225,7 @@ def test_history_reports_a_deleted_run_even_without_the_local_journal(keys):
     assert rows.folder.tolist() == folders and rows.integrity.tolist()[:2] == ["verified", "MISSING"]
 
 
-def test_git_ignores_the_keys_of_an_existing_project():
+def test_a_command_makes_git_ignore_an_existing_projects_private_keys():
     for key in map(Path, ("clusters/lab/id_ed25519", "clusters/.records/lab/signing_ed25519", "hosts/id_ed25519")):
         key.parent.mkdir(parents=True)
         key.write_text("private")
@@ -235,7 +235,7 @@ def test_git_ignores_the_keys_of_an_existing_project():
     assert b"ed25519" not in subprocess.check_output(["git", "add", "-n", "."])
 
 
-def test_init_with_runbooks_omits_cluster_notebooks_and_its_example_reports_expiring_certificates(home):
+def test_init_runbooks_creates_a_working_example_and_no_cluster_notebooks(home):
     cli("init . --runbooks")
     cli("init --upgrade")
     cli("init --diff")

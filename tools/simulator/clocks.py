@@ -12,12 +12,12 @@ from swarmbook.model.snapshots import Snapshot
 from tools.simulator.galera import Violation
 
 _START_TIME, _DURATION_S = 1_800_000_000, 100
-#: Seconds by which a restore may miss its target. A smaller clock error cannot be distinguished from a slow sample.
+#: Seconds by which a restore may miss its target. A clock error below this looks like a delay in sampling the commits.
 _TOLERANCE_S = 3
 
 
 def restore_with_a_wrong_clock(seed: int, size: int) -> bool:
-    """Restore to a random second, and return False if that is refused. One clock is wrong for a random period.
+    """Simulate a restore to a random second after one member's clock was wrong. Return False if it is refused.
 
     Raises:
         Violation: The restored contents differ from the original, or the restore is refused although all clocks were right.

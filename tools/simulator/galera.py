@@ -21,7 +21,7 @@ class Group:
 
     uuid: str
     log: list[int]
-    members: dict[Member, str]  # each member's ticket
+    members: dict[Member, str]  # each member's ticket: a random ID, renewed whenever it begins to wait for a group
     ended: bool = False
 
     def intact(self) -> bool:
@@ -64,7 +64,7 @@ class Member:
     agent_hung_at: float | None = None
     # Set while a blocked handover keeps the member out of HAProxy.
     fence_fails_at: float | None = None
-    long_statement: bool = False  # whether an administrator is running a write that blocks the fence
+    long_statement: bool = False  # whether an administrator's write is blocking the switch to read_only
     read_lock: bool = False  # an administrator holds the global read lock
     # A fault that stops the group's commits, and the time at which it began.
     stall: tuple[str, float] | None = None
@@ -117,9 +117,9 @@ class Galera:
         return True
 
     def outvote(self, origin: Member) -> None:
-        """Acknowledge a commit that the other members fail to apply.
+        """Simulate an inconsistency vote: ``origin`` commits a transaction that the other members fail to apply.
 
-        They skip the commit, and its origin must leave.
+        The other members skip the transaction, and ``origin`` must leave the group.
         """
         group = origin.group
         voters = sum(each.state is State.PRIMARY for each in group.members) if group and group.intact() else 0
@@ -138,7 +138,7 @@ class Galera:
         return transaction
 
     def apply(self, member: Member, limit: int = 10**6) -> None:
-        """Apply received transactions. A member that catches up by IST does not sync them."""
+        """Apply received transactions. During IST, they are not flushed to disk."""
         if member.state in (State.PRIMARY, State.NON_PRIMARY) or member.transfer == "ist":
             member.log += member.queue[:limit]
             del member.queue[:limit]

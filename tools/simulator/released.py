@@ -12,7 +12,10 @@ from tools.simulator.schedule import Schedule, current_rules
 
 
 def _last_view(member: Member, decision: Decision) -> list[Member]:
-    """Return the members of the saved primary view, if this member is waiting, has sound data and is not on hold."""
+    """Return the members of the saved primary view.
+
+    The list is empty unless this member is waiting, has sound data and is not on hold.
+    """
     waits = member.state is State.WAITING and decision.action is Action.WAIT and not member.orders.hold
     return (
         list(member.saved_view.members)
@@ -45,7 +48,7 @@ def resume_with_last_view(member: Member, report: Report, peers: Sequence[Report
 def bootstrap_if_last_member(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
     """Bootstrap as release 0.1.0 did, if this member was alone in its last primary view.
 
-    The member first waits until no serving member has answered for 5 s.
+    The member bootstraps only after 5 s without an answer from a serving member.
     """
     decision = current_rules(member, report, peers)
     if len(_last_view(member, decision)) == 1:

@@ -71,7 +71,7 @@ class Schedule:
         ]
         stuck = [self._hang_agent, self._block_handover, self._read_lock, self._stall]
         faults += [self._outvote, self._make_position_unreadable, self.rng.choice(stuck)]
-        # Each schedule weights the faults differently, so that some schedules often hit rare combinations.
+        # Weight the faults at random for each schedule, so that a rare combination is frequent in some schedules.
         events = [*usual, *faults]
         weights = [weight * self.rng.uniform(0.2, 1.8) for weight in usual.values()]
         weights += [self.rng.choice((0, 0.4, 1.5, 3)) for _ in faults]
@@ -103,7 +103,7 @@ class Schedule:
                     return self.galera.check()
             elif all(each.state is State.WAITING and self._decide(each).waits_for for each in self.members):
                 if unreadable := [each for each in self.members if each.unreadable]:
-                    if self.rng.random() < 0.5:  # after wait_timeout, a new container tries again
+                    if self.rng.random() < 0.5:  # after wait_timeout, a new container rereads the position
                         self._run_event(self.galera.crash, unreadable[0])
                 elif all(
                     each.condition is Condition.SOUND and each.uuid == self.members[0].uuid for each in self.members
@@ -206,7 +206,7 @@ class Schedule:
             self.galera.commit(member, replace(self.galera.row(member.group.log), switchover_target=member.name))
 
     def _run_recovery(self, member: Member) -> None:
-        """Run ``swarmbook recover`` on all running members. If it refuses, force it to choose this member."""
+        """Simulate ``swarmbook recover``. If it refuses to choose a member, force it to choose ``member``."""
         up = [each for each in self.members if each.state]
         for each in up:
             each.orders = Orders(hold=True)
@@ -266,7 +266,7 @@ class Schedule:
         return self._rules(member, self._report(member), member.peer_reports) if member.state else Decision()
 
     def _watch_agent(self, member: Member) -> None:
-        """Replace a hung agent. The supervisor pauses for a second between its requests."""
+        """Replace a hung agent once enough of the supervisor's requests have timed out, with 1 s between requests."""
         if member.agent_hung_at and self._now - member.agent_hung_at >= MAX_AGENT_TIMEOUTS * (TIMEOUT_S + 1):
             member.agent_hung_at = member.fence_fails_at = member.causal_view = None
             member.memory = election.Memory()

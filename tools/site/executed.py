@@ -35,7 +35,7 @@ def require_audited(runs: Sequence[Path]) -> tuple[Path, ...]:
 
 
 def newest_complete_runs(runs: Path) -> tuple[Path, ...]:
-    """Find the newest complete build, and its cluster's later runs that ran additional notebooks.
+    """Find the newest complete build, plus any later runs on that cluster that executed other notebooks.
 
     Returns:
         Their folders, oldest first; empty if no complete build passes its audit.

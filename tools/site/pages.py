@@ -1,4 +1,4 @@
-"""The site's pages, in the repository's layout, so that the same relative links work in both."""
+"""Generate the site's pages. They keep the repository's layout, so relative links also work on the site."""
 
 from __future__ import annotations
 

@@ -80,7 +80,7 @@ def copy_runs(runs: Sequence[Path], site: Path) -> None:
         target = site / site_path(run)
         shutil.copytree(run, target)
         shutil.make_archive(str(target), "zip", run.parent, run.name)
-    # A report is part of a signed record and cannot be edited, so create placeholder pages for its links.
+    # A report may link to a run that the site omits. Reports are signed and cannot be edited, so add a placeholder.
     for report in [report for run in runs for report in (site / site_path(run)).glob("report.html")]:
         for name in _EARLIER_REPORT_LINK.findall(report.read_text("utf-8")):
             if not (earlier := report.parent.with_name(name)).exists():
