@@ -18,8 +18,8 @@ from .conftest import BOUND_S, ROOT, until
 JUPYTER = ROOT / ".venv-book" / "bin" / "jupyter"
 #: The browser's viewport: as wide as a desktop window, and high enough for a useful screenshot.
 SIZE = {"width": 1440, "height": 1100}
-#: A browser script that finds the running cell (the first with the prompt [*]) ten times a second. It records how often
-#: its output changes, and the longest time without a change.
+#: A browser script that polls ten times a second for the running cell, which is the first with the prompt [*]. For each
+#: cell, it records how often the output changes, and the longest time without a change.
 _LISTEN = """() => {
   const heard = window.swarmbookHeard = {};
   clearInterval(window.swarmbookTimer);
@@ -200,7 +200,7 @@ class Notebook:
         return found
 
     def _saved(self, predicate: Callable[[dict[str, Any]], object]) -> bool:
-        """Save the notebook, and tell whether a cell has failed or the predicate is true for every code cell."""
+        """Save the notebook. Return True if a cell has failed, or if every code cell satisfies the predicate."""
         self.page.keyboard.press("Control+s")
         with contextlib.suppress(ValueError):  # the file is invalid JSON in the middle of a save
             code_cells = [cell for cell in json.loads(self.file.read_text())["cells"] if cell["cell_type"] == "code"]

@@ -56,8 +56,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if here in item.path.parents:
             item.add_marker(pytest.mark.live)
-            # Only the Docker SDK in the test process can leak a socket (seen once, on a busy engine). The code under
-            # test runs in other processes.
+            # Ignore unclosed sockets. They can only come from the Docker SDK (seen once, on a busy engine), because the
+            # code under test runs in other processes.
             item.add_marker(pytest.mark.filterwarnings("ignore:unclosed <socket:ResourceWarning"))
             item.add_marker(
                 pytest.mark.filterwarnings(
@@ -285,8 +285,8 @@ class Lab:
             "nodes": nodes,
             "overlay_network": "backend",
             "mariadb_admin": ADMIN,
-            # Use Debian's Consul, which needs no download. A cluster with client agents on workers must select it
-            # explicitly.
+            # Use Debian's Consul, which needs no download. Unless it is selected explicitly, swarmbook refuses to run
+            # it as a client agent on workers.
             "consul_source": "debian",
             **params,
         }
@@ -446,8 +446,8 @@ class Lab:
         for folder in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
                 environ = (folder / "environ").read_bytes()
-                # For a forked kernel, /proc shows the environment of the fork server, which lacks the run's marker. Match
-                # SWARMBOOK_HOME instead.
+                # For a forked kernel, /proc shows the fork server's environment, which lacks SWARMBOOK_LOCK_OWNER.
+                # Match SWARMBOOK_HOME instead.
                 if mark in environ or (home in environ and b"fork_server" in (folder / "cmdline").read_bytes()):
                     found.append(int(folder.name))
         return found

@@ -64,7 +64,7 @@ class Ec2Cloud:
         public = str(ipaddress.ip_address(private) + _PUBLIC_OFFSET)
         instance.nics[0].private_ip_address, instance.nics[0].public_ip = private, public
         key = self.backend.key_pairs[instance.key_name].material_public
-        # The local route stands in for EC2's NAT: the guest answers at an address that none of its interfaces has.
+        # The local route simulates EC2's NAT: the guest answers at its public address, which is on no interface.
         routes = [f"default via {self.control_host}", f"local {public} dev lo"]
         guest = CloudGuest(instance.id, instance.private_dns_name, [_text(key)], "admin", {private: "ens5"}, routes)
         volume = instance.block_device_mapping["/dev/sdf"].volume_id

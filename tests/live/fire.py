@@ -1,4 +1,4 @@
-"""Crash testing: kill a process at a chosen point of a run, and check that the run's record is truthful."""
+"""Crash testing: kill a process at a chosen point of a run, and check that the run recorded what really happened."""
 
 from __future__ import annotations
 
@@ -30,13 +30,12 @@ from .truth import Line, Trace, false_claims, leftovers, steps_of
 
 _POLL_S = 0.002
 _BETWEEN_S = 0.03
-#: Seconds that each cell takes on two nodes when it has work to do. If a kill comes later than that, it hits the cell
-#: at its end, where the tracer pauses the cell.
+#: Seconds that each cell takes on two nodes when it has work to do. If a cell finishes before its kill is due, the
+#: tracer pauses the cell at its end, and the kill hits there.
 _WORK_S = {
     "01:8": 2.0, "02:6": 0.3, "03:4": 2.0, "03:6": 1.0, "03:8": 6.0, "04:4": 5.0, "05:6": 1.0, "06:4": 0.4, "06:6": 1.0, "07:4": 8.0, "90:6": 3.0, "91:6": 2.0,
 }  # fmt: skip
-#: A cell that takes fewer seconds than this is too short to hit while it runs, so the tracer pauses it at its first
-#: line.
+#: Cells faster than this many seconds are too brief to hit, so the tracer pauses them at their first line.
 _SHORT_S = 0.1
 #: The acceptable exit codes. Killing a helper process may have no effect, or may fail a check or a step.
 _EXITS = {
@@ -72,7 +71,7 @@ class Outcome:
 class Fire:
     """A lab with traced notebooks.
 
-    ``lab`` has two nodes, of which the first is a manager. Runs with a false record are copied to ``keep``.
+    ``lab`` has two nodes; the first is a manager. A run whose record contradicts its trace is copied to ``keep``.
     """
 
     def __init__(self, lab: Lab, keep: Path) -> None:
@@ -156,7 +155,7 @@ class Fire:
     def shoot(self, kill: Kill, journey: str, works: bool, verb: str, *arguments: str) -> Outcome:
         """Run a command, carry out a kill, and check the record.
 
-        ``journey`` is a name for the report. ``works`` tells whether the cell has work to do, and so takes longer.
+        ``journey`` labels the kill in the report. ``works`` is True if the cell has work to do, and so takes longer.
         """
         outcome = Outcome(kill, journey)
         self.outcomes.append(outcome)
@@ -184,7 +183,7 @@ class Fire:
             arguments = (*arguments, "--cell-timeout", "4" if works else "2")
         # Put the output on the same file system as the record, like `swarmbook run ... > runs/log`.
         running, trace, fifo = self.start(gate, verb, *arguments, log=self.runs / "log" if kill.way == DISK else None)
-        # Some kills do not end the cell that the tracer has paused, so the test must let that cell continue.
+        # Some kills leave the cell paused in the tracer, so the test must release the cell.
         must_release = kill.victim == HELPER or kill.way == DISK or (kill.victim == KERNEL and kill.way != LIMIT)
         ballast = None
         try:
@@ -334,7 +333,7 @@ class Fire:
     def resume_arguments(self, verb: str, *arguments: str) -> tuple[str, ...]:
         """Return the arguments that continue the run that was just killed.
 
-        There is nothing to resume if the run recorded nothing or completed its teardown. The command is then repeated.
+        If the run recorded nothing or completed its teardown, it cannot be resumed, so return the original command.
         """
         folder = self.lab.runs[-1]
         path = folder / FILE

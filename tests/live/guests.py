@@ -55,7 +55,7 @@ def build_root(folder):
     run("mmdebstrap", "--variant=important", "--dpkgopt=force-unsafe-io", f"--include={PACKAGES}", "trixie", root)
     shutil.copy(folder / "id.pub", root / "root/key.pub")
     run("chroot", root, "sh", "-ec", CUSTOMIZE)
-    # The kernel is an ordinary program that needs Debian 13's C library.
+    # The User-Mode Linux kernel is an ordinary program, and needs Debian 13's C library.
     libraries = root / "usr/lib/x86_64-linux-gnu"
     shutil.copy(root / "usr/bin/linux.uml", folder / "linux")
     run("patchelf", "--set-interpreter", libraries / "ld-linux-x86-64.so.2", "--set-rpath", libraries, folder / "linux")
@@ -80,7 +80,8 @@ class Guest:
 
     def power_on(self):
         mac = "52:54:" + ipaddress.ip_address(self.address).packed.hex(":")
-        # Each system call switches between two host processes, which is much faster on one core.
+        # Pin the guest to one core. Each of its system calls switches between two host processes, which is much faster
+        # if they share a core.
         cores = sorted(os.sched_getaffinity(0))
         core = cores[int(ipaddress.ip_address(self.address)) % len(cores)]
         command = [

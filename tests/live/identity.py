@@ -23,7 +23,7 @@ class Identity:
         self.marker = ""
 
     def note(self) -> None:
-        """After a kill, assert that no known machine was replaced, and record any new machines and the UUID."""
+        """After a kill, assert that no known machine was replaced. Record any new machines and the cluster UUID."""
         known = self._inventory()
         replaced = [node for node, was in self.machines.items() if node in known and known[node] != was]
         assert not replaced, f"{replaced} were replaced: {self.machines}, now {known}"

@@ -1,4 +1,4 @@
-"""Run a notebook cell by cell in a kernel that is set up as JupyterLab would, without a browser."""
+"""Run a notebook cell by cell without a browser, in a kernel that is set up like JupyterLab's."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class Session:
         return re.findall(rf"```{language}\n(.*?)```", self.sources[id], re.DOTALL)
 
     def run(self, id: str, old: str = "", new: str = "") -> Result:
-        """Run a cell, after replacing a text in it."""
+        """Replace ``old`` with ``new`` in a cell, and run the cell."""
         assert old in self.sources[id], self.sources[id]
         return self.execute(self.sources[id].replace(old, new, 1))
 

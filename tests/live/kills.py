@@ -1,4 +1,4 @@
-"""Generate the kills for the crash tests: where, which process and how. The same seed gives the same list."""
+"""Generate the crash tests' kills, each with a cell, a target process and a fault. A seed determines the list."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ def _boundary_kill_point(border: int, cells: list[int], rng: random.Random) -> t
 
 
 def kills(seed: int) -> list[Kill]:
-    """Return a kill for each notebook and each entry of KINDS, with enough repeats to hit every cell and boundary."""
+    """Return one kill of each kind for each notebook, plus extra kills so that every cell and boundary is hit."""
     rng, found = random.Random(seed), []
     for notebook, cells in _cells_by_notebook().items():
         steps = [(cell, "inside", None) for cell in cells[1:]]
@@ -112,8 +112,8 @@ def kills(seed: int) -> list[Kill]:
         helpers = [kind for kind in KINDS if kind[0] == HELPER]
         others = [kind for kind in KINDS if kind[0] != HELPER]
         rng.shuffle(others)
-        # Helper processes exist only while a step is running, so their kills go inside step cells. The other victims
-        # get the remaining kill points, and use each of them once before repeating any.
+        # Helper processes exist only while a step runs, so kill them inside step cells. Kill the runner and the kernel
+        # at the remaining points, using every point once before repeating any.
         taken = [steps[i % len(steps)] for i in range(len(helpers))]
         left: list[tuple[int, str, int | None]] = [
             *borders,
@@ -129,7 +129,7 @@ def kills(seed: int) -> list[Kill]:
         # Repeat some (victim, way) pairs if needed, so that every kill point in `left` is used.
         others += others[: max(len(left) - len(others), 0)]
         for (victim, way), (cell, moment, border) in zip([*helpers, *others], [*taken, *left, *repeats]):
-            # A time limit and a full disk both outlast the gap between two cells, so apply them after a cell.
+            # The gap between cells is too short for a time limit or a full disk, so use the end of the cell.
             if moment == "between" and way in (LIMIT, DISK):
                 moment = "after"
             # The tracer ignores SIGINT after a cell has finished, so send the signal between two cells instead.
@@ -153,8 +153,7 @@ def kill_sequences(seed: int) -> list[KillSequence]:
         pools.setdefault(kill.notebook, []).append(kill)
     for pool in pools.values():
         rng.shuffle(pool)
-        # Sort the in-cell kills last, where draw() pops first. Builds get those kills, because their cells have work to
-        # interrupt.
+        # Put the kills inside cells last, so that draw() gives them to the builds, whose cells have work to interrupt.
         pool.sort(key=lambda kill: kill.moment == "inside")
 
     def draw(counts: dict[str, int]) -> tuple[Kill, ...]:

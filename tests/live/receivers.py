@@ -22,9 +22,9 @@ from .conftest import until
 
 @contextlib.contextmanager
 def outside_address(docker):
-    """Provide an address of this computer that labs can reach and that outlives them: the gateway of a new network."""
-    # Choose a subnet outside Docker's default pools. The nodes' engines take their subnets from those pools, which
-    # would make the address unreachable.
+    """Yield a new network's gateway: an address of this computer that labs can reach, and that outlives them."""
+    # Choose a subnet outside Docker's default pools. Otherwise a node's engine could use the same subnet, and the node
+    # could not reach the gateway.
     prefix = f"198.{18 + secrets.randbelow(2)}.{secrets.randbelow(256)}"
     first = 4 * secrets.randbelow(64)
     pool = IPAMPool(subnet=f"{prefix}.{first}/30", gateway=f"{prefix}.{first + 1}")

@@ -85,7 +85,7 @@ def test_a_rerun_resumes_an_sql_file_after_a_failed_statement(lab):
     assert app(lab, "SELECT tag FROM tags ORDER BY id") == [("a;",), (None,)]
 
 
-def test_a_trial_finds_duplicates_and_goes_into_the_plan(lab):
+def test_the_try_option_finds_duplicates_and_its_result_appears_in_the_plan(lab):
     lab.book("backup").expect(0)
     duplicates, unique = (f"ALTER TABLE big ADD UNIQUE ({column})" for column in ("word", "n"))
     assert "secretsecret" not in lab.book("alter", duplicates, "--try").expect(1, "1062").output
@@ -100,7 +100,7 @@ def test_a_trial_finds_duplicates_and_goes_into_the_plan(lab):
     assert not any(lab.machine(node).sh("find /var/lib/docker/volumes -name trial") for node in NODES)
 
 
-def test_a_copy_under_load_keeps_every_commit(lab):
+def test_an_online_schema_change_under_load_keeps_every_commit(lab):
     with Writer(lab, NODES, WRITER) as load:
         app(lab, f"INSERT INTO rows_written SELECT -seq FROM seq_1_to_{ROWS}")
         lab.book("alter", "ALTER TABLE rows_written ADD n INT INVISIBLE, ADD INDEX (n)", "--max-pause", "0").expect(

@@ -227,7 +227,7 @@ SERVICES = ("engine", "consul", "replication")
 def test_a_certificate_is_accepted_only_for_its_own_purpose(
     lab: Lab, stolen: dict[str, Leaf], tmp_path: Path, purpose: str, target: str
 ) -> None:
-    """Otherwise, any stolen certificate would give root access to every node."""
+    """Without this separation, any stolen certificate would give root access to every node."""
     lab.ensure_built()
     address = address_of(lab, "a1")
     if target == "replication":
@@ -244,7 +244,7 @@ def test_a_certificate_is_accepted_only_for_its_own_purpose(
 
 
 def test_the_engine_accepts_the_operators_certificate(lab: Lab, tmp_path: Path) -> None:
-    """This is the positive control for the test that each certificate is accepted only for its own purpose."""
+    """Positive control for the previous test, in which the engine rejects every certificate."""
     address = address_of(lab, "a1")
     with chain(tmp_path, issue_operator_certificate(CertificateAuthority(lab.folder / "pki" / "engine", ""))) as file:
         assert accepts(address, 2376, file, request=b"GET /info HTTP/1.0\r\n\r\n")
@@ -272,7 +272,7 @@ def test_the_database_cannot_read_the_engine_or_consul_keys(lab: Lab) -> None:
 
 
 def test_the_mysql_user_cannot_redirect_roots_writes_with_a_symlink(lab: Lab) -> None:
-    """Root writes the readiness marker, so the server must not be able to write to its folder."""
+    """Root writes the readiness marker, so the mysql user must not be able to write to the marker's folder."""
     for attack in (
         "ln -sf /etc/owned /run/galera/ready",
         "ln -sf /etc/owned /run/galera/tls/key.pem",
@@ -346,7 +346,7 @@ def test_a_worker_that_claims_to_be_a_manager_is_rejected_while_the_manager_is_u
 def test_nodes_never_ask_a_real_registry_for_our_images(lab: Lab) -> None:
     """Before it starts a task, an engine contacts the registry in the image name.
 
-    Anyone could claim our names on Docker Hub.
+    That registry must not be Docker Hub, where anyone could publish an image under our names.
     """
     for node in NODES:
         output = lab.machine(node).sh("journalctl --no-pager -u docker | grep -F '/v2/'")
@@ -402,10 +402,10 @@ def test_a_run_recovers_from_a_lost_consul_bootstrap_token(lab: Lab) -> None:
 
 
 def serving(lab: Lab, password: str) -> list[str]:
-    """Return the members that currently accept a client which trusts only the operator's CA file.
+    """Return the members that answer a query now. The client trusts only the operator's CA file.
 
-    The members are queried concurrently. A query to a stopped member can take seconds, and by then the next member may
-    have been stopped.
+    The queries run concurrently. A query to a stopped member can take seconds, so sequential queries could find two
+    members down that were never down together.
     """
     context = ssl.create_default_context(cafile=str(lab.ca("database")))
 
@@ -461,7 +461,7 @@ def test_rotation_revokes_old_credentials_without_downtime(lab: Lab, stolen: dic
             seen.append(serving(lab, old["galera-password"]))
             time.sleep(0.2)
 
-    # Simulate a second computer with a copy of the project, which starts a run while this one restarts the agents.
+    # Simulate a second computer with a copy of the project. It starts a run while the first run restarts the agents.
     copy, refusals = tmp_path / "copy", list[Done]()
     shutil.copytree(lab.home, copy, ignore=shutil.ignore_patterns("runs"))
 
@@ -699,8 +699,8 @@ def test_destroy_removes_only_what_swarmbook_created(single_node: Lab) -> None:
     kept.write_text(key)  # simulates an interrupted rotation; an unlocked manager can still report the current key
     single_node.book("run", "--only", "03").expect(0)
     assert kept.read_text() == new
-    # The manager accepts the previous key until it has adopted the new one. Delete it, so that only the new key is
-    # tried.
+    # The manager accepts the old key until it has adopted the new key. Delete the old key's file, so that swarmbook
+    # tries only the new key.
     kept.with_name(f"{kept.name}.earlier").unlink()
     machine.sh("systemctl restart docker.service")
     single_node.book("run", "--only", "03").expect(0)

@@ -177,7 +177,7 @@ def test_a_restore_by_time_uses_segments_from_two_members(lab: Lab) -> None:
     lab.book("backup").expect(0)
     ask(lab, NODES[0], "CREATE OR REPLACE TABLE app.times (id INT PRIMARY KEY AUTO_INCREMENT, v VARCHAR(20))")
     lab.book("archive").expect(0)
-    # Stop the member whose logs were archived, so that archiving continues on the other.
+    # Stop the member whose logs were archived, so that archiving switches to the other member.
     lab.machine("b1").sh("docker service scale --detach galera_b2=0")
     until(lambda: not lab.machine("b2").sh("docker ps -q --filter name=galera_b2").strip())
     ask(lab, NODES[0], "INSERT INTO app.times (v) VALUES ('in')")

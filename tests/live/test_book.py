@@ -1,6 +1,6 @@
 """The life cycle of a three-node cluster: build, inspect, use, run again, extend and cancel.
 
-Each test can run alone. Only the later tests leave the lab different from how the first run built it.
+Each test can run alone. The tests that make lasting changes to the lab come last.
 """
 
 from __future__ import annotations
@@ -613,7 +613,7 @@ def test_a_killed_member_rejoins_without_a_bootstrap(lab: Lab) -> None:
     _, before = lab.machine("sw1").try_sh(read_markers)
     machine, label = lab.machine("sw1"), "com.docker.swarm.service.name=galera_sw1"
     old = machine.sh(f"docker ps -q --filter label={label}")
-    # Swarm keeps the containers of earlier starts. Those containers must not count as failures of the next start.
+    # Simulate the exited containers that Swarm keeps from earlier starts. They must not count as new failures.
     image = machine.sh(f"docker inspect --format '{{{{.Config.Image}}}}' {old}")
     machine.sh(
         f"for i in 1 2 3 4 5; do docker run --name ended$i --label {label} --entrypoint false {image}; done; true"

@@ -50,7 +50,7 @@ RAN: set[str] = set()
 
 
 def box(cell: str) -> ShellBlock:
-    """Return a cell's first code block. test_disks.py runs the block for real machines."""
+    """Return a cell's first shell block. Blocks meant for real machines are run by test_disks.py."""
     return next(box for box in SHELL_BLOCKS if box.cell == cell)
 
 
@@ -86,8 +86,7 @@ def run_inspection_cells(lab: Lab, phase: str) -> list[Result]:
 def test_each_inspection_cell_prints_a_result(lab: Lab, phase: str) -> None:
     lab.ensure_built()
     for number in {"20": ["20"], "24": ["20", "24"]}.get(phase, []):
-        # A default run omits these notebooks. No command in this file undoes their work, so each needs to run only
-        # once.
+        # A default run omits these notebooks. Run each only once, because nothing in this file undoes its work.
         if number not in RAN:
             lab.book("run", "--only", number).expect(0)
             RAN.add(number)

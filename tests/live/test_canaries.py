@@ -90,7 +90,7 @@ def node_outputs(lab: Lab, but: str) -> dict[str, bytes]:
 
 
 def without_references(process: bytes) -> bytes:
-    """Remove the variables that the operator set from a process's environment."""
+    """Return a process's environment without the variables in which the operator supplied the secrets."""
     for name, value in ENV.items():
         process = process.replace(f"{name}={value}".encode(), b"")
     return process

@@ -39,7 +39,7 @@ def endpoint_details(lab: Lab, which: str) -> dict[str, Any]:
 
 
 def tcp_host(endpoint: dict[str, Any]) -> str:
-    """Return the host for programs that treat localhost as a Unix socket.
+    """Return the endpoint's host, with 127.0.0.1 for localhost, which some programs treat as a Unix socket.
 
     These programs do not verify the host name.
     """
@@ -47,7 +47,7 @@ def tcp_host(endpoint: dict[str, Any]) -> str:
 
 
 def settings(lab: Lab, which: str, folder: Path, *, name: bool = True) -> Path:
-    """Write a private option file for MariaDB clients. With ``name``, they verify the certificate's host name."""
+    """Write a private option file for MariaDB clients. ``name`` turns on host name verification."""
     endpoint = endpoint_details(lab, which)
     file = folder / f"{which}{'' if name else '-plain'}.cnf"
     file.touch(0o600)
@@ -92,7 +92,7 @@ def sysbench(lab: Lab, folder: Path) -> Iterator[Callable[..., str]]:
     file.write_text("".join(f"{key}={value}\n" for key, value in options.items()), "utf-8")
 
     def run_sysbench(script: str, verb: str) -> str:
-        # sysbench does not read a script's own options from the file.
+        # sysbench does not read a script's own options from the configuration file.
         return run(
             "sysbench", f"--config-file={file}", "--tables=2", f"--table-size={ROWS // 2}", script, verb, cwd=folder
         )
@@ -253,7 +253,7 @@ def test_pt_table_checksum_finds_a_member_that_differs(lab: Lab, tmp_path: Path)
 
     def differing_nodes() -> set[str]:
         """Compare the members, and return the nodes whose rows differ from the writer's."""
-        # Without an explicit host, the tool uses a socket and ignores the file.
+        # Without an explicit host, the tool uses a Unix socket and ignores the option file.
         words = [
             "pt-table-checksum",
             f"F={file},h={tcp_host(endpoint)},P={endpoint['port']}",

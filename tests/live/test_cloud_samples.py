@@ -102,7 +102,7 @@ def test_the_ec2_sample_builds_and_cancels_a_single_node_cluster(ec2):
     build(lab)
     assert_ec2_traits(lab)
 
-    # The security group is updated from the parameter even while it blocks SSH from this computer.
+    # A run can apply ec2_ssh_from to the security group even while the group blocks SSH from this computer.
     address = inventory(lab)["sw1"]["public_address"]
     lab.book("run", "--only", "01", ec2_ssh_from=["203.0.113.7/32"], wait_timeout=10).expect(3)
     with pytest.raises(TimeoutError), socket.create_connection((address, 22), timeout=2):

@@ -12,7 +12,7 @@ def test_hosts_with_their_own_hostnames_a_broad_route_and_a_single_disk_are_supp
     hosts = [f"{name}=deploy@127.0.0.1:{port}" for name, port in zip(NODES, free_ports(2))]
     lab = make_lab(NODES, provider="generic", hosts=hosts, ssh_key_file="key", swarm_managers=1)
     lab.swarmbook("lab-hosts", lab.file()).expect(0)
-    # On purpose, h1's hostname is the node name of h2.
+    # Node h1 deliberately has the hostname "h2", which is another node's name.
     hostnames = {"h1": "h2", "h2": "DB-02.corp.example"}
     for name, hostname in hostnames.items():
         # A container's root file system cannot hold Docker's data, so the second disk stands in for a system disk.

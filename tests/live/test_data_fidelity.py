@@ -66,7 +66,7 @@ def test_a_restored_copy_has_exact_values_and_no_foreign_keys_to_live_tables(lab
 
 
 def test_a_copy_that_differs_from_the_backup_is_not_reported_as_complete(lab):
-    """MariaDB stores this date only in a special SQL mode, and loads it from a dump as a zero date."""
+    """February 30 can be stored only with ALLOW_INVALID_DATES. Loading it from a dump gives a zero date."""
     root(
         lab,
         "SET sql_mode = ALLOW_INVALID_DATES; CREATE TABLE app.dates (id INT PRIMARY KEY, d DATE) SELECT 1 id, '2026-02-30' d",
@@ -133,7 +133,7 @@ def test_revoking_a_privilege_ends_the_open_sessions(lab):
     assert ask(lab, NODE, "SELECT MAX(id) FROM customers") == [(3,)]
 
 
-def test_a_run_does_not_restore_fully_revoked_application_privileges(lab):
+def test_the_applications_privileges_stay_revoked_after_a_run(lab):
     root(lab, "REVOKE ALL PRIVILEGES, GRANT OPTION FROM app")
     lab.book("run", "--only", "07").expect(0)
     assert root(lab, "SELECT Db FROM mysql.db WHERE User = 'app'") == ""

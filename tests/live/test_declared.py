@@ -34,7 +34,7 @@ def root(lab: Lab, query: str) -> str:
 
 
 def connect(lab: Lab, user: str, password: str = "") -> Any:
-    """Log in on the second member, so that the account must have been replicated."""
+    """Log in on the second member, which works only if the account has been replicated."""
     return pymysql.connect(
         host="localhost", port=int(lab.address_of("d2", 3306).rpartition(":")[2]), user=user, database="my_shop",
         password=password or lab.secret(f"galera.{user}-password"), connect_timeout=30, read_timeout=300,

@@ -18,7 +18,7 @@ from .conftest import NO_PROFILE, Lab, free_ports
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
-#: The test uses more nodes than the manager sends images to at once.
+#: Enough nodes that the manager cannot send the images to all of them at once.
 NODES = [f"d{number}" for number in range(1, 10)]
 #: Traffic above this size means that an image was uploaded. Scripts, certificates and API calls are far smaller, and
 #: the smallest image is far larger.

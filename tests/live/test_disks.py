@@ -181,9 +181,9 @@ def test_the_layout_named_existing_leaves_the_disks_unchanged(machine: uml.Machi
 
 @pytest.mark.long
 def test_an_interrupted_disk_layout_resumes_after_each_command(machine: uml.Machine, tmp_path: Path) -> None:
-    """Each run is interrupted after one more command, and the next run continues from there.
+    """Each run completes one disk command and is then interrupted. The next run continues from there.
 
-    The layout is lvm-xfs, because mkfs.xfs fails at once if it is run twice.
+    The test uses lvm-xfs, because a repeated mkfs.xfs would fail at once.
     """
     layout = "lvm-xfs"
     device_counts = []
@@ -212,7 +212,7 @@ def test_an_interrupted_disk_layout_resumes_after_each_command(machine: uml.Mach
 
 @pytest.mark.long
 def test_a_disk_layout_interrupted_by_a_power_cut_is_completed(machine: uml.Machine, tmp_path: Path) -> None:
-    """The power fails after the volumes are created, before anything has been reported as written."""
+    """The power fails after the volumes are created, but before the step has reported any change as written."""
 
     def before(command: str) -> None:
         if "mkfs.btrfs" in command and "@@" not in command:

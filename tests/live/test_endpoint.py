@@ -335,9 +335,9 @@ def test_the_writer_hands_over_under_load(lab: Lab, load: Callable[[], Load]) ->
 
 @pytest.mark.long
 def test_transactions_that_wait_for_each_other_do_not_hold_up_the_handover(lab: Lab) -> None:
-    """One transaction holds a row lock and waits for the fence.
+    """The fence (setting ``read_only`` on the old writer) causes a deadlock.
 
-    The fence waits for a second transaction, which needs that row.
+    Transaction A holds a row lock and waits for the fence. The fence waits for transaction B, which needs A's row.
     """
     lab.ensure_built()
     first = writer(lab)
@@ -438,7 +438,10 @@ def test_the_kill_drill_passes(lab: Lab) -> None:
 
 
 def test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer(lab: Lab) -> None:
-    """No other member takes over, because the writer could still commit. The frozen supervisor delays the restart."""
+    """No other member takes over, because the writer could still commit.
+
+    The test also freezes the supervisor, to delay the agent's restart.
+    """
     lab.ensure_built()
     first = writer(lab)
     other, machine = next(node for node in NODES if node != first), lab.machine(first)
@@ -455,7 +458,7 @@ def test_destroy_removes_the_endpoint(lab: Lab) -> None:
     lab.ensure_built()
     lab.book("destroy", "--yes").expect(0)
     for node in NODES:
-        # Docker is returned to its original state, which here is stopped.
+        # `destroy` returns Docker to its original state, and on these machines Docker was stopped.
         lab.machine(node).sh('! systemctl is-active -q docker.service || test -z "$(docker ps -aq)"')
     lab.mark_unbuilt()
     lab.book("endpoint").refused(3, "no member responds")

@@ -60,17 +60,16 @@ def test_the_run_record_matches_the_trace_after_every_kill(
 
 
 def kill_and_resume(fire: Fire, kills: Sequence[Kill], name: str, *first: str) -> None:
-    """Kill and resume a run once for each kill. The last run must succeed."""
+    """Apply each kill to a run, and resume the run after each. The last run must succeed."""
     command, waiting = first, list[Outcome]()
-    if (
-        len(kills) > 1 and kills[0].way == LIMIT and first[0] != "run"
-    ):  # only `run` accepts a time limit, and it can also resume the other commands
+    # Only `run` accepts a time limit. Move that kill to second place, where the command is `run --resume`.
+    if len(kills) > 1 and kills[0].way == LIMIT and first[0] != "run":
         kills = [kills[1], kills[0], *kills[2:]]
     for kill in kills:
         if waiting and (
             is_removed(fire) if first[0] == "cancel" else first[0] == "rebuild" and waiting[-1].exit_code == 0
         ):
-            # The teardown completed despite the last kill, so rebuild the cluster for the next one.
+            # The teardown completed despite the previous kill, so rebuild the cluster for the next kill.
             ensure_cluster(fire)
             fire.identity.forget(machines=False)
             command = first

@@ -79,7 +79,7 @@ def cluster_size(lab: Lab) -> int:
 
 
 def force_new_view(lab: Lab, meanwhile: str = "true") -> None:
-    """Kill a member and wait until it rejoins. All members then save a new view, which Galera does not sync."""
+    """Kill a member and wait until it rejoins. Every member then saves a new view, which Galera does not fsync."""
     lab.machine(NODES[2]).sh(f"docker kill $(docker ps -q --filter name=galera_) && {meanwhile}")
     until(lambda: cluster_size(lab) == 2)
     until(lambda: cluster_size(lab) == 3)
@@ -144,8 +144,8 @@ def test_lost_commits_are_detected_when_the_redo_log_is_not_flushed(lab: Lab) ->
     running = lab.start("use", "--seconds", "120", "--json")
     wait_for_commits(lab, running, 100)
     force_new_view(lab)
-    # Stop each agent, because it would undo the setting. Stop the writer's agent last, because the endpoint drops the
-    # writer after two failed checks.
+    # Freeze the agents, which would turn flushing back on. Freeze the writer's agent last, because the endpoint drops
+    # the writer after two failed health checks.
     disable_flushing = (
         'mariadb -e "SET GLOBAL innodb_flush_log_at_timeout = 60, GLOBAL innodb_flush_log_at_trx_commit = 0"'
     )

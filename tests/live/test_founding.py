@@ -92,7 +92,7 @@ def test_neither_a_bootstrap_nor_a_full_restart_needs_a_state_transfer(lab: Lab,
     assert_gtid_domain(lab)
 
 
-#: Pauses after copying the redo log. If the database changed meanwhile, the other files would be newer than the log.
+#: A `cp` that pauses after the redo log. Any write during the pause makes the other files newer than the copied log.
 SLOW_CP = """#!/bin/bash
 [[ $* == *--sparse* ]] || exec quick-cp "$@"
 for each in "${@:3:$#-3}"; do
@@ -105,7 +105,7 @@ done
 def test_members_start_from_a_consistent_copy_of_the_new_database_even_if_cp_is_slow(lab: Lab) -> None:
     """With binary logs, the first member queries InnoDB for its position.
 
-    That writes data, so it must not overlap the copy.
+    The query writes to the data files, so it must not run while they are being copied.
     """
     new = f"printf %s {shlex.quote(SLOW_CP)} > /bin/cp.new && chmod +x /bin/cp.new"
     slow = f"mount -o remount,rw / && cp /bin/cp /bin/quick-cp && {new} && mv /bin/cp.new /bin/cp"

@@ -269,7 +269,7 @@ def test_an_existing_engine_is_restored_if_it_rejects_the_new_settings(lab: Lab)
 
 
 def test_generic_hosts_get_a_firewall_by_default(lab: Lab) -> None:
-    """A machine on the hosts' network that is not a node can reach only SSH. The same holds for this computer."""
+    """Only SSH is reachable, both from this computer and from a non-node machine on the hosts' network."""
     ((network, _),) = lab.host("h1").inspect()["NetworkSettings"]["Networks"].items()
     addresses = [lab.host(name).inspect()["NetworkSettings"]["Networks"][network]["IPAddress"] for name in ("h1", "h2")]
     assert reachable_ports(lab, addresses, [22, 2377, 7946, 8300, 8501], network) == [

@@ -36,7 +36,7 @@ def answer(lab: Lab, notebook: Session, task: str, right: str = "", wrong: str =
 
 
 def eventually(notebook: Session, task: str, advice: str = "") -> None:
-    """Repeat a check until it passes, or until it gives this advice."""
+    """Repeat a task's check until it passes or, if ``advice`` is given, until its error contains that text."""
     errors = []
 
     def checked() -> bool:

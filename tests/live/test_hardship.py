@@ -555,7 +555,7 @@ def test_a_stopped_member_is_reported_and_started_again(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_a_port_that_is_not_listening_yet_is_not_reported_as_firewalled(lab: Lab) -> None:
-    """As during a join, the host publishes the port, but the container refuses connections."""
+    """The host publishes the port, but the container refuses connections, as it does while a member joins."""
     run_up_to(lab, "08")
     n1, n2 = lab.machine("n1"), lab.machine("n2")
     n1.sh("docker service scale -d galera_n2=0")
@@ -626,7 +626,7 @@ def test_destroy_removes_everything_except_the_machines(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_destroy_keeps_the_data_of_a_previously_stopped_engine(lab: Lab) -> None:
-    """The user had stopped the engine before swarmbook configured it, so swarmbook must not remove its volume."""
+    """The user's engine has a volume, and is stopped when swarmbook first configures it. The volume must survive."""
     run_up_to(lab, "02")
     lab.book("destroy", "--yes").expect(0)  # an earlier test may have run later phases
     n1 = lab.machine(NODES[0])
@@ -662,7 +662,7 @@ def test_destroy_does_not_treat_an_unresponsive_engine_as_empty(lab: Lab) -> Non
 
 @pytest.mark.long
 def test_a_rebuild_follows_an_approved_plan(lab: Lab) -> None:
-    """Every step must match the plan, although most steps were planned before their state could be observed."""
+    """Every step must match the plan, although the plan had to assume the starting state of most steps."""
     run_up_to(lab, "02")
     lab.book("plan", "--for", "rebuild", "--out", "rebuild.json").expect(0, "assumed")
     digest = hashlib.sha256((lab.home / "rebuild.json").read_bytes()).hexdigest()

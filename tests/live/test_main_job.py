@@ -44,7 +44,7 @@ def test_make_run_builds_a_cluster(lab: Lab) -> None:
 
 
 def save_for_site(lab: Lab) -> None:
-    """Keep the last run for the site."""
+    """Save the last run for the documentation site."""
     shutil.copytree(lab.runs[-1], SITE_RUNS / "runs" / lab.name / lab.runs[-1].name)
 
 
@@ -64,7 +64,7 @@ def test_a_second_make_run_changes_nothing(lab: Lab) -> None:
 
 
 def test_the_endpoint_and_application_notebooks_run(lab: Lab) -> None:
-    """The site shows these runs, and that of notebook 00, in addition to the first run."""
+    """The documentation site shows the runs of these three notebooks, in addition to the first run."""
     built(lab)
     for number in ("00", "20", "09"):
         lab.book("run", "--only", number).expect(0)

@@ -225,7 +225,7 @@ def test_a_live_application_moves_from_10_11_and_can_go_back(lab, empty, address
 def test_a_cutover_from_11_8_is_refused_until_it_is_safe(lab, empty, address, tmp_path):
     with sources.mariadb("11.8", address, tmp_path / "source", *LOGGING, "--gtid-domain-id=1") as source:
         migrate(lab, prepared(source), "replicate").expect(0)
-        # The replica is locked out while the source purges a log that it needs.
+        # Lock the replica out, and purge a binary log that the replica still needs.
         source.root("SET sql_log_bin = 0; ALTER USER migrator ACCOUNT LOCK; KILL USER migrator")
         source.root("SET GLOBAL slave_connections_needed_for_purge = 0; INSERT INTO app.orders VALUES (0); FLUSH LOGS")
         until(lambda: len(source.root("PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY; SHOW BINARY LOGS")) == 1)
@@ -264,7 +264,7 @@ def test_a_galera_source_loses_a_member_during_the_migration(lab, empty, address
     with contextlib.ExitStack() as stack:
         members = []
         for index, (group, transfer, incremental) in enumerate((ports[:3], ports[3:])):
-            # The second member has the quorum alone.
+            # With pc.weight=2, the second member keeps quorum on its own.
             provider = f"gmcast.listen_addr=tcp://{address}:{group};ist.recv_addr={address}:{incremental};pc.weight={index + 1}"
             options = [
                 *LOGGING, "--wsrep-on", "--wsrep-provider=/usr/lib/galera/libgalera_smm.so", "--wsrep-gtid-mode",

@@ -19,7 +19,7 @@ _PURGE = "DEBIAN_FRONTEND=noninteractive apt-get -qq -y purge"
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    """Two hosts. h1 has none of the required packages. h2 has all except Docker, whose configuration files remain."""
+    """Two hosts: h1 has none of the required packages, and h2 lacks only Docker (removed, but not purged)."""
     shipped = yaml.safe_load((ROOT / "params" / "generic.yaml").read_text())
     lab = make_lab(["h1", "h2"])
     hosts = [f"{name}=deploy@127.0.0.1:{port}" for name, port in zip(("h1", "h2"), free_ports(2))]
@@ -69,7 +69,7 @@ def test_a_package_that_is_still_needed_is_kept_and_reported(lab: Lab) -> None:
     left = packages(lab, "h1")
     assert "nftables" in left and "docker.io" not in left and "web 1 ii" in left
     assert "docker.io" in packages(lab, "h2") and "mine" in lab.host("h2").sh("ls /var/lib/docker/volumes")
-    # The record of added packages has been deleted, so the remaining packages now count as the owner's.
+    # The first `destroy` deleted the record of added packages, so the second treats them as the host owner's.
     lab.book("destroy", "--yes").expect(0)
     assert packages(lab, "h1") == left
 

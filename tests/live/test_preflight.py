@@ -100,7 +100,7 @@ def test_clock_skew_is_reported(lab: Lab) -> None:
 
 
 def test_listeners_of_a_killed_preflight_are_cleaned_up(lab: Lab) -> None:
-    """Otherwise the next preflight would report them as foreign listeners."""
+    """The next preflight must not mistake the leftover listeners for another program's."""
     p2 = lab.machine("p2")
     p2.sh(
         """dir=$(mktemp -d /run/swarmbook-preflight-XXXXXX)

@@ -94,7 +94,7 @@ def test_a_second_operator_can_manage_the_cluster_from_a_recovery_kit(lab, outsi
     env = {"SWARMBOOK_HOME": str(home), "HOME": str(home)}
     lab.swarmbook("import-kit", str(tmp_path / "kit"), "-i", str(outside.folder / "colleague"), env=env).expect(0)
     file = str(home / "params" / f"{lab.name}.yaml")
-    # A lab's machines belong to the directory that created them, so notebook 01 is left out.
+    # Skip notebook 01, because only the project directory that created a lab's machines can manage them.
     assert not changes(lab.swarmbook("plan", file, "--from", "02", "--json", env=env))
     lab.swarmbook("switch-writer", file, "p2", env=env).expect(0)
 

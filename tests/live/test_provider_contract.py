@@ -102,7 +102,7 @@ class TestGeneric(ProviderContract):
         def stranger() -> Callable[[], bool]:
             """Use the second host as the unrelated machine.
 
-            Both clusters' parameters list it, but it is a node of neither.
+            Both clusters list it as a host, but neither uses it as a node.
             """
             before = docker_engine.api.inspect_container(container("n2"))["State"]["StartedAt"]
 

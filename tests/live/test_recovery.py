@@ -85,7 +85,7 @@ def test_a_member_that_was_scaled_to_zero_is_reported_and_started_again(lab):
 
 @pytest.mark.long
 def test_a_donor_failure_detected_late_by_one_member_does_not_stop_the_cluster(lab: Lab) -> None:
-    """The joiner must stay until the group has evicted the donor, or the third member would lose quorum for good."""
+    """The joiner must stay until the group evicts the donor, or the third member permanently loses quorum."""
     lab.ensure_built()
     lab.machine("r3").sh(f"docker kill {MEMBER} && rm -rf {DATA}")
     donor = until(
@@ -131,10 +131,10 @@ def test_the_cluster_recovers_automatically_from_a_power_cut_during_a_state_tran
 
 
 def test_a_member_failure_with_unequal_suspect_timeouts_does_not_stop_the_cluster(lab: Lab) -> None:
-    """The member with the short timeout must wait for the other survivor, because neither has quorum alone.
+    """r3 is killed. r1 has the shorter timeout, but must wait for r2, because neither has quorum alone.
 
-    The killed member's new container starts before they agree, and must wait. Joining at that time has been observed
-    to stop all members permanently.
+    r3's new container starts before r1 and r2 agree on the failure, and must wait too. Joining at that time has been
+    observed to stop all members permanently.
     """
     lab.ensure_built()
     agent = "pkill -{} -f [g]alera.agent"
@@ -152,7 +152,7 @@ def test_a_member_failure_with_unequal_suspect_timeouts_does_not_stop_the_cluste
 
 @pytest.mark.long
 def test_a_donor_and_a_joiner_that_are_killed_together_recover_automatically(lab: Lab) -> None:
-    """The third member loses quorum and waits. The joiner has no data, but still belongs to the component."""
+    """The third member loses quorum and waits. The joiner has no data, but is still part of the primary component."""
     lab.ensure_built()
     before = count_rows(lab)
     donor = start_state_transfer(lab)
@@ -242,7 +242,7 @@ def remove_diverged_data(lab: Lab) -> list[str]:
 
 
 def test_no_commit_is_lost_when_the_member_with_the_latest_commits_restarts_last(lab: Lab) -> None:
-    """Only r1 has applied ten acknowledged commits. The others formed the last primary component, and come back first."""
+    """Ten acknowledged commits exist only on r1. r2 and r3 formed the last primary component, and restart first."""
     lab.ensure_built()
     before = cluster_uuid(lab, "r1")
     apply_only_on_r1(lab, range(10))
@@ -258,7 +258,10 @@ def test_no_commit_is_lost_when_the_member_with_the_latest_commits_restarts_last
 
 
 def test_a_member_sets_aside_commits_that_a_forced_recovery_discarded(lab: Lab) -> None:
-    """When r1 returns, the cluster's seqno is higher than r1's. With the old UUID, Galera would send r1 only an IST."""
+    """r1 returns with discarded commits, but with a lower seqno than the cluster's.
+
+    If the recovery had kept the cluster UUID, Galera would send r1 only an IST, and r1 would keep those commits.
+    """
     lab.ensure_built()
     before = cluster_uuid(lab, "r1")
     apply_only_on_r1(lab, range(10))
@@ -280,7 +283,7 @@ def test_a_member_sets_aside_commits_that_a_forced_recovery_discarded(lab: Lab) 
 
 @pytest.mark.long
 def test_a_forced_recovery_survives_a_second_outage(lab: Lab) -> None:
-    """r1 returns with a higher seqno while the others are down again. Its history has been replaced."""
+    """After a recovery from r2, all members restart. r1 has the highest seqno, but its history was discarded."""
     lab.ensure_built()
     apply_only_on_r1(lab, range(15))
     stage_staggered_outage(lab)
@@ -295,7 +298,7 @@ def test_a_forced_recovery_survives_a_second_outage(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_members_with_discarded_commits_rejoin_by_sst(lab: Lab) -> None:
-    """r1 is cut off but keeps running. The others commit more rows and then fail, and the operator chooses r1."""
+    """r1 is cut off but keeps running. r2 and r3 commit more rows and then fail. The operator recovers from r1."""
     lab.ensure_built()
     as_root(lab, "r1", "CREATE OR REPLACE TABLE app.early (id INT PRIMARY KEY)")
     until(lambda: all(ask(lab, node, "SHOW TABLES LIKE 'early'") for node in NODES))
@@ -329,7 +332,7 @@ def stop_and_hold(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_a_saved_view_becomes_primary_only_when_all_its_servers_have_started(lab: Lab) -> None:
-    """The agent on r3 still reports that r3 is waiting, but its supervisor is frozen and starts no server."""
+    """r3's agent reports that r3 is waiting to resume, but r3's supervisor is frozen and never starts the server."""
     lab.ensure_built()
     stop_and_hold(lab)
     signal_r3 = f"kill -{{}} $(docker inspect -f '{{{{{{{{.State.Pid}}}}}}}}' {MEMBER})"
@@ -393,7 +396,7 @@ def test_members_that_all_stopped_cleanly_resume_by_themselves(lab: Lab) -> None
 
 @pytest.mark.long
 def test_a_crash_during_a_schema_change_requires_an_operator_to_choose_a_member(lab: Lab) -> None:
-    """Galera marks the data unsafe while a schema change runs. InnoDB still knows the position."""
+    """Galera marks the data unsafe during a schema change, but InnoDB still has the replication position."""
     lab.ensure_built()
     before = count_rows(lab)
     as_root(
@@ -464,11 +467,11 @@ def test_recover_reads_the_position_of_a_member_whose_container_cannot_start(lab
 
 @pytest.mark.long
 def test_a_member_evicted_by_galera_is_restarted(lab: Lab) -> None:
-    """An eviction can follow an IST that missed a write set, even before the member has ever served (MDEV-36621)."""
+    """Galera can evict a member that has never served, if the member's IST missed a write set (MDEV-36621)."""
     lab.ensure_built()
     machine, find_member = lab.machine("r2"), "docker ps -q --filter name=galera_r2"
     member = machine.sh(find_member).strip()
-    # Remove the readiness marker, because the health check tolerates a member that has never served.
+    # Remove the readiness marker, so that the health check treats the member as still starting and tolerates it.
     machine.sh(f"docker exec {member} rm /run/galera/ready")
     machine.sh(f"docker exec {member} mariadb -e \"SET GLOBAL wsrep_cluster_address = ''\"")
     until(lambda: machine.sh(find_member).strip() not in ("", member), timeout=60, why=lambda: f"{states(lab)}")
@@ -492,7 +495,7 @@ def test_recovery_from_a_surviving_member_works_without_a_swarm_leader(lab: Lab)
 
 @pytest.mark.long
 def test_the_last_member_serves_after_two_clean_stops_but_not_after_two_power_cuts(lab: Lab) -> None:
-    """The last member serves after two clean stops. After two power cuts, it needs both other nodes back."""
+    """After the two power cuts, the last member serves again only when both other nodes are back."""
     lab.ensure_built()
 
     def size() -> str:
@@ -538,7 +541,10 @@ def test_the_last_running_member_waits_for_the_others_after_a_power_cut(lab: Lab
 
 @pytest.mark.long
 def test_a_swarm_without_a_leader_is_not_treated_as_empty(lab: Lab) -> None:
-    """A restarted lone manager lists no overlay and no services. The error's command restores the leader."""
+    """A manager that restarts without quorum lists no overlay and no services.
+
+    The command that the error suggests restores the leader.
+    """
     lab.ensure_built()
     for node in NODES[1:]:
         lab.machine(node).sh("systemctl stop docker docker.socket")

@@ -69,7 +69,7 @@ class Model:
     rng: random.Random
     #: For each transaction: the earliest and latest time of its commit, and the contents afterwards.
     commits: list[tuple[float, float, Contents]] = field(default_factory=list)
-    #: Seconds at which a slow transaction had started and had not committed.
+    #: The times, in whole seconds, at which a slow transaction was still open.
     during_slow: list[int] = field(default_factory=list)
 
     def run(self, statements: list[str]) -> None:
@@ -142,7 +142,10 @@ def start_workload(lab: Lab) -> Model:
 
 
 def assert_exact_restore(lab: Lab, model: Model, seconds: list[int]) -> None:
-    """Restore to the first of these seconds that is in a member's commit index. A stalled machine may miss seconds."""
+    """Restore to one of these seconds, and compare the contents with the model.
+
+    Use the first second that is in a member's commit index. A stalled machine may not have recorded every second.
+    """
     for second in seconds:
         zone = timezone(timedelta(minutes=30 * (second % 9 - 4)))
         done = lab.book("restore", "--yes", "--to", datetime.fromtimestamp(second, zone).isoformat())

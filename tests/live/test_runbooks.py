@@ -21,7 +21,7 @@ from .conftest import ROOT, Done, Lab, free_ports, until
 pytestmark = pytest.mark.long
 
 HOSTS = ("h1", "h2")
-#: Makes a version of the package `demo` the only package that APT offers.
+#: Publishes the given version of the package `demo` in a local repository, and makes that APT's only source.
 PUBLISH = """set -e; mkdir -p /srv/repo /srv/demo/DEBIAN /srv/demo/opt; cd /srv/repo; chmod -R a+rX /srv
 printf 'Package: demo\\nVersion: {0}\\nArchitecture: all\\nMaintainer: test\\nDescription: test\\n' > ../demo/DEBIAN/control
 echo {0} > ../demo/opt/demo; chmod 755 ../demo/DEBIAN; dpkg-deb -b ../demo demo.deb

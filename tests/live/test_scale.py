@@ -104,7 +104,7 @@ def test_managers_are_demoted_and_promoted(lab: Lab) -> None:
     lab.ensure_built()
     lab.book("run", "--yes", nodes=THREE).expect(0)
     lab.book("run", nodes=THREE, swarm_managers=1).refused(3, "sw2", "swarmbook scale PARAMS")
-    # While the only remaining Consul server is paused, no other server may leave.
+    # Pause the Consul server that is to remain. The other servers must then not be removed.
     server = "$(docker ps -q --filter label=com.docker.swarm.service.name=consul_server)"
     lab.machine("sw1").sh(f"docker pause {server}")
     try:

@@ -1,4 +1,4 @@
-"""Scheduled backups to a real S3 server (SeaweedFS), and the refusal of repositories that a node could empty."""
+"""Scheduled backups to a real S3 server (SeaweedFS). A repository is refused if a node could erase its backups."""
 
 from __future__ import annotations
 
@@ -34,7 +34,8 @@ def client(url, name):
 @pytest.fixture(scope="module")
 def s3(docker_engine, tmp_path_factory):
     folder = tmp_path_factory.mktemp("seaweedfs")
-    # SeaweedFS accepts chunked uploads only with the action Write, so the policy must deny the rest explicitly.
+    # SeaweedFS requires the broad action Write for chunked uploads. The bucket policy must therefore explicitly deny
+    # deleting versions and changing the versioning.
     rights = {"operator": {"actions": ["Admin"]}, "nodes": {"actions": ["Write"]}}
     identities = [
         {"name": name, "credentials": [{"accessKey": name, "secretKey": KEYS[name]}], **rights[name]} for name in KEYS

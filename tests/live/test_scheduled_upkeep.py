@@ -164,7 +164,7 @@ def test_backup_schedulers_adapt_when_the_nodes_change(lab):
 
 
 def test_a_scheduler_restores_a_backup_in_its_container(lab):
-    """A scheduler would wait half an hour for its first test restore, so this test calls it."""
+    """The scheduler waits half an hour before its first test restore, so this test starts the restore directly."""
     lab.ensure_built()
     program = """
 from swarmbook.components.backup.scheduler import *

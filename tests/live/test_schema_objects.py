@@ -52,7 +52,7 @@ def root(lab, node, query):
 
 
 def everywhere(lab, query):
-    """Return the result that all members have."""
+    """Run a query on every member, assert that the results are equal, and return the result."""
     (result,) = {root(lab, node, query) for node in NODES}
     return result
 

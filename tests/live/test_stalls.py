@@ -1,4 +1,4 @@
-"""Faults in which nothing crashes: the cluster keeps committing, and overwrites no data that may be the only copy."""
+"""Faults in which nothing crashes. The cluster must keep committing, and never overwrite the only copy of any data."""
 
 import contextlib
 import shlex
@@ -46,7 +46,7 @@ def reader(lab):
 
 
 def session(lab, node, statements):
-    """Start a root session whose last statement sleeps, and return its ID once it does."""
+    """Run statements that end with a SLEEP as root in the background. Return the session's ID once it sleeps."""
     lab.machine(node).sh(f"docker exec -d {container(lab, node)} mariadb app -e {shlex.quote(statements)}")
     return until(lambda: root(lab, node, "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'"))
 
@@ -57,7 +57,7 @@ def is_open(lab, node, session_id):
 
 @contextlib.contextmanager
 def rejoining(lab, node):
-    """Wait until the fault in the context has replaced a member's container, and all members serve again."""
+    """After the ``with`` block, wait until the member has a new container and all members serve again."""
     before = container(lab, node)
     yield
     until(lambda: container(lab, node) not in ("", before))
@@ -186,7 +186,7 @@ def test_a_table_lock_on_a_reader_does_not_stop_commits(lab):
     assert root(lab, node, settings) == before
 
 
-def test_a_foreign_definer_evicts_no_member(lab):
+def test_naming_another_account_as_definer_evicts_no_member(lab):
     node = writer(lab)
     views = "SHOW STATUS LIKE 'wsrep_cluster_conf_id'"
     before = root(lab, node, views)
@@ -201,7 +201,7 @@ def test_a_foreign_definer_evicts_no_member(lab):
     assert root(lab, node, views) == before
 
 
-def test_a_schema_change_that_fails_on_one_member_sets_nothing_aside(lab):
+def test_a_member_that_fails_a_schema_change_rejoins_without_keeping_its_old_data(lab):
     node = reader(lab)
     root(lab, node, f"{ONLY_HERE} CREATE TABLE twice (id INT PRIMARY KEY)")
     with rejoining(lab, node):
@@ -219,7 +219,7 @@ def test_a_statement_that_evicts_a_member_fails_verify(lab):
     lab.machine(node).sh(f"rm {FOLDER}/evicted")
 
 
-def test_an_outvoted_commit_is_set_aside(lab):
+def test_a_writer_keeps_a_copy_of_a_commit_that_the_other_members_rejected(lab):
     node = writer(lab)
     app(lab, "CREATE TABLE votes (id INT PRIMARY KEY, v TEXT)")
     root(lab, node, f"{ONLY_HERE} INSERT INTO votes VALUES (1, '')")
@@ -241,7 +241,7 @@ def test_data_without_a_readable_position_is_set_aside(lab):
     lab.book("verify").expect(0)
 
 
-def test_a_slow_state_transfer_outlasts_wait_timeout(lab):
+def test_a_run_waits_beyond_wait_timeout_for_a_slow_state_transfer(lab):
     node = reader(lab)
     machine = lab.machine(node)
     for donor in set(NODES) - {node}:

@@ -49,8 +49,8 @@ class LabPair:
     def routes(self) -> None:
         """Add the routes between the labs. A machine loses them when it restarts.
 
-        A node's docker_gwbridge may have the same subnet as the other lab. A member would then look for those machines
-        on its own node, so proxy ARP is enabled.
+        Proxy ARP is enabled, because a node's docker_gwbridge may have the same subnet as the other lab. A member
+        would then look for the other lab's machines on that local bridge.
         """
         for lab, other in ((self.first, self.second), (self.second, self.first)):
             for node in other.params["nodes"]:

@@ -150,7 +150,7 @@ def test_debian_12_with_its_own_docker_is_refused(hosts):
 def test_a_kernel_without_netfilter_modules_or_btrfs_is_refused(hosts):
     """Imitates a RHEL 10 cloud image.
 
-    A container cannot change its kernel, so it gets an empty module tree and its own list of file systems.
+    The host is a container and cannot change its kernel, so the test fakes the module tree and the file system list.
     """
     lab = hosts(
         f"""{APT} purge iptables && {APT} update && {APT} install kmod

@@ -45,7 +45,7 @@ def status(lab: Lab, node: str) -> dict[str, Any]:
 def missing_edits(lab: Lab) -> list[str]:
     """Return the Dockerfile's edits that are missing from a member's SST script.
 
-    If Debian changes the script, the build only prints a note.
+    If Debian changes the script so that an edit no longer applies, the image build prints a note but does not fail.
     """
     script = lab.machine("u1").sh(
         "docker exec $(docker ps -q --filter name=galera_u1) cat /usr/bin/wsrep_sst_mariabackup"
@@ -64,7 +64,7 @@ def test_a_cluster_is_built_with_the_older_series(lab: Lab) -> None:
 
 
 def test_a_backup_from_another_mariadb_series_is_refused(lab: Lab) -> None:
-    """The backup passes a test restore with its own series."""
+    """The backup itself is valid: it passes a test restore on the series that made it."""
     built(lab)
     lab.book("backup", "--verify", **OLD).expect(0)
     lab.book("restore").refused(2, "MariaDB 10.11", "swarmbook explain snapshot-of-another-series")

@@ -82,7 +82,7 @@ def run(lab: Lab, notebook: Session, id: str) -> None:
     if id in EDITS:
         old, new, shown = EDITS[id]
         notebook.run(id, old, new).passed(shown)
-    # The step still has some work: the manual commands send the images to one node only, and do not record the swarm.
+    # The manual commands leave two changes to the step: sending the images to the other nodes, and recording the swarm.
     if id in BY_HAND:
         assert {change["action"] for change in result.steps[-1]["changes"]} <= {"images", "record-swarm"}, result.text
 

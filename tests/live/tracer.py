@@ -1,8 +1,10 @@
 """Record which cells start and finish, independently of swarmbook.
 
-This file is copied into the project as ``fire_tracer.py``, and every cell calls it first. It can pause a cell before
-its start, at its first line or at its end, until the test opens a FIFO. Otherwise a cell boundary would be too brief to
-hit. A hook records the end, so that the cell's output is unchanged.
+This file is copied into the project as ``fire_tracer.py``, and every cell calls it first. An IPython hook records the
+cell's end, so that the cell's output is unchanged.
+
+A cell boundary is too brief for a kill to hit. The tracer can therefore pause a cell before its start, at its first
+line or at its end, until the test opens a FIFO.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ def _pause_at(border: str, place: str) -> None:
 
 
 def begin(place: str) -> None:
-    """Record that a cell starts, and later that it ends, if it succeeds."""
+    """Record the start of a cell, and register a hook that records its end if the cell succeeds."""
     from IPython import get_ipython
 
     events = get_ipython().events  # type: ignore[no-untyped-call, union-attr]

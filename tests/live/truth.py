@@ -26,7 +26,7 @@ NOT_BEGUN = ("pending", "not-run")
 class Line:
     """One line of the trace: an event, the cell, the kernel's PID and the time.
 
-    The event (``word``) is begin or end, or at-begin, at-inside or at-end if the cell is paused there.
+    The event (``word``) is ``begin`` or ``end``. For a paused cell, it is ``at-begin``, ``at-inside`` or ``at-end``.
     """
 
     word: str

@@ -96,7 +96,7 @@ _REQUIRED_PROGRAMS = {"linux.uml": "user-mode-linux", "mmdebstrap": "mmdebstrap"
 
 
 def all_registers(folder: Path) -> dict[str, str]:
-    """Return the environment that linux.uml needs on a CPU with AMX, whose registers do not fit its buffer."""
+    """Return the environment for a workaround: on a CPU with AMX, the registers do not fit linux.uml's buffer."""
     if "amx_tile" not in Path("/proc/cpuinfo").read_text():
         return {}
     source, built = Path(__file__).with_name("uml_registers.c"), folder / "registers.so"

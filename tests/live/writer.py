@@ -37,7 +37,7 @@ def ask(lab: Lab, node: str, query: str, *values: Any, at: int = SQL) -> list[tu
 class Writer:
     """Inserts numbered rows and records the acknowledged ones. A failed commit is retried once, on the next node.
 
-    The client stays on one of ``nodes`` until it fails. ``at`` is the port: the member's own, or the endpoint's.
+    The client uses one of ``nodes`` until that node fails. ``at`` is the member's port or the endpoint's port.
     """
 
     def __init__(self, lab: Lab, nodes: Sequence[str], at: int = SQL) -> None:
