@@ -1,8 +1,8 @@
 """Phase 03: renew expired certificates in place, before any engine restarts.
 
 Normally a run renews certificates weeks before they expire, and restarts their services one node at a time. That fails
-after expiry, because a restarted Consul agent or Galera member rejects peers with expired certificates. In that case,
-all of them first receive new certificates while they keep running.
+after expiry, because a restarted Consul agent or Galera member rejects peers with expired certificates. So after
+expiry, all agents and members first receive new certificates while they keep running.
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ class RenewCertificates(Step[Mapping[str, ExpiryDates], DesiredCertificates]):
         }
         ran = book.fleet.each(lambda host: host.ask(TASKS), files)
         book.fleet.each(lambda host: _upload_renewed_files(host, files[host.name]), files)
-        # Reload all at once: a single service with a new certificate would reject all of its peers.
+        # Reload all services at once. A service that reloaded alone would reject its peers' expired certificates.
         book.fleet.each(
             lambda host: host.run(lines(_SKIP_IF_ENGINE_STOPPED, *map(_reload_script, files[host.name]))), files
         )
@@ -191,8 +191,8 @@ def _holder_name(host: str, holder: CertificateHolder) -> str:
 def _renewed_files(book: Book, host: str, holder: CertificateHolder) -> Mapping[str, bytes]:
     """Return a holder's renewed files, or nothing if swarmbook never issued it a certificate.
 
-    A node receives only its own certificates, whatever it reports. A member belongs to the node whose name is the
-    longest suffix of the member's name.
+    A node receives only its own certificates, even if it reports another node's member. A member's name ends in its
+    node's name. If several node names match, the longest is used.
     """
     if not holder.cluster:
         agent = _reissue(book, Purpose.CONSUL, host, KeyUsage.PEER)

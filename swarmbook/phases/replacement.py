@@ -108,8 +108,8 @@ class DiscardMachines(Step[Others, Params]):
             )
         synced = [member.wsrep.size for member in seen.members.values() if member.synced and member.wsrep]
         replaced = [name for name in wanted.replace if name in wanted.members()]
-        # Galera counts a member whose machine is deleted as failed, so the others need a majority. A member that is
-        # stopped cleanly first no longer counts towards the quorum.
+        # Deleting a machine looks like a member failure to Galera, so the remaining members must be a majority.
+        # Stopping the member cleanly first avoids this, because it then no longer counts towards the quorum.
         if replaced and len(synced) * 2 <= max(synced):
             services = " ".join(f"{service_name(wanted, name)}=0" for name in replaced)
             manager = next((name for name in seen.managers if name not in wanted.replace), "MANAGER")

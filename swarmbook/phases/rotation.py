@@ -26,7 +26,7 @@ from swarmbook.state.pki import CertificateAuthority, Purpose, RotationStage
 __all__ = ["begin", "two_stages"]
 
 _USER_PASSWORD_PREFIX = "password of "  # noqa: S105 - the start of a name
-#: The credentials that were rotated, by open book. `observe` reads this mapping after `apply`, so that those
+#: Maps each open Book to the credentials that it has rotated. `observe` reads this mapping after `apply`, so that those
 #: credentials are not planned again.
 _ROTATED: WeakKeyDictionary[Book, set[str]] = WeakKeyDictionary()
 
@@ -82,7 +82,7 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
             rotate_unlock_key(book, manager.name)
         if "swarm" in names:  # Swarm keeps its old CA valid until every node has a new certificate.
             manager.run(sh("docker swarm ca --rotate --quiet >/dev/null"), timeout_s=book.params.wait_timeout)
-        # Delete the obsolete files directly, because committing the staged files can only add files.
+        # Delete the obsolete files directly, because staged changes to the cluster's folder cannot delete files.
         for purpose in Purpose:
             if purpose.value in (*names, *ended):
                 book.authority(purpose).delete_untrusted_generations()
@@ -198,8 +198,8 @@ def _rotate_ca(book: Book, name: str) -> bool:
     authority = book.authority(purpose)
     if purpose is Purpose.DATABASE and authority.stage is RotationStage.INTRODUCED:
         return authority.advance()
-    # The engines' old and new CAs need no overlap, because the engines are reconfigured over SSH and only swarmbook
-    # connects to them.
+    # The engines need not trust the old and the new CA at the same time. They are reconfigured over SSH, and only
+    # swarmbook connects to them.
     authority.replace(overlap=purpose is not Purpose.ENGINE)
     return False
 

@@ -56,7 +56,7 @@ class Provider(Protocol):
     """Manages the machines of one cluster. Every method is idempotent and resumes from the current state."""
 
     name: str
-    #: True if :meth:`wait` tests an SSH login to each machine that it returns, so that the caller need not.
+    #: True if :meth:`wait` tests an SSH login to each machine that it returns. The caller then skips that test.
     logs_in: bool
 
     def prerequisites(self) -> list[Check]:
@@ -112,7 +112,7 @@ class NetworkPlanner(Protocol):
     """The optional interface of a provider that checks or configures the machines' network."""
 
     def plan_network(self, changes: Sequence[Change], ports: Sequence[tuple[str, int]]) -> list[Change]:
-        """Refuse a network in which the cluster could not be built, or plan the changes that the network needs.
+        """Plan the changes that the network needs. Raise an error if the cluster cannot be built in this network.
 
         Args:
             changes: The result of :meth:`Provider.plan`. :meth:`Provider.provision` receives both lists of changes.

@@ -47,7 +47,8 @@ def sign_approval(file: Path, plan: Plan, signing: Signing) -> Path:
 def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple[Path, SignatureInfo]]:
     """Return the signed approvals stored next to a plan file.
 
-    Each has the signing key, and the key's owner if an allowed_signers file in ``signers`` lists the key.
+    Each approval comes with its signing key. The key's owner is included if one of the allowed_signers files in
+    ``signers`` lists the key.
 
     Raises:
         UsageError: An approval is for a different plan.

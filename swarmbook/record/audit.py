@@ -119,8 +119,8 @@ def audit(
         named: The allowed_signers file to use.
         cluster: The expected cluster; by default it is derived from the folder's location.
         run: The expected run ID; by default the folder's name.
-        second_approver: Require that an allowed signer other than the operator approved the plan, unless the run only
-            verified.
+        second_approver: Require that an allowed signer other than the operator approved the plan. Verification-only
+            runs are exempt.
 
     Raises:
         UsageError: The allowed_signers file is missing, or the folder belongs to another cluster.

@@ -62,8 +62,8 @@ def audit_all(
 ) -> HistoryAudit:
     """Audit every run in ``runs/CLUSTER``, and their order.
 
-    A killed run has no signature. It is accepted if a later trusted run recorded the hash of its last ledger line. The
-    other arguments are as for :func:`swarmbook.record.audit.audit`.
+    A killed run has no signature. It is accepted if a later trusted run recorded the hash of the killed run's last
+    ledger line. The other arguments are as for :func:`swarmbook.record.audit.audit`.
 
     Raises:
         UsageError: The folder contains no runs, or the allowed_signers file is missing.
@@ -126,7 +126,8 @@ def _order_findings(names: list[str], chains: Mapping[str, Chain | None]) -> lis
     findings = []
     for before, name in zip([None, *names], names):
         chain = chains[name]
-        # Skip a damaged run, whose own report has the finding, and a run from a version that recorded no link.
+        # Skip a damaged run, because its own report shows the damage. Also skip a run from an older version, which did
+        # not link to the previous run.
         if chain is None or "before" not in chain.run:
             continue
         named = (previous_link(chain) or {}).get("run")

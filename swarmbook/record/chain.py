@@ -59,7 +59,9 @@ def check_identity(chain: Chain, policy: Policy) -> None:
 
 
 def ledger_up_to_journaled_head(chain: Chain, policy: Policy) -> Chain | None:
-    """Return the ledger up to the last hash that this computer's journal recorded; None if the journal lacks the run.
+    """Return the part of the ledger that this computer's journal confirms; None if the journal lacks the run.
+
+    That part ends at the line whose hash the journal recorded last.
 
     Raises:
         AuditMismatch: The ledger does not contain that hash.

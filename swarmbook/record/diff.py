@@ -23,7 +23,7 @@ class ChangeKind(str, Enum):
     """How a check or a parameter changed between the earlier and the later run."""
 
     SAME = "same"
-    CHANGED = "changed"  # the value differs, but a check's pass or fail result does not
+    CHANGED = "changed"  # the value differs, but a check still passes or still fails
     FIXED = "fixed"  # a check that failed now passes
     BROKE = "broke"  # a check that passed now fails
     NEW = "new"
@@ -76,7 +76,7 @@ class Difference:
 def _display_value(text: str) -> str:
     """Convert a value from :func:`_value_text` to display text.
 
-    The original format must stay, because it is part of the JSON output.
+    :func:`_value_text` cannot return the display text itself, because its format is part of the JSON output.
     """
     if match := re.fullmatch(r"(.*) \((ok|FAILED), wanted (.*)\)", text, re.DOTALL):
         return f"{title_of('value', match[1])} ({match[2]}, expected {title_of('value', match[3])})"

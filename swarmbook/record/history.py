@@ -110,14 +110,14 @@ def _check_date(text: str) -> None:
 
 
 def _expected_runs(root: Path, cluster: str) -> Iterator[tuple[Path, str]]:
-    """Yield every run that should exist, each with an error if it is out of order.
+    """Yield the folder of every run that should exist, with an error message if the run is out of order.
 
     These are the runs on disk, and the runs that the journal or another run refers to.
     """
     parent = root / "runs" / cluster
     present = [folder.name for folder in list_run_folders(parent)]
     expected = set(present)
-    # The directory's name is not a valid cluster name, so there is no journal for it.
+    # ValueError means that the directory's name is not a valid cluster name, so it has no journal.
     with contextlib.suppress(ValueError):
         expected |= Journal(root, cluster).heads().keys()
     problems = {}

@@ -1,7 +1,8 @@
 """A local journal of recorded runs and signing keys, stored outside the run folders.
 
-The journal is in ``clusters/``, which is as private as the nodes' keys, and it outlives the cluster. It distinguishes a
-run that was killed on this computer from a forged run folder, and reveals the deletion of the latest run.
+The journal is stored in ``clusters/`` and is as private as the nodes' keys. It outlives the cluster. An audit uses the
+journal to tell a run that was killed on this computer from a forged run folder, and to detect that the latest run was
+deleted.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class Journal:
 
     @property
     def signers(self) -> Path:
-        """The file of trusted keys, which have signed runs on this computer or come from ``audit --remember``."""
+        """The file of trusted keys: those that signed runs on this computer, and those from ``audit --remember``."""
         return self.folder / "allowed_signers"
 
     def append_head(self, run: str, head: str) -> None:

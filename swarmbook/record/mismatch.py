@@ -9,7 +9,7 @@ EXIT_MISMATCH, EXIT_UNREADABLE, EXIT_UNTRUSTED = 1, 2, 4
 
 
 class AuditMismatch(Exception):
-    """A mismatch that an audit found, described in one sentence, with the audit's exit code and the next step.
+    """A mismatch that an audit found. Holds a one-sentence description, the exit code and the suggested action.
 
     ``code`` defaults to ``record-changed`` or ``record-not-read``, depending on the exit code.
     """

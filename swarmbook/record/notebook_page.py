@@ -76,7 +76,7 @@ def _code_cell_html(cell: Any) -> Markup:
 
 
 def _rewrite_links(tokens: Sequence[Token], exists: Callable[[str], bool]) -> None:
-    """Point links to notebooks at their HTML pages, and disable links whose targets are not next to the page."""
+    """Replace ``.ipynb`` with ``.html`` in links, and disable links to local files that are not next to the page."""
     is_dead = False
     for token in tokens:
         if token.type == "link_open":

@@ -72,7 +72,7 @@ def recorded_step(cell: Any, number: str, chapter: str, title: str) -> StepRecor
 
 
 def mark_caveats(cells: Iterable[Any], notebook: OwnNotebook) -> None:
-    """Before a notebook is executed, mark the cells that have unknown effects or define a step that is never called."""
+    """Mark the cells that have unknown effects or define an uncalled step. Call this before executing the notebook."""
     unknown = {cell.source.strip() for cell in notebook.cells if cell.number in notebook.unknown_cells}
     numbers = {cell.source.strip(): cell.number for cell in notebook.cells}
     uncalled = notebook.uncalled_steps()
@@ -95,9 +95,9 @@ def recorded_steps(nb: Any, number: str, chapter: str) -> tuple[StepRecord, ...]
 def step_titles(nb: Any) -> list[str | None]:
     """Return each cell's step ID, or None if the cell is not a step's code.
 
-    Headings above the ``parameters`` cell are ignored, and the cell that opens the book is not a step. A later code
-    cell without a heading gets a numbered ID, such as ``Code cell 2``. A cell that :func:`mark_caveats` has marked is
-    always a step.
+    Headings above the ``parameters`` cell are ignored, and the cell that calls ``open_book`` is not a step. A later
+    code cell without a heading gets a numbered ID, such as ``Code cell 2``. A cell that :func:`mark_caveats` has marked
+    is always a step.
     """
     tags = [cell.metadata.get("tags", []) for cell in nb.cells]
     start = max((i for i, cell_tags in enumerate(tags) if set(cell_tags) & set(PARAMETER_TAGS)), default=-1)
@@ -109,8 +109,7 @@ def step_titles(nb: Any) -> list[str | None]:
             title = _step_heading(cell.source) or title
         is_step = cell.cell_type == "code" and cell.source.strip() and "bootstrap" not in tags[index]
         if cell.cell_type == "code" and not opened and "open_book(" in cell.source:
-            # The cell that opens the book counts as a step if it also uses the book, so that the record includes that
-            # work.
+            # The cell that calls open_book is a step only if it also uses `book`, so that this work is recorded.
             opened, is_step = True, re.search(r"\bbook\b", cell.source.partition("open_book(")[2])
         is_step = is_step and index > start and (title or opened)
         untitled = f"Code cell {1 + sum(map(bool, titles))}"

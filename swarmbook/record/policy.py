@@ -40,8 +40,8 @@ def policy_for(
     """Return the policy for a run's folder.
 
     Args:
-        signers: The only allowed_signers file to use. By default it is SWARMBOOK_ALLOWED_SIGNERS, or else the
-            allowed_signers files of git, the cluster and the journal are combined.
+        signers: The only allowed_signers file to use. The default is SWARMBOOK_ALLOWED_SIGNERS. If that is unset, the
+            files of the project, git, the cluster and the journal are combined.
         cluster: The expected cluster; by default the one in the path ``runs/CLUSTER``.
         run: The expected run ID; by default the folder's name.
 

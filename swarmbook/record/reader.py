@@ -155,8 +155,8 @@ def _parse_time(text: Any) -> float:
 class _RecordBuilder:
     """Builds a record in one pass over the events, and assigns each event to its step.
 
-    The kernel that logs a check, a command or a plan does not know its step. The event belongs to the step that the
-    runner has started and not yet ended.
+    The notebook kernel logs checks, commands and plans without naming their step. Each such event is assigned to the
+    step that the runner has started and not yet ended.
     """
 
     def __init__(self, events: Iterable[Event]) -> None:
@@ -404,7 +404,7 @@ def _merge_steps(
 ) -> Iterable[StepRecord]:
     """Yield the steps in notebook order, each merged with its data from the ledger or from ``summary.json``.
 
-    If there is a ledger, a step that the ledger lacks is yielded without its changes, checks and commands.
+    If the run has a ledger, steps that are missing from it are yielded without their changes, checks and commands.
     """
     remaining = list(recorded_steps)
     for step in notebook_steps:

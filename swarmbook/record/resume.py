@@ -22,7 +22,7 @@ class Parent:
 
     Args:
         status: How it ended; ``running`` if it was killed.
-        head: The hash of its ledger's last line, which links the two records.
+        head: The hash of its ledger's last line, which the resuming run records as its link to this run.
         parameters: Its resolved parameters, with secrets as references.
         chapters: The numbers or paths of its notebooks, in order.
         completed: The notebooks that it recorded as completed.

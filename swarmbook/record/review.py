@@ -69,11 +69,11 @@ def sources_to_review(plan: Plan, root: Path, approver: str, *, whole: bool = Fa
 
 
 def _last_approved(root: Path, cluster: str, name: str, approver: str) -> tuple[str, list[str]] | None:
-    """Return the run ID and the notebook's code from its last run that a trusted second person approved.
+    """Find the notebook's last run that a trusted second person approved. Return its ID and the notebook's code.
 
     The current approver counts as trusted.
 
-    The base of the diff never comes from the plan, because its author could then hide a change.
+    The earlier code is never taken from the plan under review, because the plan's author could then hide a change.
     """
     for folder in reversed(list_run_folders(root / "runs" / cluster)):
         with contextlib.suppress(SwarmbookError):  # the run has no plan, or is damaged

@@ -35,7 +35,7 @@ def run_order(name: str) -> tuple[str, int]:
 
 
 def previous_run(record: Record) -> Record | None:
-    """Find the last run before this one that ran at least one of its notebooks."""
+    """Find the most recent earlier run that has at least one notebook in common with ``record``."""
     numbers = {chapter.number for chapter in record.chapters}
     for folder in reversed([path for path in list_run_folders(record.folder.parent) if path.name < record.folder.name]):
         ran = _reached_notebooks(folder)

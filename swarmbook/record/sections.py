@@ -30,7 +30,7 @@ from swarmbook.record.page import (
 
 #: The signature status to show in a report that is written before the run is signed.
 SIGNATURE_PENDING = "added after this report was written; to verify it, run: swarmbook audit FOLDER"
-# If the commands exceed this total length, the report refers to the ledger for the rest.
+# The maximum total length of the commands in a report. For further commands, the report refers to the ledger.
 _MAX_COMMAND_CHARACTERS = 800_000
 _MAX_CHECK_CHARACTERS = 700_000
 _MAX_COMPARISON_ROWS = 60
@@ -122,7 +122,7 @@ def comparison_section(record: Record, before: Record | None) -> Markup:
         d for d in comparison.differences if d.kind == "check" and d.state not in (ChangeKind.NEW, ChangeKind.GONE)
     ]
     flipped = [d for d in changed if d.state is not ChangeKind.CHANGED]
-    # A check whose value changed but whose pass or fail result did not is a measurement, such as free space.
+    # Treat a check as a measurement, such as free space, if its value changed but it still passes or still fails.
     measured = [d for d in changed if d.state is ChangeKind.CHANGED]
     # Different notebooks declare different parameters, so compare only those that both runs have.
     changed_parameters = [d for d in comparison.differences if d.kind == "parameter" and d.state is ChangeKind.CHANGED]

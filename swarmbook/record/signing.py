@@ -35,7 +35,7 @@ from swarmbook.state.cluster import Cluster
 
 #: The SSH signature namespace of run records. A signature in any other namespace is rejected.
 NAMESPACE = "swarmbook-run"
-#: A cluster's own key has this prefix and the cluster's name as its principal. Such a key is valid only for that
+#: The principal of a cluster's own key is this prefix followed by the cluster's name. Such a key is valid only for that
 #: cluster's runs.
 CLUSTER_PRINCIPAL_PREFIX = "swarmbook@"
 _PUBLIC_KEY = re.compile(r"(?:sk-)?(?:ssh|ecdsa)-[a-z0-9@.-]+ [A-Za-z0-9+/=]+")
@@ -100,9 +100,9 @@ def to_pem(public: str) -> bytes:
 class Signing:
     """The key that signs a cluster's runs.
 
-    The first available of these is used: the given key; git's ``user.signingkey`` if ``gpg.format`` is ``ssh``; the
-    cluster's own key, which is created at the end of its first run. If the selected key is a public key, the SSH agent
-    makes the signature.
+    The key is chosen in this order: ``key``; git's ``user.signingkey`` if ``gpg.format`` is ``ssh``; the cluster's own
+    key, which is created at the end of the cluster's first run. If the chosen key is a public key, the SSH agent makes
+    the signature.
 
     Args:
         key: A key's path; by default SWARMBOOK_SIGNING_KEY.
@@ -248,7 +248,7 @@ class Signing:
         return key.sign(message)
 
     def _add_to_allowed_signers(self) -> None:
-        """Add the key to the allowed_signers files of the cluster and of the journal, which outlives the cluster."""
+        """Add the key to the cluster's and the journal's allowed_signers files. The journal outlives the cluster."""
         who = (
             f"{CLUSTER_PRINCIPAL_PREFIX}{self.cluster.name}"
             if self._private
@@ -319,7 +319,7 @@ def allowed_signers(root: Path, cluster: str, named: str | None = None) -> list[
 
 
 def _canonical_signature(signature: bytes) -> bytes:
-    """Re-encode a signature as ssh-keygen writes it, because altered base64 can decode to the same bytes."""
+    """Re-encode a signature as ssh-keygen writes it, to detect edits to the base64 that decode to the same bytes."""
     try:
         blob = base64.b64decode(b"".join(signature.split(b"\n")[1:-2]))
     except binascii.Error:

@@ -40,8 +40,8 @@ _REPLAN_COMMAND = "swarmbook plan PARAMS --out FILE"
 def require_trusted_run(folder: Path, root: Path, numbers: Iterable[str], cluster: str | None = None) -> Chain:
     """Refuse to resume a run that fails verification or is not trusted.
 
-    A killed run is trusted through this computer's journal. A finished run, from any computer, is trusted through a
-    signature that an audit accepts.
+    A killed run is trusted if this computer's journal confirms its ledger. A finished run, from any computer, is
+    trusted if an audit accepts its signature.
 
     Args:
         numbers: The notebooks that resuming would run.

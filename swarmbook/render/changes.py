@@ -56,8 +56,8 @@ def _describe_revert(change: Change) -> str:
 def _template(template: str) -> Callable[[Change], str]:
     """Return a function that formats a change with a template.
 
-    A placeholder such as ``{user}`` stands for the change's field of that name, and ``{}`` stands for all of
-    ``things``.
+    A placeholder such as ``{user}`` stands for the change's field of that name, and ``{}`` stands for all items of the
+    change's ``things`` field.
     """
 
     def value(change: Change, field: str) -> str:

@@ -33,7 +33,7 @@ _STYLE = """<style>
 def picture(width: int, height: int, title: str, summary: str, elements: Iterable[Markup]) -> Markup:
     """Build an SVG with a title and a text summary.
 
-    Its elements have no IDs, which could collide on a page with several pictures.
+    The elements have no IDs, because IDs could collide on a page with several pictures.
     """
     page = tag("rect", class_="page", x=0.5, y=0.5, width=width - 1, height=height - 1, rx=8)
     inside = joined(("", tag("title", title), tag("desc", summary), Markup(_STYLE), page, *elements, ""), "\n")
@@ -61,7 +61,7 @@ def as_image(svg: str) -> Markup:
     Viewers of untrusted notebooks (JupyterLab, GitHub) remove inline SVG, or remove its style and leave it black
     (https://github.com/jupyter/nbviewer/issues/1037). JupyterLab keeps images, and GitHub reportedly does too.
 
-    The SVG must already be masked, because the encoded image cannot be masked.
+    Mask any secrets in the SVG first, because they cannot be masked once the image is encoded.
     """
     text = re.search(r'aria-label="([^"]*)"', svg)
     summary, data = text[1] if text else "", base64.b64encode(svg.encode()).decode()

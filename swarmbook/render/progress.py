@@ -64,8 +64,8 @@ class ActivityLine:
 
     The line is updated every ``every_s`` seconds, and disappears when the step ends.
 
-    It appears only in interactive notebooks, because it would make saved notebooks differ between runs. During a run,
-    it is written to a file in the run's folder, from which the terminal reads it.
+    The line appears only in interactive notebooks, because it would make saved notebooks differ between runs. A
+    headless run writes the line to a file in the run's folder instead, and the terminal displays it from there.
     """
 
     def __init__(self, every_s: float = 1.0) -> None:

@@ -12,7 +12,7 @@ from swarmbook.model.rundir import RunFolder
 
 
 def is_interactive_kernel() -> bool:
-    """Tell whether this process is a kernel that no run has started.
+    """Tell whether this process is a Jupyter kernel that is not part of a headless run.
 
     A user may then be present to respond to widgets.
     """

@@ -43,7 +43,7 @@ def archive(book: Book) -> Table | list[Check]:
 
 
 def archived(book: Book, patience_s: float) -> list[Check]:
-    """Archive the transactions committed since the last run, and fill earlier gaps from any member that can.
+    """Archive the transactions committed since the last run, and fill earlier gaps from any member that has the logs.
 
     Args:
         book: The open book.
@@ -121,7 +121,10 @@ class _SshLogSource:
 
 
 def _archive_checks(book: Book, run: ArchiveRun, seconds: float) -> list[Check]:
-    """Report the state of the archive. Anything that blocks restores after the last backup is a failure."""
+    """Report the state of the archive.
+
+    A check fails if a point after the last backup cannot be restored. Replicated transactions on a standby are exempt.
+    """
     log, (node, member) = run.log, next(iter(run.members.items()))
     coverage = replace(run.coverages[-1], segments=(*run.coverages[-1].segments, *run.new_segments))
 

@@ -32,7 +32,7 @@ class ArchivedStatement:
         gtid: The GTID of its transaction.
         started: When it started.
         statement: The start of its text, without passwords.
-        before: The target that restores everything before its transaction.
+        before: The restore target that stops just before its transaction.
     """
 
     gtid: str

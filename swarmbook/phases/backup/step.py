@@ -91,8 +91,8 @@ class RepositoryState:
 
     def expired_entries(self, params: Params) -> tuple[list[Snapshot], list[Segment]]:
         """Return the backups and segments that expire by age."""
-        # Keep segments for longer than archive_days, because a restore to the start of that period replays the segments
-        # since the preceding backup.
+        # Keep segments for longer than archive_days. Restoring the oldest point in that period needs all segments since
+        # the backup before that point.
         logs = timedelta(days=params.archive_days, hours=2 * params.backup_hours)
         segments = [each for each in self.segments if each.owner == self.owner]
         return expired_by_age(
@@ -181,7 +181,7 @@ class TakeBackup(Step[RepositoryState, Params]):
                 )
                 restic.forget(list(dict.fromkeys([*ids, *_ids_to_forget(backups, segments)])))
             else:
-                # Without a retention policy, the repository may be append-only, so ignore a failure. The checks report
+                # Ignore a failure, because a repository without a retention policy may be append-only. `verify` reports
                 # the snapshots that could not be removed.
                 with contextlib.suppress(WorldError):
                     restic.forget(ids)
@@ -228,7 +228,7 @@ take = TakeBackup()
 def _ids_to_forget(backups: list[Snapshot], segments: list[Segment]) -> list[str]:
     """List the snapshots to remove.
 
-    Completion markers come first, so that an interruption leaves only incomplete backups.
+    Completion markers come first, so that an interrupted removal leaves no marker without its backup.
     """
     ids = [
         *(each.marker for each in backups if each.marker),

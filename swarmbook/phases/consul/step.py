@@ -156,14 +156,14 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             elif set(stale) - {PUBLIC_CA} and state.running:
                 changes.append(Change(name, Action.RESTART_AGENT, (state.running,)))
             elif not state.running and not state.drained and seen.specs.get(role) == service:
-                # The agent is deployed but not running, for example because its node has just restarted. If its service
-                # is being redeployed, the deployment already waits for the agent.
+                # The agent is deployed but not running, for example because its node has just restarted. Wait for it
+                # only if its service is unchanged, because a redeployment does its own waiting.
                 changes.append(Change(name, Action.AWAIT_AGENT, (f"{STACK}_{role}",)))
         for service, spec in wanted.document["services"].items():
             if seen.specs.get(service) != spec["deploy"]["labels"][stack.SPEC_LABEL]:
                 because = "its definition has changed" if service in seen.specs else ""
                 changes.append(Change("cluster", Action.DEPLOY, (f"{STACK}_{service}",), because=because))
-        # Install a new gossip key first, because an agent that starts with a key that the others lack is isolated. If
+        # Install a new gossip key first: an agent is isolated if it starts with a key that the other agents lack. If
         # Consul does not report its keys, assume that a changed secret means a changed key.
         new_key = (
             not seen.secrets >= wanted.secrets.keys()
@@ -186,7 +186,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
     def apply(self, book: Book, wanted: DesiredConsul, seen: ConsulState, changes: list[Change]) -> None:
         manager = require_swarm(book)
         with Todo(changes) as todo:
-            todo.take(Action.REPLACE_AUTHORITY)  # `advance` rotates the CA in stages, so skip these changes.
+            todo.take(Action.REPLACE_AUTHORITY)  # Skip these changes: `advance` rotates the CA in stages.
             ensure_images(book, {c.host: ["consul"] for c in todo.take(Action.IMAGES)})
             # No node had the image, so the configuration was rendered without a Consul version. Render it again.
             if not seen.image_version:

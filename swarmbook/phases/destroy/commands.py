@@ -53,8 +53,8 @@ def _remove_images(change: Change, installation: Installation) -> list[Script]:
 def _restore_engine(change: Change, installation: Installation) -> list[Script]:
     script = [
         sh(
-            # If daemon.json does not mention swarmbook's certificates, it belongs to the host's owner: swarmbook either
-            # never changed the file, or has already restored it.
+            # Keep a daemon.json that does not mention swarmbook's certificates. It is the host owner's file, which
+            # swarmbook never changed or has already restored.
             "if [ -e @{before} ]; then mv -f @{before} @{settings}; elif grep -qsF @{ours} @{settings}; then rm -f @{settings}; fi",
             ours=f"{ENGINE_FILES[0]}/",
             before=f"{_DAEMON_JSON}.before-swarmbook",
@@ -127,8 +127,8 @@ def _remove_packages(change: Change, installation: Installation) -> list[Script]
     ]
 
 
-#: The function that builds the commands for each action, in the order of the plan. The disk layout is removed late, so
-#: that a repeated run can still find the disk.
+#: Maps each action to the function that builds its commands, in plan order. The disk layout is removed late, so that a
+#: repeated run can still find the disk.
 REMOVAL_COMMANDS: Mapping[Action, Callable[[Change, Installation], list[Script]]] = {
     Action.LEAVE_SWARM: _leave_swarm,
     Action.REMOVE_CONTAINERS: _remove_containers,

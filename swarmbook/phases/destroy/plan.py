@@ -16,7 +16,7 @@ from swarmbook.phases.destroy.probe import ENGINE_DATA_DIRS, STATE_FOLDER, Insta
 
 
 def refuse_nested_mounts(host: str, installation: Installation) -> None:
-    """Refuse to empty the engine's directories while a file system is mounted below them and would be emptied too."""
+    """Refuse to empty the engine's directories if that would also empty a file system mounted below them."""
     if installation.mounts and _state_to_restore(installation).ours:
         raise WorldError(
             f"another file system is mounted under Docker's data directories on {host}; nothing was removed",
@@ -60,8 +60,8 @@ def refuse_stopped_engine(host: str, installation: Installation) -> None:
 def _state_to_restore(installation: Installation) -> OriginalEngineState:
     """Return the state to restore the engine to.
 
-    This is its original state, unless the owner has added objects since. Without a record, assume that the engine was
-    running and held the owner's objects.
+    This is its original state, unless the host's owner has since added containers, volumes or images. If the original
+    state was not recorded, assume that the engine was running and held the owner's objects.
     """
     before = installation.engine_before or OriginalEngineState.RUNNING
     if before.ours and installation.user_objects:

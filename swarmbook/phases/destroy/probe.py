@@ -31,12 +31,12 @@ class Installation:
         data: The member's data folder, if it exists and has swarmbook's marker.
         engine_before: The engine's state before swarmbook configured it; None if there is no record.
         disk: The second disk, if it has a swarmbook layout that is to be removed.
-        user_objects: The owner's containers, volumes and images in the engine.
+        user_objects: The host owner's containers, volumes and images in the engine.
         running: Whether one of the owner's containers is running.
         mounts: File systems below the engine's directories that the engine did not mount.
         firewall: Whether any part of swarmbook's firewall is installed.
         host_rules: Rules that swarmbook added to the host's own firewall.
-        packages: The packages to remove, of those that swarmbook installed.
+        packages: The packages that swarmbook installed and will remove.
         keep_config_of: The packages whose configuration files are kept.
         retained_packages: The packages that stay installed, each with the reason.
         family: The OS family; empty if no packages are to be removed.
@@ -69,8 +69,8 @@ class Installation:
 
 #: This folder is removed last, because it records the engine's original state, which the other removals need.
 STATE_FOLDER = "/etc/swarmbook"
-#: The states of an engine that is stopped or in no swarm. An engine that is locked or has an expired certificate is
-#: still in a swarm.
+#: The swarm states that mean that the engine is stopped or in no swarm. A locked swarm or an expired certificate still
+#: counts as swarm membership.
 _NOT_IN_SWARM = (SwarmState.INACTIVE, SwarmState.NONE)
 ENGINE_FILES = ("/etc/docker/swarmbook", DROP_IN, STATE_FOLDER)
 #: The data directories of the engine and containerd. They are emptied if they hold only swarmbook's objects.

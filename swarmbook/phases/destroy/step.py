@@ -63,8 +63,8 @@ def _with_disk(book: Book, host: Host, installation: Installation) -> Installati
     if book.params.undo_storage:
         named = host.node.disk if book.params.docker_disk == "auto" else book.params.docker_disk
         disk = host.ask(second_disk(named))
-        # Recognize swarmbook's partition by its name. A file system on the whole disk has only a generic label, so also
-        # require that the kernel ignores partitions or that swarmbook's mount drop-in exists.
+        # Recognize swarmbook's partition by its name. A file system on an unpartitioned disk has only a generic label.
+        # It counts as swarmbook's only if the kernel ignores partitions, or swarmbook's mount drop-in exists.
         if layouts.matching_layouts(disk.content) and (
             disk.content[0] == layouts.PARTITION_TABLE or disk.ignores_partitions or disk.has_mount_dependency
         ):
@@ -111,7 +111,7 @@ echo "$tasks" | as tasks""",
 #: Probes for the swarm's task containers on a node. _RUNNING_TASKS lists the running containers, and _ALL_TASKS also
 #: lists the stopped containers.
 _RUNNING_TASKS, _ALL_TASKS = _task_containers_probe(), _task_containers_probe("--all")
-#: Minimum timeout in seconds. It exceeds a member's stop grace period of 180 s, after which the engine kills the task.
+#: Minimum seconds to wait for the tasks to stop. The engine kills a member after a grace period of 180 s.
 _STOP_TIMEOUT_S = 200
 
 
@@ -194,8 +194,7 @@ class DestroyCluster(Step[Mapping[str, Installation], None]):
         ]
 
     def forecast(self, ahead: Forecast, seen: Mapping[str, Installation], changes: list[Change]) -> None:
-        # Mark the nodes as absent, so that later steps plan for engines without swarmbook objects, as after notebook
-        # 02.
+        # Later steps must plan for engines without swarmbook objects, as they are after notebook 02.
         ahead.absent |= set(seen)
 
 

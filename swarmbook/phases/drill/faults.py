@@ -21,14 +21,14 @@ class Fault:
     Args:
         description: Its title.
         inject: Injects the fault, reverts whatever does not recover by itself, and returns the nodes whose members are
-            expected to stop serving. If it returns no nodes, it must verify by itself that the fault took effect.
+            expected to stop serving. A function that returns no nodes must itself verify that the fault took effect.
         seconds: The duration of the workload.
         symptoms: The symptoms that operators and applications observe.
         automatic_recovery: The automatic recovery.
         manual_action: The manual action that is required.
         target_s: The target for the longest time without a commit; None if there is no target.
-        limit_s: A longer time without a commit fails the drill; None if the fault stops a majority of the members or is
-            exempt.
+        limit_s: The drill fails if commits pause for longer than this. None if the fault stops a majority of the
+            members or is exempt from the limit.
     """
 
     description: str

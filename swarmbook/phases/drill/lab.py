@@ -26,7 +26,7 @@ from swarmbook.ssh.commands import Script, lines, sh
 
 T = TypeVar("T")
 
-#: A disk is filled with files in a folder next to the data folder. This is the suffix of that folder's name.
+#: The name suffix of the folder whose files fill a disk. The folder is next to the data folder.
 _FILL_SUFFIX = "swarmbook-drill"
 #: To force an SST, a member's data is moved to this subfolder of the data folder. The subfolder is removed once all
 #: members are serving again.
@@ -277,7 +277,7 @@ for pass in 1 2; do sync -f @{folder}; LC_ALL=C cat /dev/urandom 2>&1 >> @{folde
         time.sleep(seconds)
 
     def until(self, what: str, probe: Callable[[], tuple[bool, T]], timeout_s: float = 90.0) -> T:
-        """Wait for the condition under which a fault is injected.
+        """Wait until a precondition for injecting the fault holds.
 
         Raises:
             WaitTimeout: The condition never held, so the fault was not injected.

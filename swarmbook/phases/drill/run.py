@@ -35,10 +35,10 @@ from swarmbook.workload.tally import Counters
 _DELAY_RANGE_S = (5.0, 8.0)
 #: The interval between samples of a member, and the timeout for all members to recover, in seconds.
 _SAMPLE_INTERVAL_S, _RECOVERY_TIMEOUT_S = 0.2, 240.0
-#: Seconds for which the cluster must stay healthy before a fault counts as over. The swarm may still restart containers
-#: that it had lost contact with.
+#: Seconds for which the cluster must stay healthy before a fault counts as over. During this time, the swarm may still
+#: restart containers after losing contact with them.
 _STABLE_S = 15.0
-#: Seconds to wait for members to return to their normal timeouts after an earlier change.
+#: Seconds to wait for members to restore their normal failure detection timeouts after a membership change.
 _SETTLE_TIMEOUT_S = 60.0
 _STATUS_QUERY = (
     "SHOW GLOBAL STATUS WHERE Variable_name IN "

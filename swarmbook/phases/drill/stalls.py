@@ -115,7 +115,7 @@ def create_view_with_root_definer(lab: DrillLab) -> list[str]:
 def make_writer_inconsistent(lab: DrillLab) -> list[str]:
     """Make the writer inconsistent by updating a row that no other member has.
 
-    Then check that the commit survives in the data that the writer moves aside.
+    The writer then moves its data aside. Check that this data still contains the commit.
     """
     word = f"outvoted-{lab.rng.getrandbits(64):x}"
     search = sh(

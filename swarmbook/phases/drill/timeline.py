@@ -8,8 +8,7 @@ from dataclasses import dataclass
 
 from swarmbook.workload.tally import Commit
 
-#: If two commits on a member are more than this many seconds apart, assume that the member lost the writer role between
-#: them.
+#: A gap of more than this many seconds between a member's commits is taken as a loss of the writer role.
 _WRITER_TERM_GAP_S = 1.0
 
 
@@ -58,9 +57,9 @@ def detection_time(samples: Mapping[str, Sequence[Sample]], hit: Iterable[str], 
 
 
 def unaffected_members(samples: Mapping[str, Sequence[Sample]], hit: Iterable[str], at: float) -> list[str]:
-    """Return the members among ``hit`` for which no sample shows an effect of the fault at time ``at``.
+    """Return the targeted members (``hit``) that show no effect of the fault injected at time ``at``.
 
-    A frozen member gives no samples, so a smaller component on another member also counts.
+    The result is empty if any member reported a membership change, because a frozen member gives no samples itself.
 
     Example:
         >>> unaffected_members({"sw1": [Sample(1.0), Sample(3.0, "Synced", 1)]}, ["sw1"], 2.0)
@@ -94,7 +93,7 @@ def recovery_time(samples: Mapping[str, Sequence[Sample]], at: float) -> float |
 def longest_writer_overlap(commits: Iterable[Commit]) -> float:
     """Return the number of seconds during which two members certainly both accepted commits.
 
-    An overlap means that one member accepted a further commit after the other member had acknowledged a commit.
+    An overlap requires that the old writer accepted another commit after the new writer had acknowledged a commit.
 
     An acknowledgement that was still in transit when the next writer started does not count.
 

@@ -81,8 +81,8 @@ def desired_endpoint(params: Params, cluster: str, image: str) -> DesiredStack:
                 # Resolve to the containers' own addresses, because a virtual IP would need IPVS (decision 0009).
                 "endpoint_mode": "dnsrr",
                 "restart_policy": {"condition": "any", "delay": "1s"},
-                # Update a third of the nodes at a time, because each takes several seconds. Applications with several
-                # addresses use the other nodes meanwhile.
+                # Update a third of the nodes at a time, because each node takes several seconds. Applications with
+                # several addresses use the other nodes meanwhile.
                 "update_config": {
                     "parallelism": math.ceil(len(params.nodes) / 3),
                     "order": "stop-first",

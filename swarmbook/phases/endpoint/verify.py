@@ -22,7 +22,7 @@ from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, address, line
 
-#: Retry timeouts in seconds: for reading a busy agent's status, and for a change of writer to reach the endpoint.
+#: Seconds to retry reading a busy agent's status, and seconds to wait until the endpoint routes to a new writer.
 _AGENT_RETRY_S, _WRITER_RETRY_S = 10.0, 30.0
 
 
@@ -63,7 +63,8 @@ def _identify_backend(cursor: Any) -> _Backend:
 def _fresh_agent_statuses(book: Book) -> Mapping[str, AgentStatus]:
     """Query the agents, and retry while a Synced member is not reported as a reader.
 
-    On a busy machine, an agent's last check can be over a second old. It then does not report its member as a reader.
+    On a busy machine, an agent's last check can be over a second old. The agent then stops reporting its member as a
+    reader.
     """
     agents: dict[str, AgentStatus] = {}
 
@@ -176,8 +177,8 @@ def _standby_checks(
 def _round_trip(book: Book) -> Mapping[str, tuple[_Backend, _Backend, bool]]:
     """Write a row through the writer endpoint, and read it through the reader endpoint on every node.
 
-    HAProxy closes sessions when their member loses its role, and just after its own start. Like any application, this
-    test therefore retries until ``wait_timeout``.
+    HAProxy closes sessions just after it starts, and when their member loses its role. Like any application, this test
+    therefore retries until ``wait_timeout``.
     """
 
     def attempt() -> tuple[bool, Mapping[str, tuple[_Backend, _Backend, bool]] | str]:

@@ -138,8 +138,8 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
             elif not engine.active:
                 host_changes.append(Change(name, Action.START))
             elif engine.swarm is SwarmState.LOCKED:
-                # Unlock a running engine whose swarm is locked, for example after a reboot. An engine that this step
-                # starts needs no separate change, because starting it includes unlocking it.
+                # Unlock a running engine whose swarm is locked, for example after a reboot. If this step starts the
+                # engine, the start also unlocks the swarm.
                 host_changes.append(Change(name, Action.UNLOCK))
             changes += host_changes
         return changes
@@ -168,8 +168,8 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
                     with planned_restart(book):
                         restart(book, book.fleet[change.host], seen[change.host])
         except EngineUnavailable:
-            # Roll back the engines that have not restarted yet, or their next reboot would apply the new settings.
-            # Ignore a failed rollback, so that it does not hide the startup error.
+            # Restore the old settings of the engines that have not restarted yet. Otherwise their next reboot would
+            # apply the new settings. Ignore a failed rollback, so that it does not hide the startup error.
             with contextlib.suppress(SwarmbookError):
                 book.fleet.each(lambda host: host.run(RESTORE_SETTINGS), hosts)
             raise

@@ -63,8 +63,8 @@ _ROLLBACK_SCRIPT = sh(
 def load_rules(host: Host, rules: str) -> None:
     """Load a node's rules. They are rolled back after the host's timeout unless they are confirmed.
 
-    If a killed run left a rollback timer, that rollback runs first, so unconfirmed rules are never loaded without a
-    timer.
+    If a killed run left a rollback pending, that rollback runs first. Unconfirmed rules therefore always have a
+    rollback timer.
 
     Raises:
         CommandFailed: The kernel rejected the rules. Nothing was loaded.

@@ -145,12 +145,12 @@ accounts = SetUpAccounts()
 
 def _kill_sessions(book: Book, users: Sequence[str]) -> None:
     """Kill the users' sessions on every member, after that member has applied the changes to their accounts."""
-    # The removed account is root@'%'. Keep the sessions of the local root account, which swarmbook uses.
+    # Skip root. Only root@'%' is removed, and swarmbook still uses the sessions of the local root account.
     kills = "".join(f"KILL USER '{user}';" for user in users if user != "root")
     sql = f"SET SESSION wsrep_sync_wait = 1; SELECT COUNT(*) FROM mysql.wsrep_cluster; {kills}"  # noqa: S608 - validated
 
     def kill_on_member(host: Host) -> None:
-        # A member that is not Synced may reject the wait. Its sessions are killed all the same.
+        # A member that is not Synced may reject the wsrep_sync_wait query. --force kills its sessions anyway.
         script = sh(
             "for c in $(@!{running} -q); do echo @{sql} | docker exec -i $c mariadb --force; done",
             running=docker_ps_command(service_name(book.params, host.name)),

@@ -58,8 +58,7 @@ class MemberOperations:
         """Write the bootstrap marker, start the first member, and wait until it is Synced.
 
         The marker holds a token that only this node's service receives, so a leftover marker cannot bootstrap another
-        cluster. The first start consumes the marker before it does anything else. If the deployment fails, the marker
-        is removed.
+        cluster. The member consumes the marker as soon as it starts. If the deployment fails, the marker is removed.
 
         The members on ``others`` start at the same time. They copy the new datadir, and need no state transfer.
         """
@@ -94,9 +93,9 @@ class MemberOperations:
             self.wait_until_synced([first, *others], founder=first)
         except SwarmbookError:
             save_log(self._book, first)
-            # Stop the members if the bootstrap failed. The marker is consumed, so restarts would only fill the log. The
-            # data is kept, and the next run moves it aside. If the bootstrap did complete, the members can still form
-            # the cluster by themselves.
+            # If the bootstrap did not complete, stop the members: the marker is consumed, so restarts would only fill
+            # the log. The next run moves their data aside. If the bootstrap did complete, leave the members running,
+            # because they can still form the cluster.
             if not ask_members(self._book, self._params, [first])[first].bootstrapped:
                 self._remove_services([first, *others])
             raise
@@ -104,7 +103,8 @@ class MemberOperations:
     def bootstrap_restored(self, name: str) -> None:
         """Bootstrap the cluster from the data that a restore installed on a node.
 
-        The member gets a ``recover`` file, as in a recovery. It is valid only at this position, for ``wait_timeout``.
+        The member gets a ``recover`` file, as in a recovery. The file is valid only for the restored position, and
+        expires after ``wait_timeout``.
         """
         folder, host = data_folder(self._params), self._book.fleet[name]
         forget_positions(self._book.cluster, self._params.mariadb_cluster_name)
@@ -141,9 +141,9 @@ class MemberOperations:
         self._book.fleet[name].run(sh("rm -f @{marks}", marks=markers))
 
     def write_member_lists(self, lists: Mapping[str, Sequence[str]]) -> None:
-        """Write the list of members that each member must wait for after an outage.
+        """Write each member's list of the members to wait for after an outage.
 
-        ``lists`` maps each node to its data folder, followed by the names of all members.
+        ``lists`` maps each node to ``(data folder, *member names)``.
         """
 
         def write(host: Host) -> None:
@@ -193,7 +193,7 @@ class MemberOperations:
     def _roll_back(self, name: str, error: WorldError) -> None:
         """Roll back a member that fails to start, and raise an error that describes the original failure.
 
-        Does nothing if a later MariaDB series may have opened the member's data.
+        Do nothing if the update may have changed the MariaDB series, because the newer server may have opened the data.
         """
         before = self._observed.members[name].wsrep
         if before is None or before.series != self._params.mariadb_version:

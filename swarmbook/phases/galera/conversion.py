@@ -17,9 +17,10 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 
 _MAX_NAME_LENGTH = 64 - len(ORIGINAL_SUFFIX)
-# ALTER TABLE would convert each member's own rows, which differ. So one member's rows are copied into a new table. The
-# original table is renamed during the copy, so that the application gets an error instead of losing a write. An
-# interrupted conversion resumes with the copy. If the copy fails, the original table gets its name back.
+# The table's rows differ between members, and ALTER TABLE would keep those differences. So one member's rows are copied
+# into a new table. The original table is renamed during the copy, so that the application gets an error instead of
+# losing a write. An interrupted conversion resumes at the copy step. If the copy fails, the original table gets its
+# name back.
 _CONVERT_SQL = f"""SET NAMES utf8mb4, sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00',
   max_statement_time = 0, group_concat_max_len = 1048576//
 SET @db = _utf8mb4 x'{{database}}', @name = _utf8mb4 x'{{table}}'//

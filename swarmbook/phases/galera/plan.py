@@ -97,8 +97,9 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
         serving = any(change.action is Action.REUNITE for change in startup)
         changes += startup
     specs = {name: service["deploy"]["labels"][stack.SPEC_LABEL] for name, service in desired.services.items()}
-    # Update the writer last, so that it hands over only once, to an updated member. Do not wait for an exited member
-    # whose specification has changed, because it may be unable to start with the old one.
+    # Update the writer last, so that it hands over only once, to an updated member. If a member has exited and its
+    # specification has changed, update it without waiting, because it may be unable to start with the old
+    # specification.
     for name, member in sorted(members.items(), key=lambda item: item[1].wsrep is not None and item[1].wsrep.writer):
         if not member.spec:
             if name != first or serving:

@@ -103,7 +103,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
 
     def apply(self, book: Book, wanted: GaleraStack, seen: Galera, changes: list[Change]) -> Galera:
         with show_state_timeline(book), Todo(changes) as todo:
-            todo.take(Action.REPLACE_AUTHORITY)  # `advance` rotates the CA in stages, so skip these changes.
+            todo.take(Action.REPLACE_AUTHORITY)  # Skip these changes: `advance` rotates the CA in stages.
             if images := {c.host: ["galera"] for c in todo.take(Action.IMAGES)}:
                 ensure_images(book, images)
                 # Recompute the desired stack, because an image's full tag is known only after the build.
@@ -231,7 +231,7 @@ def _consul_token(book: Book) -> Token:
 def _has_current_token(book: Book) -> bool | None:
     """Tell whether Consul has the members' current token and no old one. Return None if Consul does not respond."""
     try:
-        with book.cluster.read_only():  # observing must not generate a token
+        with book.cluster.read_only():  # `observe` must not generate a token
             token, known = _consul_token(book), list_tokens(book, book.ready()[0])
     except WorldError:
         return None

@@ -208,7 +208,7 @@ def _wait_for_writable(cursors: Mapping[str, Any], timeout_s: float) -> list[str
 def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -> list[Check]:
     """Check replication on a standby cluster.
 
-    No member may accept writes, and a source transaction found on any member must reach all members shortly afterwards.
+    All members must be read-only. Once any member has a transaction from the source, all members must have it soon.
     """
 
     def gtid_positions(expression: str) -> dict[str, dict[str, int]]:

@@ -31,7 +31,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
 _SQL_FILE = "/run/swarmbook-watch.sql"
-#: The format of a stored password hash. Any other value counts as no usable password.
+#: The format of a stored password hash. An account with any other value has no usable password.
 _PASSWORD_HASH = re.compile(r"\*[0-9A-F]{40}")
 _AUTHENTICATION_LABEL = "a password over TLS, to read status and variables"
 
@@ -205,7 +205,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
 
 def _token_fingerprints(book: Book) -> frozenset[str]:
     try:
-        with book.cluster.read_only():  # observing must not store a new token
+        with book.cluster.read_only():  # `observe` must not store a new token
             return list_tokens(book, book.ready()[0])
     except WorldError:
         return frozenset()

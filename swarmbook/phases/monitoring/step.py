@@ -22,7 +22,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe
 
 _IDENTITY_FILE = f"{FOLDER}/node"
-#: A README in the folder whose *.prom files the node exporter publishes as metrics.
+#: The README of the metrics folder. The node exporter publishes the *.prom files in that folder.
 _README_FILE = "/etc/swarmbook/metrics/README"
 _README_TEXT = (
     "Metrics of this node's own programs: each *.prom here, which anyone may read, is passed on to Prometheus.\n"

@@ -107,8 +107,8 @@ class DeployAnchor(Step[AnchorState, DesiredAnchor]):
             labels = todo.take(Action.LABEL)
             if todo.take(Action.DEPLOY):
                 stack.deploy(book, manager, wanted.stack, wanted.document)
-            # Label after deploying. Otherwise the swarm would start the old definition on these nodes and replace it at
-            # once.
+            # Label the nodes after deploying. Otherwise the swarm would start containers from the old service
+            # definition on them, and replace those containers at once.
             apply_labels(book, manager, labels)
         ensure_discovery(book, book.params.overlay_network, book.engine(manager))
 

@@ -1,9 +1,9 @@
 """Find engines that have not discovered each other's anchor containers.
 
-When several engines join a network at about the same time, one can miss another's announcement of its container. No
-packets then pass between the two until the engines' next full state sync, which runs every 30 s (observed with Docker
-26.1, in some first runs with seven nodes). Restarting the container usually fixes this, because all engines have joined
-by then.
+When several engines join a network at about the same time, an engine can miss the announcement of another engine's
+container. No packets then pass between the two nodes until the engines' next full state sync, which runs every 30 s
+(observed with Docker 26.1, in some first runs with seven nodes). Restarting the container usually fixes this, because
+all engines have joined by then.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def choose_anchor_to_restart(unreachable: Collection[NodePair], restarted: Colle
 
 
 def ensure_discovery(book: Book, network: str, manager: Engine) -> None:
-    """Restart anchors until every engine can reach the other anchors. Remaining failures are left to ``reach``.
+    """Restart anchors until every engine can reach the other anchors. The step ``reach`` reports other failures.
 
     Raises:
         WaitTimeout: An anchor does not start.

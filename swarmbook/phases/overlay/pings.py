@@ -29,8 +29,8 @@ NodePair = tuple[str, str]
 _PING_COMMAND = (
     """({ ping -q -c 1 @{wait} -M do -s @{size} @{address} >/dev/null 2>&1 && echo @{name} @{what}; } || true) &"""
 )
-#: ping's options for each expected outcome. The kernel rejects an oversized packet immediately, but with -W ping would
-#: still wait for a reply. With -w, it exits after one interval.
+#: ping's options for each expected outcome. The kernel rejects an oversized packet immediately, but ping -W would still
+#: wait for a reply. ping -w exits after one interval instead.
 _EXPECT_REPLY, _EXPECT_REJECTION = ("-W", "1"), ("-w", "1", "-i", "0.02")
 
 

@@ -27,8 +27,8 @@ from swarmbook.ssh.probe import Facts, Probe, network, number, word
 
 #: VXLAN overhead per packet, in bytes (RFC 7348: outer IP 20, UDP 8, VXLAN 8, inner Ethernet 14).
 VXLAN_BYTES = 50
-#: The overhead that the engine subtracts for an encrypted overlay before rounding down: SPI 4, sequence number 4, IV 8,
-#: padding and next header 2, checksum 8.
+#: ESP overhead in bytes, which the engine subtracts from an encrypted overlay's MTU before rounding the MTU down. Its
+#: parts: SPI 4, sequence number 4, IV 8, padding and next header 2, checksum 8.
 #: https://github.com/moby/moby/blob/v26.1.4/libnetwork/drivers/overlay/encryption.go
 ESP_BYTES = 26
 _ESP_ALIGNMENT = 4

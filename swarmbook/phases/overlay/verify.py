@@ -25,7 +25,10 @@ _FULL_SIZE_RETRY_S = 10.0
 def undecided_pairs(
     results: Mapping[NodePair, PingResult], since: Mapping[NodePair, float], now: float
 ) -> list[NodePair]:
-    """List the undecided pairs: no packet has passed yet, or the full-sized packet may merely have been lost.
+    """List the node pairs to ping again.
+
+    These are the pairs between which no packet has passed yet, and those whose full-sized packet is still being
+    retried.
 
     ``since`` holds the time at which each pair's first small packet passed, on the same clock as ``now``.
     """

@@ -154,8 +154,7 @@ def _desired_disk(params: Params, name: str, disk: Disk) -> DesiredDisk:
         _require_wipe_allowed(params, name, disk)
         content, unfinished = (), False
     elif content and content[0] != layouts.PARTITION_TABLE:
-        # The disk's existing layout has no partition table, because the kernel did not support one then. Keep that
-        # layout.
+        # Keep the existing layout without a partition table. It was created when the kernel did not support partitions.
         whole_disk = True
     missing = layout.layers_for(whole_disk)[len(layouts.complete_layers(content, unfinished)) :]
     if missing:
@@ -222,7 +221,7 @@ def _wipe(target: DesiredDisk, change: Change) -> list[Script]:
 
 def _create_layout(target: DesiredDisk, change: Change) -> list[Script]:
     device = change.device
-    # A plan that was made before the kernel was probed lists no layers, so take them from the desired state.
+    # The plan lists no layers if it was made before the kernel was probed. Use the desired state's layers then.
     layers = change.layers or target.layers
     return layouts.create_layer_commands(target.layout, device, layers, target.whole_disk)
 

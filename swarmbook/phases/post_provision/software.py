@@ -31,7 +31,7 @@ class System:
 
     Args:
         release: The contents of its os-release file.
-        installed: The installed packages, among those that a layout or the parameters may require.
+        installed: The installed packages. Only those that a disk layout or the parameters may require are listed.
         updates: The number of pending updates according to the current package lists; 0 if not queried.
         lists_age: The age of the package lists in seconds; None if there are no lists or they were not queried.
         disk: Its second disk, whose layout determines the tools to install.

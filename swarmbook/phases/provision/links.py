@@ -24,7 +24,7 @@ from swarmbook.ssh.probe import Facts, Probe, number
 
 #: A node's round ends after this many seconds without a result. Packets that a firewall drops never produce one.
 _IDLE_TIMEOUT_S = 3
-#: Maximum number of concurrent senders that share a computer, as lab machines do. Each test starts a process.
+#: Maximum number of nodes on one computer (as in a lab) that run their tests at once. Each test starts a process.
 _MAX_SENDERS = 4
 #: Listeners exit after this many seconds without being polled, so a killed run does not leave them behind.
 _LISTENER_TTL_S = 60
@@ -97,8 +97,8 @@ def _parse_listeners(facts: Facts) -> NodeListeners:
 
 
 #: Runs the tests. Each input line for TCP has a name, an address and a port. Results are printed as soon as they are
-#: known, so that the caller sees progress. A lost ping is reported before it is retried, because both attempts together
-#: take longer than the idle timeout. If the retry succeeds, its result (`through`) overrides the earlier failure
+#: known, so that the caller sees progress. A lost ping is reported before the retry, because two attempts without
+#: output would exceed the idle timeout. If the retry succeeds, its result (`through`) overrides the earlier failure
 #: (`split`).
 _TEST_SCRIPT = """while read -r name at port; do [ -z "$name" ] || (
   why=$( { exec 3<>"/dev/tcp/$at/$port"; } 2>&1 ) && said=through || case $why in *'Connection refused'*) said=refused ;; *'timed out'*) exit ;; *) said=barred ;; esac
@@ -168,8 +168,8 @@ true""",
     return Probe(script, read)
 
 
-#: Kills the listeners recorded in ``$dir``, and removes the directory. Each command line is checked first, because a
-#: PID that a killed run left may have been reused.
+#: Kills the listeners recorded in ``$dir``, and removes the directory. Each process's command line is checked first,
+#: because a PID recorded by a killed run may have been reused.
 STOP_LISTENERS = sh("""for pid in $(cat "$dir/pids" 2>/dev/null); do
   case $(tr '\\0' ' ' < /proc/$pid/cmdline 2>/dev/null) in
     *systemd-socket-activate\\ *|/bin/sleep\\ infinity*|/bin/sh*cat*|cat*) kill -s KILL -- -$pid && while grep -q '^State:.[^Z]' /proc/$pid/status; do sleep 0.05; done ;;
@@ -186,7 +186,7 @@ def _stop_listeners(folder: str) -> Probe[None]:
 
 
 def _sender_groups(names: Iterable[str], kernels: Mapping[str, str]) -> list[list[str]]:
-    """Group the senders so that only a few of those that share a computer send concurrently.
+    """Split the nodes into groups, so that only a few nodes on the same computer run their tests at once.
 
     ``kernels`` holds each node's boot ID, which is the same for all containers on one computer.
 

@@ -41,7 +41,7 @@ _WILDCARD_ADDRESSES = {"0.0.0.0", "*", "::"}  # noqa: S104 - read, not bound
 
 
 def _gather_facts(host: Host, nodes: Sequence[Node], params: Params) -> NodeFacts:
-    # Waiting also opens the SSH connection, so the time for the login does not distort the later clock reading.
+    # This wait also opens the SSH connection, so the login does not delay the clock reading that follows.
     wait_for_first_boot(host, params.wait_timeout)
     facts = host.ask(node_facts_probe([node.name for node in nodes if node.name != host.name]))
     ports = (params.docker_api_port, params.consul_https_port)
@@ -87,7 +87,7 @@ def preflight_checks(
 
 
 def _blocked_until_admitted(params: Params, node: Node, other: NodeFacts, closed: Sequence[Port] | None) -> bool:
-    """Tell whether another node's firewall blocks this node until notebook 03 admits it.
+    """Tell whether another node's firewall blocks this node only because notebook 03 has not added its rules yet.
 
     This covers swarmbook's own firewall, and a ufw or firewalld that notebook 03 configures.
     """

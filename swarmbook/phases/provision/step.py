@@ -140,7 +140,7 @@ class ProvideSshKey(Step[SshKeyState, str]):
 
 
 def _key_to_import(book: Book) -> Path | None:
-    """Return the path of the key to import, relative to the project directory instead of the kernel's directory.
+    """Return the path of the key to import. A relative path is resolved against the project directory.
 
     Return None for a key that is only usable through an ssh-agent.
     """
@@ -284,7 +284,7 @@ def _traffic_between_nodes(params: Params) -> list[tuple[str, int]]:
 
 
 def _provision(book: Book, provider: Provider, changes: list[Change]) -> None:
-    """Apply the provider's changes, and record the prices of the machines that may be billed afterwards."""
+    """Apply the provider's changes, and record the price of every machine that may have been ordered."""
     ordered = [change.host for change in changes if change.word is Word.ORDER]
     if ordered:
         prices = {offer.name: (offer.hourly_cost, offer.monthly_cost) for offer in provider.offers(ordered)}
@@ -419,7 +419,7 @@ class CancelMachines(Step[tuple[str, ...], None]):
     def apply(self, book: Book, wanted: None, seen: tuple[str, ...], changes: list[Change]) -> None:
         with Todo(changes) as todo:
             approved = {change.name for change in todo.take(Action.REMOVE)}
-        # A provider removes all of the cluster's resources at once, including any created after the approval.
+        # Check again, because the provider would also remove resources that were created after the approval.
         if unapproved := [thing for thing in _removable_resources(book) if thing not in approved]:
             raise PlanMismatch(
                 "more resources would be removed than were approved; nothing was removed",

@@ -61,7 +61,7 @@ def collect_states(
                     ),
                 )
         states.update(book.fleet.each(probe, [name for name in params.members() if name in book.fleet.hosts]))
-        # Skip unreachable nodes for the rest of this run, including for the cluster's lease.
+        # Do not contact unreachable nodes again in this run, not even for the cluster's lease.
         book.fleet.leave_out([name for name, each in states.items() if not each.reachable])
         unreadable = [name for name, each in states.items() if each.unreadable]
         no_position = [
@@ -95,6 +95,6 @@ def _will_resume_unattended(members: Mapping[str, MemberState]) -> bool:
     if any(each.supervised for each in members.values()):
         return bool(decide(members, {}).chosen) and not any(each.held for each in members.values())
     # Members of release 0.1.0 resume once all members of their last primary component are back. A member of that
-    # component counts even if it was receiving a state transfer.
+    # component counts as back even if its state transfer was interrupted.
     present = sum(each.view > 0 or (each.data and not each.transfer_interrupted) for each in members.values())
     return 0 < max((each.view for each in members.values()), default=0) <= present

@@ -29,12 +29,12 @@ class MemberState:
         unsafe: InnoDB opens its data, but Galera does not trust it.
         transfer_interrupted: A state transfer to it did not finish.
         position_before_transfer: Its position when it requested that transfer, if it recorded one.
-        unreadable: Its server could not determine its position. Only a new container tries again.
+        unreadable: Its server could not determine its position. The server retries only in a new container.
         serves: It is in a primary component.
         running_non_primary: Its server is running outside a primary component.
         supervised: Its container is running, with an image later than release 0.1.0.
         held: Its server is stopped, and stays stopped until ``swarmbook recover`` has decided.
-        view: The size of its last primary component. Members of release 0.1.0 resume once all of these are back.
+        view: The size of its last primary component. Members of release 0.1.0 resume once that many members are back.
         gtid: The GTID of its last transaction, if InnoDB reported one. For display only.
     """
 

@@ -76,7 +76,8 @@ def parse_member_state(facts: Facts) -> MemberState:
         )
     if clean:
         return replace(member, position=Position(uuid, number(seqno)), clean=True)
-    # Release 0.1.0 writes the position to a file, and does not ask InnoDB about data that Galera has marked unsafe.
+    # Release 0.1.0 writes the position to a file. It reads no position from InnoDB if Galera has marked the data
+    # unsafe.
     position_lines = facts.get("position", ())
     if member.data and uuid == NO_POSITION.uuid and not report:
         return replace(member, transfer_interrupted=True)

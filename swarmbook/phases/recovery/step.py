@@ -139,7 +139,7 @@ class Recover(Step[Outage, Verdict]):
                     _bootstrap(book, wanted, seen)
             pending = [*todo.take(Action.REJOIN), *todo.take(Action.AWAIT_MEMBER)]
             _rejoin(book, [change.host for change in pending], wanted.legacy_non_primary)
-        # No bootstrap was needed, so an earlier run was interrupted. Remove the instructions that it left.
+        # If no bootstrap was needed, remove any recovery instructions that an interrupted run left.
         if not wanted.chosen:
             _remove_recovery_instructions(book, [name for name, member in seen.members.items() if member.reachable])
         save_positions(book.cluster, book.params.mariadb_cluster_name, _serving_positions(collect_states(book, 0)))
@@ -185,7 +185,7 @@ def _promote_running_server(book: Book, name: str, position: str) -> None:
         position=position,
     )
     book.fleet[name].run(record_fork)
-    # MariaDB 11.4 and newer have a variable for each of the provider's options, and refuse to set them all in one.
+    # MariaDB 11.4 and newer have a variable for each provider option, and reject setting wsrep_provider_options.
     book.fleet[name].run(
         sh(
             "c=$(@!{running} -q | head -n 1); docker exec $c mariadb -u root -e 'SET GLOBAL wsrep_provider_pc_bootstrap = ON' "

@@ -43,9 +43,9 @@ APPROXIMATE_WARNING = (
     "WARNING: the archive has no commit index for this time, so the cut is approximate: "
     "a statement that started earlier and committed later is included"
 )
-#: The tolerance when a transaction's start time is compared with the end of a backup.
+#: How long after a backup's recorded end its last transaction may appear to have started.
 _BACKUP_TIME_TOLERANCE = timedelta(seconds=60)
-#: The tolerance when a transaction's start time is compared with another member's log.
+#: How much later the same transaction may appear to have started in another member's log.
 _LOG_TIME_TOLERANCE = timedelta(seconds=2)
 _MAX_OUTPUT_CHARS = 2000
 #: Timeout for InnoDB recovery and for a clean shutdown, in seconds.
@@ -133,8 +133,8 @@ def restored_position_probe(params: Params, name: str, folder: str, image: str) 
 def _check_backup_position(params: Params, host: Host, plan: RestorePlan, image: str, name: str, folder: str) -> int:
     """Check that the data is at the position in the backup's tags, and return its last used sequence number.
 
-    That number is higher than the backup's GTID if the last statements before the backup wrote nothing to the binary
-    log.
+    That number is higher than the number in the backup's GTID if the last statements before the backup wrote nothing to
+    the binary log.
     """
     tagged = last_seqno_of(plan.base, plan.source) or 0
     actual = host.ask(restored_position_probe(params, name, folder, image), timeout_s=_SERVER_TIMEOUT_S)
@@ -223,8 +223,9 @@ def _require_continuity(
 ) -> None:
     """Refuse a segment that does not continue the history restored so far.
 
-    ``latest`` is the latest possible start time of the transaction before ``part``. Version 0.1.0 reused sequence
-    numbers after a forced recovery, so a later start reveals a different transaction with the same number.
+    ``latest`` is the latest time at which the transaction before ``part`` can have started. If the segment records a
+    later start, it follows a different transaction with the same sequence number. Version 0.1.0 reused sequence numbers
+    after a forced recovery.
     """
     if ahead := gtids_ahead_of(contents.replicated_gtids, plan.base.contained_gtids):
         actual = f"{Obstacle.STANDBY.value} (GTID {ahead})"

@@ -132,7 +132,7 @@ copy = RestoreCopy()
 
 
 def _load(host: Host, params: Params, seen: _CopyState) -> None:
-    """Copy the tables from the temporary server into the new database, and mark it as complete if they are equal."""
+    """Copy the tables from the temporary server into the new database. Mark it as complete if the copies match."""
     into = _target_database(params)
     database, _, table = params.restore_only.partition(".")
     source = Database(host, f"{_CONTAINER}-source", LOGIN, database, params.backup_timeout)

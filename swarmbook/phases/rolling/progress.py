@@ -17,7 +17,7 @@ class Progress:
 
     Args:
         kind: ``members``, ``engines`` or ``system``.
-        drained_node: The node that was drained and may still be; empty if there is none.
+        drained_node: The node that may still be drained; empty if there is none.
         database: For ``members``, the database whose members are restarted.
     """
 

@@ -21,8 +21,8 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.phases.rolling.progress import Progress, clear_progress, load_progress, save_progress
 from swarmbook.phases.rolling.turn import NODE_OPERATIONS, reactivate
 
-#: The nodes that the rolling change has finished, by open book. `observe` reads this mapping after `apply`, so that
-#: those nodes are not planned again.
+#: Maps each open Book to the nodes that its rolling change has finished. `observe` reads this mapping after `apply`, so
+#: that those nodes are not planned again.
 _FINISHED_NODES: WeakKeyDictionary[Book, tuple[str, ...]] = WeakKeyDictionary()
 _ACTION_BY_KIND: Mapping[str, Action] = {
     "members": Action.RESTART_MEMBER,

@@ -24,8 +24,8 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, number, word
 
-#: Probes an ID that changes at each boot. The ID includes the start time of process 1, because a restarted container
-#: has the same kernel boot ID.
+#: Probes an ID that changes at each boot. The ID includes the start time of process 1, because restarting a container
+#: does not change the kernel's boot ID.
 _BOOT_ID: Probe[str] = Probe(
     sh("{ cat /proc/sys/kernel/random/boot_id; cut -d' ' -f22 /proc/1/stat; } | as boot"),
     lambda facts: f"{word(facts['boot'][0])} {number(facts['boot'][1])}",
@@ -34,7 +34,7 @@ _OS_RELEASE_PROBE: Probe[Mapping[str, str]] = Probe(OS_RELEASE, lambda facts: re
 _ENGINE_ACTIVE: Probe[bool] = Probe(
     sh("systemctl is-active -q docker.service && echo yes | as up || : | as up"), lambda facts: any(facts["up"])
 )
-#: Run on a manager. Tells whether the swarm has an encrypted overlay.
+#: Tells whether the swarm has an encrypted overlay. The probe must run on a manager.
 _HAS_ENCRYPTED_OVERLAY: Probe[bool] = Probe(
     sh(
         "docker network ls -q --filter driver=overlay | xargs -r docker network inspect -f '{{json .Options}}' | as options"

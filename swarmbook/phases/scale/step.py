@@ -181,7 +181,7 @@ class _Removal:
     def _wait_for_raft(self, servers: list[str], without: str | None) -> None:
         """Wait until all remaining Consul servers are voters under one leader, and removed servers have left Raft.
 
-        Servers without a vote could not elect a leader after the last voter has left.
+        Otherwise the last voter could be removed, and the remaining non-voters could not elect a leader.
         """
         consul = {name: api(self._book, name) for name in servers}
 
@@ -237,7 +237,8 @@ class _Removal:
     def _remove_swarm_node(self, id: str) -> None:
         """Remove a node's entry from the swarm.
 
-        The node has already left, but the swarm would take a minute to notice. Raft needs a moment to release the node.
+        The node has already left, but the swarm would take a minute to notice, so the removal is forced. The removal is
+        retried, because Raft needs a moment to release the node.
         """
         script = sh(
             'exec 2>&1; ids=$(docker node ls -q) || exit 1; echo "$ids" | grep -q @{id} || exit 0; docker node rm --force @{id}',

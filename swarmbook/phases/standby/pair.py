@@ -93,7 +93,8 @@ class ReplicationPair:
     def row(self) -> SourceRow | None:
         """The row of ``swarmbook.following`` that names the standby's source.
 
-        A row that was restored from the source's backup describes the source, so it is ignored.
+        A row that names another cluster is ignored. It was restored from the source's backup, and holds the source's
+        own settings.
         """
         row = self.standby.row
         return row if row is not None and row.source == self.source.owner else None

@@ -67,7 +67,7 @@ _GTID_QUERY = (
     "SELECT 'kept', IFNULL(GROUP_CONCAT(CONCAT_WS('-', domain_id, server_id, seq_no)), '') FROM mysql.gtid_slave_pos; "
     "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_state_uuid'; SELECT 'whole', ''"
 )
-#: Reads the ``swarmbook.following`` row. The second statement fails if version 0.1.0 created the table.
+#: Reads the ``swarmbook.following`` row. The second statement fails on a table created by version 0.1.0.
 _SOURCE_ROW_QUERY = (
     "SELECT 'row', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1; "
     "SELECT 'history', history FROM swarmbook.following WHERE id = 1"

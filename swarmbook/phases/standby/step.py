@@ -50,7 +50,8 @@ def start_position(pair: ReplicationPair) -> str:
     # the source's members.
     other_domains = gtids_without_domains([upstream.binlog_gtids], domain)
     if row is not None and row.enabled and not row.hosts:
-        # This cluster was read-only when its new source took over, so the source has all of its transactions.
+        # This cluster was read-only when the new source took over, so the source has all of this cluster's
+        # transactions.
         return _join_gtids(
             f"{domain}-{domain}-{max(pair.last_applied_seqno, highest_seqno(row.start_gtids, domain))}", other_domains
         )

@@ -40,7 +40,7 @@ class DesiredPromotion:
 
 
 class TakeOver(Step[ReplicationPair, DesiredPromotion]):
-    """Promote the standby to accept writes. Its source is first fenced, or else treated as lost.
+    """Promote the standby to accept writes. The source cluster is fenced first, unless it is declared lost.
 
     Raises:
         OutOfOrder: This cluster is not replicating.
@@ -66,8 +66,8 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
         if wanted.method == "no" or (seen.row is not None and not seen.row.enabled):
             return []
         source = seen.source.owner
-        # A former source that was fenced for a switchover does not replicate yet. It may still take over again if its
-        # standby has been lost since.
+        # After a switchover, the old source is fenced and does not replicate yet. It may still take over again if the
+        # new source is lost.
         if seen.row is None or not (seen.row.replicates or wanted.method == "lost"):
             raise OutOfOrder(
                 f"this cluster is not replicating from {source}, so it cannot take over",
@@ -144,7 +144,8 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
         if upstream is None:
             rows.append(Check("cluster", f"{seen.source.owner} takes writes", "no", "does not answer", True))
         else:
-            # Check the old source in every verification. If a lost source comes back, it has no record of the takeover.
+            # Always check that the old source is read-only. A lost source that comes back has no record of the
+            # takeover.
             rows.append(
                 Check(
                     "cluster",

@@ -51,7 +51,7 @@ def update_params_text(text: str, values: Mapping[str, Any]) -> str:
         existing.add(name)
         value_to_set = values[name] if name in values else Params.model_fields[name].default
         if loader.construct_object(value_node, deep=True) != value_to_set:
-            # PyYAML extends a block list up to the next item, including any comments. End at the last entry instead.
+            # PyYAML's end mark for a block list includes any comments that follow it. Use the last entry's end instead.
             block_list = isinstance(value_node, yaml.SequenceNode) and not value_node.flow_style
             end = value_node.value[-1].end_mark.index if block_list else value_node.end_mark.index
             start = value_node.start_mark.index

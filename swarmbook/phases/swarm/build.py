@@ -45,7 +45,7 @@ class BuildSwarm(Step[ObservedState, DesiredState]):
     def apply(self, book: Book, wanted: DesiredState, seen: ObservedState, changes: list[Change]) -> ObservedState:
         images = [change for change in changes if change.action is Action.IMAGES]
         others = [change for change in changes if change.action is not Action.IMAGES]
-        swarm = [seen[0]]  # The swarm's task appends its result, so the last entry is the final state.
+        swarm = [seen[0]]  # The result of form.apply is appended, so the last entry is the final state.
         parts: dict[str, Callable[[], None]] = {}
         if others:
             parts["the swarm"] = lambda: swarm.append(form.apply(book, wanted[0], seen[0], others))

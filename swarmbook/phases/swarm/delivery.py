@@ -24,7 +24,7 @@ from swarmbook.params import Params
 
 @dataclass(frozen=True)
 class NodeImages:
-    """For each node, the names of the images that it needs, by tag, and the tags that it lacks."""
+    """Each node's required images (a mapping of tag to name), and the tags that the node lacks."""
 
     names: Mapping[str, Mapping[str, str]]
     missing: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -68,8 +68,8 @@ class Deliver(Step[NodeImages, NodeImages]):
     def apply(self, book: Book, wanted: NodeImages, seen: NodeImages, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             sent = todo.take(Action.IMAGES)
-            # Images that share layers are sent in one archive, so a node that lacks any image is offered all of its
-            # images.
+            # Pass all of a node's images even if it lacks only one, because images that share layers are sent in one
+            # archive.
             ensure_images(book, {change.host: list(wanted.names[change.host].values()) for change in sent})
 
     def verify(self, wanted: NodeImages, seen: NodeImages) -> list[Check]:

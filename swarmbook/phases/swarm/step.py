@@ -32,7 +32,7 @@ _MANAGER_PORT = 2377
 #: all of its containers, including the database. Docker's default of 5 s is too short for a busy computer. Slower
 #: detection costs nothing here, because no service moves to another node.
 _HEARTBEAT_S = 20
-#: Docker's defaults. Any other value was set by an operator and is kept.
+#: Docker's defaults. swarmbook overrides a setting only if it is still at its default, so an operator's value is kept.
 _DEFAULT_HEARTBEAT_S, _DEFAULT_CERTIFICATE_DAYS = 5, 90
 #: Seconds between the leader's heartbeats to the other managers.
 _RAFT_TICK_S = 1.0
@@ -92,14 +92,14 @@ class Form(Step[Swarm, Params]):
                 changes.append(Change(name, Action.RECORD_SWARM))
             if _LEFT_OUT_LABEL in node.labels:
                 changes.append(Change(name, Action.TAKE_BACK, (node.id,)))
-            # The node's engine responds, so a node that is not ready is only reconnecting, for example after the loss
-            # of a manager.
+            # The node's engine responds, so "not ready" only means that the node is reconnecting, for example after the
+            # loss of a manager.
             if is_not_ready(node):
                 changes.append(Change(name, Action.AWAIT_NODE, because=node.state))
         if seen.id and seen.heartbeat_s == _DEFAULT_HEARTBEAT_S:
             changes.append(Change("cluster", Action.HEARTBEAT, (str(_HEARTBEAT_S),)))
-        # Swarm renews a certificate while at least a fifth of its validity remains. A node can therefore be switched
-        # off for a fifth of the validity.
+        # Swarm renews a certificate while at least a fifth of its lifetime remains, so a node can stay switched off for
+        # that long.
         has_default = any(each.certificate_days == _DEFAULT_CERTIFICATE_DAYS for each in seen.local.values())
         if wanted.certificate_days > 365 and (has_default or not seen.id) and not wanted.without:
             changes.append(Change("cluster", Action.SWARM_CERTIFICATE_DAYS, (str(wanted.certificate_days),)))
@@ -224,7 +224,7 @@ def _plan_stale_node_removal(params: Params, swarm: Swarm) -> list[Change]:
 
 
 def _plan_drains(params: Params, swarm: Swarm) -> list[Change]:
-    """Plan the changes that stop the swarm from relying on unavailable nodes.
+    """Plan to drain the nodes that ``--without`` excludes from this run.
 
     Otherwise the swarm would wait for those nodes in the middle of an update.
     """

@@ -33,8 +33,8 @@ _ERROR_CODE = re.compile(r"\b([A-Z][A-Za-z]+(?:\.[A-Za-z]+)*): ")
 _NAMESPACE = re.compile(r' xmlns="[^"]*"')
 _CREDENTIAL_ERRORS = ("AuthFailure", "InvalidClientTokenId", "SignatureDoesNotMatch", "RequestExpired", "ExpiredToken")
 _RATE_LIMIT_ERRORS = ("RequestLimitExceeded", "Throttling")
-#: The error codes for an unsupported call. Instance types older than Nitro return them, as do compatible services that
-#: have no console.
+#: The error codes for an unsupported call. A request for console output returns them on instance types older than
+#: Nitro, and on EC2-compatible services that have no console.
 _UNSUPPORTED_ERRORS = ("UnsupportedOperation", "InvalidAction", "UnknownOperation")
 #: The suggested next action for each error code prefix.
 _HINTS = {
@@ -251,7 +251,7 @@ class Ec2Api:
     def _items(self, what: str, action: str, params: dict[str, str], path: str, *, optional: bool = False) -> list[Any]:
         """Call an action and return the XML elements at a path.
 
-        An ``optional`` call that is not allowed returns no elements.
+        With ``optional``, return an empty list if the call is not allowed.
         """
 
         def read(ec2: Any) -> list[Any]:
@@ -306,7 +306,10 @@ class Ec2Api:
         )
 
     def _write(self, what: str, action: str, params: dict[str, str], done: str | None = None) -> None:
-        """Call an action that changes something. The error code ``done`` is ignored: an earlier attempt succeeded."""
+        """Call an action that changes something.
+
+        ``done`` is the error code which means that an earlier attempt succeeded. That error is ignored.
+        """
 
         def write(ec2: Any) -> None:
             try:
@@ -505,7 +508,7 @@ def _outcome_unknown(error: Exception) -> bool:
     from libcloud.compute.drivers.ec2 import IdempotentParamError
 
     if isinstance(error, BaseHTTPError):
-        # EC2 also returns 500 when it has no capacity for an instance.
+        # EC2 also returns 500 when it has no capacity for an instance, which is a definite rejection.
         return _http_status(error) >= 500 and not _error_code(error).startswith(("Insufficient", *_RATE_LIMIT_ERRORS))
     if isinstance(error, LibcloudError):
         # IdempotentParamError means that EC2 accepted a different order with this token.

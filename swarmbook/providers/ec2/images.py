@@ -46,8 +46,8 @@ class ImageChoice:
             raise
 
     def _latest(self) -> Image:
-        # An image's name ends in its build date and number. Daily builds and backports have an extra word before the
-        # date, and do not match.
+        # An image's name ends in its build date and number. The pattern excludes daily builds and backports, whose
+        # names have an extra word before the date.
         builds = {
             (int(match[1]), int(match[2])): image
             for image in self._api.images(DEBIAN_OWNER, f"{self._prefix}-*")

@@ -47,8 +47,8 @@ from swarmbook.ssh.keys import scan_host_key
 _STATES = {"pending": MachineState.COMING_UP, "stopping": MachineState.HALTED, "stopped": MachineState.HALTED}
 #: Matches the host keys that cloud-init prints on the console at first boot.
 _HOST_KEYS = re.compile(r"-----BEGIN SSH HOST KEY KEYS-----(.*?)-----END SSH HOST KEY KEYS-----", re.DOTALL)
-#: Matches the client token of an instance that swarmbook ordered. The token is empty if the service does not report
-#: tokens. Other tools use other formats.
+#: Matches the client token of an instance that swarmbook ordered. Other tools use other formats. An empty token also
+#: matches, because some services do not report tokens.
 _OUR_CLIENT_TOKEN = re.compile("([0-9a-f]{32})?")
 _GROUP_ACTIONS = (Action.SECURITY_GROUP, Action.JOIN_SECURITY_GROUP)
 #: Docker's names for EC2's architectures.
@@ -156,7 +156,7 @@ class Ec2Provider:
     def _refuse_foreign_instances(self) -> None:
         """Raise ForeignData if another cluster with the same name has instances.
 
-        This also happens if the instances belong to this cluster but its SSH key is lost.
+        The error is also raised for this cluster's own instances if its SSH key is lost.
         """
         others = [each for each in self._instances() if not each.terminating and not self._is_ours(each)]
         if others:
@@ -427,9 +427,9 @@ class Ec2Provider:
         return f"{instance.id} is running, but has no {self._book.params.ec2_ssh_interface} address"
 
     def _node(self, instance: Instance, known: Node | None, progress: Progress) -> Node:
-        """Convert an instance to a node. The host key is pinned once. The public address can change at every start.
+        """Convert an instance to a node.
 
-        The host key is pinned once. The public address can change at every start.
+        The host key is fetched once and then stays pinned. The public address can change at every start.
         """
         address = self._ssh_address(instance)
         endpoint = Endpoint(address, 22)

@@ -26,7 +26,7 @@ def ssh_rules(ranges: Sequence[str]) -> set[Rule]:
 
 
 def admits_ssh(rules: Collection[Rule], params: Params) -> bool:
-    """Tell whether any rule could admit SSH from the control host. The control host's address is not known."""
+    """Tell whether any rule might admit SSH from the control host, whose address is unknown."""
 
     def plausible(rule: Rule) -> bool:
         if params.ec2_ssh_interface == "private" or rule.is_prefix_list:

@@ -24,8 +24,8 @@ _KEY_COMMENT = "swarmbook-lab-hosts"
 
 
 def _machines(params: Params, root: Path) -> Machines:
-    # Give the machines their own lab name and directory. The cluster's name and directory belong to the generic
-    # provider, which does not manage these machines.
+    # Use a separate lab name and directory for the machines. The cluster's own name and directory are used by the
+    # generic provider, which does not manage machines.
     return Machines(ensure_engine(), f"{params.cluster}-hosts", root / "hosts" / params.cluster)
 
 
@@ -114,6 +114,6 @@ def remove_hosts(params: Params, root: Path) -> list[str]:
         key.unlink(missing_ok=True)
         public.unlink()
         removed.append(f"key {params.ssh_key_file}")
-        with contextlib.suppress(OSError):  # the directory holds other files
+        with contextlib.suppress(OSError):  # keep the directory if it holds other files
             key.parent.rmdir()
     return removed

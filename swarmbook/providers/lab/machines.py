@@ -99,8 +99,8 @@ class Machines:
         """Create the lab's bridge network if it is missing, and return whether it was created.
 
         Swarm managers must keep their addresses across restarts, and Docker allows static addresses only in an
-        explicitly requested subnet. So Docker first picks a subnet for a temporary network, and that subnet is then
-        requested.
+        explicitly requested subnet. So let Docker pick a subnet for a temporary network, and then request that subnet
+        for the real network.
         """
         if self._containers.networks(name=self.network):
             return False
@@ -366,7 +366,7 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
             code = self._containers.wait(container_id, timeout_s=60)
         finally:
             self._containers.remove(container_id)
-        # Fail and keep the disk, because the loop device can be found only through its backing file.
+        # Keep the disk if detaching failed. Without its backing file, the loop device could not be found again.
         if code != 0:
             raise WorldError(
                 f"the loop device of {volume} cannot be detached, so the volume was not removed",

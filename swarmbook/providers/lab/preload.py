@@ -27,7 +27,7 @@ def preloaded_machine_image(machines: Machines, machine: str, images: Sequence[s
     """Return the tag of a machine image with other images preloaded. It is built once for each set of images.
 
     ``lab-machine pack`` archives Docker's image store, and ``lab-machine unpack`` restores it before a machine's engine
-    first starts. That takes a third of the work of loading the images. minikube's "preload" works the same way.
+    first starts. Unpacking takes a third of the work of loading the images. minikube's "preload" works the same way.
 
     Args:
         machine: Tag of the base machine image.

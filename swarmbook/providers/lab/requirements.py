@@ -11,7 +11,7 @@ from pathlib import Path
 from swarmbook.base.errors import WorldError
 from swarmbook.docker.api import Engine, Info
 
-#: The kernel modules that a lab machine's second disk needs. Each maps to the /proc file that lists it once it is
+#: The kernel modules that a lab machine's second disk needs. Each maps to the /proc file that shows whether it is
 #: loaded.
 _MODULES = {"loop": "/proc/devices", "btrfs": "/proc/filesystems"}
 _ALTERNATIVES = "run the lab in a Linux virtual machine, or use provider: generic"
@@ -54,7 +54,7 @@ def _module_available(module: str) -> bool:
         return True
     modprobe = shutil.which("modprobe") or shutil.which("modprobe", path="/usr/sbin:/sbin")
     if modprobe is None or not Path("/lib/modules", platform.release()).is_dir():
-        return True  # assume that it is available: inside a container, the host may load the module on demand
+        return True  # inside a container, assume that the host loads the module on demand
     return subprocess.run([modprobe, "-n", "-q", module], capture_output=True, check=False).returncode == 0
 
 

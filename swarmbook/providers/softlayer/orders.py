@@ -16,8 +16,7 @@ from swarmbook.render.progress import Progress
 
 T = TypeVar("T")
 
-#: A cancellation fails once SoftLayer has rejected it this many times in a row for an instance without an active
-#: transaction.
+#: Give up cancelling an instance after this many consecutive rejections while it has no active transaction.
 _MAX_REFUSALS = 3
 
 
@@ -139,8 +138,8 @@ class Orders:
     def cancel(self, instance: Instance, timeout_s: float, progress: Progress) -> None:
         """Cancel an instance, and retry until it is gone.
 
-        An instance with an active transaction may refuse cancellation. The next poll detects the outcome of a lost
-        response.
+        SoftLayer may reject the cancellation while the instance has an active transaction. If a response is lost, the
+        next poll shows whether the cancellation succeeded.
 
         Raises:
             ProviderError: Cancellation was repeatedly rejected although the instance has no active transaction.

@@ -1,9 +1,9 @@
 """The softlayer provider, for IBM Cloud Classic.
 
 A cluster's name does not prove ownership, because two users of one account can choose the same name. Each order
-therefore carries a mark with the fingerprint of the cluster's SSH key. Tags need a second call, which an interrupted
-run may never make. The provider looks for an instance before ordering it and after a lost response, so nothing is
-ordered twice.
+therefore carries a mark (user data) with the fingerprint of the cluster's SSH key. Tags are not enough, because they
+need a second call, which an interrupted run may never make. To avoid duplicate orders, the provider looks for an
+instance before ordering it, and again after a lost response.
 """
 
 from __future__ import annotations
@@ -96,7 +96,10 @@ class SoftLayerProvider:
         return self._api.instances(self._book.params.sl_domain, self._tag)
 
     def _has_our_name(self, instance: Instance) -> bool:
-        """Tell whether an instance's tag or mark names this cluster. Marks of earlier releases have no fingerprint."""
+        """Tell whether an instance's tag or ownership mark (user data) names this cluster.
+
+        The mark's key fingerprint is not compared, because earlier releases wrote none.
+        """
         marked = any(mark.split()[:2] == [self._tag, instance.hostname] for mark in instance.marks)
         return marked or self._tag in instance.tags
 
@@ -365,8 +368,8 @@ class SoftLayerProvider:
     def doomed(self) -> list[str]:
         named = [instance for instance in self._instances() if self._has_our_name(instance)]
         found = [description for _, description in self.parts([instance.hostname for instance in named])]
-        # Instances with this cluster's names may still be ours if the cluster's directory was lost. Fail instead of
-        # reporting that there is nothing to remove.
+        # Instances with this cluster's name but another SSH key may still be ours, if the cluster's directory was lost.
+        # Fail instead of reporting that there is nothing to remove.
         if named and not found:
             raise ForeignData(
                 f"the instances of cluster {self._book.cluster.name} were ordered with another SSH key; nothing was removed",

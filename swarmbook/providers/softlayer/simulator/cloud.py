@@ -266,7 +266,7 @@ class Cloud:
         return condition
 
     def _sync_machine(self, guest: Guest) -> None:
-        """Create or remove the guest's machine, in case the process that began this died before finishing it."""
+        """Create or remove the guest's machine, in case another process died while creating or removing it."""
         if guest.ending:
             if guest.id not in self._removed:
                 self.machines.start_removing(guest.id)

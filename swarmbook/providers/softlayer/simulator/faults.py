@@ -47,8 +47,8 @@ class Fault:
     Args:
         kind: ``slow`` waits for ``seconds`` and then executes the call. ``lost-answer`` executes the call and then
             delays the response by ``seconds``, so that the client may time out. ``never-up`` and ``no-private-address``
-            affect a machine when it is ordered. ``http-500`` returns a bare HTTP error, and the other kinds return an
-            API error. Neither executes the call.
+            affect a machine when it is ordered. All other kinds fail without executing the call: ``http-500`` with a
+            bare HTTP error, and the rest with an API error.
         on: A call such as ``Virtual_Guest::createObject``, a hostname, or ``*`` for any.
         times: Number of occurrences, or 0 for unlimited.
         text: Replaces the default error message.

@@ -74,7 +74,7 @@ class LabInstances:
             raise error
         if machine is None:
             return Condition(transaction="Assign Host")
-        # An instance that was created by release 0.2.0 uses a single address as its public and private address.
+        # Instances created by release 0.2.0 have one address, which is both public and private.
         public, private = machine.private_address, machine.second_address or machine.private_address
         if machine.state is MachineState.RUNNING:
             return Condition(True, "", public, private)
@@ -123,14 +123,14 @@ class LabInstances:
         for machine in machines.all(name):
             if machine.state is not MachineState.CREATED:
                 return
-            machines.remove(name, None)  # remove the partial machine, whose creating process was killed
+            machines.remove(name, None)  # a killed process left this machine half created
         require_lab_host(machines.engine)
         image = guest_image(machines.engine, self._base_image)
         with self._network_lock:
             machines.ensure_network()
             # Use a small random subnet, which is unlikely to overlap a network that this computer uses.
             vlan = machines.ensure_second_network("10.{}.{}.0/24".format(*random.sample(range(64, 192), 2)))
-            # Docker only knows the addresses of existing machines, so track those of machines being created.
+            # Reserve the address, because Docker does not list it until the machine exists.
             free = machines.addresses([*map(str, range(len(self._reserved_addresses))), name]).values()
             public = next(address for address in free if address not in self._reserved_addresses)
             self._reserved_addresses.add(public)

@@ -63,8 +63,8 @@ def apply_mask(value: Any, mask: Mask | None) -> Any:
     """Apply a mask to an object, or to each object in a list.
 
     Local properties are scalar values, and relational properties are nested objects. An empty mask selects the local
-    properties, at any level. A mask that names only relational properties adds them to the local ones. The client
-    relies on this: it requests ``mask[prices]`` for presets and then reads their ``keyName``.
+    properties, at any level. A mask that names only relational properties selects all local properties as well. The
+    client relies on this: it requests ``mask[prices]`` for presets and then reads their ``keyName``.
     """
     if isinstance(value, list):
         return [apply_mask(item, mask) for item in value]
