@@ -51,7 +51,7 @@ class World:
 class ProviderContract:
     """The contract tests. A subclass provides the fixture ``world``."""
 
-    def test_queries_on_a_new_cluster_create_no_machines(self, world: World) -> None:
+    def test_nothing_is_there_and_nothing_is_made_by_looking(self, world: World) -> None:
         """A new cluster has no machines, and listing, pricing and planning create none."""
         provider = world.make("one")
         offers = provider.offers(["n2", "n1"])
@@ -68,7 +68,7 @@ class ProviderContract:
         assert all(check.wanted and check.seen for check in provider.prerequisites())
         assert provider.destroy() == []
 
-    def test_machines_are_created_and_destroyed(self, world: World) -> None:
+    def test_from_nothing_to_nodes_and_to_nothing(self, world: World) -> None:
         """The provider creates machines, returns them as usable nodes, and destroys them again."""
         names = ["n1", "n2"]
         provider = world.make("one")
@@ -114,7 +114,7 @@ class ProviderContract:
         after = world.make("one")
         assert after.machines() == [] and after.doomed() == [] and after.destroy() == []
 
-    def test_machines_outside_the_cluster_are_left_alone(self, world: World) -> None:
+    def test_what_is_somebody_elses_in_the_same_place_is_left_alone(self, world: World) -> None:
         """The provider ignores and keeps other clusters' machines and unrelated machines."""
         unharmed = world.stranger()
         nodes = {}
@@ -141,7 +141,7 @@ class ProviderContract:
         two.destroy()
         assert unharmed(), "an unrelated machine was modified"
 
-    def test_adding_a_node_creates_only_that_node(self, world: World) -> None:
+    def test_one_more_is_made_alone(self, world: World) -> None:
         """Adding a node creates only that node, and leaves the existing node unchanged."""
         provider = world.make("one")
         provider.provision(provider.plan(["n1"], provider.machines()))
@@ -154,7 +154,7 @@ class ProviderContract:
         assert nodes[0] == first and nodes[1].name == "n2"
         provider.destroy()
 
-    def test_removing_a_node_removes_only_that_node(self, world: World) -> None:
+    def test_one_goes_alone(self, world: World) -> None:
         """Removing a node leaves the other node unchanged, and can be repeated."""
         names = ["n1", "n2"]
         provider = world.make("one")
@@ -178,7 +178,7 @@ class ProviderContract:
         after.remove(["n2"])  # repeat the removal, as a run would after an interruption
         after.destroy()
 
-    def test_a_restarted_machine_keeps_its_identity(self, world: World) -> None:
+    def test_what_was_stopped_is_started_and_stays_the_same_machine(self, world: World) -> None:
         """A stopped machine keeps its identity when it is started again."""
         provider = world.make("one")
         provider.provision(provider.plan(["n1"], provider.machines()))
