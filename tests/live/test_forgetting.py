@@ -86,7 +86,7 @@ def force_new_view(lab: Lab, meanwhile: str = "true") -> None:
     # A joiner counts toward the cluster size as soon as it requests a state transfer, so also wait for Synced.
     synced = "docker exec $(docker ps -q --filter name=galera_) mariadb -N -e \"SHOW STATUS LIKE 'wsrep_local_state_comment'\""
     until(lambda: "Synced" in lab.machine(NODES[2]).try_sh(synced)[1])
-    time.sleep(1)  # wait out the unsafe window that docs/limits.md documents
+    time.sleep(1)  # Let the members save the new view.
 
 
 def assert_files_survive_power_cut(lab: Lab, node: str, files: str) -> None:
